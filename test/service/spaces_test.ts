@@ -120,6 +120,21 @@ test("any node reports the role and status of every node in a space", () =>
     expect(JSON.stringify(answer)).toContain('"group":0,');
   }));
 
+test("GET /v1/nodes does not repeat the status that a frozen node gave long ago", () =>
+  inVirtualTime(async ({ cluster, world, leader, follower }) => {
+    const statusOfFollower = async (): Promise<unknown> => {
+      const { nodes } = (await send(leader.url, "GET /v1/nodes")).answer as {
+        nodes: { id: number; status: unknown }[];
+      };
+      return nodes.find(({ id }) => id === follower.id)?.status;
+    };
+    expect(await statusOfFollower()).not.toBe(null);
+    await world.sleep(60_000);
+    cluster.pause(follower.id);
+    expect(await statusOfFollower()).toBe(null);
+    cluster.resume(follower.id);
+  }));
+
 test("a node that joins the cluster receives replicas of the spaces", () =>
   inVirtualTime({ joiners: 1 }, async ({ cluster }) => {
     const id = await create(cluster.at(1), { name: "a" });

@@ -4,7 +4,7 @@
  */
 import { detach } from "../../net/http/failure_boundary.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
-import type { GroupId, Millis, NodeId, Server } from "../../raft/mod.ts";
+import type { Millis, Server } from "../../raft/mod.ts";
 import type { Access } from "../access/access.ts";
 import type { Router } from "../routing/router.ts";
 import type { NamedSpace } from "../spaces/served_spaces.ts";
@@ -27,7 +27,6 @@ type NodeReply = Json<"nodes">["nodes"][number];
 
 /** What is known of one other node. */
 interface PeerState {
-  readonly service: string;
   status: NodeReply["status"];
   reason: string | null;
   /** When the last request succeeded or failed; null before the first result. */
@@ -46,45 +45,32 @@ interface SurveyDependencies {
   readonly access: Access;
 }
 
-/** The maximum number of spaces whose surveys are cached. */
-const spacesMax = 32;
+/** The most states that are kept: 32 spaces of the largest cluster. A node has a separate status in each space. */
+const peersMax = 32 * 64;
+/** An older result says nothing about the present. A hidden dashboard polls more often than this. Milliseconds. */
+const resultAgeMsMax = 6000;
 
-/** One survey per space, because a node has a separate status in each space. */
 export class NodeSurveys {
-  private readonly surveys = new BoundedMap<GroupId, NodeSurvey>(spacesMax);
+  private readonly peers = new BoundedMap<string, PeerState>(peersMax);
 
   constructor(private readonly dependencies: SurveyDependencies) {}
 
-  of(space: NamedSpace): NodeSurvey {
-    const survey = this.surveys.get(space.id) ?? new NodeSurvey(this.dependencies, space);
-    this.surveys.renew(space.id, survey);
-    return survey;
-  }
-}
-
-class NodeSurvey {
-  private readonly peers = new Map<NodeId, PeerState>();
-
-  constructor(
-    private readonly dependencies: SurveyDependencies,
-    private readonly space: NamedSpace,
-  ) {}
-
   /** All nodes of the cluster, in the order of their ids. */
-  async collect(): Promise<readonly NodeReply[]> {
+  async collect(space: NamedSpace): Promise<readonly NodeReply[]> {
     const { node } = this.dependencies;
-    await Promise.all(node.servers.filter(({ id }) => id !== node.id).map((server) => this.refresh(server)));
-    return node.servers.map((server) => this.replyOf(server)).sort((a, b) => a.id - b.id);
+    const others = node.servers.filter(({ id }) => id !== node.id);
+    await Promise.all(others.map((server) => this.refresh(server, space)));
+    return node.servers.map((server) => this.replyOf(server, space)).sort((a, b) => a.id - b.id);
   }
 
-  private replyOf({ id, service }: Server): NodeReply {
+  private replyOf(server: Server, space: NamedSpace): NodeReply {
     const { node, clock, router, access } = this.dependencies;
-    const { id: group } = this.space;
+    const { id, service } = server;
     if (id === node.id) {
-      const status = spaceStatus({ node, group, router, access });
+      const status = spaceStatus({ node, group: space.id, router, access });
       return { id, service, status, reason: null, age_ms: 0 };
     }
-    const { status, reason, at } = this.peerStateOf({ id, service });
+    const { status, reason, at } = this.peerStateOf(server, space);
     if (at === null) return { id, service, status: null, reason: "timed out", age_ms: 0 };
     const age_ms = Math.round(clock.now() - at);
     // The survey runs in the name of this node, whose policy may still admit a client that the other node would reject.
@@ -93,19 +79,25 @@ class NodeSurvey {
     return { id, service, status, reason, age_ms };
   }
 
-  private peerStateOf({ id, service }: Pick<Server, "id" | "service">): PeerState {
-    const known = this.peers.get(id);
-    if (known?.service === service) return known;
-    const peer: PeerState = { service, status: null, reason: null, at: null, inFlight: null, timeoutMs: timeoutMsMax };
-    this.peers.set(id, peer);
+  private peerStateOf({ id, service }: Server, space: NamedSpace): PeerState {
+    const key = `${space.id} ${id} ${service}`;
+    const peer = this.peers.get(key) ?? {
+      status: null,
+      reason: null,
+      at: null,
+      inFlight: null,
+      timeoutMs: timeoutMsMax,
+    };
+    this.peers.renew(key, peer);
     return peer;
   }
 
   /** Resolves when the node responds, or after a short wait. */
-  private refresh(server: Server): Promise<void> {
+  private refresh(server: Server, space: NamedSpace): Promise<void> {
     const { clock } = this.dependencies;
-    const peer = this.peerStateOf(server);
-    const inFlight = (peer.inFlight ??= this.fetchStatus(server.id, peer).finally(() => {
+    const peer = this.peerStateOf(server, space);
+    if (peer.inFlight === null && clock.now() > (peer.at ?? Infinity) + resultAgeMsMax) peer.at = null;
+    const inFlight = (peer.inFlight ??= this.fetchStatus(server, space, peer).finally(() => {
       peer.inFlight = null;
     }));
     const isUnresponsive = peer.at !== null && peer.status === null;
@@ -115,10 +107,10 @@ class NodeSurvey {
     });
   }
 
-  private async fetchStatus(id: NodeId, peer: PeerState): Promise<void> {
+  private async fetchStatus(server: Server, space: NamedSpace, peer: PeerState): Promise<void> {
     const startedAt = this.dependencies.clock.now();
-    const options = { timeoutMs: peer.timeoutMs, space: this.space.name, ignoresFaults: true };
-    const { value, failure } = await this.dependencies.router.http.statusOf({ id, service: peer.service }, options);
+    const options = { timeoutMs: peer.timeoutMs, space: space.name, ignoresFaults: true };
+    const { value, failure } = await this.dependencies.router.http.statusOf(server, options);
     [peer.status, peer.reason] = [value as NodeReply["status"], failure];
     peer.at = this.dependencies.clock.now();
     const adaptedMs = Math.max(timeoutMsMin, Math.ceil(4 * (peer.at - startedAt)));

@@ -66,13 +66,13 @@ export function nodeActions(node: NodeView, cluster: ClusterView): readonly Acti
 }
 
 /** Describes the effect of losing a node. */
-function nodeLossEffect({ state, isVoter, peer }: NodeView, { up, quorum, leader }: ClusterView): string {
+function nodeLossEffect({ state, isVoter, peer }: NodeView, { leader, ...cluster }: ClusterView): string {
   const isActiveVoter = isVoter && (state === "leader" || peer?.active === true);
   if (!isActiveVoter)
     return leader === null
       ? "The cluster already has no leader."
       : `Node ${leader} remains the leader: this node is not an active voter.`;
-  const spare = up - 1 - quorum;
+  const spare = cluster.spare - 1;
   if (spare < 0) return "The cluster loses its quorum: writes stop until a node is back.";
   const after = spare === 0 ? "A further failure stops writes." : `After that ${texts.count(spare)} more can fail.`;
   return state === "leader"

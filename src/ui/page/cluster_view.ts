@@ -118,7 +118,15 @@ export function asUnreachable(view: ClusterView): ClusterView {
     };
   });
   const links = view.links.map((link) => ({ ...link, isActive: false, rttMs: null }));
-  return { ...view, nodes, links, leader: null, up: 0, spare: -view.quorum };
+  return {
+    ...view,
+    nodes,
+    links,
+    leader: null,
+    up: 0,
+    spare: -view.quorum,
+    health: { ...headings.unreachable, sentence: "" },
+  };
 }
 
 /** Why a local read on the sampled node may return old data; null if the node replicates from a working leader. */

@@ -18,8 +18,8 @@ const levelIcons: Readonly<Record<Level, string>> = { ok: "✓", warn: "!", bad:
 export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const { health, leader, term, name, version } = cluster;
   const user = diagnosis.value?.examination.user ?? null;
-  const isLost = disconnectedSince.value !== null;
-  const { level, verdict, sentence } = isLost ? unreachableHealth : health;
+  const isLost = disconnectedSince.value !== null && displayedTime.value === null;
+  const { level, verdict, sentence } = health;
   const displayName = cluster.space === defaultSpace ? name : `${name}/${cluster.space}`;
   useEffect(() => {
     document.title = `${levelIcons[level]} ${displayName}: ${verdict}`;
@@ -89,8 +89,6 @@ export function OutageHint(): JSX.Element {
     </>
   );
 }
-
-const unreachableHealth = { level: "bad", verdict: "Unreachable", sentence: "" } as const;
 
 /** One box for each voter. Those left of the line form a quorum; those right of it are spare. */
 function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {

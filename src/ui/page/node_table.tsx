@@ -83,9 +83,14 @@ function Row({ node, window }: { readonly node: NodeView; readonly window: LogWi
   );
 }
 
-function Cell({ label, value }: { readonly label: string; readonly value: string }): JSX.Element {
+export function Cell(props: {
+  readonly label: string;
+  readonly value: string;
+  readonly isWarning?: boolean;
+}): JSX.Element {
+  const { label, value, isWarning = false } = props;
   return (
-    <td class="num" data-label={label}>
+    <td class={isWarning ? "num warning" : "num"} data-label={label}>
       {value}
     </td>
   );

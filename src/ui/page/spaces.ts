@@ -18,27 +18,14 @@ export function watchSpaces(): void {
   effect(() => {
     if (latest.value === null || document.hidden) return;
     const current = latest.value.nodes.map(({ status }) => String(status?.leader)).join();
-    // A lost node or an election may have changed the leader of any space, and without a quorum no new list comes.
-    if (current !== leaders) {
-      leaders = current;
-      spaces.value = spaces.peek().map(withoutLeader);
-      if (dueAt !== Infinity) dueAt = 0;
-    }
-    if (performance.now() < dueAt) return;
-    dueAt = Infinity;
+    // A lost node or an election may have changed the leader of any space.
+    if (dueAt === Infinity || (current === leaders && performance.now() < dueAt)) return;
+    [leaders, dueAt] = [current, Infinity];
     void getSpaces().then((response) => {
-      const list = response.ok ? response.value.spaces : spaces.value.map(withoutStatus);
-      const isCurrent = current === leaders;
-      spaces.value = isCurrent ? list : list.map(withoutLeader);
-      dueAt = isCurrent
-        ? performance.now() + (list.length > slowPollSpacesMin ? slowPollIntervalMs : pollIntervalMs)
-        : 0;
+      spaces.value = response.ok ? response.value.spaces : spaces.value.map(withoutStatus);
+      dueAt = performance.now() + (spaces.value.length > slowPollSpacesMin ? slowPollIntervalMs : pollIntervalMs);
     });
   });
-}
-
-function withoutLeader(space: Space): Space {
-  return { ...space, leader: null };
 }
 
 /** A space whose leader and size are no longer known. */

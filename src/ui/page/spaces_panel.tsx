@@ -4,8 +4,9 @@ import type { JSX } from "preact";
 import type { Space } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { defaultSpace, enterSpace, space } from "./location.ts";
+import { Cell } from "./node_table.tsx";
 import { spaces, withoutStatus } from "./spaces.ts";
-import { disconnectedSince, spaceError } from "./state.ts";
+import { disconnectedSince, spaceError, view } from "./state.ts";
 import { integer, plural } from "./texts.ts";
 import { sizeText } from "../../lib/size.ts";
 
@@ -88,7 +89,10 @@ export function SpacesPanel(): JSX.Element | null {
 }
 
 function Row({ entry }: { readonly entry: Space }): JSX.Element {
-  const { name, leader, keys, bytes: size, quota_bytes: quota } = entry;
+  // The list is read less often than the nodes, and must not contradict their rows.
+  const responds = view.value?.nodes.find(({ id }) => id === entry.leader)?.status !== null;
+  const leader = entry.name === view.value?.space ? view.value.leader : responds ? entry.leader : null;
+  const { name, keys, bytes: size, quota_bytes: quota } = entry;
   const isSelected = space.value === name;
   const select = (): void => enterSpace(name);
   const usage = quota === null || size === null ? 0 : size / quota;
@@ -108,20 +112,6 @@ function Row({ entry }: { readonly entry: Space }): JSX.Element {
         isWarning={usage >= quotaWarningRatio}
       />
     </tr>
-  );
-}
-
-interface CellProps {
-  readonly label: string;
-  readonly value: string;
-  readonly isWarning?: boolean;
-}
-
-function Cell({ label, value, isWarning = false }: CellProps): JSX.Element {
-  return (
-    <td class={isWarning ? "num warning" : "num"} data-label={label}>
-      {value}
-    </td>
   );
 }
 

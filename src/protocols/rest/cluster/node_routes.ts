@@ -31,7 +31,7 @@ export const nodeHandlers = routeHandlers({
   "GET /api/status": ({ context }) => spaceStatus(context),
   async "GET /v1/nodes"(exchange) {
     const { context } = exchange;
-    const nodes = await context.surveys.of({ name: context.space, id: context.group }).collect();
+    const nodes = await context.surveys.collect({ name: context.space, id: context.group });
     await reauthorize(exchange);
     return jsonResponse(context, noStore, { asked: context.node.id, nodes } satisfies Json<"nodes">);
   },
