@@ -1,6 +1,6 @@
 /** Detects a command that was sent to a node's peer port or etcd port instead of its client port. */
 import { defaultEndpoints } from "../../src/api/endpoints.ts";
-import { etcdPortError, exchange } from "../../src/client/http/exchange.ts";
+import { etcdPortError, probe } from "../../src/client/http/exchange.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";
 import { servicePortOffset } from "../../src/api/server_list.ts";
@@ -48,10 +48,11 @@ async function probeServicePort(endpoint: string): Promise<NodePorts | null> {
   const port = Number(portText);
   const service = `${host}:${port + servicePortOffset}`;
   if (port + servicePortOffset > 65_535) return null;
-  const limits = { headersTimeoutMs: probeTimeoutMsMax, totalTimeoutMs: probeTimeoutMsMax };
-  const pending = exchange(service, { method: "GET", path: "/api/status" }, limits);
-  const result = await Promise.race([pending, stallAwareTimeout(probeTimeoutMs)]);
-  const status = result?.kind === "answered" ? parseNodeReport(result.response.body) : null;
+  const response = await Promise.race([
+    probe(service, "/api/status", probeTimeoutMsMax),
+    stallAwareTimeout(probeTimeoutMs),
+  ]);
+  const status = response ? parseNodeReport(response.body) : null;
   const isMatch = status?.servers.some(
     ({ id, replicate }) => id === status.node_id && replicate.endsWith(`:${portText}`),
   );

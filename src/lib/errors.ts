@@ -96,7 +96,6 @@ const targetCauses = [
   "token_denied",
   "token_service_failed",
   "proxy_failed",
-  "certificate_refused",
 ] as const;
 
 /** Causes that a program can tell apart within one code. Code branches on these, never on a message. */

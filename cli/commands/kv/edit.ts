@@ -1,6 +1,6 @@
 /** Implements `proa kv edit`. The edited text is deleted only after it has been saved in the store. */
 import { spawn } from "node:child_process";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvCommand } from "./hints.ts";
 import { libraryClient } from "../../client/library.ts";
@@ -10,6 +10,7 @@ import { escapeBytes } from "../../output/escape.ts";
 import { exitStatusOf, shellLine, startedPid } from "../../process/process_group.ts";
 import { replace } from "../../../src/client/keys/update.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { orNull } from "../../../src/lib/system_errors.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 import { jsonLine } from "../../output/output.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
@@ -45,7 +46,7 @@ export async function edit(
     context.output.confirmation({ changed: true, revision }, `ok rev=${revision}`);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    writeFileSync(path, value);
+    orNull(() => truncateSync(path, value.length)); // drops the editor's newline; on a full disk, a rewrite would lose the text
     const put = kvCommand("put", request, [], [`@${path}`]);
     let hint = [`your text is kept in ${path} and can overwrite the key: `, put];
     if (isLargeValue(value) && (error.code === "TOO_LARGE" || value.length > commandHardLimits.valueBytesMax)) {
