@@ -22,9 +22,9 @@ export const groupsMutants: readonly Mutant[] = [
     },
   ),
   mutant("an image forgets the directory of spaces", {
-    file: "src/store/images/image_restorer.ts",
-    find: "this.state.spaces = Spaces.decode(new ByteReader(reader.bytes(length)));",
-    replace: "Spaces.decode(new ByteReader(reader.bytes(length)));",
+    file: "src/store/images/sections.ts",
+    find: "state.spaces = Spaces.decode(new ByteReader(bytes))",
+    replace: "Spaces.decode(new ByteReader(bytes))",
   }),
   mutant("node is removed before its spaces have moved", {
     file: "src/store/groups/removals.ts",

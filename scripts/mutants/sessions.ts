@@ -15,9 +15,9 @@ export const sessionsMutants: readonly Mutant[] = [
   mutant(
     "sessions are not in the snapshot",
     {
-      file: "src/store/images/image.ts",
-      find: "listSection(responsesSection, sessions.items(), writeStoredResponse)",
-      replace: "listSection(responsesSection, sessions.items().slice(0, 0), writeStoredResponse)",
+      file: "src/store/images/sections.ts",
+      find: "listOf(sessions.items(), writeStoredResponse)",
+      replace: "listOf(sessions.items().slice(0, 0), writeStoredResponse)",
     },
     {
       file: "src/store/images/image.ts",

@@ -8,8 +8,8 @@ export const usersMutants: readonly Mutant[] = [
     replace: "return this.enabled && stamp < this.revision - 1;",
   }),
   mutant("an image forgets the rules", {
-    file: "src/store/images/image_restorer.ts",
-    find: "this.state.rules = Rules.decode(new ByteReader(reader.bytes(length)));",
-    replace: "Rules.decode(new ByteReader(reader.bytes(length)));",
+    file: "src/store/images/sections.ts",
+    find: "state.rules = Rules.decode(new ByteReader(bytes))",
+    replace: "Rules.decode(new ByteReader(bytes))",
   }),
 ];

@@ -3,9 +3,7 @@
  * node (rule S7). Sections appear in ascending tag order, each exactly once. An unknown section is rejected, because
  * skipping it would produce a different state.
  *
- *     image        header, sections, end
- *     header       u32 magic, u32 format, u53 appliedIndex, u53 revision, u53 compactedRevision,
- *                  u53 session floor, u53 number of responses ever saved, u53 number of lease grants and renewals
+ *     image        {@link imageHeader}, sections, end
  *     section      u8 tag, u53 number of items, items
  *     1 settings   u8 number, u53 value, in the order of their numbers; history_age only if it is set
  *     2 keys       the live keys, in byte order: stamp, key, value
@@ -20,7 +18,7 @@
  *     7 rules      users and roles: u32 length, the encoding of src/auth/rules.ts
  *     8 spaces     the space directory: u32 length, the encoding of src/store/spaces.ts. Only from format 17 on
  *     9 records    u32 length, the encoding of src/store/records.ts. Only from format 18 on
- *    10 aliases    of leases: u53 id, i64 alias, u8 used, u53 end revision
+ *    10 aliases    of leases: see {@link storedAlias}
  *    11 compacted  the keys that the compacted revision changed: u32 length, key
  *    12 times      oldest first: u53 revision, u53 second (0: unknown). Only from format 19 on
  *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease
@@ -28,6 +26,7 @@
  */
 import type { ByteReader } from "../../lib/byte_reader.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { checked, codec, fields, mapped, u8, u32, u53, unused, type ValueOf } from "../../lib/codec.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import {
   keyBytesMax,
@@ -38,22 +37,8 @@ import {
   leaseAlias,
 } from "../../wire/mod.ts";
 import type { KeyLocation } from "../memory/mod.ts";
-import type { LeaseAlias } from "../lease_aliases.ts";
 import type { LeaseState } from "../leases.ts";
 import type { SessionItem } from "../sessions.ts";
-
-export interface ImageHeader {
-  /** The state's format; see {@link formatOf}. */
-  readonly format: number;
-  /** How many of {@link sections} follow. */
-  readonly sectionCount: number;
-  readonly appliedIndex: number;
-  readonly revision: number;
-  readonly compactedRevision: number;
-  readonly sessionFloor: number;
-  readonly savedCount: number;
-  readonly leaseCount: number;
-}
 
 /** The header of a stored response. The session name and the response follow it. */
 export interface ResponseHead extends Omit<SessionItem, "session" | "answer"> {
@@ -74,39 +59,6 @@ export interface ChangeHead {
   readonly revision: number;
 }
 
-/** The trailer of an image. */
-export interface ImageTrailer {
-  readonly itemCount: number;
-  readonly stateHash: string;
-}
-
-export const settingsSection = 1;
-export const keysSection = 2;
-export const changesSection = 3;
-export const responsesSection = 4;
-export const leasesSection = 5;
-export const levelSection = 6;
-export const rulesSection = 7;
-export const spacesSection = 8;
-export const recordsSection = 9;
-export const aliasesSection = 10;
-export const compactedKeysSection = 11;
-export const timesSection = 12;
-/** In encoding order. Each format contains a prefix of this list. */
-export const sections = [
-  settingsSection,
-  keysSection,
-  changesSection,
-  responsesSection,
-  leasesSection,
-  levelSection,
-  rulesSection,
-  spacesSection,
-  recordsSection,
-  aliasesSection,
-  compactedKeysSection,
-  timesSection,
-] as const;
 export const endSection = 255;
 
 export const imageHeaderBytes = 4 + 4 + 6 * 8;
@@ -116,27 +68,23 @@ export const versionMetadataBytes = 2 + 4 + 4 * 8;
 export const changeHeadBytes = 1 + 8;
 export const responseHeadBytes = 1 + 4 + 3 * 8;
 export const leaseBytes = 5 * 8 + 1;
-export const leaseAliasBytes = 3 * 8 + 1;
-export const levelBytes = 8;
-export const timeMarkBytes = 2 * 8;
-/** The length prefix of a variable-length item, such as the rules or the space directory. */
-export const lengthHeadBytes = 4;
+export const aliasBytes = 3 * 8 + 1;
 /** Between the tag and the checksum. */
 export const imageTrailerBytes = 8 + 8;
 
 /** "prim". Distinguishes an unrelated file from an image in an unknown format. */
 const magic = 0x7072696d;
 /**
- * The image format and the number of {@link sections} from each feature level on. Builds f3a0b72 and 157292b read only
- * the first format, and beb5d7d reads up to the second. A higher format number means that a newer build wrote the
+ * The image format from each feature level on; sections.ts has the sections of each. Builds f3a0b72 and 157292b read
+ * only the first format, and beb5d7d reads up to the second. A higher format number means that a newer build wrote the
  * image.
  */
 const formats = [
-  { level: 0, format: 2, sectionCount: 5 },
-  { level: featureLevels.users, format: 16, sectionCount: 7 },
-  { level: featureLevels.spaces, format: 17, sectionCount: 8 },
-  { level: featureLevels.records, format: 18, sectionCount: 11 },
-  { level: featureLevels.time, format: 19, sectionCount: 12 },
+  { level: 0, format: 2 },
+  { level: featureLevels.users, format: 16 },
+  { level: featureLevels.spaces, format: 17 },
+  { level: featureLevels.records, format: 18 },
+  { level: featureLevels.time, format: 19 },
 ] as const;
 
 /** The oldest format that supports the cluster's agreed feature level. */
@@ -144,44 +92,36 @@ export function formatOf(agreedLevel: number): number {
   return (formats.findLast(({ level }) => level <= agreedLevel) ?? formats[0]).format;
 }
 
-/** The number of {@link sections} in this format. Throws {@link CorruptError} for an unknown format. */
-export function sectionCountOf(format: number): number {
-  const known = formats.find((candidate) => candidate.format === format);
-  if (known !== undefined) return known.sectionCount;
-  throw new CorruptError(
-    `the snapshot has format ${format}, but this version of proa supports only ${formatOf(supportedLevel)}`,
-  );
+/** The feature level that introduced this format, which must be known. */
+export function levelOfFormat(format: number): number {
+  return formats.find((known) => known.format === format)?.level ?? 0;
+}
+
+function unknownFormat(format: number): string | null {
+  if (formats.some((known) => known.format === format)) return null;
+  return `the snapshot has format ${format}, but this version of proa supports only ${formatOf(supportedLevel)}`;
 }
 
 const flagDelete = 1;
 const flagReplacedNothing = 2;
 
-export function writeImageHeader(writer: ByteWriter, header: Omit<ImageHeader, "sectionCount">): void {
-  writer.u32(magic);
-  writer.u32(header.format);
-  writer.u53(header.appliedIndex);
-  writer.u53(header.revision);
-  writer.u53(header.compactedRevision);
-  writer.u53(header.sessionFloor);
-  writer.u53(header.savedCount);
-  writer.u53(header.leaseCount);
-}
-
-/** Throws {@link CorruptError}. */
-export function readImageHeader(reader: ByteReader): ImageHeader {
-  if (reader.u32() !== magic) throw new CorruptError("not a key-value snapshot");
-  const format = reader.u32();
-  return {
-    format,
-    sectionCount: sectionCountOf(format),
-    appliedIndex: reader.u53(),
-    revision: reader.u53(),
-    compactedRevision: reader.u53(),
-    sessionFloor: reader.u53(),
-    savedCount: reader.u53(),
-    leaseCount: reader.u53(),
-  };
-}
+export type ImageHeader = ValueOf<typeof imageHeader>;
+export const imageHeader = fields({
+  magic: unused(
+    checked(u32, (found) => (found === magic ? null : "not a key-value snapshot")),
+    magic,
+  ),
+  /** See {@link formatOf}. */
+  format: checked(u32, unknownFormat),
+  appliedIndex: u53,
+  revision: u53,
+  compactedRevision: u53,
+  sessionFloor: u53,
+  /** The number of responses ever saved. */
+  savedCount: u53,
+  /** The number of lease grants and renewals. */
+  leaseCount: u53,
+});
 
 /** Appends a version: its stamp, key and value. */
 export function writeVersion(writer: ByteWriter, key: KeyLocation, state: StoredState): void {
@@ -283,27 +223,17 @@ export function readLeaseState(reader: ByteReader): LeaseState {
   return { ...numbers, ...counts, bound: kind === 1, restarts: kind === 2 };
 }
 
-export function writeLeaseAlias(writer: ByteWriter, { id, alias, isUsed, endRevision }: LeaseAlias): void {
-  writer.u53(id);
-  leaseAlias.write(writer, alias);
-  writer.u8(isUsed ? 1 : 0);
-  writer.u53(endRevision);
-}
+export const storedAlias = fields({
+  id: u53,
+  alias: leaseAlias,
+  isUsed: mapped(u8, (flag) => flag === 1, Number),
+  endRevision: u53,
+});
 
-export function readLeaseAlias(reader: ByteReader): LeaseAlias {
-  return { id: reader.u53(), alias: leaseAlias.read(reader), isUsed: reader.u8() === 1, endRevision: reader.u53() };
-}
+/** 16 hexadecimal digits in eight bytes. */
+const stateHash = codec<string>(
+  (writer, hash) => writer.bytes(Buffer.from(hash, "hex")),
+  (reader) => Buffer.from(reader.bytes(8)).toString("hex"),
+);
 
-export function writeImageTrailer(writer: ByteWriter, { itemCount, stateHash }: ImageTrailer): void {
-  writer.u53(itemCount);
-  writer.u32(parseInt(stateHash.slice(0, 8), 16));
-  writer.u32(parseInt(stateHash.slice(8), 16));
-}
-
-export function readImageTrailer(reader: ByteReader): ImageTrailer {
-  return { itemCount: reader.u53(), stateHash: hex(reader.u32()) + hex(reader.u32()) };
-}
-
-function hex(word: number): string {
-  return word.toString(16).padStart(8, "0");
-}
+export const imageTrailer = fields({ itemCount: u53, stateHash });

@@ -1,0 +1,304 @@
+/**
+ * Defines each section of an image: how it is captured from a store, and how it is restored into one. A section's tag
+ * is its position in {@link sections}, from 1. image_codec.ts describes the format.
+ */
+import { Rules } from "../../auth/rules.ts";
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { u53 } from "../../lib/codec.ts";
+import { CorruptError } from "../../lib/errors.ts";
+import {
+  decodeSettings,
+  defaultSettings,
+  featureLevels,
+  keyBytes,
+  keyText,
+  storedSettings,
+  supportedLevel,
+  writeSettings,
+} from "../../wire/mod.ts";
+import { Records } from "../records.ts";
+import { Spaces } from "../spaces.ts";
+import type { StoreState } from "../store_state.ts";
+import {
+  aliasBytes,
+  type ChangeHead,
+  changeHeadBytes,
+  type ImageHeader,
+  leaseBytes,
+  levelOfFormat,
+  newVersionMetadata,
+  readChangeHead,
+  readLeaseState,
+  readResponseHead,
+  readVersionMetadata,
+  type ResponseHead,
+  responseHeadBytes,
+  settingBytes,
+  storedAlias,
+  versionMetadataBytes,
+  writeChange,
+  writeLeaseState,
+  writeStoredResponse,
+  writeVersion,
+} from "./image_codec.ts";
+import type { VersionSink } from "./restored_versions.ts";
+
+/** A section that is being written. */
+export interface SectionWriter {
+  /** How many items it holds. */
+  readonly count: number;
+  /** Appends items until none is left or `isFull` returns true. Returns whether the section is complete. */
+  readonly write: (writer: ByteWriter, isFull: () => boolean) => boolean;
+  /** Releases the section's resources. Idempotent. */
+  readonly close?: () => void;
+}
+
+/** Decodes the items of a section. Each item has a fixed-length head and a variable-length rest. */
+export interface ItemDecoder {
+  readonly headBytes: number;
+  /** Returns the length of the rest. */
+  readonly decodeHead: (reader: ByteReader) => number;
+  readonly decodeBody: (reader: ByteReader) => void;
+  /** Called after the last item. */
+  readonly end?: (() => void) | undefined;
+}
+
+/** Where a section of `count` items is restored to. */
+interface Destination {
+  readonly state: StoreState;
+  readonly versions: VersionSink;
+  readonly header: ImageHeader;
+  readonly count: number;
+}
+
+export interface Section {
+  /** The feature level from which images have the section. That level must have a format in image_codec.ts. */
+  readonly level: number;
+  /** The writer is not affected by entries that are applied later. */
+  readonly capture: (state: StoreState) => SectionWriter;
+  /** The decoder throws {@link CorruptError}. */
+  readonly restore: (destination: Destination) => ItemDecoder;
+}
+
+const sections: readonly Section[] = [
+  { level: 0, capture: captureSettings, restore: restoreSettings },
+  { level: 0, capture: captureKeys, restore: restoreKeys },
+  { level: 0, capture: captureChanges, restore: restoreChanges },
+  {
+    level: 0,
+    capture: ({ sessions }) => listOf(sessions.items(), writeStoredResponse),
+    restore: restoreResponses,
+  },
+  { level: 0, capture: ({ keys }) => listOf(keys.leases.items(), writeLeaseState), restore: restoreLeases },
+  { level: featureLevels.users, capture: ({ level }) => listOf([level], u53.write), restore: restoreLevel },
+  {
+    level: featureLevels.users,
+    capture: captureRules,
+    restore: ({ state }) => sizedItems((bytes) => (state.rules = Rules.decode(new ByteReader(bytes)))),
+  },
+  {
+    level: featureLevels.spaces,
+    capture: ({ spaces }) => listOf([spaces.encode()], writeSized),
+    restore: ({ state }) => sizedItems((bytes) => (state.spaces = Spaces.decode(new ByteReader(bytes)))),
+  },
+  {
+    level: featureLevels.records,
+    capture: ({ records }) => listOf([records.encode()], writeSized),
+    restore: ({ state }) => sizedItems((bytes) => (state.records = Records.decode(new ByteReader(bytes)))),
+  },
+  {
+    level: featureLevels.etcd,
+    capture: ({ keys }) => listOf(keys.leases.aliases.items(), storedAlias.write),
+    restore: ({ state: { keys } }) =>
+      fixedItems(aliasBytes, (reader) => keys.leases.aliases.set(storedAlias.read(reader))),
+  },
+  {
+    level: featureLevels.etcd,
+    capture: ({ keys }) => listOf(keys.compactedKeys.keys, (writer, key) => writeSized(writer, keyBytes(key))),
+    restore: ({ state }) => sizedItems((key) => state.keys.compactedKeys.add(key)),
+  },
+  { level: featureLevels.time, capture: captureTimes, restore: restoreTimes },
+];
+
+/** The sections of an image in this format, in encoding order. */
+export function sectionsOf(format: number): readonly Section[] {
+  const formatLevel = levelOfFormat(format);
+  return sections.filter(({ level }) => level <= formatLevel);
+}
+
+function captureSettings({ settings }: StoreState): SectionWriter {
+  const stored = storedSettings(settings);
+  return { ...listOf([stored], writeSettings), count: Object.keys(stored).length };
+}
+
+function restoreSettings({ state, count }: Destination): ItemDecoder {
+  const [min, max] = [Object.keys(storedSettings(defaultSettings)).length, Object.keys(defaultSettings).length];
+  if (count < min || count > max) throw new CorruptError(`${count} settings, not ${min} to ${max}`);
+  const stored = new ByteWriter();
+  return fixedItems(
+    settingBytes,
+    (reader) => stored.bytes(reader.bytes(settingBytes)),
+    () => (state.settings = { ...state.settings, ...decodeSettings(stored.peek()) }),
+  );
+}
+
+function captureKeys({ keys }: StoreState): SectionWriter {
+  const { table, versions } = keys;
+  const view = keys.view();
+  const write = (writer: ByteWriter, isFull: () => boolean): boolean =>
+    view.visit((row) => {
+      writeVersion(writer, table.location(versions.rows.key(row)), versions.show(row));
+      return !isFull();
+    });
+  return { count: view.keyCount, write, close: () => view.close() };
+}
+
+function restoreKeys({ state: { keys }, versions, header }: Destination): ItemDecoder {
+  const metadata = newVersionMetadata();
+  return {
+    headBytes: versionMetadataBytes,
+    decodeHead: (reader) => readVersionMetadata(reader, metadata),
+    decodeBody: (reader) => {
+      const bytes = reader.bytes(metadata.keyLength);
+      if (metadata.modRevision > keys.revision) throw new CorruptError("a key is newer than the snapshot");
+      if (metadata.version === 0) throw new CorruptError("the snapshot holds a nonexistent key");
+      versions.addKey(bytes, metadata, reader.bytes(metadata.valueLength));
+    },
+    end: () => versions.endKeys(header.compactedRevision),
+  };
+}
+
+function captureChanges({ keys }: StoreState): SectionWriter {
+  const { table, versions } = keys;
+  const view = keys.historyView();
+  const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
+    while (view.length > 0 && !isFull()) {
+      view.visitNewest((change, replaced) => {
+        writeChange(writer, table.location(versions.rows.key(change)), {
+          revision: versions.rows.modRevision(change),
+          isDelete: versions.isTombstone(change),
+          replaced: keys.show(replaced),
+        });
+      });
+    }
+    return view.length === 0;
+  };
+  return { count: view.length, write, close: () => view.close() };
+}
+
+function restoreChanges({ versions, header: { compactedRevision } }: Destination): ItemDecoder {
+  const metadata = newVersionMetadata();
+  let change: ChangeHead = { isDelete: false, replacedNothing: true, revision: 0 };
+  return {
+    headBytes: changeHeadBytes + versionMetadataBytes,
+    decodeHead: (reader) => {
+      change = readChangeHead(reader);
+      return readVersionMetadata(reader, metadata);
+    },
+    decodeBody: (reader) => {
+      if (change.revision <= compactedRevision) throw new CorruptError("the snapshot holds a compacted change");
+      const key = reader.bytes(metadata.keyLength);
+      const value = reader.bytes(metadata.valueLength);
+      versions.addOlder(key, change, change.replacedNothing ? null : { metadata, value });
+    },
+    end: () => versions.finish(compactedRevision),
+  };
+}
+
+function restoreResponses({ state: { sessions }, header }: Destination): ItemDecoder {
+  let head: ResponseHead = { sessionLength: 0, responseLength: 0, born: 0, seq: 0, evictedSeq: 0 };
+  return {
+    headBytes: responseHeadBytes,
+    decodeHead: (reader) => {
+      head = readResponseHead(reader);
+      return head.sessionLength + head.responseLength;
+    },
+    decodeBody: (reader) => {
+      const { sessionLength, responseLength, ...id } = head;
+      const session = keyText(reader.bytes(sessionLength));
+      sessions.restore({ ...id, session, answer: reader.bytes(responseLength).slice() });
+    },
+    end: () => sessions.restoreCounts({ floor: header.sessionFloor, saved: header.savedCount }),
+  };
+}
+
+function restoreLeases({ state, header: { leaseCount } }: Destination): ItemDecoder {
+  const { leases } = state.keys;
+  return fixedItems(
+    leaseBytes,
+    (reader) => {
+      const lease = readLeaseState(reader);
+      if (lease.renewal > leaseCount || !leases.restore(lease))
+        throw new CorruptError("the snapshot holds an invalid lease");
+    },
+    () => {
+      if (!leases.restoreCount(leaseCount)) throw new CorruptError("a key in the snapshot refers to a missing lease");
+    },
+  );
+}
+
+function restoreLevel({ state }: Destination): ItemDecoder {
+  return fixedItems(
+    8,
+    (reader) => {
+      state.level = reader.u53();
+      if (state.level > supportedLevel) throw new CorruptError("the snapshot requires a newer proa");
+    },
+    () => {
+      if (state.level === 0) throw new CorruptError("the snapshot has no feature level");
+    },
+  );
+}
+
+function captureRules({ rules }: StoreState): SectionWriter {
+  const head = (writer: ByteWriter): void => writer.u32(rules.checksum.length);
+  // The policy is a single item of the image, but may be too large for one slice.
+  return { ...listOf([head, ...rules.encoders()], (writer, write) => write(writer)), count: 1 };
+}
+
+function captureTimes({ keys }: StoreState): SectionWriter {
+  const numbers = keys.times.copy();
+  return { ...listOf(numbers, u53.write), count: numbers.length / 2 };
+}
+
+function restoreTimes({ state: { keys } }: Destination): ItemDecoder {
+  return fixedItems(2 * 8, (reader) => {
+    const mark = { revision: reader.u53(), second: reader.u53() };
+    if (mark.revision > keys.revision + 1 || !keys.times.restore(mark))
+      throw new CorruptError("the times in the snapshot are out of order");
+  });
+}
+
+/** A section of immutable items. */
+function listOf<Item>(items: ArrayLike<Item>, writeItem: (writer: ByteWriter, item: Item) => void): SectionWriter {
+  let next = 0;
+  const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
+    for (let item = items[next]; item !== undefined && !isFull(); item = items[next]) {
+      writeItem(writer, item);
+      next++;
+    }
+    return next === items.length;
+  };
+  return { count: items.length, write };
+}
+
+/** Items that all have the size `bytes`. */
+function fixedItems(bytes: number, decodeBody: (reader: ByteReader) => void, end?: () => void): ItemDecoder {
+  return { headBytes: 0, decodeHead: () => bytes, decodeBody, end };
+}
+
+function writeSized(writer: ByteWriter, bytes: Uint8Array): void {
+  writer.u32(bytes.length);
+  writer.bytes(bytes);
+}
+
+/** Items that {@link writeSized} wrote. `decode` gets a view. */
+function sizedItems(decode: (bytes: Uint8Array) => void): ItemDecoder {
+  let length = 0;
+  return {
+    headBytes: 4,
+    decodeHead: (reader) => (length = reader.u32()),
+    decodeBody: (reader) => decode(reader.bytes(length)),
+  };
+}
