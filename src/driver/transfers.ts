@@ -4,7 +4,6 @@ import type { TransferOutcome } from "./outcomes.ts";
 import { rejectAsNonLeader } from "./rejections.ts";
 
 interface PendingTransfer {
-  readonly from: NodeId;
   readonly term: Term;
   readonly deadline: Millis;
   readonly done: (outcome: TransferOutcome) => void;
@@ -17,11 +16,11 @@ export class Transfers {
 
   /** Starts a transfer to `to`, or to the most caught-up voter if it is null. */
   start(to: NodeId | null, now: Millis, done: (outcome: TransferOutcome) => void): void {
-    const { id, term } = this.raft.view;
+    const { term } = this.raft.view;
     const start = this.raft.transferLeader(to, now);
     if (start.ok) {
       // The core gives up after one timeout; the target may by then be in an election that takes another.
-      this.waiting.push({ from: id, term, deadline: now + 2 * this.raft.view.campaignMs, done });
+      this.waiting.push({ term, deadline: now + 2 * this.raft.view.campaignMs, done });
     } else if (start.reason === "notLeader") done(rejectAsNonLeader(this.raft.view));
     else done({ kind: "refused", reason: start.reason });
   }

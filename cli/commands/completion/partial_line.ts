@@ -16,8 +16,6 @@ export interface ValueSlot {
 export interface PartialLine {
   /** The words that name the command, as far as they are typed. */
   readonly path: readonly string[];
-  /** The command that they name; null for a group or an unknown command. */
-  readonly command: CommandOutline | null;
   /** The argument or option that the last word can be a value of, or null. */
   readonly slot: ValueSlot | null;
   /** Whether the preceding option requires the last word as its value. */
@@ -62,7 +60,6 @@ export function parsePartialLine(words: readonly string[], table: readonly Comma
       : slotOfArgument(command, positionals.length);
   return {
     path,
-    command,
     slot,
     isOptionValue: pendingOption !== null,
     hasArguments: positionals.length > 0,

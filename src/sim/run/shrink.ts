@@ -13,8 +13,6 @@ export type RunSize = Required<Omit<PlanOverrides, "powerCutAtWrite">> & Pick<Pl
 export interface ShrinkResult {
   readonly overrides: RunSize;
   readonly result: RunResult;
-  /** How many runs were tried. */
-  readonly runs: number;
 }
 
 /** How many other seeds are tried for each smaller size. */
@@ -24,7 +22,7 @@ const runsMax = 3000;
 
 /** The smallest run that the search finds with the same failure as `failed`, which must have failed. */
 export async function shrink(failed: RunResult): Promise<ShrinkResult> {
-  let best: ShrinkResult = { overrides: overridesOf(failed), result: failed, runs: 0 };
+  let best: ShrinkResult = { overrides: overridesOf(failed), result: failed };
   let runs = 0;
   for (let wasReduced = true; wasReduced;) {
     wasReduced = false;
@@ -33,14 +31,14 @@ export async function shrink(failed: RunResult): Promise<ShrinkResult> {
         runs++;
         const result = await runInMode(best.result.plan.seed + offset, overrides);
         if (result.failure === null || result.failure.invariant !== failed.failure?.invariant) continue;
-        best = { overrides, result, runs };
+        best = { overrides, result };
         wasReduced = true;
         break;
       }
       if (wasReduced) break;
     }
   }
-  return { ...best, runs };
+  return best;
 }
 
 function overridesOf({ plan }: RunResult): RunSize {
