@@ -1,5 +1,5 @@
 /** Builds the HTTP request for a route of the table. The library, the commands, the dashboard and peers all use it. */
-import type { RouteName } from "./routes.ts";
+import type { AnyRouteName } from "./routes.ts";
 import type { RouteInput, ExpectedRevision } from "./types.ts";
 import { percentEncode } from "../lib/key_text.ts";
 
@@ -23,7 +23,7 @@ interface AnyInput {
   readonly body?: unknown;
 }
 
-export function requestOf<R extends RouteName>(route: R, input: RouteInput<R>): ApiRequest {
+export function requestOf<R extends AnyRouteName>(route: R, input: RouteInput<R>): ApiRequest {
   const [method, template] = route.split(" ") as [ApiRequest["method"], string];
   const { name = "", query = {}, expected, body } = input as AnyInput;
   const parameters = Object.entries(query).flatMap(([key, value]) =>

@@ -48,6 +48,12 @@ export function positive(description: string, max = Number.MAX_SAFE_INTEGER): Pa
   };
 }
 
+export function integer(description: string): Parameter<number> {
+  const parse = (encoded: string): number | undefined =>
+    Number.isSafeInteger(Number(encoded)) ? Number(encoded) : undefined;
+  return { description, schema: { type: "integer" }, expected: "an integer", parse };
+}
+
 export function choice<const Value extends string>(description: string, ...values: readonly Value[]): Parameter<Value> {
   return {
     description,

@@ -257,6 +257,12 @@ export const machine = z.object({
   sync_ms: z.number().nullable().describe("with sync=true: the latency of a small disk write, capped at 1500"),
 });
 
+export const stateHash = z.object({
+  index: number.describe("the index of the hash; without one, the index that the replica has reached"),
+  sequence: number,
+  hash: text.nullable().describe("null if the replica was past the index, did not reach it, or did not finish in time"),
+});
+
 export const compactResult = z.object({ revision: number, compacted_revision: number });
 export const levelResult = z.object({ agreed: number });
 

@@ -2,7 +2,7 @@
  * The route table of the service port, keyed by method and path. Dispatch, the OpenAPI document and the types of all
  * handlers and clients are derived from it.
  */
-import { choice, consistency, flag, positive, text } from "./parameters.ts";
+import { choice, consistency, flag, positive, text, integer } from "./parameters.ts";
 import type { RouteDefinition } from "./route_definition.ts";
 import { keyRoutes } from "./key_routes.ts";
 
@@ -383,3 +383,18 @@ export const apiRoutes = {
 } as const satisfies Record<string, RouteDefinition>;
 
 export type RouteName = keyof typeof apiRoutes;
+
+/** A replica of `proa/raft` serves some of the routes above, and these. */
+export const replicaRoutes = {
+  "GET /v1/status": apiRoutes["GET /api/status"],
+  "GET /v1/hash": {
+    summary: "Hash the state of the replica at a log index",
+    needs: "root",
+    query: { index: integer("an index that the replica has not applied yet") },
+    response: "stateHash",
+  },
+} as const satisfies Record<string, RouteDefinition>;
+
+export const allRoutes = { ...apiRoutes, ...replicaRoutes };
+
+export type AnyRouteName = keyof typeof allRoutes;

@@ -1,12 +1,13 @@
 /** Defines a typed operation once for all protocols, with its permission, its audit event and the node that runs it. */
 import { ProaError } from "../lib/errors.ts";
-import { parseJson } from "../lib/json.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { auditChange } from "./access/audit.ts";
 import type { AuditEvent } from "./access/audit_events.ts";
 import { type Call, type Check, confirmPolicy, deny, ensureAllowed } from "./call.ts";
 import { rejectionError } from "./errors.ts";
 import type { AccessRequirement } from "../api/route_definition.ts";
+import type { ApiRequest } from "../api/build_request.ts";
+import { resultOf } from "./routing/peer_http.ts";
 
 export interface OperationDefinition<Input, Output> {
   /** Completes "Cannot …" in error messages. */
@@ -19,7 +20,7 @@ export interface OperationDefinition<Input, Output> {
    * For operations that run on the leader: the equivalent `POST` request, whose response must be `Output` as JSON. The
    * router sends it if this node does not host the space, or if `run` throws NOT_LEADER.
    */
-  readonly forward?: (input: Input) => { readonly path: string; readonly body: unknown };
+  readonly forward?: (input: Input) => ApiRequest;
   readonly run: (call: Call, input: Input) => Promise<Output>;
 }
 
@@ -66,26 +67,15 @@ async function route<Input, Output>(
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "NOT_LEADER" || forwardedTo === "leader") throw error;
   }
-  const { path, body } = forward(input);
-  const json = new TextEncoder().encode(JSON.stringify(body));
   const { rules } = access;
-  const response = await router.forward({
-    action,
-    group,
-    caller,
-    deadline,
-    forwardedTo,
-    method: "POST",
-    path,
-    body: json,
-  });
+  const response = await router.forward({ ...forward(input), action, group, caller, deadline, forwardedTo });
   // The other node rejects the delegation token if it has applied a new secret before this node.
   if (response.error?.code === "UNAUTHORIZED") {
     await access.catchUp();
     if (access.rules !== rules) return route(definition, call, input);
   }
   if (response.error !== null) throw deny(call, response.error);
-  return (response.body instanceof Uint8Array ? parseJson(response.body) : null) as Output;
+  return resultOf(response) as Output;
 }
 
 async function audited<T>(

@@ -3,8 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ReplicaHash } from "../../../src/doctor/examination.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
-import { isRecord, parseJson } from "../../../src/lib/json.ts";
-import type { StateHash } from "../../../src/server/replica/state_access.ts";
 
 const attemptsMax = 4;
 /** The pause between the two samples that show how fast the log grows. Milliseconds. */
@@ -21,17 +19,11 @@ export async function hashReplicas(
   const ask = async (index: number): Promise<readonly ReplicaHash[]> => {
     const timeoutMs = Math.min(nodeTimeoutMsMax, Math.floor(deadline - performance.now()) - marginMs);
     if (timeoutMs < 1) return [];
-    const request = {
-      method: "GET",
-      path: `/v1/hash?index=${index}`,
-      headers: { "x-proa-timeout-ms": String(timeoutMs) },
-    } as const;
+    const input = { query: { index }, headers: { "x-proa-timeout-ms": String(timeoutMs) } };
     const responses = await Promise.all(
       [...endpoints].map(async ([id, endpoint]) => {
-        const result = await client.ask(endpoint, request, timeoutMs + marginMs);
-        const json =
-          result.kind === "answered" && result.response.status === 200 ? parseJson(result.response.body) : null;
-        return isRecord(json) ? [{ ...(json as unknown as StateHash), id }] : [];
+        const hash = await client.tryCall(endpoint, "GET /v1/hash", input, timeoutMs + marginMs);
+        return hash === null ? [] : [{ ...hash, id }];
       }),
     );
     return responses.flat();

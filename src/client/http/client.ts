@@ -13,7 +13,7 @@ import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
 import type { Security } from "../security.ts";
 import { type ClusterChoice, clusterHeader } from "../cluster_choice.ts";
-import type { RouteName } from "../../api/routes.ts";
+import type { RouteName, AnyRouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { jsonBody } from "./response_fields.ts";
@@ -125,7 +125,7 @@ export class HttpClient {
   }
 
   /** Sends such a request to one endpoint, once. Null unless it succeeds. */
-  async tryCall<R extends RouteName>(
+  async tryCall<R extends AnyRouteName>(
     endpoint: string,
     route: R,
     input: RouteInput<R>,

@@ -13,12 +13,16 @@ import { defaultServiceLimits as limits } from "../../service/limits.ts";
 import { expose } from "../../service/metrics/exposition.ts";
 import { replicaMetrics } from "../../service/metrics/table.ts";
 import { BodyReceiver } from "../../service/request_bodies.ts";
-import { type ReplicaAdmin, forwardedHeader } from "./admin.ts";
+import type { ReplicaAdmin, AdminAttempt } from "./admin.ts";
 import { contentTypes, statusOf } from "../../api/http.ts";
 import { clusterHeader } from "../../client/cluster_choice.ts";
 import type { StateAccess } from "./state_access.ts";
 import { isLoopback } from "../../transport/mod.ts";
 import { chunkedHeaders } from "../../protocols/rest/request/responses.ts";
+import { bindHandlers, type Received } from "../../protocols/rest/request/handlers.ts";
+import { replicaParameterError } from "../../protocols/rest/request/target.ts";
+import { replicaRoutes } from "../../api/routes.ts";
+import { forwardTargetOf } from "../../service/routing/peer_http.ts";
 
 export interface AdminPortOptions {
   readonly node: MachineNode;
@@ -35,7 +39,32 @@ const connectionsMax = 128;
 
 export class AdminPort {
   private readonly origins: OriginCheck;
-  private readonly bodies = new BodyReceiver(systemClock, limits);
+  private readonly context = { bodies: new BodyReceiver(systemClock, limits), limits };
+
+  /** The rows of the route table that a replica serves. */
+  private readonly handlers: Readonly<Record<string, (received: Received) => Promise<ServerResponse>>> = bindHandlers(
+    {
+      "GET /livez": () => ({ ok: true }) as const,
+      "GET /readyz": () => this.readiness(),
+      "GET /api/status": () => this.status(),
+      "GET /v1/status": () => this.status(),
+      "GET /metrics": () => this.respond(200, this.metrics(), { "content-type": contentTypes.prometheus }),
+      "GET /v1/members": () => {
+        const { leader, members, servers, removed } = this.options.node.status();
+        if (removed) throw new ProaError("REMOVED", "This replica was removed from the cluster");
+        return { leader, ...members, servers };
+      },
+      "POST /v1/members": (received, { body }) => this.options.admin.changeMembers(body, attemptOf(received)),
+      "POST /v1/leader/transfer": (received, { body }) => this.options.admin.transfer(body, attemptOf(received)),
+      "GET /v1/snapshot": ({ request }, { query }) => this.backup(query.consistency ?? "linearizable", request),
+      "GET /v1/hash": ({ request, deadline }, { query: { index } }) => {
+        this.checkStateAccess(request);
+        if (index === undefined) throw replicaParameterError("index", replicaRoutes["GET /v1/hash"].query.index);
+        return this.options.state.hashAt(index, deadline);
+      },
+    },
+    { json: (_: Received, value) => this.json(200, value), isReplica: true },
+  );
 
   constructor(private readonly options: AdminPortOptions) {
     this.origins = new OriginCheck({ ...options, servers: () => options.node.servers });
@@ -60,47 +89,30 @@ export class AdminPort {
   }
 
   private async route(request: ServerRequest): Promise<ServerResponse> {
-    const { node, admin, tls } = this.options;
-    const { method, headers } = request;
-    const { pathname: path = "", searchParams: query } = URL.parse(request.url) ?? {};
-    this.origins.check(headers);
+    const { tls } = this.options;
+    const { pathname: path = "", search = "" } = URL.parse(request.url) ?? {};
+    this.origins.check(request.headers);
     if (tls !== null) checkClient(request.client, path, tls);
-    if (method === "POST" && (path === "/v1/members" || path === "/v1/leader/transfer")) {
-      const deadline = systemClock.now() + timeoutOf(headers, limits);
-      const bodyRequest = { action: "read the request", what: "the body", bytesMax: limits.jsonBytesMax, deadline };
-      const body = await this.bodies.receive(request, bodyRequest);
-      return this.json(200, await admin.run({ path, body, deadline, mayForward: !headers.has(forwardedHeader) }));
-    }
-    switch (method === "GET" || method === "HEAD" ? path : "") {
-      case "/livez":
-        return this.json(200, { ok: true });
-      case "/readyz":
-        return this.readiness();
-      case "/api/status":
-      case "/v1/status":
-        return this.json(200, { ...statusJson(node.status()), exact_values: node.group.machine.hasExactValues });
-      case "/v1/members": {
-        const { leader, members, servers, removed } = node.status();
-        if (removed) throw new ProaError("REMOVED", "This replica was removed from the cluster");
-        return this.json(200, { leader, ...members, servers });
-      }
-      case "/metrics":
-        return this.respond(200, this.metrics(), { "content-type": contentTypes.prometheus });
-      case "/v1/snapshot":
-        this.checkStateAccess(request);
-        return this.backup(query?.get("consistency") ?? "linearizable", request);
-      case "/v1/hash": {
-        this.checkStateAccess(request);
-        const index = Number(query?.get("index") ?? NaN);
-        if (!Number.isSafeInteger(index))
-          throw new ProaError("INVALID_REQUEST", "The parameter index must be an integer");
-        return this.json(200, await this.options.state.hashAt(index, systemClock.now() + timeoutOf(headers, limits)));
-      }
-      default:
-        throw new ProaError("INVALID_REQUEST", "This node is a proa/raft replica, not a key-value store", {
-          hint: "replicas support only status, health checks, metrics, backups, membership changes and leadership transfer",
-        });
-    }
+    const handler = this.handlers[`${request.method === "HEAD" ? "GET" : request.method} ${path}`];
+    if (handler === undefined)
+      throw new ProaError("INVALID_REQUEST", "This node is a proa/raft replica, not a key-value store", {
+        hint: "replicas support only status, health checks, metrics, backups, membership changes and leadership transfer",
+      });
+    const receivedAt = systemClock.now();
+    return handler({
+      context: this.context,
+      request,
+      target: { path, query: search.slice(1) },
+      // Only the routes that wait check the header.
+      get deadline() {
+        return receivedAt + timeoutOf(request.headers, limits);
+      },
+    });
+  }
+
+  private status(): ServerResponse {
+    const { node } = this.options;
+    return this.json(200, { ...statusJson(node.status()), exact_values: node.group.machine.hasExactValues });
   }
 
   /** Without protection, any client could obtain the state anyway, by adding a replica. */
@@ -117,11 +129,10 @@ export class AdminPort {
     );
   }
 
-  private async backup(consistency: string, { headers, method }: ServerRequest): Promise<ServerResponse> {
-    if (consistency !== "linearizable" && consistency !== "stale")
-      throw new ProaError("INVALID_REQUEST", "The parameter consistency must be linearizable or stale");
-    if (method === "HEAD") return this.respond(200, "", { "content-type": "application/octet-stream" });
-    const timeoutMs = 0.8 * timeoutOf(headers, limits); // a refusal must arrive before the client gives up
+  private async backup(consistency: "linearizable" | "stale", request: ServerRequest): Promise<ServerResponse> {
+    this.checkStateAccess(request);
+    if (request.method === "HEAD") return this.respond(200, "", { "content-type": "application/octet-stream" });
+    const timeoutMs = 0.8 * timeoutOf(request.headers, limits); // a refusal must arrive before the client gives up
     const { backup } = await this.options.state.openBackup({ consistency, timeoutMs });
     return this.respond(200, backup.stream(), {
       "content-type": "application/octet-stream",
@@ -180,4 +191,9 @@ export class AdminPort {
       headers: { ...view, ...(tls !== null && { [tlsHeader]: "yes" }), ...headers },
     });
   }
+}
+
+/** A forwarded request is not forwarded again (rule C4). */
+function attemptOf({ request, deadline }: Received): AdminAttempt {
+  return { deadline, mayForward: forwardTargetOf(request.headers) === undefined };
 }

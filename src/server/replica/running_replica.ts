@@ -110,7 +110,7 @@ export class RunningReplica implements Replica {
   }
 
   async transferLeadership(to?: number, options: AdminOptions = {}): Promise<number> {
-    return (await this.admin.retry("/v1/leader/transfer", { to }, this.deadlineOf(options))).to;
+    return (await this.admin.retry("POST /v1/leader/transfer", { to }, this.deadlineOf(options))).to;
   }
 
   async addLearner(server: string, options: AdminOptions = {}): Promise<Members> {
@@ -142,7 +142,7 @@ export class RunningReplica implements Replica {
   }
 
   private async change(body: object, options: AdminOptions): Promise<Members> {
-    return structuredClone((await this.admin.retry("/v1/members", body, this.deadlineOf(options))).after);
+    return structuredClone((await this.admin.retry("POST /v1/members", body, this.deadlineOf(options))).after);
   }
 
   private deadlineOf(options: AdminOptions): number {

@@ -17,12 +17,12 @@ import { RunningReplica } from "./running_replica.ts";
 import type { Replica, ReplicaOptions } from "./types.ts";
 import { startServer, type NodeParts, type AttachedApplication } from "../startup.ts";
 import { ReplicaAdmin } from "./admin.ts";
-import { PeerApi } from "../../service/routing/peer_api.ts";
 import { startOptionsOf } from "../library_options.ts";
 import { readEndpoint } from "../../api/endpoints.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
 import { StateAccess } from "./state_access.ts";
 import { ValueEncoding } from "./value_encoding.ts";
+import { PeerHttp } from "../../service/routing/peer_http.ts";
 
 const optionNames = [
   "id",
@@ -139,7 +139,14 @@ function attachMachine(
       followMember,
     }) {
       const security = secure?.service.security ?? plainHttp;
-      const admin = new ReplicaAdmin(node, security, followMember);
+      const peers = new PeerHttp({
+        platform: systemPlatform,
+        clock: systemClock,
+        security,
+        links: null,
+        access: { headersFor: () => ({}) },
+      });
+      const admin = new ReplicaAdmin(node, peers, security, followMember);
       const adminPort = new AdminPort({
         node,
         admin,
@@ -158,12 +165,6 @@ function attachMachine(
         void failed.promise.then((error) => replica.fail(error));
         return replica;
       };
-      const peers = new PeerApi({
-        platform: systemPlatform,
-        security,
-        links: null,
-        access: { headersFor: () => ({}) },
-      });
       encoding.start(peers, fail);
       return { peers, onServing: () => handle };
     },

@@ -8,17 +8,10 @@ import { systemPlatform } from "../../runtime/platform.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
 import { SnapshotStream } from "../../service/cluster/snapshot_streams.ts";
 import { defaultServiceLimits as limits } from "../../service/limits.ts";
+import type { Json } from "../../api/types.ts";
 
 /** How long a hash waits for its index. Milliseconds. */
 const indexWaitMs = 1000;
-
-export interface StateHash {
-  /** The index of the hash; without one, the index that the replica has reached. */
-  readonly index: number;
-  readonly sequence: number;
-  /** Null if the replica was past the index, did not reach it, or did not finish before the deadline. */
-  readonly hash: string | null;
-}
 
 export class StateAccess {
   /** The backups and hashes in progress. */
@@ -78,7 +71,7 @@ export class StateAccess {
     return { sequence, bytes };
   }
 
-  async hashAt(index: number, deadline: number): Promise<StateHash> {
+  async hashAt(index: number, deadline: number): Promise<Json<"stateHash">> {
     const { captures, group } = this.node;
     const waitUntil = Math.min(deadline, systemClock.now() + indexWaitMs);
     const capture = index < captures.nextIndex ? null : await this.capture(index, "fingerprint", waitUntil);

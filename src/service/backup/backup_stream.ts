@@ -8,6 +8,7 @@ import { openSnapshot } from "../cluster/snapshots.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { groupZero } from "../group.ts";
 import { mark } from "../../lib/simulation.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 type Consistency = "linearizable" | "stale";
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -84,9 +85,15 @@ async function openSpace(call: Call, consistency: Consistency): Promise<Readable
   if (node.hosts(group)) return (await openSnapshot(call, consistency)).stream();
   mark("backup: space fetched from its host");
   const mayEncrypt = node.view(groupZero).level >= featureLevels.encryption; // older nodes reject the parameter
-  const path = `/v1/snapshot?consistency=${consistency}${mayEncrypt ? "&encryption=none" : ""}`;
-  const request = { action: "save a snapshot", group, caller, deadline, forwardedTo, method: "GET", path };
-  const { body, error } = await router.forward(request);
+  const request = requestOf("GET /v1/snapshot", { query: { consistency, encryption: mayEncrypt ? "none" : null } });
+  const { body, error } = await router.forward({
+    ...request,
+    action: "save a snapshot",
+    group,
+    caller,
+    deadline,
+    forwardedTo,
+  });
   if (error !== null) throw error;
   return body instanceof Uint8Array ? new Blob([body]).stream() : body;
 }

@@ -7,6 +7,7 @@ import { otherLeaderError, transferError } from "../errors.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { operation } from "../operation.ts";
 import type { Json } from "../../api/types.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 export type TransferResult = Json<"transferResult">;
 
@@ -15,7 +16,7 @@ export const transferLeadership = operation<NodeId | null, TransferResult>({
   action: "transfer leadership",
   need: "root",
   audit: (to) => ({ event: "transfer", to }),
-  forward: (to) => ({ path: "/v1/leader/transfer", body: to === null ? {} : { to } }),
+  forward: (to) => requestOf("POST /v1/leader/transfer", { body: to === null ? {} : { to } }),
   async run(call, to) {
     const { node, group, clock } = call.context;
     const termBefore = node.view(group).term;

@@ -11,6 +11,7 @@ import { authorize, reauthorize, awaitApplied, type Call, catchUp, inDefaultSpac
 import { groupZero } from "../group.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { type MemberStatus, statusOfMembers } from "./member_statuses.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 const action = "set the feature level";
 
@@ -43,7 +44,7 @@ export async function agreeOnLevel(call: Call, level: number): Promise<void> {
 const raiseLevel = operation<number, unknown>({
   action,
   need: "root",
-  forward: (level) => ({ path: "/v1/level", body: { level } }),
+  forward: (level) => requestOf("POST /v1/level", { body: { level } }),
   async run(call, level) {
     requireLeader(call);
     await rejectOldMembers(call, level);

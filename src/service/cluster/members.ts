@@ -12,6 +12,7 @@ import { awaitSpaceVoters, surveyPauseMs, surveySpaceVoters } from "../spaces/sp
 import { blockedError, membershipError, spacesNamed } from "./membership_errors.ts";
 import type { Json } from "../../api/types.ts";
 import { pause } from "../../client/retry.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 export interface MemberChange {
   readonly request: MembershipRequest;
@@ -32,7 +33,8 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
   action,
   need: "root",
   audit: ({ request, plan, isFollowUp = false }) => (plan || isFollowUp ? null : { event: "members", change: request }),
-  forward: ({ request, plan }) => ({ path: "/v1/members", body: { [request.kind]: operandOf(request), plan } }),
+  forward: ({ request, plan }) =>
+    requestOf("POST /v1/members", { body: { [request.kind]: operandOf(request), plan } as Json<"memberChange"> }),
   async run(call, desired) {
     const { request, plan } = desired;
     const { node } = call.context;

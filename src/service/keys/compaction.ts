@@ -5,13 +5,14 @@ import { readHistoryResponse, readResult, writeCompact, writeHistory, featureLev
 import { type Call, awaitApplied, submit, submitHere } from "../call.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { groupZero } from "../group.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 /** Discards the versions before a revision. Rejects with FUTURE_REVISION or COMPACTED. */
 export const compactHistory = operation<number, { readonly revision: number; readonly compacted_revision: number }>({
   action: "compact",
   need: "root",
   audit: (revision) => ({ event: "compact", revision }),
-  forward: (revision) => ({ path: "/v1/compact", body: { revision } }),
+  forward: (revision) => requestOf("POST /v1/compact", { body: { revision } }),
   async run(call, target) {
     requireLeader(call);
     return { revision: await compact(call, target), compacted_revision: target };

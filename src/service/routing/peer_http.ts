@@ -3,16 +3,16 @@ import { classifyFetchFailure } from "../../runtime/fetch_failure.ts";
 import { pathInSpace } from "../../api/space_path.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
-import type { Clock, NodeService } from "../../store/groups/mod.ts";
+import type { Clock } from "../../store/groups/mod.ts";
 import type { GroupId, Server } from "../../raft/mod.ts";
 import type { Caller } from "../access/caller.ts";
 import { attemptOf } from "../../api/endpoints.ts";
 import { forwardingDetail } from "../errors.ts";
-import { spaceOf } from "../group.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
 import { type PeerApiOptions, PeerApi } from "./peer_api.ts";
 import { abortAt } from "../../lib/deadlines.ts";
 import type { FetchResponse } from "../../runtime/platform.ts";
+import { parseJson } from "../../lib/json.ts";
 
 /** A host of a space may forward a request once more, to its leader. A leader may not. */
 export type ForwardTarget = "host" | "leader";
@@ -28,7 +28,7 @@ export interface ForwardedRequest {
   /** The path and query as they are for the space `default`. */
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Uint8Array<ArrayBuffer>;
+  readonly body?: Uint8Array<ArrayBuffer> | string;
 }
 
 export interface PeerResponse {
@@ -41,7 +41,6 @@ export interface PeerResponse {
 }
 
 export interface PeerHttpOptions extends PeerApiOptions {
-  readonly node: NodeService;
   readonly clock: Clock;
 }
 
@@ -66,15 +65,18 @@ export class PeerHttp extends PeerApi {
     super(options);
   }
 
-  /** Sends `request` on behalf of its caller. Returns NO_LEADER or OUTCOME_UNKNOWN if `server` does not respond before the deadline or `silence`. */
+  /** Sends `request` on behalf of its caller, or else of this node. Returns NO_LEADER or OUTCOME_UNKNOWN if `server` does not respond before the deadline or `silence`. */
   async forward(
     server: Server,
     role: ForwardTarget,
-    request: ForwardedRequest,
-    silence: AbortSignal,
+    request: Omit<ForwardedRequest, "group" | "caller" | "forwardedTo"> & {
+      readonly space?: string;
+      readonly caller?: Caller;
+    },
+    silence?: AbortSignal,
   ): Promise<PeerResponse | ProaError> {
-    const { node, clock, access } = this.options;
-    const { action, group, method, body, deadline } = request;
+    const { clock, access } = this.options;
+    const { action, space = null, method, body, deadline } = request;
     const headers = {
       ...request.headers,
       [hopHeader]: hopValues[role],
@@ -83,13 +85,13 @@ export class PeerHttp extends PeerApi {
     };
     const { signal, cancel } = abortAt(clock, deadline);
     try {
-      const path = pathInSpace(request.path, spaceOf({ node, group }));
+      const path = pathInSpace(request.path, space);
       return await receive(
         await this.fetch(server, path, {
           method,
           headers,
           ...(body && { body }),
-          signal: AbortSignal.any([signal, silence]),
+          signal: silence === undefined ? signal : AbortSignal.any([signal, silence]),
         }),
         action,
       );
@@ -106,6 +108,13 @@ export class PeerHttp extends PeerApi {
       cancel();
     }
   }
+}
+
+/** The JSON of a response. Throws the error of the other node, or OUTCOME_UNKNOWN if another program responded. */
+export function resultOf({ error, headers, body }: PeerResponse): unknown {
+  if (error !== null) throw error;
+  if ("x-proa-node" in headers && body instanceof Uint8Array) return parseJson(body);
+  throw new ProaError("OUTCOME_UNKNOWN", "The response to a forwarded request is not that of a proa node");
 }
 
 async function receive(response: FetchResponse, action: string): Promise<PeerResponse> {

@@ -1,7 +1,7 @@
 /** The handlers of routes. The route table types them, and supplies the checks of their input. */
 import * as requests from "../../../api/requests.ts";
 import type { z } from "zod";
-import { type RouteName, apiRoutes } from "../../../api/routes.ts";
+import { type RouteName, allRoutes, type AnyRouteName } from "../../../api/routes.ts";
 import { parseQuery } from "./target.ts";
 import type { RequestBody, ResponseBody, PathValue, Query } from "../../../api/types.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
@@ -12,46 +12,60 @@ import { jsonOfBody } from "../../../service/request_bodies.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
 import { placeholders } from "../../../api/parameters.ts";
 
-export interface HandlerInput<R extends RouteName> {
+export interface HandlerInput<R extends AnyRouteName> {
   /** The placeholder of the path. */
   readonly name: PathValue<R>;
   readonly query: Query<R>;
   /** Undefined if the row has `parsesBody`. */
-  readonly body: (typeof apiRoutes)[R] extends { parsesBody: true } ? undefined : RequestBody<R>;
+  readonly body: (typeof allRoutes)[R] extends { parsesBody: true } ? undefined : RequestBody<R>;
 }
 
-type Result<R extends RouteName> = ResponseBody<R> | ServerResponse;
+/** What a node or a replica knows about a request before it reads the input. */
+export interface Received extends Pick<Exchange, "request" | "target" | "deadline"> {
+  readonly context: Pick<Exchange["context"], "bodies" | "limits">;
+}
 
-type RouteHandlers<Name extends RouteName> = {
-  readonly [R in Name]: (exchange: Exchange, input: HandlerInput<R>) => Result<R> | Promise<Result<R>>;
+type Result<R extends AnyRouteName> = ResponseBody<R> | ServerResponse;
+
+type RouteHandlers<Name extends AnyRouteName, E> = {
+  readonly [R in Name]: (exchange: E, input: HandlerInput<R>) => Result<R> | Promise<Result<R>>;
 };
 
-/** Wraps each handler, so that it receives validated input. A result other than a response is sent as JSON with status 200. */
-export function routeHandlers<Name extends RouteName>(handlers: RouteHandlers<Name>): Record<Name, Handler> {
-  const wrapped = Object.entries(handlers).map(([key, value]): [string, Handler] => {
-    const name = key as RouteName;
-    const handler = value as (exchange: Exchange, input: object) => unknown;
-    const route: RouteDefinition = apiRoutes[name];
+/** The handlers of a node. See {@link bindHandlers}. */
+export function routeHandlers<Name extends RouteName>(handlers: RouteHandlers<Name, Exchange>): Record<Name, Handler> {
+  return bindHandlers(handlers, { json: ({ context }, value) => jsonResponse(context, { status: 200 }, value) });
+}
+
+/** Wraps each handler, so that it receives validated input. `json` sends a result that is not a response yet. */
+export function bindHandlers<Name extends AnyRouteName, E extends Received>(
+  handlers: RouteHandlers<Name, E>,
+  server: { readonly json: (exchange: E, value: unknown) => ServerResponse; readonly isReplica?: boolean },
+): Record<Name, (exchange: E) => Promise<ServerResponse>> {
+  const wrapped = Object.entries(handlers).map(([key, value]) => {
+    const name = key as AnyRouteName;
+    const handler = value as (exchange: E, input: object) => unknown;
+    const route: RouteDefinition = allRoutes[name];
     const { query: parameters = {}, action = "" } = route;
     const placeholderOf = placeholderParser(name);
-    const wrapper: Handler = async (exchange) => {
-      const { context, request, target, deadline } = exchange;
-      const query = route.ignoresQuery === true ? {} : parseQuery(target.query, parameters);
+    const wrapper = async (exchange: E): Promise<ServerResponse> => {
+      const { target } = exchange;
+      const query = route.ignoresQuery === true ? {} : parseQuery(target.query, parameters, server);
       let body: unknown;
       if (route.body !== undefined && route.parsesBody !== true) {
+        const { context, request, deadline } = exchange;
         const bytesMax = route.bodyBytesMax ?? context.limits.jsonBytesMax;
         body = parseBody(name, await context.bodies.receive(request, { action, what: "the body", bytesMax, deadline }));
       }
       const result = await handler(exchange, { name: placeholderOf?.(target.path), query, body });
-      return result instanceof ServerResponse ? result : jsonResponse(context, { status: 200 }, result);
+      return result instanceof ServerResponse ? result : server.json(exchange, result);
     };
-    return [name, wrapper];
+    return [name, wrapper] as const;
   });
-  return Object.fromEntries(wrapped) as Record<Name, Handler>;
+  return Object.fromEntries(wrapped) as ReturnType<typeof bindHandlers<Name, E>>;
 }
 
 /** Reads the placeholder from a path that matches the route. Undefined if the route has none. */
-function placeholderParser(route: RouteName): ((path: string) => unknown) | undefined {
+function placeholderParser(route: AnyRouteName): ((path: string) => unknown) | undefined {
   const [, before = "", name, after = ""] = / (.*)\{(\w+)\}(.*)/.exec(route) ?? [];
   if (name === undefined) return undefined;
   const { parse } = placeholders[name as keyof typeof placeholders];
@@ -59,8 +73,8 @@ function placeholderParser(route: RouteName): ((path: string) => unknown) | unde
 }
 
 /** Validates a request body. An empty body counts as `{}`. Throws INVALID_REQUEST, with an example. */
-export function parseBody<R extends RouteName>(name: R, bytes: Uint8Array): RequestBody<R> {
-  const { body, action = "", example }: RouteDefinition = apiRoutes[name];
+export function parseBody<R extends AnyRouteName>(name: R, bytes: Uint8Array): RequestBody<R> {
+  const { body, action = "", example }: RouteDefinition = allRoutes[name];
   const value = bytes.length === 0 ? {} : jsonOfBody(bytes, { action, what: "the body" });
   const schemas: Readonly<Record<keyof typeof requests, z.ZodType>> = requests;
   const parsed = schemas[body as keyof typeof requests].safeParse(value);
