@@ -7,6 +7,8 @@ import { readEventJson, type ReceivedEvent } from "../../src/events/mod.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import { parseJson } from "../../src/lib/json.ts";
 import { sleep } from "../../src/lib/sleep.ts";
+import { requestOf } from "../../src/api/build_request.ts";
+import type { QueryInput } from "../../src/api/types.ts";
 
 /** How long a node may take to respond, unless half of --timeout is longer. */
 const timeoutMsMin = 2000;
@@ -43,7 +45,7 @@ export class NodeEvents {
 
   /** Reads the node's retained events after the last one that was read. */
   readRetained(): Promise<StreamEnd> {
-    return this.read("?follow=false");
+    return this.read({ follow: false });
   }
 
   /**
@@ -53,7 +55,7 @@ export class NodeEvents {
   async follow(isLost: boolean): Promise<void> {
     this.isLost = isLost;
     while (!this.isStopped) {
-      const end = await this.read("");
+      const end = await this.read({});
       if (!this.isLost) this.listener.lost(end);
       this.isLost = true;
       if (end.kind === "noSpace") return;
@@ -66,7 +68,7 @@ export class NodeEvents {
     this.isStopped = true;
   }
 
-  private async read(query: string): Promise<StreamEnd> {
+  private async read(query: QueryInput<"GET /v1/events">): Promise<StreamEnd> {
     const timeoutMs = Math.max(timeoutMsMin, (this.context.globals.timeoutMs ?? 0) / 2);
     const client = clientOf(this.context, { endpoints: [this.endpoint], deadline: performance.now() + timeoutMs });
     const headers = this.lastEventId === null ? {} : { "last-event-id": this.lastEventId };
@@ -82,7 +84,7 @@ export class NodeEvents {
     };
     const result = await client.ask(
       this.endpoint,
-      { method: "GET", path: `/v1/events${query}`, headers, take },
+      { ...requestOf("GET /v1/events", { query, headers }), take },
       timeoutMs,
     );
     if (result.kind === "failed") return result;

@@ -49,7 +49,7 @@ async function probeServicePort(endpoint: string): Promise<NodePorts | null> {
   const service = `${host}:${port + servicePortOffset}`;
   if (port + servicePortOffset > 65_535) return null;
   const response = await Promise.race([
-    probe(service, "/api/status", probeTimeoutMsMax),
+    probe(service, "GET /api/status", probeTimeoutMsMax),
     stallAwareTimeout(probeTimeoutMs),
   ]);
   const status = response ? parseNodeReport(response.body) : null;

@@ -8,6 +8,7 @@ import { parseServerError } from "../../src/client/http/server_error.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import type { Exchange } from "../../src/client/http/exchange.ts";
 import { otherCluster } from "../../src/client/cluster_choice.ts";
+import { requestOf } from "../../src/api/build_request.ts";
 
 /** The timeout of a status request, in milliseconds. A node responds without waiting for other nodes. */
 const statusTimeoutMs = 1000;
@@ -93,7 +94,7 @@ export interface Reply extends EndpointFailure {
 
 /** The report of the node at each endpoint, without discovering other nodes. */
 export async function queryAll(client: HttpClient, endpoints: readonly string[]): Promise<readonly Reply[]> {
-  return (await client.queryEach(endpoints, { method: "GET", path: "/api/status" }, statusTimeoutMs)).map(replyOf);
+  return (await client.queryEach(endpoints, requestOf("GET /api/status", {}), statusTimeoutMs)).map(replyOf);
 }
 
 function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string }): Reply {

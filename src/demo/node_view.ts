@@ -1,5 +1,5 @@
 /** Queries the status of a local node. A node that does not respond in time yields null, not an error. */
-import { type HttpResponse, probe } from "../client/http/exchange.ts";
+import { type HttpResponse, probe, type ProbeRoute } from "../client/http/exchange.ts";
 import type { Security } from "../client/security.ts";
 import { isCount, isRecord, parseJson } from "../lib/json.ts";
 import { type NodeReport, parseNodeReport } from "../api/node_status.ts";
@@ -15,8 +15,8 @@ const responseTimeoutMs = 1000;
 
 /** The node's own view; null if no node responds at `service` (`host:port`). */
 export async function nodeView(service: string, security?: Security): Promise<NodeView | null> {
-  const response = await get(service, "/api/status", security);
-  if (response?.status === 401) return anonymousView(await get(service, "/livez", security));
+  const response = await get(service, "GET /api/status", security);
+  if (response?.status === 401) return anonymousView(await get(service, "GET /livez", security));
   const status = response && parseNodeReport(response.body);
   return status && { id: status.node_id, pid: status.pid, role: status.role, term: status.term, report: status };
 }
@@ -31,17 +31,17 @@ function anonymousView(response: HttpResponse | null): NodeView | null {
 
 /** Whether the node can serve a linearizable request now. */
 export async function nodeIsReady(service: string, security?: Security): Promise<boolean> {
-  return (await get(service, "/readyz", security))?.status === 200;
+  return (await get(service, "GET /readyz", security))?.status === 200;
 }
 
 /** Whether the node is ready, or never will be because it was removed from the cluster. */
 export async function nodeIsSettled(service: string, security?: Security): Promise<boolean> {
-  const response = await get(service, "/readyz", security);
+  const response = await get(service, "GET /readyz", security);
   if (response === null) return false;
   const body = parseJson(response.body);
   return response.status === 200 || (isRecord(body) && Array.isArray(body["elsewhere"]));
 }
 
-function get(service: string, path: string, security?: Security): Promise<HttpResponse | null> {
-  return probe(service, path, responseTimeoutMs, { security });
+function get(service: string, route: ProbeRoute, security?: Security): Promise<HttpResponse | null> {
+  return probe(service, route, responseTimeoutMs, { security });
 }

@@ -136,7 +136,7 @@ async function statusIfRunning(settings: NodeSettings, endpoints: readonly strin
   if (endpoints.length === 0) return null;
   const client = await clientFor(settings, { endpoints, deadline: performance.now() + surveyTimeoutMs });
   try {
-    const results = await client.queryEach(endpoints, { method: "GET", path: "/livez" }, surveyTimeoutMs / 2);
+    const results = await client.queryEach(endpoints, requestOf("GET /livez", {}), surveyTimeoutMs / 2);
     const running = results.filter(({ kind }) => kind === "answered").map(({ endpoint }) => endpoint);
     return running.length === 0 ? null : await queryCluster(settings, running, surveyTimeoutMs);
   } catch (error) {

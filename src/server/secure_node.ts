@@ -62,7 +62,7 @@ export function secureNode(
 }
 
 async function probeTls(endpoint: string): Promise<boolean | null> {
-  return (await probe(endpoint, "/livez", probeTimeoutMs, { security: plainHttp }))?.headers.has(tlsHeader) ?? null;
+  return (await probe(endpoint, "GET /livez", probeTimeoutMs, { security: plainHttp }))?.headers.has(tlsHeader) ?? null;
 }
 
 /** Queries a node over plain HTTP whether it supports TLS; null if it does not respond. */

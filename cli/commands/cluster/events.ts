@@ -13,6 +13,7 @@ import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
+import { requestOf } from "../../../src/api/build_request.ts";
 
 export interface EventsRequest {
   readonly follow: boolean;
@@ -85,7 +86,8 @@ async function readAll(cluster: ClusterEvents, context: Context): Promise<void> 
     });
   }
   // Throws the underlying error, such as a missing password.
-  await clientOf(context).read({ method: "GET", path: "/v1/events?follow=false&last=1", operationName: "show events" });
+  const request = requestOf("GET /v1/events", { query: { follow: false, last: 1 } });
+  await clientOf(context).read({ ...request, operationName: "show events" });
   throw new ProaError("UNREACHABLE", "Cannot show events: no node reported any", {
     attempts: attemptsOf(surveyResult.silent),
   });

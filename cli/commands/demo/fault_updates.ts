@@ -11,6 +11,7 @@ import { readFaults, ensureSecret, writeFaults } from "../../../src/demo/fault_f
 import type { NodeFile } from "../../../src/host/node_file.ts";
 import { processIsPaused } from "../../../src/host/processes.ts";
 import { waitFor } from "../../../src/host/wait.ts";
+import { requestOf } from "../../../src/api/build_request.ts";
 
 /** The HTTP status of a node that has loaded the faults. */
 const statusOk = 200;
@@ -72,7 +73,7 @@ async function notifyNode(
   { deadline }: Context,
 ): Promise<number | null> {
   const remainingMs = Math.max(1, deadline - performance.now());
-  const request = { method: "POST", path: "/v1/faults", headers: { "x-proa-secret": secret } } as const;
+  const request = requestOf("POST /v1/faults", { headers: { "x-proa-secret": secret } });
   const result = await exchange(
     service,
     request,

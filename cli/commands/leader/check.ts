@@ -12,6 +12,7 @@ import { attemptsOf, clusterView } from "../../../src/api/cluster_view.ts";
 import { queryAll, survey } from "../../client/survey.ts";
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { requestOf } from "../../../src/api/build_request.ts";
 
 /** Prints the leader if it is the tested node. Throws CHECK_FAILED if not, and UNREACHABLE if that node is down. */
 export async function checkLeader(node: number | undefined, context: Context): Promise<void> {
@@ -47,9 +48,9 @@ export async function checkLeader(node: number | undefined, context: Context): P
 /** Confirms leadership with a linearizable read, which a deposed leader fails or attributes to another leader. */
 async function isConfirmed(endpoint: string, { node_id: id }: NodeReport, context: Context): Promise<boolean> {
   const client = clientOf(context, { endpoints: [endpoint], deadline: context.deadline });
-  const request = { method: "GET", path: "/v1/kv?limit=1&keys_only=true", operationName: "ask the leader" } as const;
+  const request = requestOf("GET /v1/kv", { query: { limit: 1, keys_only: true } });
   try {
-    const { headers } = await client.read(request);
+    const { headers } = await client.read({ ...request, operationName: "ask the leader" });
     return headers.get("X-Proa-Leader") === String(id) && headers.get("X-Proa-Node") === String(id);
   } catch (error) {
     if (error instanceof ProaError && error.exit === 3) return false;

@@ -11,6 +11,7 @@ import { unreachable } from "../../../src/client/call_errors.ts";
 import { queryAll, surveyDirectly } from "../../client/survey.ts";
 import { Members } from "./members.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
+import { requestOf } from "../../../src/api/build_request.ts";
 
 /** How to reach a cluster, and as which user. */
 export interface Connection {
@@ -98,7 +99,7 @@ export class Forwarder {
     let refusal: ProaError | null = null;
     for (const endpoint of members.endpointsOf(id)) {
       // A write cannot be repeated elsewhere, so it goes only to a node that has just responded as a member.
-      const probe = isWrite ? await this.ask(endpoint, { method: "GET", path: "/livez" }, probeTimeoutMs) : null;
+      const probe = isWrite ? await this.ask(endpoint, requestOf("GET /livez", {}), probeTimeoutMs) : null;
       const result = probe?.kind === "failed" ? probe : await this.ask(endpoint, request, responseTimeoutMs);
       if (result.kind === "answered") return result.response;
       members.markFailed(endpoint);

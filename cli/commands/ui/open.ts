@@ -68,7 +68,7 @@ async function firstResponding(
   security: Security,
   timeoutMs: number,
 ): Promise<string | null> {
-  const responses = await Promise.all(endpoints.map((at) => probe(at, "/livez", timeoutMs, { security })));
+  const responses = await Promise.all(endpoints.map((at) => probe(at, "GET /livez", timeoutMs, { security })));
   return endpoints.find((_, at) => responses[at] !== null) ?? null;
 }
 

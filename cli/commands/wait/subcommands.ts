@@ -9,6 +9,7 @@ import { sleep } from "../../../src/lib/sleep.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
+import { requestOf } from "../../../src/api/build_request.ts";
 
 export async function waitForLeader(context: Context): Promise<void> {
   const client = clientOf(context);
@@ -25,7 +26,7 @@ export async function waitForLeader(context: Context): Promise<void> {
 export async function waitUntilReady(context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, "a node that is ready", async () => {
-    const results = await client.queryEach(endpointsOf(context), { method: "GET", path: "/readyz" }, readyTimeoutMs);
+    const results = await client.queryEach(endpointsOf(context), requestOf("GET /readyz", {}), readyTimeoutMs);
     const ready = results.find((result) => result.kind === "answered" && result.response.status === 200);
     if (ready !== undefined) return { done: { ready: true, endpoint: ready.endpoint } };
     const attempts = results.map(({ endpoint, ...result }) =>

@@ -233,7 +233,7 @@ export class HttpClient {
     let resolve = (): void => undefined;
     const isSettled = new Promise<void>((settle) => (resolve = settle));
     const probes = endpoints.map(async (endpoint) => {
-      await this.ask(endpoint, { method: "GET", path: "/livez" }, probeAttemptMs);
+      await this.ask(endpoint, requestOf("GET /livez", {}), probeAttemptMs);
       if (clusters.hasMajority) resolve();
     });
     await pause(this.platform.clock, limitMs, { until: Promise.race([isSettled, Promise.allSettled(probes)]) });
@@ -261,7 +261,7 @@ export class HttpClient {
             : Math.min(evenShareMs, attemptMs);
       // An excluded endpoint is probed again, because a node of this cluster may have replaced the other one.
       if (this.foreignFailure(endpoint) !== null && failures.has(endpoint))
-        await this.ask(endpoint, { method: "GET", path: "/livez" }, limitMs);
+        await this.ask(endpoint, requestOf("GET /livez", {}), limitMs);
       const readinessFailure =
         this.foreignFailure(endpoint) ?? (isRead ? null : await this.checkReady(endpoint, state, limitMs));
       const result = readinessFailure ?? (await this.attempt(endpoint, state, isRead ? limitMs : Infinity));
@@ -285,7 +285,7 @@ export class HttpClient {
 
   /** Null if the write can be sent to `endpoint` now. */
   private async checkReady(endpoint: string, state: RequestState, limitMs: number): Promise<EndpointFailure | null> {
-    const probe = await this.ask(endpoint, { method: "GET", path: "/readyz" }, limitMs);
+    const probe = await this.ask(endpoint, requestOf("GET /readyz", {}), limitMs);
     if (probe.kind === "failed") return endpointFailureOf(probe);
     const { response } = probe;
     const foreign = this.foreignFailure(endpoint);

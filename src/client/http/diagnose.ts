@@ -5,6 +5,7 @@ import { exchange, endpointFailureOf, type Sender } from "./exchange.ts";
 import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 /** The client's TLS settings, credentials and space. */
 interface DiagnoseOptions extends Sender {
@@ -18,9 +19,9 @@ export async function diagnose(
   timeoutMs: number,
 ): Promise<EndpointFailure> {
   const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
-
-  const path = pathInSpace("/api/status", space);
-  const result = await exchange(endpoint, { method: "GET", path }, limits, sender).catch((error: unknown) => {
+  const request = requestOf("GET /api/status", {});
+  const path = pathInSpace(request.path, space);
+  const result = await exchange(endpoint, { ...request, path }, limits, sender).catch((error: unknown) => {
     if (!(error instanceof ProaError)) throw error;
     return { kind: "failed", sent: "no", cause: "certificate", reason: error.message, rejection: error } as const; // unreadable certificate files
   });

@@ -5,6 +5,7 @@ import { processSecurity, type Security } from "../security.ts";
 import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "../../runtime/fetch_failure.ts";
 import { type Platform, systemPlatform } from "../../runtime/platform.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 export interface HttpRequest {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -128,15 +129,17 @@ export async function exchange(
   }
 }
 
-/** The response to one GET of `path`; null if no node responds in time. */
+export type ProbeRoute = `GET /${"api/status" | "livez" | "readyz"}`;
+
+/** The response to one request of `route`; null if no node responds in time. */
 export async function probe(
   endpoint: string,
-  path: string,
+  route: ProbeRoute,
   timeoutMs: number,
   sender?: Sender,
 ): Promise<HttpResponse | null> {
   const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
-  const result = await exchange(endpoint, { method: "GET", path }, limits, sender);
+  const result = await exchange(endpoint, requestOf(route, {}), limits, sender);
   return result.kind === "answered" ? result.response : null;
 }
 

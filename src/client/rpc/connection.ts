@@ -14,6 +14,7 @@ import { transientCodes } from "../call_errors.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import type { Failure } from "../retry.ts";
 import { type Platform, type ClientSocket, systemPlatform } from "../../runtime/platform.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 /** The `readyState` of a WebSocket that can send: Node.js 20 has no `WebSocket.OPEN`. */
 const openState = 1;
@@ -176,7 +177,7 @@ export class RpcConnection {
   private open(tls: ClientMaterial | null): void {
     const { endpoint, timers, connectTimeoutMs, space = null, authorization = processAuthorization() } = this.options;
     const { platform = systemPlatform } = this.options;
-    const socket = platform.openWebSocket(endpoint, pathInSpace("/rpc", space), {
+    const socket = platform.openWebSocket(endpoint, pathInSpace(requestOf("GET /rpc", {}).path, space), {
       tls,
       headers: { ...authorizationHeaders(authorization), ...this.options.headers?.() },
     });

@@ -17,6 +17,7 @@ import { certificateLifetimeMsDefault, validFor } from "../../net/tls/member_cer
 import { fetchOnce } from "../../runtime/fetch_once.ts";
 import type { Json } from "../../api/types.ts";
 import { durationText } from "../../lib/duration.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 export type Discovery =
   /** A member of a cluster whose CA the token confirms. */
@@ -37,11 +38,11 @@ const clockSkewMsMax = 5 * 60_000;
 export async function discover(endpoint: string, token: JoinToken, timeoutMs: number): Promise<Discovery> {
   const nonce = randomBytes(16).toString("hex");
   const headers = { "x-proa-token-id": token.id, "x-proa-nonce": nonce, "x-proa-timeout-ms": String(leaderWaitMs) };
+  const request = requestOf("GET /v1/join", { headers });
   const tls: ClientMaterial & { rejectUnauthorized: false } = { rejectUnauthorized: false };
   const get = (material: ClientMaterial | null): Promise<Response> =>
-    fetchOnce(`http://${endpoint}/v1/join`, {
-      method: "GET",
-      headers,
+    fetchOnce(`http://${endpoint}${request.path}`, {
+      ...request,
       tls: material,
       signal: AbortSignal.timeout(timeoutMs),
     });

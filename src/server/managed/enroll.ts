@@ -30,6 +30,7 @@ import { announceEmpty, bind, discover } from "./discovery.ts";
 import type { PkiDirectory } from "./pki_directory.ts";
 import { wrapFileErrors } from "../../storage/mod.ts";
 import type { Json } from "../../api/types.ts";
+import { requestOf } from "../../api/build_request.ts";
 
 /** The content of the node's `pki` directory. */
 type Enrollment = Parameters<PkiDirectory["create"]>;
@@ -140,11 +141,11 @@ async function requestAdmission(
   request: Json<"joinRequest">,
   timeoutMs: number,
 ): Promise<Json<"joinGrant"> | string> {
-  const headers = { "content-type": "application/json", "x-proa-timeout-ms": String(joinTimeoutMs) };
+  const headers = { "x-proa-timeout-ms": String(joinTimeoutMs) };
   const withinMs = joinTimeoutMs + Math.max(joinTimeoutMs, timeoutMs);
   const result = await exchange(
     leader,
-    { method: "POST", path: "/v1/join", headers, body: JSON.stringify(request) },
+    requestOf("POST /v1/join", { headers, body: request }),
     { headersTimeoutMs: withinMs, totalTimeoutMs: withinMs },
     { security: { materialFor: () => ({ ca }), explain: () => Promise.resolve(null) }, authorization: null },
   );

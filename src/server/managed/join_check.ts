@@ -14,7 +14,8 @@ export function joinCheckTask({ join = [], data }: NodeSettings, security: Secur
   let unconfirmed = join;
   let roundsWithLeader = 0;
   const clusterAt = async (endpoint: string): Promise<string | null> =>
-    (await probe(endpoint, "/livez", timeoutMs, { security, authorization: null }))?.headers.get(clusterHeader) ?? null;
+    (await probe(endpoint, "GET /livez", timeoutMs, { security, authorization: null }))?.headers.get(clusterHeader) ??
+    null;
   return {
     failure: "cannot check the hosts in --join",
     intervalMs: 2000,

@@ -2,6 +2,8 @@
 import { expect, test } from "bun:test";
 import { parseQuery, parseTarget } from "../../../src/protocols/rest/request/target.ts";
 import { isFoldable, bytes, choice, flag, positive, text } from "../../../src/api/parameters.ts";
+import { apiRoutes, spaceRoutes } from "../../../src/api/routes.ts";
+import { pathInSpace } from "../../../src/api/space_path.ts";
 
 test("the request target is parsed from the URL without normalization", () => {
   expect(parseTarget("http://h:1/v1/kv/a//b/../c%2F?x=1?&y=/")).toEqual({
@@ -64,4 +66,12 @@ test("paths that URL libraries would normalize are detected", () => {
   for (const path of [".", "..", "a/../b", "a/.", "%2e", "a/%2E./b", "%2e%2E", "a\\b"])
     expect(isFoldable(path)).toBe(true);
   for (const path of ["", "a", "...", ".a", "a.", "a//b", "a%2F..%2Fb", "%2F"]) expect(isFoldable(path)).toBe(false);
+});
+
+test("clients, which do not load the route table, address a space in exactly its per-space routes", () => {
+  const inSpace = Object.keys(apiRoutes).filter((route) => {
+    const [, path = ""] = route.split(" ");
+    return pathInSpace(path, "a") !== path;
+  });
+  expect(inSpace).toEqual(Object.keys(spaceRoutes));
 });
