@@ -1,7 +1,7 @@
 /** The actions for the selected node or link. Each action shows its command and its effect before it runs. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { type ApiResponse, base, failureText, runDemoCommand, baseUrlOf, transferLeader } from "./api.ts";
+import { type ApiResponse, base, failureText, runDemoCommand, baseUrlOf, call } from "./api.ts";
 import type { ClusterView, LinkView, NodeView } from "./cluster_view.ts";
 import { recordUserAction } from "./events.ts";
 import { healAll, leaderActions, linkActions, nodeActions, type Action } from "./action_definitions.ts";
@@ -149,7 +149,7 @@ async function runAction(action: Action): Promise<void> {
 
 function sendAction({ command, avoidNode }: Action): Promise<ApiResponse<unknown>> {
   const [, to] = /^leader transfer .*--to (\d+)$/.exec(command) ?? [];
-  if (to !== undefined) return transferLeader(Number(to));
+  if (to !== undefined) return call("POST /v1/leader/transfer", { body: { to: Number(to) } });
   return runDemoCommand(command.replace(/^demo /, ""), urlAvoiding(avoidNode));
 }
 

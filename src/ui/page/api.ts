@@ -86,7 +86,7 @@ function areCurrent(credentials: Readonly<Record<string, string>>): boolean {
 }
 
 /** Calls a route of the table, in the space that the page shows. */
-function call<R extends RouteName>(
+export function call<R extends RouteName>(
   route: R,
   input: RouteInput<R>,
   options: RequestOptions = {},
@@ -140,19 +140,9 @@ export async function follow(
   }
 }
 
-/** Requests a token that is valid for 12 hours. */
-export function signIn(user: string, password: string): Promise<ApiResponse<Json<"token">>> {
-  return call("POST /v1/auth/token", { body: { user, password, ttl: "12h" } }, { isSignIn: true });
-}
-
-/** Needs no user, so a 401 means that the node requires a client certificate. */
-export function getAuth(): Promise<ApiResponse<Json<"authStatus">>> {
-  return call("GET /v1/auth", {});
-}
-
 /** The permissions of the current user; null if access is unrestricted. */
 export async function getPermissions(): Promise<ApiResponse<readonly Permission[] | null>> {
-  const auth = await getAuth();
+  const auth = await call("GET /v1/auth", {});
   if (!auth.ok) return auth;
   const { enabled, roles } = auth.value;
   if (!enabled || roles.includes("root")) return { ok: true, value: null };
@@ -205,10 +195,6 @@ export async function getOwnCertificate(): Promise<Examination["ownCertificate"]
   return response.ok ? response.value.certificate : null;
 }
 
-export function createJoinToken(ttlMs: number): Promise<ApiResponse<Json<"newJoinToken">>> {
-  return call("POST /v1/join/tokens", { body: { ttl_ms: ttlMs } });
-}
-
 /** The state of a demo's nodes and links. 404 means that this is not a demo, and 403 that the secret is missing. */
 export function getDemo(): Promise<ApiResponse<DemoState>> {
   return call("GET /v1/demo", { headers: secretHeader }, { timeoutMs: pollTimeoutMs });
@@ -221,34 +207,11 @@ export function runDemoCommand(command: string, at: string): Promise<ApiResponse
 
 const secretHeader: Readonly<Record<string, string>> = { "x-proa-secret": secret ?? "" };
 
-export function transferLeader(to: number): Promise<ApiResponse<unknown>> {
-  return call("POST /v1/leader/transfer", { body: { to } });
-}
-
-export type MemberChange = Json<"memberChange">;
-export type MemberOutcome = Json<"memberChangeResult">;
-export type Space = Json<"space">;
-export type Lease = Json<"leasesPage">["leases"][number];
-
-export function changeMembers(
-  change: MemberChange,
-  { plan }: { readonly plan: boolean },
-): Promise<ApiResponse<MemberOutcome>> {
-  return call("POST /v1/members", { body: { ...change, plan } }, { timeoutMs: 10_000 });
-}
-
-/** Older builds do not support spaces. */
-export function getSpaces(): Promise<ApiResponse<Json<"spaces">>> {
-  return call("GET /v1/spaces", {});
-}
-
-export type Page = Json<"page">;
-
 /** Lists keys from `start` on, by default without their values, by a stale read on the connected node. */
 export function listKeys(
   { start, end, limit }: { readonly start: Bytes; readonly end: Bytes | null; readonly limit: number },
   query: QueryInput<"GET /v1/kv"> = {},
-): Promise<ApiResponse<Page>> {
+): Promise<ApiResponse<Json<"page">>> {
   const range = { start: toUint8Array(start), end: end === null ? null : toUint8Array(end), limit };
   return call("GET /v1/kv", { query: { ...range, keys_only: true, consistency: "stale", ...query } }, { reads: 1 });
 }
@@ -285,10 +248,6 @@ export async function getValues(
 
 /** Leaves some of a browser's six connections to the status polls. */
 const parallelReadsMax = 2;
-
-export function getLeases(): Promise<ApiResponse<Json<"leasesPage">>> {
-  return call("GET /v1/leases", { query: { limit: 2000 } });
-}
 
 export function putKey(key: Bytes, input: RouteInput<"PUT /v1/kv">): Promise<ApiResponse<Json<"writeResult">>> {
   return call("PUT /v1/kv", { ...input, query: { key: toUint8Array(key), ...input.query } });

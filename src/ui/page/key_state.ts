@@ -271,7 +271,7 @@ function preview(item: KeyItem): string {
 
 export async function fetchLeases(): Promise<void> {
   const requested = generation;
-  const response = await api.getLeases();
+  const response = await api.call("GET /v1/leases", { query: { limit: 2000 } });
   leasesAt = performance.now();
   if (!response.ok || requested !== generation) return;
   leaseExpiries.value = new Map(response.value.leases.map(({ id, remaining_ms: left }) => [id, Date.now() + left]));

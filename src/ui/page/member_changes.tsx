@@ -12,10 +12,10 @@ import { knownServices } from "./state.ts";
 import { list, moment } from "./texts.ts";
 
 interface Plan {
-  readonly change: api.MemberChange;
+  readonly change: Json<"memberChange">;
   readonly command: string;
   /** The planned membership, or why the change is not possible. */
-  readonly outcome: api.ApiResponse<api.MemberOutcome>;
+  readonly outcome: api.ApiResponse<Json<"memberChangeResult">>;
 }
 
 const plan = signal<Plan | null>(null);
@@ -37,7 +37,9 @@ export function AddButton({ cluster }: { readonly cluster: ClusterView }): JSX.E
     isAdding.value = !isAdding.value;
     plan.value = joinToken.value = null;
     if (isAdding.value && isManaged())
-      void api.createJoinToken(joinTokenTtlMs).then((response) => (joinToken.value = response));
+      void api
+        .call("POST /v1/join/tokens", { body: { ttl_ms: joinTokenTtlMs } })
+        .then((response) => (joinToken.value = response));
   };
   return (
     <button
@@ -121,16 +123,18 @@ function JoinCommand({ cluster: { nodes, leader } }: { readonly cluster: Cluster
   );
 }
 
-async function previewChange(change: api.MemberChange, words: string): Promise<void> {
+const send = (body: Json<"memberChange">) => api.call("POST /v1/members", { body }, { timeoutMs: 10_000 });
+
+async function previewChange(change: Json<"memberChange">, words: string): Promise<void> {
   isBusy.value = true;
   nextStep.value = null;
-  plan.value = { change, command: `proa cluster ${words}`, outcome: await api.changeMembers(change, { plan: true }) };
+  plan.value = { change, command: `proa cluster ${words}`, outcome: await send({ ...change, plan: true }) };
   isBusy.value = false;
 }
 
 async function applyChange({ change }: Plan): Promise<void> {
   isBusy.value = true;
-  const outcome = await api.changeMembers(change, { plan: false });
+  const outcome = await send(change);
   isBusy.value = false;
   if (!outcome.ok) {
     plan.value = plan.value === null ? null : { ...plan.value, outcome };
@@ -175,7 +179,7 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
   );
 }
 
-function effectText({ before, after }: api.MemberOutcome): string {
+function effectText({ before, after }: Json<"memberChangeResult">): string {
   const quorum = (voters: readonly number[]): string =>
     `${Math.floor(voters.length / 2) + 1} of ${voters.length} voters form a quorum`;
   if (before.voters.join() === after.voters.join())

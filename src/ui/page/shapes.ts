@@ -12,6 +12,8 @@ export type NodeReply = Omit<Json<"nodes">["nodes"][number], "status"> & { reado
 
 export type LinkFault = Json<"faults">["links"][number];
 
+export type Space = Json<"space">;
+
 export type DemoState = Json<"demo">;
 
 /** The cluster at one moment, as one node saw it. */

@@ -2,7 +2,7 @@
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { failureText, getAuth, signIn } from "./api.ts";
+import { failureText, call } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { gatewayRejection } from "./gateway.ts";
 import { setSession } from "./session.ts";
@@ -16,7 +16,8 @@ const rejection = signal<string | null>(null);
 
 export function SignIn(): JSX.Element {
   useEffect(() => {
-    void getAuth().then((response) => {
+    // The route needs no user, so a 401 means that the node requires a client certificate.
+    void call("GET /v1/auth", {}).then((response) => {
       rejection.value = !response.ok && response.status === 401 ? response.message : null;
     });
   }, []);
@@ -70,7 +71,7 @@ function PasswordForm(): JSX.Element {
     const [user, password] = [form.get("user"), form.get("password")];
     if (typeof user !== "string" || typeof password !== "string") return;
     isBusy.value = true;
-    const response = await signIn(user, password);
+    const response = await call("POST /v1/auth/token", { body: { user, password, ttl: "12h" } }, { isSignIn: true });
     isBusy.value = false;
     signInError.value = response.ok ? null : failureText(response);
     if (response.ok) setSession({ user: response.value.user, token: response.value.token });

@@ -1,7 +1,8 @@
 /** The list of spaces and their usage, as the connected node reports them. */
 import { effect, signal } from "@preact/signals";
-import { getSpaces, type Space } from "./api.ts";
+import { call } from "./api.ts";
 import { latest } from "./state.ts";
+import type { Space } from "./shapes.ts";
 
 /** In the node's order, `default` first. Empty until loaded, and on builds without spaces. */
 export const spaces = signal<readonly Space[]>([]);
@@ -21,7 +22,7 @@ export function watchSpaces(): void {
     // A lost node or an election may have changed the leader of any space.
     if (dueAt === Infinity || (current === leaders && performance.now() < dueAt)) return;
     [leaders, dueAt] = [current, Infinity];
-    void getSpaces().then((response) => {
+    void call("GET /v1/spaces", {}).then((response) => {
       spaces.value = response.ok ? response.value.spaces : spaces.value.map(withoutStatus);
       dueAt = performance.now() + (spaces.value.length > slowPollSpacesMin ? slowPollIntervalMs : pollIntervalMs);
     });

@@ -1,7 +1,7 @@
 /** The table of all spaces, and the selector of the space that the rest of the page shows. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
-import type { Space } from "./api.ts";
+import type { Space } from "./shapes.ts";
 import { CommandLine } from "./command_line.tsx";
 import { defaultSpace, enterSpace, space } from "./location.ts";
 import { Cell } from "./node_table.tsx";
