@@ -19,12 +19,6 @@ const readParameters = {
   at: time("instead of a revision: an RFC 3339 timestamp, or a duration before now such as 10m"),
 };
 
-const putParameters = {
-  lease: positive("an existing lease: the key is deleted when it ends"),
-  ttl: text("grants a lease for the key alone, such as 30s"),
-  large: flag("raises the limit on the value from 1 MiB to 7.5 MiB"),
-};
-
 const entityTags = { type: "string", examples: ['"42"', '"42", "43"', "*"] };
 const conditions = {
   "If-Match": {
@@ -37,6 +31,28 @@ const conditions = {
   },
 };
 
+const put = {
+  needs: "keys",
+  takesId: true,
+  query: {
+    lease: positive("an existing lease: the key is deleted when it ends"),
+    ttl: text("grants a lease for the key alone, such as 30s"),
+    large: flag("raises the limit on the value from 1 MiB to 7.5 MiB"),
+  },
+  headers: conditions,
+  body: "bytes",
+  response: "writeResult",
+  errors: [404, 409, 412, 413, 422, 503, 504],
+} as const;
+
+const deletion = {
+  needs: "keys",
+  takesId: true,
+  headers: conditions,
+  response: "deleteResult",
+  errors: [409, 412, 422, 503, 504],
+} as const;
+
 export const keyRoutes = {
   "GET /v1/kv/{key}": {
     summary: "Read one key",
@@ -47,25 +63,8 @@ export const keyRoutes = {
     alternatives: { 304: "none" },
     errors: [404, 410, 412, 503],
   },
-  "PUT /v1/kv/{key}": {
-    summary: "Write one key",
-    needs: "keys",
-    takesId: true,
-    query: putParameters,
-    headers: conditions,
-    body: "bytes",
-    parsesBody: true,
-    response: "writeResult",
-    errors: [404, 409, 412, 413, 422, 503, 504],
-  },
-  "DELETE /v1/kv/{key}": {
-    summary: "Delete one key",
-    needs: "keys",
-    takesId: true,
-    headers: conditions,
-    response: "deleteResult",
-    errors: [409, 412, 422, 503, 504],
-  },
+  "PUT /v1/kv/{key}": { ...put, summary: "Write one key" },
+  "DELETE /v1/kv/{key}": { ...deletion, summary: "Delete one key" },
   "GET /v1/kv": {
     summary: "List keys in byte order, or read the one in the query, as raw bytes",
     needs: "keys",
@@ -75,29 +74,17 @@ export const keyRoutes = {
     alternatives: { 200: "bytes", 304: "none" },
     errors: [404, 410, 412, 503],
   },
-  "PUT /v1/kv": {
-    summary: "Write the key in the query",
-    needs: "keys",
-    takesId: true,
-    query: { key, ...putParameters },
-    headers: conditions,
-    body: "bytes",
-    parsesBody: true,
-    response: "writeResult",
-    errors: [404, 409, 412, 413, 422, 503, 504],
-  },
+  "PUT /v1/kv": { ...put, summary: "Write the key in the query", query: { key, ...put.query } },
   "DELETE /v1/kv": {
+    ...deletion,
     summary: "Delete a range of keys in one revision, or the key in the query",
-    needs: "keys",
-    takesId: true,
     query: { key, ...range },
-    headers: conditions,
-    response: "deleteResult",
-    errors: [409, 412, 422, 503, 504],
   },
   "POST /v1/batch": {
     summary: "Run many operations in their order, each with a result of its own",
     needs: "keys",
+    bodyBytesMax: "batchBytesMax",
+    action: "run the batch",
     body: "batch",
     parsesBody: true,
     response: "batchResults",
@@ -107,6 +94,8 @@ export const keyRoutes = {
     summary: "Run an if/then/else transaction in one revision",
     needs: "keys",
     takesId: true,
+    bodyBytesMax: "batchBytesMax",
+    action: "run the transaction",
     body: "txn",
     parsesBody: true,
     response: "txnResult",
@@ -116,6 +105,8 @@ export const keyRoutes = {
     summary: "Grant a lease: keys that are attached to it are deleted when it ends",
     needs: "keys",
     takesId: true,
+    bodyBytesMax: 64 * 1024,
+    action: "grant a lease",
     body: "grant",
     parsesBody: true,
     response: "grantResult",

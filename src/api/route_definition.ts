@@ -36,10 +36,10 @@ export interface RouteDefinition {
   readonly ignoresQuery?: true;
   readonly headers?: Readonly<Record<string, Described>>;
   readonly body?: Content;
-  /** Set if the handler receives and parses the body itself. Otherwise the schema `body` checks it first. */
+  /** Set if the handler checks the JSON of the body itself, instead of its schema. A handler receives `bytes` itself. */
   readonly parsesBody?: true;
-  /** Default: the node's limit for JSON bodies. */
-  readonly bodyBytesMax?: number;
+  /** A number, or the name of a limit of the node. Default: `jsonBytesMax`. */
+  readonly bodyBytesMax?: number | "jsonBytesMax" | "batchBytesMax";
   /** Completes "Cannot …" in the error for an invalid body. */
   readonly action?: string;
   /** A valid body, for the hint of that error. */

@@ -40,6 +40,8 @@ export const spaceRoutes = {
   "PATCH /v1/settings": {
     summary: "Change settings of the cluster; returns all of them",
     needs: "root",
+    bodyBytesMax: 64 * 1024,
+    action: "change settings",
     body: "settingsChange",
     parsesBody: true,
     response: "settings",

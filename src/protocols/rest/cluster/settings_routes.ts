@@ -3,7 +3,6 @@ import { invalidRequest } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { changeBackupSettings, readBackupSettings, checkBackupSettings } from "../../../service/backup/settings.ts";
 import { changeSettings, readSettings } from "../../../service/cluster/settings.ts";
-import { jsonOfBody } from "../../../service/request_bodies.ts";
 import { spaceSettings } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
 import { jsonResponse, warnAbout } from "../request/responses.ts";
@@ -11,8 +10,6 @@ import { afterChange } from "../../../service/call.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { mapSettings, parseSettings, settingsJson, storedSettings } from "../../../lib/cluster_settings.ts";
-
-const bodyBytesMax = 64 * 1024;
 
 export const settingsHandlers = routeHandlers({ "GET /v1/settings": getSettings, "PATCH /v1/settings": patchSettings });
 
@@ -22,10 +19,7 @@ async function getSettings(exchange: Exchange): Promise<ServerResponse> {
 }
 
 /** Responds with all settings after the change. */
-async function patchSettings(exchange: Exchange): Promise<ServerResponse> {
-  const { context, request, deadline } = exchange;
-  const bodyRequest = { action: "change settings", what: "the body", bytesMax: bodyBytesMax, deadline };
-  const body = jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest);
+async function patchSettings(exchange: Exchange, { body }: { readonly body: unknown }): Promise<ServerResponse> {
   if (!isRecord(body)) throw invalidRequest("change settings", "the body is not a JSON object");
   const values = parseSettings(body, warnAbout(exchange));
   const settings = spaceSettings(values);

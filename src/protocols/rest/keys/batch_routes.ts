@@ -9,8 +9,7 @@ import { ServerResponse } from "../../../net/http/response.ts";
 import { submit } from "../../../service/call.ts";
 import { concatInSlices, mapInSlices, spend, weightOf } from "../../../service/slices.ts";
 import type { Exchange } from "../request/exchange.ts";
-import { viewHeaders, warnAbout } from "../request/responses.ts";
-import { receiveOperations, largeJsonResponse } from "./large_json.ts";
+import { viewHeaders, warnAbout, largeJsonResponse } from "../request/responses.ts";
 import { txnOfJson, txnResultJson } from "./txn_json.ts";
 import { runTransaction } from "../../../service/keys/keys.ts";
 import { idempotent } from "./idempotency.ts";
@@ -22,16 +21,19 @@ const invalid = invalidRequestTo(
 );
 
 export const batchHandlers = routeHandlers({
-  "POST /v1/batch": runBatch,
-  async "POST /v1/txn"(exchange) {
-    const txn = txnOfJson(await receiveOperations(exchange, "run the transaction"));
-    return largeJsonResponse(exchange, await txnResultJson(txn, await runTransaction(idempotent(exchange), txn)));
+  "POST /v1/batch": (exchange, { body }) => runBatch(exchange, body),
+  async "POST /v1/txn"(exchange, { body }) {
+    const txn = txnOfJson(body);
+    return largeJsonResponse(
+      exchange.context,
+      await txnResultJson(txn, await runTransaction(idempotent(exchange), txn)),
+    );
   },
 });
 
-async function runBatch(exchange: Exchange): Promise<ServerResponse> {
+async function runBatch(exchange: Exchange, json: unknown): Promise<ServerResponse> {
   const { limits } = exchange.context;
-  const operations = await operationsOf(await receiveOperations(exchange, "run the batch"), exchange);
+  const operations = await operationsOf(json, exchange);
   const response: BatchResponse = { results: [], bytesLeft: limits.batchResponseBytesMax };
   for (const run of runsOf(operations)) await runOne(exchange, run, response);
   const body = await concatInSlices([Buffer.from('{"results":['), ...response.results, Buffer.from("]}\n")]);

@@ -7,9 +7,9 @@ import { listVersions, type Page } from "../../../service/keys/keys.ts";
 import { mapInSlices } from "../../../service/slices.ts";
 import type { HistoryResponse, KeyState } from "../../../wire/mod.ts";
 import { resolveAt } from "./at_parameter.ts";
-import { largeJsonResponse } from "./large_json.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import type { Json } from "../../../api/types.ts";
+import { largeJsonResponse } from "../request/responses.ts";
 
 export const historyHandlers = routeHandlers({
   async "GET /v1/history"(exchange, { query }) {
@@ -19,7 +19,10 @@ export const historyHandlers = routeHandlers({
       query.at === undefined ? (query.below ?? null) : (await resolveAt(exchange, query, "below")).revision + 1;
     const page = await listVersions(exchange, { key, below, limit, consistency });
     const revisions = page.versions.map(({ modRevision }) => modRevision);
-    return largeJsonResponse(exchange, await historyPage(key, page, await timesOf(exchange, revisions, consistency)));
+    return largeJsonResponse(
+      exchange.context,
+      await historyPage(key, page, await timesOf(exchange, revisions, consistency)),
+    );
   },
 });
 

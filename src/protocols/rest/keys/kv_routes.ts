@@ -14,11 +14,10 @@ import {
   validateTtl,
 } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
-import { bytesResponse, emptyResponse, warnAbout } from "../request/responses.ts";
+import { bytesResponse, emptyResponse, warnAbout, largeJsonResponse } from "../request/responses.ts";
 import { resolveAt } from "./at_parameter.ts";
 import { conditionOf, isListed, readConditions, tagOfRevision } from "./conditions.ts";
 import { rangePage } from "./kv_json.ts";
-import { largeJsonResponse } from "./large_json.ts";
 import { ttlOfText } from "./lease_routes.ts";
 import { idempotent } from "./idempotency.ts";
 import { routeHandlers } from "../request/handlers.ts";
@@ -120,7 +119,7 @@ async function listRange(exchange: Exchange, query: Query<"GET /v1/kv">): Promis
   const page = await listKeys(exchange, { ...range, limit, keysOnly, revision, consistency });
   const json = await rangePage(page, { applied: page.applied, keysOnly });
   return largeJsonResponse(
-    exchange,
+    exchange.context,
     at === null ? json : { at_revision: at.revision, at_time: timeText(at.timeMs), ...json },
   );
 }

@@ -5,7 +5,6 @@ import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { successor } from "../../../lib/key_order.ts";
 import { changeLease, listLeases, readLease } from "../../../service/keys/leases.ts";
-import { jsonOfBody } from "../../../service/request_bodies.ts";
 import {
   type CommandResult,
   type LeaseResponse,
@@ -26,13 +25,8 @@ const invalid = invalidRequestTo(
   'for example {"ttl":"30s"}; with "id":7 the lease has that id, else the store chooses one',
 );
 
-const bodyBytesMax = 64 * 1024;
-
 export const leaseHandlers = routeHandlers({
-  async "POST /v1/leases"(exchange) {
-    const { context, request, deadline } = exchange;
-    const bodyRequest = { action: "grant a lease", what: "the body", bytesMax: bodyBytesMax, deadline };
-    const body = jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest);
+  async "POST /v1/leases"(exchange, { body }) {
     const command = grantOf(body, warnAbout(exchange));
     return grantJson(await changeLease(idempotent(exchange), "grant a lease", command));
   },

@@ -9,15 +9,17 @@ import type { Exchange, Handler } from "./exchange.ts";
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { jsonResponse } from "./responses.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
-import { invalidRequest } from "../../../lib/errors.ts";
+import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { placeholders } from "../../../api/parameters.ts";
+import { hasMoreValues } from "../../../lib/json.ts";
+import { decodeText } from "../../../lib/text_encoding.ts";
 
 export interface HandlerInput<R extends AnyRouteName> {
   /** The placeholder of the path. */
   readonly name: PathValue<R>;
   readonly query: Query<R>;
-  /** Undefined if the row has `parsesBody`. */
-  readonly body: (typeof allRoutes)[R] extends { parsesBody: true } ? undefined : RequestBody<R>;
+  /** Unchecked if the row has `parsesBody`. */
+  readonly body: (typeof allRoutes)[R] extends { parsesBody: true } ? unknown : RequestBody<R>;
 }
 
 /** What a node or a replica knows about a request before it reads the input. */
@@ -45,17 +47,12 @@ export function bindHandlers<Name extends AnyRouteName, E extends Received>(
     const name = key as AnyRouteName;
     const handler = value as (exchange: E, input: object) => unknown;
     const route: RouteDefinition = allRoutes[name];
-    const { query: parameters = {}, action = "" } = route;
+    const { query: parameters = {} } = route;
     const placeholderOf = placeholderParser(name);
     const wrapper = async (exchange: E): Promise<ServerResponse> => {
       const { target } = exchange;
       const query = route.ignoresQuery === true ? {} : parseQuery(target.query, parameters, server);
-      let body: unknown;
-      if (route.body !== undefined && route.parsesBody !== true) {
-        const { context, request, deadline } = exchange;
-        const bytesMax = route.bodyBytesMax ?? context.limits.jsonBytesMax;
-        body = parseBody(name, await context.bodies.receive(request, { action, what: "the body", bytesMax, deadline }));
-      }
+      const body = route.body === undefined || route.body === "bytes" ? undefined : await receiveJson(name, exchange);
       const result = await handler(exchange, { name: placeholderOf?.(target.path), query, body });
       return result instanceof ServerResponse ? result : server.json(exchange, result);
     };
@@ -70,6 +67,23 @@ function placeholderParser(route: AnyRouteName): ((path: string) => unknown) | u
   if (name === undefined) return undefined;
   const { parse } = placeholders[name as keyof typeof placeholders];
   return (path) => parse(path.slice(before.length, path.length - after.length));
+}
+
+/** Several times the values of the largest valid batch or transaction. Parsing millions of values blocks the node. */
+const valuesMax = 65_536;
+
+async function receiveJson(name: AnyRouteName, { context, request, deadline }: Received): Promise<unknown> {
+  const { action = "", bodyBytesMax: max = "jsonBytesMax", parsesBody }: RouteDefinition = allRoutes[name];
+  const bytesMax = typeof max === "number" ? max : context.limits[max];
+  const bodyRequest = { action, what: "the body", bytesMax, deadline };
+  const body = await context.bodies.receive(request, bodyRequest);
+  if (parsesBody !== true) return parseBody(name, body);
+  const decoded = body.length > valuesMax ? decodeText(body) : null;
+  if (decoded?.ok === true && hasMoreValues(decoded.text, valuesMax))
+    throw new ProaError("TOO_LARGE", `Cannot ${action}: the body holds more than ${valuesMax} JSON values`, {
+      hint: "send fewer operations in each request",
+    });
+  return jsonOfBody(body, bodyRequest);
 }
 
 /** Validates a request body. An empty body counts as `{}`. Throws INVALID_REQUEST, with an example. */

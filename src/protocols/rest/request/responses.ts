@@ -7,6 +7,7 @@ import type { ServedGroup } from "../../../service/group.ts";
 import type { Router } from "../../../service/routing/router.ts";
 import { clusterHeader } from "../../../client/cluster_choice.ts";
 import { statusOf } from "../../../api/http.ts";
+import { jsonInSlices } from "../../../service/slices.ts";
 
 export type ResponseHeaders = Readonly<Record<string, string>>;
 
@@ -58,6 +59,12 @@ export function jsonResponse(from: Responder, options: ResponseOptions, value: u
     status: options.status,
     headers: { ...viewHeaders(from), "content-type": "application/json", ...options.headers },
   });
+}
+
+/** A response with status 200 that can hold megabytes, encoded in slices. */
+export async function largeJsonResponse(from: Responder, value: unknown): Promise<ServerResponse> {
+  const headers = { ...viewHeaders(from), "content-type": "application/json" };
+  return new ServerResponse(await jsonInSlices(value, "\n"), { status: 200, headers });
 }
 
 export function bytesResponse(
