@@ -7,10 +7,10 @@ import { envName } from "../import/env_pairs.ts";
 import { depthMax } from "../import/tree.ts";
 import { windowsPath } from "../input/escaped_field.ts";
 import { escapeBytes, escapeControls } from "../output/escape.ts";
-import { utf8Text } from "../../src/client/keys/key_text.ts";
 import { fillDirectory } from "../../src/lib/atomic_file.ts";
 import { writeError } from "../../src/lib/system_errors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { utf8Text } from "../../src/lib/key_text.ts";
 
 export interface ExportItem {
   /** The full key, for error messages. */

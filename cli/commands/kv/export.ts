@@ -12,8 +12,9 @@ import { libraryClient } from "../../client/library.ts";
 import { escapeControls, escapeJsonControls } from "../../output/escape.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
-import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
+import { jsonBytes } from "../../../src/lib/key_text.ts";
+import { versionJson } from "../../../src/client/watch/event_json.ts";
 
 /** The size of one write. Characters. */
 const chunkLength = 64 * 1024;
@@ -94,7 +95,7 @@ async function writeLines({ items, prefix, revision }: Scan, write: (text: strin
   let text = jsonLine({ ...exportFormat, revision, ...jsonBytes("prefix", prefix) });
   let keys = 0;
   for await (const item of items) {
-    text += jsonLine(objectOf(item));
+    text += jsonLine({ ...jsonBytes("key", item.key), ...versionJson(item) });
     keys++;
     if (text.length < chunkLength) continue;
     write(text);
@@ -102,15 +103,4 @@ async function writeLines({ items, prefix, revision }: Scan, write: (text: strin
   }
   write(text + jsonLine({ end: true, keys }));
   return keys;
-}
-
-function objectOf(item: KeyValue): Readonly<Record<string, unknown>> {
-  return {
-    ...jsonBytes("key", item.key),
-    ...jsonBytes("value", item.value),
-    create_revision: item.createRevision,
-    mod_revision: item.modRevision,
-    version: item.version,
-    lease: item.lease,
-  };
 }

@@ -1,14 +1,15 @@
 /** The operations of `kv batch` and `POST /v1/batch`: one JSON object each, and one for the result of each. */
 import { durationMs, type Warn } from "../../lib/duration.ts";
-import { invalidRequestTo, ProaError } from "../../lib/errors.ts";
+import { invalidRequestTo, ProaError, type Hint } from "../../lib/errors.ts";
 import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
 import { leaseError, readGrantedLease, type CommandResult, type KeyRange, type PutCommand } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
-import { bytesOfJson, hasLoneSurrogate, jsonBytes } from "../../lib/key_text.ts";
+import { bytesOfJson, hasLoneSurrogate } from "../../lib/key_text.ts";
 import type { KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation } from "./operations.ts";
 import { fieldsOfBatchOp } from "../../api/operation_fields.ts";
+import { versionJson } from "../watch/event_json.ts";
 
 const invalid = invalidRequestTo(
   "read the operation",
@@ -139,24 +140,26 @@ export function optionalBytes(fields: Fields, name: string): Uint8Array | null {
 
 function foundResult(found: KeyValue | null): BatchResult {
   if (found === null) return { ok: false, error: new ProaError("NOT_FOUND", "Cannot get: there is no such key") };
-  const { createRevision, modRevision, version, lease } = found;
-  const metadata = { create_revision: createRevision, mod_revision: modRevision, version, lease };
-  return { ok: true, fields: { ...jsonBytes("value", found.value), ...metadata } };
+  return { ok: true, fields: versionJson(found) };
 }
 
 function conditionalResult(
   action: string,
   fieldsOf: (result: CommandResult) => Readonly<Record<string, unknown>>,
 ): (result: CommandResult) => BatchResult {
-  return (result) => {
-    if (result.status === "ok") return { ok: true, fields: fieldsOf(result) };
-    const missing = leaseError(action, result);
-    if (missing !== null) return { ok: false, error: missing };
-    const { modRevision } = result;
-    const reason = modRevision === 0 ? "the key does not exist" : `the mod revision of the key is ${modRevision}`;
-    const error = new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${reason}`, { revision: modRevision });
-    return { ok: false, error };
-  };
+  return (result) =>
+    result.status === "ok" ? { ok: true, fields: fieldsOf(result) } : { ok: false, error: writeError(action, result) };
+}
+
+/** The error of a put or delete that was not applied. `hint` is for a condition that did not hold. */
+export function writeError(action: string, result: CommandResult, hint?: Hint): ProaError {
+  return leaseError(action, result) ?? conditionError(action, result.modRevision, hint);
+}
+
+/** `revision` is the mod revision of the key; 0 if the key does not exist. */
+export function conditionError(action: string, revision: number, hint?: Hint): ProaError {
+  const reason = revision === 0 ? "the key does not exist" : `the mod revision of the key is ${revision}`;
+  return new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${reason}`, { revision, ...(hint && { hint }) });
 }
 
 function mapResult<T>(operation: Operation<T>, resultOf: (value: T) => BatchResult): Operation<BatchResult> {

@@ -1,6 +1,6 @@
 /** Encodes the client library's commands and queries, and decodes their responses. */
 import type { ByteReader } from "../../lib/byte_reader.ts";
-import { successor } from "../../lib/key_order.ts";
+import { nextStart } from "../../lib/key_order.ts";
 import {
   validateRange,
   commandHardLimits,
@@ -29,9 +29,9 @@ import {
 } from "../../wire/mod.ts";
 import type { Consistency, Operation } from "../operation.ts";
 import { NotAppliedError } from "../outcomes.ts";
-import { displayKey } from "./key_text.ts";
 import { KeyValue } from "./key_value.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { displayKey } from "../../lib/key_text.ts";
 
 /** Bytes of a command or query besides keys and values, roughly. */
 const overheadBytes = 32;
@@ -151,8 +151,7 @@ export function rangeOperation(query: RangeRequest, consistency: Consistency): O
 function readPage(reader: ByteReader): RangePage {
   const { revision, more, items } = readRangeResponse(reader);
   const copies = items.map(({ key, state }) => new KeyValue(key.slice(), state.value.slice(), state));
-  const last = copies.at(-1);
-  return { revision, items: copies, next: more && last !== undefined ? successor(last.key) : null };
+  return { revision, items: copies, next: nextStart(more, copies.at(-1)?.key) };
 }
 
 /** One version of a key. */

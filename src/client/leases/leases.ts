@@ -1,5 +1,5 @@
 /** The client library's lease API, with automatic renewal. */
-import { successor } from "../../lib/key_order.ts";
+import { nextStart } from "../../lib/key_order.ts";
 import { leasesPageMax, type GrantedLease, type LeaseView } from "../../wire/mod.ts";
 import type { CallOptions, DeleteResult, OperationRunner } from "../calls.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
@@ -89,8 +89,7 @@ export class ClientLeases {
     const query = { id: checkedId(id), start: bytesOf(start), limit: checkedLimit(limit) };
     const { lease, keys, more } = await this.ports.client.run(leaseQueryOperation(query), options);
     if (lease === null) return null;
-    const last = keys.at(-1);
-    return { lease: toLease(lease), keys, next: more && last !== undefined ? successor(last) : null };
+    return { lease: toLease(lease), keys, next: nextStart(more, keys.at(-1)) };
   }
 
   /** A page of all leases. */

@@ -1,10 +1,10 @@
 /** The errors for a client that is not authenticated (401) or not authorized (403). */
 import type { MissingPermission } from "../../auth/permission_checks.ts";
 import type { Rules } from "../../auth/rules.ts";
-import { displayKey } from "../../client/keys/key_text.ts";
 import { type Hint, proa, ProaError } from "../../lib/errors.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
 import { asRoot, type Denial, keyDenial, leaseDenial } from "./grant_hints.ts";
+import { displayKey } from "../../lib/key_text.ts";
 
 const signInHint = "specify a user: --user NAME, or PROA_USER and PROA_PASSWORD; over HTTP with Authorization";
 

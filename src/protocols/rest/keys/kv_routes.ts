@@ -9,7 +9,6 @@ import {
   type CommandResult,
   type KeyRange,
   commandHardLimits,
-  leaseError,
   readGrantedLease,
   validateTtl,
 } from "../../../wire/mod.ts";
@@ -22,6 +21,7 @@ import { ttlOfText } from "./lease_routes.ts";
 import { idempotent } from "./idempotency.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import type { Query, Json } from "../../../api/types.ts";
+import { conditionError, writeError } from "../../../client/keys/batch_operations.ts";
 
 export const kvHandlers = routeHandlers({
   "GET /v1/kv/{key}": (exchange, { name, query }) => getKey(exchange, name, query),
@@ -51,7 +51,7 @@ async function getKey(exchange: Exchange, key: Uint8Array, query: Query<"GET /v1
   }
   const { match, noneMatch } = conditions;
   if (match !== null && !isListed(match, state.modRevision))
-    throw preconditionFailed("get", `the mod revision of the key is ${state.modRevision}`, state.modRevision);
+    throw conditionError("get", state.modRevision, conditionHint);
   const headers = {
     etag: tagOfRevision(state.modRevision),
     "x-proa-create-revision": String(state.createRevision),
@@ -140,19 +140,10 @@ async function deleteRange(exchange: Exchange, query: Query<"DELETE /v1/kv">): P
 /** Returns the result of a successful write. Throws the error of a failed write. */
 function requireApplied(action: "put" | "delete", result: CommandResult): CommandResult {
   if (result.status === "ok") return result;
-  const error = leaseError(action, result);
-  if (error !== null) throw error;
-  const { modRevision } = result;
-  const reason = modRevision === 0 ? "the key does not exist" : `the mod revision of the key is ${modRevision}`;
-  throw preconditionFailed(action, reason, modRevision);
+  throw writeError(action, result, conditionHint);
 }
 
-function preconditionFailed(action: string, reason: string, revision: number): ProaError {
-  return new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${reason}`, {
-    revision,
-    hint: ["see the key's current value and revision: ", proa`kv get --json KEY`],
-  });
-}
+const conditionHint = ["see the key's current value and revision: ", proa`kv get --json KEY`];
 
 /** Whether the query names one key. Throws INVALID_REQUEST if it also has a parameter of a range. */
 function hasKey<Q extends { readonly key?: Uint8Array }>(query: Q): query is Q & { readonly key: Uint8Array } {
