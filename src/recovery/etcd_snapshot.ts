@@ -4,7 +4,7 @@ import { BoltFile } from "./bolt_file.ts";
 import { type ImportedLease, type ImportedVersion, Store } from "../store/mod.ts";
 import { CorruptError, ProaError, WrongFormatError } from "../lib/errors.ts";
 import { decodeMessage, KeyValue, StoredLease } from "../protocols/etcd/mod.ts";
-import type { RandomAccessFile } from "../storage/mod.ts";
+import { type RandomAccessFile, chunksOfFile, sectionOf } from "../storage/mod.ts";
 import { keyBytesMax, leaseTtlMsMax, leaseTtlMsMin } from "../wire/mod.ts";
 import { readEtcdPolicy } from "./etcd_policy.ts";
 
@@ -56,11 +56,7 @@ function hashFile(file: RandomAccessFile, skipHashCheck: boolean): { digest: str
   }
   const end = file.size - (hasHash ? hashBytes : 0);
   const hashes = [createHash("sha256"), createHash("sha256").update("token secret")] as const;
-  for (let position = 0; position < end;) {
-    const chunk = file.read({ position, length: Math.min(1024 * 1024, end - position) });
-    for (const hash of hashes) hash.update(chunk);
-    position += chunk.length;
-  }
+  for (const chunk of chunksOfFile(sectionOf(file, { length: end }))) for (const hash of hashes) hash.update(chunk);
   const digest = hashes[0].digest();
   if (!skipHashCheck && !digest.equals(file.read({ position: end, length: hashBytes })))
     throw new CorruptError("the etcd snapshot does not match its checksum");

@@ -9,7 +9,7 @@ import { errorCode, temporaryFileError } from "../lib/system_errors.ts";
 import { ProaError } from "../lib/errors.ts";
 import { binaryFormatOf, unsupportedFormatReason } from "../lib/text_encoding.ts";
 import { decrypt } from "../service/backup/encryption.ts";
-import { chunksOfFile, openRandomAccessFile, type RandomAccessFile, UnnamedFile } from "../storage/mod.ts";
+import { chunksOfFile, openRandomAccessFile, type RandomAccessFile, createUnnamedFile } from "../storage/mod.ts";
 
 type Chunks = AsyncIterable<Uint8Array>;
 
@@ -66,9 +66,9 @@ export async function withPlainFile<T>(
 
 /** A temporary file that holds `chunks`, after they have passed through `stage`. The caller closes it. */
 async function copyOf(name: string, chunks: Chunks, stage: Transform = new PassThrough()): Promise<RandomAccessFile> {
-  let copy: UnnamedFile | null = null;
+  let copy: ReturnType<typeof createUnnamedFile> | null = null;
   try {
-    copy = new UnnamedFile(tmpdir());
+    copy = createUnnamedFile(tmpdir());
     pipeline(chunks, stage).catch(() => undefined); // the loop receives the same error
     for await (const chunk of stage as Chunks) {
       copy.append(chunk);

@@ -11,7 +11,7 @@ import {
   wrapFileErrors,
   readQuarantine,
   SavedSnapshot,
-  UnnamedFile,
+  createUnnamedFile,
 } from "../storage/mod.ts";
 import { type ClusterAccess, clusterSource } from "./cluster_source.ts";
 import type { NodeReport } from "../api/node_status.ts";
@@ -141,7 +141,7 @@ async function download(
 ): Promise<void> {
   const action = `download to ${job.directory}`;
   for (let attempt = 0; attempt < 3; attempt++) {
-    const file = wrapFileErrors(action, () => new UnnamedFile(job.directory));
+    const file = wrapFileErrors(action, () => createUnnamedFile(job.directory));
     try {
       await clusterSource("linearizable", job).read(space, (bytes) => {
         wrapFileErrors(action, () => file.append(bytes));

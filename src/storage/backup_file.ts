@@ -15,7 +15,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { isCount, isRecord, parseJson } from "../lib/json.ts";
-import type { RandomAccessFile } from "./files.ts";
+import { type RandomAccessFile, sectionOf } from "./files.ts";
 import { paddingAfter, paddingTrailerBytes, sectorBytes, withoutFiller } from "./padded_snapshot.ts";
 import { digestBytes, SavedSnapshot, verifyDigest } from "./saved_snapshot.ts";
 
@@ -97,8 +97,10 @@ export class BackupFile {
     this.file = file = withoutFiller(file);
     const manifest = readManifest(file);
     const [first = { offset: 0, length: file.size }, ...others] = manifest?.spaces ?? [];
-    this.main = new SavedSnapshot(slice(file, first));
-    this.others = new Map(others.map((extent) => [extent.space, new SavedSnapshot(slice(file, extent))]));
+    const open = (extent: Omit<Extent, "space">): SavedSnapshot =>
+      new SavedSnapshot({ ...sectionOf(file, extent), close: () => undefined });
+    this.main = open(first);
+    this.others = new Map(others.map((extent) => [extent.space, open(extent)]));
     this.missing = manifest?.missing ?? [];
   }
 
@@ -106,7 +108,7 @@ export class BackupFile {
   verify(): string {
     const main = this.main.verify();
     for (const saved of this.others.values()) saved.verify();
-    if (this.main.fileBytes === this.file.size) return main;
+    if (this.main.unpadded.size === this.file.size) return main;
     const fileDigest = verifyDigest(this.file);
     return this.others.size === 0 ? main : fileDigest;
   }
@@ -130,12 +132,4 @@ function isManifest(value: unknown, end: number): value is Manifest {
     const { offset, length } = extent;
     return isCount(offset) && isCount(length) && offset + length <= end;
   });
-}
-
-function slice(file: RandomAccessFile, { offset, length }: Omit<Extent, "space">): RandomAccessFile {
-  return {
-    size: length,
-    read: (range) => file.read({ ...range, position: offset + range.position }),
-    close: () => undefined,
-  };
 }

@@ -11,7 +11,7 @@ import { dirname, join, resolve } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { lockFile, type DirectoryLocation } from "./directory_lock.ts";
 import { rejectEtcdDirectory } from "./etcd_directory.ts";
-import { createDirectory, wrapFileErrors, namesIn } from "./files.ts";
+import { createDirectory, wrapFileErrors, namesIn, closingOnError } from "./files.ts";
 import {
   decodeIdentity,
   encodeIdentity,
@@ -50,23 +50,17 @@ export function openDataDirectory(
   const { directory, expected, allowsOtherFiles = false } = options;
   return wrapFileErrors(`open ${directory}`, () => {
     finishClose(join(directory, databaseFile));
-    try {
-      // A foreign directory is never modified.
-      const isNew = inspect(directory, expected) === null && !existsSync(join(directory, databaseFile));
-      if (isNew && !allowsOtherFiles) rejectUnrelatedFiles(directory);
-    } catch (error) {
-      throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? addIdentityCopyHint(options, error) : error;
-    }
+    readIdentityOrExplain(options);
+    // A foreign directory is never modified.
+    const isNew = inspect(directory, expected) === null && !existsSync(join(directory, databaseFile));
+    if (isNew && !allowsOtherFiles) rejectUnrelatedFiles(directory);
     createDirectory(directory);
     new DiskSpace(directory).releaseReserveIfFull();
     const storage = openSqliteStorage(options);
-    try {
+    return closingOnError(storage, () => {
       const identity = resolveIdentity(storage, directory, expected);
       return { identity, storage, snapshots: openSnapshotFiles(join(directory, snapshotsDirectory)) };
-    } catch (error) {
-      storage.close();
-      throw error;
-    }
+    });
   });
 }
 

@@ -12,11 +12,14 @@ import {
   readFileSync,
   readSync,
   statSync,
+  unlinkSync,
+  writeFileSync,
 } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { isError, orNull } from "../lib/system_errors.ts";
+import { randomUUID } from "node:crypto";
 
 /** Creates `directory` and its missing parents with mode 0700. */
 export function createDirectory(directory: string): void {
@@ -108,23 +111,65 @@ export interface RandomAccessFile {
 
 /** Opens a file for random access. Throws a `ProaError`: LOCAL_RESOURCE or DISK_FAILED. */
 export function openRandomAccessFile(path: string): RandomAccessFile {
-  const file = wrapFileErrors(`read ${path}`, () => openSync(path, "r"));
+  return wrapFileErrors(`read ${path}`, () => fileOfDescriptor(openSync(path, "r"), path));
+}
+
+/**
+ * A temporary file without a name. The system frees it when the process ends, even by SIGKILL. This function and
+ * `append` throw the errors of the file system.
+ */
+export function createUnnamedFile(directory: string): RandomAccessFile & { append(bytes: Uint8Array): void } {
+  const path = join(directory, `proa-${randomUUID()}.tmp`);
+  const descriptor = openSync(path, "ax+", 0o600);
+  unlinkSync(path);
+  const file = {
+    ...fileOfDescriptor(descriptor, `a temporary file in ${directory}`),
+    append(bytes: Uint8Array): void {
+      writeFileSync(descriptor, bytes);
+      file.size += bytes.length;
+    },
+  };
+  return file;
+}
+
+function fileOfDescriptor(descriptor: number, name: string): RandomAccessFile {
   let closed = false;
   return {
-    size: wrapFileErrors(`read ${path}`, () => fstatSync(file).size),
-    read: (range) => wrapFileErrors(`read ${path}`, () => readFully(file, range)),
+    size: fstatSync(descriptor).size,
+    read: (range) => wrapFileErrors(`read ${name}`, () => readFully(descriptor, range)),
     close() {
-      if (!closed) closeSync(file);
+      if (!closed) closeSync(descriptor);
       closed = true;
     },
   };
 }
 
+/** A file in memory. Reads return views of `bytes`. */
+export function fileOfBytes(bytes: Uint8Array): RandomAccessFile {
+  return {
+    size: bytes.length,
+    read({ position, length }) {
+      if (position < 0 || position + length > bytes.length) throw new CorruptError("truncated");
+      return bytes.subarray(position, position + length);
+    },
+    close: () => undefined,
+  };
+}
+
+/** A part of `file`. Closing it closes `file`. */
+export function sectionOf(
+  file: RandomAccessFile,
+  { offset = 0, length }: { offset?: number; length: number },
+): RandomAccessFile {
+  return {
+    size: length,
+    read: (range) => file.read({ ...range, position: offset + range.position }),
+    close: () => file.close(),
+  };
+}
+
 /** Implements {@link RandomAccessFile.read} for a descriptor. */
-export function readFully(
-  file: number,
-  { position, length, into }: Parameters<RandomAccessFile["read"]>[0],
-): Uint8Array {
+function readFully(file: number, { position, length, into }: Parameters<RandomAccessFile["read"]>[0]): Uint8Array {
   const bytes = into !== undefined && into.length >= length ? into.subarray(0, length) : new Uint8Array(length);
   for (let done = 0; done < length;) {
     const count = readSync(file, bytes, done, length - done, position + done);
@@ -139,4 +184,14 @@ export function* chunksOfFile(file: RandomAccessFile): Iterable<Uint8Array> {
   const chunkBytes = 256 * 1024;
   for (let position = 0; position < file.size; position += chunkBytes)
     yield file.read({ position, length: Math.min(chunkBytes, file.size - position) });
+}
+
+/** Runs `work`, which hands `resource` to its new owner only if it succeeds. */
+export function closingOnError<T>(resource: { close(): void }, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    resource.close();
+    throw error;
+  }
 }

@@ -3,7 +3,7 @@ import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
-import { SnapshotEncoder } from "./snapshot_encoder.ts";
+import { encodingWriter } from "./snapshot_encoder.ts";
 import type { GroupId } from "../raft/mod.ts";
 import {
   groupsOf,
@@ -11,10 +11,10 @@ import {
   snapshotName,
   sortedSnapshotNames,
   type SnapshotMeta,
-  type SnapshotReader,
   type SnapshotStore,
   type SnapshotWriter,
 } from "./snapshots.ts";
+import { fileOfBytes } from "./files.ts";
 
 export class MemorySnapshots implements SnapshotStore {
   /** The committed files. Only {@link corrupt} modifies them. */
@@ -25,19 +25,21 @@ export class MemorySnapshots implements SnapshotStore {
 
   create(meta: SnapshotMeta): SnapshotWriter {
     this.assertUsable();
-    return new MemoryWriter(meta, (name, file) => {
+    const file = new ByteWriter();
+    const commit = (): void => {
       this.assertUsable();
-      this.files.set(name, file);
+      this.files.set(snapshotName(meta), file.take());
       this.removed.clear();
-    });
+    };
+    return encodingWriter(meta, { append: (bytes) => file.bytes(bytes), commit, abort: () => undefined });
   }
 
-  open(name: string): SnapshotReader {
-    return this.decoder(name);
+  open(name: string): SnapshotDecoder {
+    return new SnapshotDecoder(name, fileOfBytes(this.file(name)));
   }
 
   verify(name: string): void {
-    this.decoder(name).verify();
+    this.open(name).verify();
   }
 
   list(): readonly string[] {
@@ -49,17 +51,12 @@ export class MemorySnapshots implements SnapshotStore {
     return groupsOf(this.list());
   }
 
-  remove(name: string): void {
-    this.assertUsable();
-    const file = this.files.get(name);
-    if (file === undefined) return;
-    this.removed.set(name, file);
-    this.files.delete(name);
-  }
-
   removeAllBut(group: GroupId, names: readonly string[]): void {
-    for (const name of this.list())
-      if (parseSnapshotName(name)?.group === group && !names.includes(name)) this.remove(name);
+    for (const name of this.list()) {
+      if (parseSnapshotName(name)?.group !== group || names.includes(name)) continue;
+      this.removed.set(name, this.file(name));
+      this.files.delete(name);
+    }
   }
 
   /**
@@ -88,18 +85,6 @@ export class MemorySnapshots implements SnapshotStore {
     this.files.set(name, corrupted);
   }
 
-  private decoder(name: string): SnapshotDecoder {
-    const file = this.file(name);
-    return new SnapshotDecoder(name, {
-      size: file.length,
-      read({ position, length }) {
-        if (position + length > file.length) throw new CorruptError("truncated");
-        return file.subarray(position, position + length);
-      },
-      close: () => undefined,
-    });
-  }
-
   private file(name: string): Uint8Array {
     this.assertUsable();
     const file = this.files.get(name);
@@ -109,40 +94,5 @@ export class MemorySnapshots implements SnapshotStore {
 
   private assertUsable(): void {
     assert(this.usable, "these snapshots lost their power");
-  }
-}
-
-class MemoryWriter implements SnapshotWriter {
-  readonly name: string;
-  private readonly file = new ByteWriter();
-  private readonly encoder: SnapshotEncoder;
-  private done = false;
-
-  constructor(
-    meta: SnapshotMeta,
-    private readonly onCommit: (name: string, file: Uint8Array) => void,
-  ) {
-    this.name = snapshotName(meta);
-    this.encoder = new SnapshotEncoder(meta, (bytes) => this.file.bytes(bytes));
-  }
-
-  get bytes(): number {
-    return this.encoder.bytes;
-  }
-
-  append(slice: Uint8Array): void {
-    assert(!this.done, "a snapshot that is done is not appended to");
-    this.encoder.append(slice);
-  }
-
-  commit(): void {
-    assert(!this.done, "a snapshot is committed once");
-    this.done = true;
-    this.encoder.finish();
-    this.onCommit(this.name, this.file.take());
-  }
-
-  abort(): void {
-    this.done = true;
   }
 }

@@ -21,8 +21,7 @@ export { decodeIdentity, encodeIdentity, hasIdentity, readIdentity, type Identit
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";
 export { checkDirectory, type CheckedGroup, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
-export { chunksOfFile, createDirectory, wrapFileErrors, openRandomAccessFile, readTextFile } from "./files.ts";
-export type { RandomAccessFile } from "./files.ts";
+export * from "./files.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
 export { unusedPath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";
@@ -44,7 +43,7 @@ export {
 } from "./saved_snapshot.ts";
 export { openSnapshotFiles } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
-export { UnnamedFile } from "./unnamed_file.ts";
+
 export { DiskSpace } from "./disk_space.ts";
 export { type Quarantine, readQuarantine, writeQuarantine } from "./quarantine.ts";
 export { ReplicaRepair } from "./replica_repair.ts";

@@ -6,7 +6,7 @@
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
-import type { RandomAccessFile } from "./files.ts";
+import { type RandomAccessFile, sectionOf } from "./files.ts";
 
 /** "prpd". */
 const magic = 0x70727064;
@@ -33,7 +33,7 @@ export function withoutPadding(file: RandomAccessFile): RandomAccessFile {
   const trailer = new ByteReader(file.read({ position: trailerAt, length: paddingTrailerBytes }));
   if (trailer.remaining < paddingTrailerBytes || trailer.u32() !== magic) return file;
   const size = file.size - trailer.u32();
-  return size < 0 ? file : { size, read: (range) => file.read(range), close: () => file.close() };
+  return size < 0 ? file : sectionOf(file, { length: size });
 }
 
 /** "prfl". */
@@ -58,5 +58,5 @@ export function withoutFiller(file: RandomAccessFile): RandomAccessFile {
   if (file.size < paddingTrailerBytes) return file;
   const trailer = new ByteReader(file.read({ position: file.size - paddingTrailerBytes, length: paddingTrailerBytes }));
   const size = trailer.u32() === fillerMagic ? file.size - trailer.u32() : -1;
-  return size < 0 ? file : { size, read: (range) => file.read(range), close: () => file.close() };
+  return size < 0 ? file : sectionOf(file, { length: size });
 }

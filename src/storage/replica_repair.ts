@@ -12,7 +12,7 @@ import { copyDurably, createDirectory, wrapFileErrors } from "./files.ts";
 import { encodeIdentity, type Identity, identityFile } from "./identity.ts";
 import { StoredLog } from "./inspection.ts";
 import { checkLog, releasePayloads } from "./log_reading.ts";
-import { copyOwner } from "./restored_directory.ts";
+import { copyOwner, writeRestoredSnapshot } from "./restored_directory.ts";
 import { SqliteEntries } from "./sqlite_entries.ts";
 import { liftQuarantine, readQuarantine } from "./quarantine.ts";
 import { decodeGroup, encodeGroup, rowKeyRange } from "./rows.ts";
@@ -55,13 +55,8 @@ export class ReplicaRepair {
         hint: `restore the original ${identityFile}. If this is not the member's directory, replace the node by one with a new id`,
       });
     }
-    const writer = openSnapshotFiles(join(this.location.directory, snapshotsDirectory)).create(snapshot.meta);
-    try {
-      snapshot.readAll((chunk) => writer.append(chunk));
-      writer.commit();
-    } finally {
-      writer.abort();
-    }
+    const snapshots = openSnapshotFiles(join(this.location.directory, snapshotsDirectory));
+    writeRestoredSnapshot(snapshots, { ...snapshot.meta, copyImage: (append) => snapshot.readAll(append) });
     this.added.push({ meta: snapshot.meta, term });
   }
 

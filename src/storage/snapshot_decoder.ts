@@ -2,7 +2,7 @@
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { CorruptError } from "../lib/errors.ts";
-import type { RandomAccessFile } from "./files.ts";
+import { type RandomAccessFile, closingOnError } from "./files.ts";
 import {
   chunkChecksum,
   chunkHeaderBytes,
@@ -28,13 +28,8 @@ export class SnapshotDecoder implements SnapshotReader {
     private readonly name: string,
     private readonly file: RandomAccessFile,
   ) {
-    try {
-      this.header = this.withErrorContext("header", () => this.readHeader());
-      this.end = this.withErrorContext("end", () => this.readEnd());
-    } catch (error) {
-      file.close();
-      throw error;
-    }
+    this.header = closingOnError(file, () => this.withErrorContext("header", () => this.readHeader()));
+    this.end = closingOnError(file, () => this.withErrorContext("end", () => this.readEnd()));
   }
 
   get meta(): SnapshotMeta {

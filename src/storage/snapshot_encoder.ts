@@ -8,16 +8,17 @@ import {
   encodeTrailer,
   encodeHeader,
 } from "./snapshot_format.ts";
-import type { SnapshotMeta } from "./snapshots.ts";
+import { type SnapshotMeta, snapshotName, type SnapshotWriter } from "./snapshots.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
 
 /** The initial buffer size, which avoids allocating a whole chunk for a small snapshot. */
 const initialCapacityBytes = 4096;
 
 export class SnapshotEncoder {
   /** The chunk being filled, preceded by space for its header. Grows to the size of a whole chunk. */
-  private chunk = new Uint8Array(chunkHeaderBytes + initialCapacityBytes);
+  private readonly chunk = new ByteWriter(chunkHeaderBytes + initialCapacityBytes);
   private readonly headerChecksum: number;
-  private filled = 0;
+
   private chunkCount = 0;
   private chunksChecksum = 0;
   private total = 0;
@@ -29,6 +30,7 @@ export class SnapshotEncoder {
   ) {
     const { bytes, checksum } = encodeHeader(meta, chunkBytesDefault);
     this.headerChecksum = checksum;
+    this.chunk.bytes(new Uint8Array(chunkHeaderBytes));
     write(bytes);
   }
 
@@ -40,9 +42,7 @@ export class SnapshotEncoder {
   append(slice: Uint8Array): void {
     for (let rest = slice; rest.length > 0;) {
       const part = rest.subarray(0, chunkBytesDefault - this.filled);
-      this.ensureCapacity(this.filled + part.length);
-      this.chunk.set(part, chunkHeaderBytes + this.filled);
-      this.filled += part.length;
+      this.chunk.bytes(part);
       if (this.filled === chunkBytesDefault) this.writeChunk();
       rest = rest.subarray(part.length);
     }
@@ -55,26 +55,49 @@ export class SnapshotEncoder {
     this.write(encodeTrailer({ checksum: this.headerChecksum }, { bytes: total, chunkCount, chunksChecksum }));
   }
 
-  /** Grows the buffer to hold `bytes` of one chunk, including the bytes that it already holds. */
-  private ensureCapacity(bytes: number): void {
-    const capacity = this.chunk.length - chunkHeaderBytes;
-    if (bytes <= capacity) return;
-    const grown = new Uint8Array(chunkHeaderBytes + Math.min(chunkBytesDefault, Math.max(bytes, 2 * capacity)));
-    grown.set(this.chunk.subarray(0, chunkHeaderBytes + this.filled));
-    this.chunk = grown;
+  private get filled(): number {
+    return this.chunk.length - chunkHeaderBytes;
   }
 
   private writeChunk(): void {
     assert(this.filled > 0, "no chunk is empty");
-    const rawChunk = this.chunk.subarray(0, chunkHeaderBytes + this.filled);
+    const rawChunk = this.chunk.peek();
     this.chunkCount++;
     const header = { checksum: this.headerChecksum };
     const checksum = chunkChecksum(header, this.chunkCount, rawChunk.subarray(chunkHeaderBytes));
-    const view = new DataView(rawChunk.buffer, 0, chunkHeaderBytes);
-    view.setUint32(0, this.filled);
-    view.setUint32(4, checksum);
+    this.chunk.patchU32(0, this.filled);
+    this.chunk.patchU32(4, checksum);
     this.chunksChecksum = chainChecksum(this.chunksChecksum, checksum);
     this.write(rawChunk);
-    this.filled = 0;
+    this.chunk.truncate(chunkHeaderBytes);
   }
+}
+
+/** The writer of a snapshot store. `file` receives the encoded bytes, and its `abort` does nothing after a commit. */
+export function encodingWriter(
+  meta: SnapshotMeta,
+  file: Pick<SnapshotWriter, "append" | "commit" | "abort">,
+): SnapshotWriter {
+  const encoder = new SnapshotEncoder(meta, (bytes) => file.append(bytes));
+  let isDone = false;
+  return {
+    name: snapshotName(meta),
+    get bytes() {
+      return encoder.bytes;
+    },
+    append(slice) {
+      assert(!isDone, "a snapshot that is done is not appended to");
+      encoder.append(slice);
+    },
+    commit() {
+      assert(!isDone, "a snapshot is committed once");
+      isDone = true;
+      encoder.finish();
+      file.commit();
+    },
+    abort() {
+      isDone = true;
+      file.abort();
+    },
+  };
 }

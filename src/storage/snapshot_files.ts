@@ -3,22 +3,21 @@
  * complete and durable. So an invalid file under a snapshot's name is corrupt, never unfinished (rule P10).
  */
 import { closeSync, existsSync, fdatasyncSync, fsyncSync, openSync, renameSync, writeSync } from "node:fs";
-import { join } from "node:path";
+import { join, dirname } from "node:path";
 import { assert } from "../lib/assert.ts";
 import type { GroupId } from "../raft/mod.ts";
 import { syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { createDirectory, wrapFileErrors, type RandomAccessFile, namesIn, openRandomAccessFile } from "./files.ts";
+import { createDirectory, wrapFileErrors, namesIn, openRandomAccessFile } from "./files.ts";
 import { unlinkLargeFile } from "./large_file_removal.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
-import { SnapshotEncoder } from "./snapshot_encoder.ts";
+import { encodingWriter } from "./snapshot_encoder.ts";
 import {
   groupsOf,
   parseSnapshotName,
   snapshotName,
   sortedSnapshotNames,
   type SnapshotMeta,
-  type SnapshotReader,
   type SnapshotStore,
   type SnapshotWriter,
 } from "./snapshots.ts";
@@ -50,20 +49,17 @@ class SnapshotFiles implements SnapshotStore {
   create(meta: SnapshotMeta): SnapshotWriter {
     this.created++;
     const temporary = `${snapshotName(meta)}.${this.created}.tmp`;
-    const writer = new FileWriter({ directory: this.directory, temporary }, meta, () => {
+    const file = new TemporaryFile(join(this.directory, temporary), join(this.directory, snapshotName(meta)), () => {
       this.unfinished.delete(temporary);
     });
+    const writer = encodingWriter(meta, file);
     this.unfinished.add(temporary);
     for (const name of [temporary, snapshotName(meta)]) this.trackFile(name);
     return writer;
   }
 
-  open(name: string): SnapshotReader {
-    return this.decoder(name);
-  }
-
   verify(name: string): void {
-    const decoder = this.decoder(name);
+    const decoder = this.open(name);
     try {
       decoder.verify();
     } finally {
@@ -78,11 +74,6 @@ class SnapshotFiles implements SnapshotStore {
   groups(): ReadonlySet<GroupId> {
     const found = wrapFileErrors(`read ${this.directory}`, () => namesIn(this.directory));
     return groupsOf(found.map((name) => name.replace(temporarySuffix, "")));
-  }
-
-  remove(name: string): void {
-    assert(parseSnapshotName(name) !== null, "a snapshot has a snapshot's name");
-    this.removeFile(name);
   }
 
   removeAllBut(group: GroupId, names: readonly string[]): void {
@@ -118,9 +109,11 @@ class SnapshotFiles implements SnapshotStore {
     else open.free = free;
   }
 
-  private decoder(name: string): SnapshotDecoder {
+  open(name: string): SnapshotDecoder {
     assert(parseSnapshotName(name) !== null, "a snapshot has a snapshot's name");
-    const file = openSnapshotFile(name, join(this.directory, name));
+    const path = join(this.directory, name);
+    if (!existsSync(path)) throw new CorruptError(`snapshot ${name}: missing`);
+    const file = openRandomAccessFile(path);
     const open = this.openFiles.get(name) ?? { readers: 0, free: null };
     this.openFiles.set(name, open);
     open.readers++;
@@ -140,48 +133,29 @@ class SnapshotFiles implements SnapshotStore {
 /** The suffix of a snapshot's temporary file. */
 const temporarySuffix = /\.\d+\.tmp$/;
 
-class FileWriter implements SnapshotWriter {
-  readonly name: string;
-  private readonly directory: string;
-  private readonly path: string;
-  private readonly encoder: SnapshotEncoder;
-  private readonly onDone: () => void;
+/** The file of a snapshot that is being written at `path`. A commit renames it to `finalPath`. */
+class TemporaryFile {
   /** Null once the writer is done. */
   private file: number | null;
   private unsyncedBytes = 0;
 
   constructor(
-    location: { readonly directory: string; readonly temporary: string },
-    meta: SnapshotMeta,
-    onDone: () => void,
+    private readonly path: string,
+    private readonly finalPath: string,
+    private readonly onDone: () => void,
   ) {
-    this.name = snapshotName(meta);
-    this.directory = location.directory;
-    this.path = join(location.directory, location.temporary);
-    this.onDone = onDone;
-    this.file = wrapFileErrors(`write ${this.path}`, () => openSync(this.path, "w", 0o600));
-    this.encoder = new SnapshotEncoder(meta, (bytes) => this.write(bytes));
-  }
-
-  get bytes(): number {
-    return this.encoder.bytes;
-  }
-
-  append(slice: Uint8Array): void {
-    assert(this.file !== null, "a snapshot that is done is not appended to");
-    this.encoder.append(slice);
+    this.file = wrapFileErrors(`write ${path}`, () => openSync(path, "w", 0o600));
   }
 
   commit(): void {
     const { file } = this;
     assert(file !== null, "a snapshot is committed once");
-    this.encoder.finish();
     wrapFileErrors(`write ${this.path}`, () => {
       fsyncSync(file);
       closeSync(file);
       this.file = null;
-      renameSync(this.path, join(this.directory, this.name));
-      syncDirectory(this.directory);
+      renameSync(this.path, this.finalPath);
+      syncDirectory(dirname(this.finalPath));
     });
     this.onDone();
   }
@@ -197,7 +171,7 @@ class FileWriter implements SnapshotWriter {
     this.onDone();
   }
 
-  private write(bytes: Uint8Array): void {
+  append(bytes: Uint8Array): void {
     const { file } = this;
     assert(file !== null, "a snapshot that is done is not written");
     wrapFileErrors(`write ${this.path}`, () => {
@@ -208,9 +182,4 @@ class FileWriter implements SnapshotWriter {
       this.unsyncedBytes = 0;
     });
   }
-}
-
-function openSnapshotFile(name: string, path: string): RandomAccessFile {
-  if (!existsSync(path)) throw new CorruptError(`snapshot ${name}: missing`);
-  return openRandomAccessFile(path);
 }

@@ -48,12 +48,14 @@ const utf8 = new TextEncoder();
 /** Encodes a header. Its checksum seeds the checksums in the rest of the file. */
 export function encodeHeader(meta: SnapshotMeta, chunkBytes: number): { bytes: Uint8Array; checksum: number } {
   const { group, index, term, membership } = meta;
-  const text = utf8.encode(JSON.stringify({ group, index, term, membership }));
+  return encodeJsonHeader([magic, format, chunkBytes], { group, index, term, membership });
+}
+
+/** A header of snapshots and saved snapshots: u32 `fields`, u32 length of the JSON, the JSON, u32 CRC-32 of all that. */
+export function encodeJsonHeader(fields: readonly number[], json: object): { bytes: Uint8Array; checksum: number } {
+  const text = utf8.encode(JSON.stringify(json));
   const writer = new ByteWriter();
-  writer.u32(magic);
-  writer.u32(format);
-  writer.u32(chunkBytes);
-  writer.u32(text.length);
+  for (const field of [...fields, text.length]) writer.u32(field);
   writer.bytes(text);
   const checksum = crc32(writer.peek());
   writer.u32(checksum);
@@ -72,11 +74,8 @@ export function headerBytes(fixed: Uint8Array): number {
 
 /** Reads exactly one header. Throws {@link CorruptError}. */
 export function decodeHeader(header: Uint8Array): SnapshotHeader {
-  const text = header.subarray(fixedHeaderBytes, header.length - 4);
-  const checksum = crc32(header.subarray(0, header.length - 4));
-  if (new ByteReader(header.subarray(header.length - 4)).u32() !== checksum)
-    throw new CorruptError("checksum mismatch");
-  const meta = JSON.parse(new TextDecoder().decode(text)) as SnapshotMeta; // verified by the checksum
+  const { json, checksum } = decodeJsonHeader(header, fixedHeaderBytes, "checksum mismatch");
+  const meta = json as SnapshotMeta;
   const membership = { ...legacyMembershipDefaults, ...meta.membership };
   return {
     meta: { ...meta, membership },
@@ -84,6 +83,17 @@ export function decodeHeader(header: Uint8Array): SnapshotHeader {
     bytes: header.length,
     checksum,
   };
+}
+
+/** The inverse of {@link encodeJsonHeader}. The checksum verifies the JSON; a mismatch is a {@link CorruptError}. */
+export function decodeJsonHeader(
+  header: Uint8Array,
+  jsonAt: number,
+  mismatch: string,
+): { json: unknown; checksum: number } {
+  const checksum = crc32(header.subarray(0, -4));
+  if (new ByteReader(header.subarray(-4)).u32() !== checksum) throw new CorruptError(mismatch);
+  return { json: JSON.parse(new TextDecoder().decode(header.subarray(jsonAt, -4))), checksum };
 }
 
 /** The checksum of chunk `number`, from 1, of the file with this header. */

@@ -31,8 +31,7 @@ export interface SnapshotStore {
   list(): readonly string[];
   /** The groups that have any snapshot file, including unfinished files left by a crash. */
   groups(): ReadonlySet<GroupId>;
-  /** Does nothing if there is no such snapshot. */
-  remove(name: string): void;
+
   /** Removes all snapshots of `group` except `names`, and unfinished files left by a crash. Active writers continue. */
   removeAllBut(group: GroupId, names: readonly string[]): void;
 }

@@ -178,10 +178,10 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       expect(snapshotName(metaAt(42))).toBe("0-42-2.snapshot");
     });
 
-    check("remove and removeAllBut delete snapshots and ignore missing names", (world) => {
+    check("removeAllBut deletes snapshots and ignores missing names", (world) => {
       const names = [1, 2, 3, 4].map((index) => write(world.store, metaAt(index), imageOf(10)));
-      world.store.remove(names[0] ?? "");
-      world.store.remove(names[0] ?? "");
+      world.store.removeAllBut(0, names.slice(1));
+      world.store.removeAllBut(0, names.slice(1));
       expect(world.store.list()).toEqual(names.slice(1));
       world.store.removeAllBut(0, [names[1] ?? "", names[3] ?? "", snapshotName(metaAt(99))]);
       expect(world.store.list()).toEqual([names[1] ?? "", names[3] ?? ""]);

@@ -99,7 +99,8 @@ describe("in-memory snapshots: an unsynced removal", () => {
 
   test("becomes durable when the next snapshot commit syncs the directory", () => {
     const store = new MemorySnapshots();
-    store.remove(commit(store, 1));
+    commit(store, 1);
+    store.removeAllBut(0, []);
     const second = commit(store, 2);
     expect(store.crash(() => true).list()).toEqual([second]);
   });
@@ -141,7 +142,7 @@ describe("snapshot files", () => {
       expect(damageOf(exchanged)).toBe(`snapshot ${name}: chunk 1: checksum mismatch`);
       const shorter = Buffer.concat([whole.subarray(0, start), whole.subarray(start + stored)]);
       expect(damageOf(shorter)).toBe(`snapshot ${name}: end: its size is wrong`);
-      store.remove(name);
+      store.removeAllBut(0, []);
       write(store, metaAt(1), imageOf(2 * chunkBytes + 7, 9));
       const other = readFileSync(path);
       const mixed = Buffer.concat([
@@ -276,7 +277,7 @@ describe("P10: crashes while writing a snapshot", () => {
       const store = openSnapshotFiles(directory);
       write(store, metaAt(1), oldImage);
       const whole = readFileSync(join(directory, write(store, metaAt(2), newImage)));
-      store.remove("0-2-2.snapshot");
+      store.removeAllBut(0, ["0-1-2.snapshot"]);
       const temporary = join(directory, "0-2-2.snapshot.7.tmp");
       for (const length of [0, 1, 100, chunkBytes, 2 * chunkBytes + 5, whole.length - 1, whole.length]) {
         writeFileSync(temporary, whole.subarray(0, length));

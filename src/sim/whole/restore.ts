@@ -8,13 +8,13 @@ import { check } from "../run/violation.ts";
 import { serverOf } from "../world/incarnation.ts";
 import { type Mix, keyPrefix } from "./calls/draws.ts";
 import { Availability, recoveryMs } from "./checks/availability.ts";
-import { backupOf } from "./checks/backups.ts";
 import { SimCaller, plainCall } from "./clients/caller.ts";
 import { Follower, prefixView } from "./clients/follower.ts";
 import { Session, errorOfCall } from "./clients/session.ts";
 import { Workload, asRoot } from "./clients/workload.ts";
 import type { WholeCluster } from "./world/whole_cluster.ts";
 import { downloadBackup } from "../../client/backup_download.ts";
+import { fileOfBytes, BackupFile } from "../../storage/mod.ts";
 
 export async function checkRestore(cluster: WholeCluster, mix: Mix): Promise<void> {
   // The id of a restored single node is random, so its run could not be repeated.
@@ -72,7 +72,13 @@ async function replaceCluster(cluster: WholeCluster, file: Uint8Array): Promise<
   await cluster.sleep(300);
   const voters = cluster.ids.toSorted((a, b) => a - b);
   const membership = newMembership({ voters, servers: voters.map(serverOf) });
-  const restored = restoreOf(backupOf(file), { file: "backup", id: 1, cluster: "sim", membership, token: "" });
+  const restored = restoreOf(new BackupFile(fileOfBytes(file)), {
+    file: "backup",
+    id: 1,
+    cluster: "sim",
+    membership,
+    token: "",
+  });
   const groups = [restored, ...(restored.others ?? [])];
   const predecessors = groups.map((saved) => ({ saved, before: cluster.groups.of(saved.group).reference }));
   cluster.trace.note(restored.index, () => `the cluster is restored to entry ${restored.index}`);

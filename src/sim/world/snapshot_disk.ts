@@ -43,10 +43,6 @@ export class SnapshotDisk implements SnapshotStore {
     return this.snapshots.list();
   }
 
-  remove(name: string): void {
-    this.snapshots.remove(name);
-  }
-
   groups(): ReadonlySet<GroupId> {
     return this.snapshots.groups();
   }

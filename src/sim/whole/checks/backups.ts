@@ -1,7 +1,6 @@
 /** Loads a backup as a restore does, and compares each space in it with the log (U14). */
-import { CorruptError } from "../../../lib/errors.ts";
 import { missingSpaces, storeOf } from "../../../recovery/backup_reader.ts";
-import { BackupFile } from "../../../storage/mod.ts";
+import { BackupFile, fileOfBytes } from "../../../storage/mod.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
 import { check } from "../../run/violation.ts";
 import type { Ledger } from "./ledger.ts";
@@ -25,7 +24,7 @@ export interface BackupClaim {
 }
 
 export function checkBackup(ledger: Ledger, bytes: Uint8Array, { space, floors, missing }: BackupClaim): void {
-  const backup = backupOf(bytes);
+  const backup = new BackupFile(fileOfBytes(bytes));
   backup.verify();
   for (const [name, saved] of [[space ?? defaultSpace, backup.main] as const, ...backup.others]) {
     if (!ledger.spaces.includes(name)) continue;
@@ -42,15 +41,4 @@ export function checkBackup(ledger: Ledger, bytes: Uint8Array, { space, floors, 
     for (const { space: absent } of missingSpaces(store, backup.others, []))
       check(reported.includes(absent), "U14", () => `a backup lacks the space ${absent} and does not say so (U14)`);
   }
-}
-
-export function backupOf(bytes: Uint8Array): BackupFile {
-  return new BackupFile({
-    size: bytes.length,
-    read({ position, length }) {
-      if (position < 0 || position + length > bytes.length) throw new CorruptError("the backup is truncated");
-      return new Uint8Array(bytes.subarray(position, position + length));
-    },
-    close: () => undefined,
-  });
 }
