@@ -7,7 +7,7 @@
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "../lib/checksum.ts";
-import type { EntryId, GroupId, Index } from "../raft/mod.ts";
+import type { EntryId, GroupId } from "../raft/mod.ts";
 import { orNull } from "../lib/system_errors.ts";
 
 /** The name starts with that of the database, so that every version of proa recognises the file as its own. */
@@ -25,8 +25,8 @@ export function encodeNote(owner: string | null, { index, term }: EntryId): stri
 }
 
 /** Decodes the output of {@link encodeNote} for this owner; null for anything else. */
-export function decodeNote(owner: string | null, text: string): EntryId | null {
-  const [, index, term] = /^(\d{1,16}) (\d{1,16}) \d{1,10}$/.exec(text) ?? [];
+export function decodeNote(owner: string | null, text: unknown): EntryId | null {
+  const [, index, term] = /^(\d{1,16}) (\d{1,16}) \d{1,10}$/.exec(String(text)) ?? [];
   if (index === undefined || term === undefined) return null;
   const id = { index: Number(index), term: Number(term) };
   return encodeNote(owner, id) === text ? id : null;
@@ -69,27 +69,9 @@ export class CommitFile {
   }
 }
 
-/** The result of reading a whole log. */
-export interface LogSummary {
-  readonly compacted: EntryId;
-  readonly last: EntryId;
-  /** See `Restored`. */
-  readonly termRuns: readonly EntryId[];
-}
-
 /** The newest of `notes` whose index and term match an entry of the log; null if none matches. */
-export function newestCommitted(log: LogSummary, notes: readonly (EntryId | null)[]): EntryId | null {
+export function newestCommitted(notes: readonly (EntryId | null)[], isInLog: (id: EntryId) => boolean): EntryId | null {
   let newest: EntryId | null = null;
-  for (const note of notes)
-    if (note !== null && note.index > (newest?.index ?? 0) && containsEntry(log, note)) newest = note;
+  for (const note of notes) if (note !== null && note.index > (newest?.index ?? 0) && isInLog(note)) newest = note;
   return newest;
-}
-
-function containsEntry({ compacted, last, termRuns }: LogSummary, { index, term }: EntryId): boolean {
-  if (index <= compacted.index || index > last.index) return false;
-  return termIn(termRuns, index) === term;
-}
-
-function termIn(termRuns: readonly EntryId[], index: Index): number | undefined {
-  return termRuns.findLast((run) => run.index <= index)?.term;
 }

@@ -4,20 +4,19 @@
  * restart, deletion resumes from that record.
  */
 import type { GroupId } from "../raft/mod.ts";
-import type { SqliteDatabase, SqliteRow } from "../runtime/runtime.ts";
+import type { SqliteRow } from "../runtime/runtime.ts";
 import type { NewGroup } from "./storage.ts";
-import { deleteEntries, rowKeyOf, rowKeyRange } from "./rows.ts";
+import { rowKeyOf, rowKeyRange } from "./rows.ts";
+import type { Statements } from "./sqlite_statements.ts";
 
 /** The limits of one batch: a few milliseconds of work. */
 const batchEntriesMax = 512;
 const batchBytesMax = 1024 * 1024;
 
-const selectLengths = `
-  SELECT idx, length(payload) AS bytes FROM entries WHERE place BETWEEN ? AND ? ORDER BY place LIMIT ${batchEntriesMax}`;
+/** The row of the table `meta` that lists the groups. */
+export const droppedGroupsKey = "left_over";
 
-export const selectDroppedGroups = "SELECT value FROM meta WHERE name = 'left_over'";
-
-/** Decodes the result of {@link selectDroppedGroups}. */
+/** Decodes the row {@link droppedGroupsKey}. */
 export function decodeDroppedGroups(row: SqliteRow | null): readonly GroupId[] {
   const text = String(row?.["value"] ?? "");
   return text === "" ? [] : text.split(" ").map(Number);
@@ -26,7 +25,7 @@ export function decodeDroppedGroups(row: SqliteRow | null): readonly GroupId[] {
 export class DroppedLogCleaner {
   private groups: readonly GroupId[] | null = null;
 
-  constructor(private readonly database: SqliteDatabase) {}
+  constructor(private readonly statements: Statements) {}
 
   get isEmpty(): boolean {
     return this.list.length === 0;
@@ -44,31 +43,30 @@ export class DroppedLogCleaner {
 
   /** Deletes one batch in its own transaction. */
   deleteBatch(): void {
-    this.database.exec("BEGIN IMMEDIATE");
+    this.statements.begin.run();
     this.deleteFirst();
-    this.database.exec("COMMIT");
+    this.statements.commit.run();
   }
 
   private deleteFirst(): void {
     const [group, ...others] = this.list;
     if (group === undefined) return;
     const [first, last] = rowKeyRange(group);
-    const rows = this.database.prepare(selectLengths).all(first, last);
+    const rows = this.statements.selectLengths.all(first, last, batchEntriesMax);
     let bytes = 0;
     const overflowRow = rows.find((row) => (bytes += Number(row["bytes"])) > batchBytesMax);
     const end = overflowRow ?? rows.at(-1);
-    if (end !== undefined) this.database.prepare(deleteEntries).run(first, rowKeyOf(group, Number(end["idx"])));
+    if (end !== undefined) this.statements.deleteEntries.run(first, rowKeyOf(group, Number(end["idx"])));
     const isLast = overflowRow === undefined && rows.length < batchEntriesMax;
     if (isLast) this.saveGroups(others);
   }
 
   private get list(): readonly GroupId[] {
-    if (this.groups !== null) return this.groups;
-    return (this.groups = decodeDroppedGroups(this.database.prepare(selectDroppedGroups).get()));
+    return (this.groups ??= decodeDroppedGroups(this.statements.selectMeta.get(droppedGroupsKey)));
   }
 
   private saveGroups(groups: readonly GroupId[]): void {
-    this.database.prepare("INSERT OR REPLACE INTO meta (name, value) VALUES ('left_over', ?)").run(groups.join(" "));
+    this.statements.replaceMeta.run(droppedGroupsKey, groups.join(" "));
     this.groups = groups;
   }
 }

@@ -1,10 +1,10 @@
 /** Keeps etcd and proa from using each other's data directory. */
-import { existsSync, statSync, chownSync, rmdirSync } from "node:fs";
+import { existsSync, statSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { hasIdentity } from "./identity.ts";
 import { writeStateFile } from "./state_files.ts";
-import { wrapFileErrors } from "./files.ts";
+import { wrapFileErrors, copyOwner } from "./files.ts";
 
 /** Throws DATA_FOREIGN, with the steps to migrate, if `directory` holds the data of an etcd member. */
 export function rejectEtcdDirectory(directory: string): void {
@@ -36,8 +36,7 @@ export function lockOutEtcd(data: string): void {
   const path = join(data, etcdEntry);
   if (isDirectory(path)) wrapFileErrors(`replace ${path}`, () => rmdirSync(path)); // a launcher has created it
   writeStateFile(path, "This is a data directory of proa. This file keeps etcd from starting here.\n");
-  const { uid, gid } = statSync(data); // root may restore into the directory of the user that runs the member
-  if (uid !== 0 && statSync(path).uid === 0) chownSync(path, uid, gid);
+  copyOwner(data, path); // root may restore into the directory of the user that runs the member
 }
 
 /** The entries of `data` that `proa etcd` created besides the store: the lockout file and the `--auto-tls` files. */

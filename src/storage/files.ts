@@ -14,6 +14,7 @@ import {
   statSync,
   unlinkSync,
   writeFileSync,
+  chownSync,
 } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { syncDirectory } from "../lib/atomic_file.ts";
@@ -194,4 +195,12 @@ export function closingOnError<T>(resource: { close(): void }, work: () => T): T
     resource.close();
     throw error;
   }
+}
+
+/** Gives files that root created under `path` to the owner of `reference`, who could not start a node on them otherwise. */
+export function copyOwner(reference: string, path: string): void {
+  const { uid, gid } = statSync(reference);
+  const status = statSync(path);
+  if (status.uid === 0 && uid !== 0) chownSync(path, uid, gid);
+  if (status.isDirectory()) for (const name of namesIn(path)) copyOwner(reference, join(path, name));
 }

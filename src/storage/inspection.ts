@@ -8,26 +8,16 @@ import { closeSync, existsSync, openSync, rmSync, writeFileSync, writeSync } fro
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import type { Entry, EntryId, GroupId, Index } from "../raft/mod.ts";
-import { SqliteError, type SqliteDatabase, type SqliteRow } from "../runtime/runtime.ts";
-import { decodeNote, readCommitFile } from "./commit_note.ts";
+import { SqliteError, type SqliteDatabase, type SqliteRow, type SqliteParameter } from "../runtime/runtime.ts";
+import { decodeNote, readCommitFile, newestCommitted } from "./commit_note.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
 import { chunksOfFile, openRandomAccessFile, wrapFileErrors } from "./files.ts";
-import { decodeDroppedGroups, selectDroppedGroups } from "./dropped_log_cleaner.ts";
-import {
-  decodeEntry,
-  decodeGroup,
-  indexIn,
-  rowKeyOf,
-  rowKeyRange,
-  selectEntries,
-  selectFirst,
-  selectLast,
-  selectNote,
-  type GroupRow,
-} from "./rows.ts";
+import { decodeDroppedGroups, droppedGroupsKey } from "./dropped_log_cleaner.ts";
+import { decodeEntry, decodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
 import { databaseFile, upgradeTables } from "./sqlite_database.ts";
 import { committedWalPages, findCorruptWalFrame } from "./wal_scan.ts";
 import { wrapTemporaryFileErrors } from "../lib/system_errors.ts";
+import { sql } from "./sqlite_statements.ts";
 
 /** One index of the log: the entry, or the reason why there is no valid entry. */
 export type InspectedEntry =
@@ -67,7 +57,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
       const corruptFrame = wrapFileErrors(action, () => copyLog(location, copy));
       database.exec("PRAGMA journal_mode = MEMORY");
       upgradeTables(database);
-      return callback(new StoredLog(database, { directory, corruptFrame }));
+      return callback(new StoredLog(database, directory, corruptFrame));
     } finally {
       database.close();
     }
@@ -111,17 +101,12 @@ function copyLog({ runtime, directory, isLocked = false }: InspectionOptions, co
 
 /** The contents of a database that may be corrupt. */
 export class StoredLog {
-  /** The first corrupt frame of the write-ahead log; null if there is none. Data after that frame is not visible. */
-  readonly corruptFrame: number | null;
-  private readonly directory: string;
-
   constructor(
     private readonly database: SqliteDatabase,
-    copy: { readonly directory: string; readonly corruptFrame: number | null },
-  ) {
-    this.directory = copy.directory;
-    this.corruptFrame = copy.corruptFrame;
-  }
+    private readonly directory: string,
+    /** The first corrupt frame of the write-ahead log; null if there is none. Data after that frame is not visible. */
+    readonly corruptFrame: number | null,
+  ) {}
 
   /** The problems that SQLite's own integrity check finds; empty if there are none. */
   integrityErrors(): readonly string[] {
@@ -134,20 +119,20 @@ export class StoredLog {
 
   /** The identity of the node that the file was written for; null if none is recorded. */
   get owner(): string | null {
-    const value = this.first("SELECT value FROM meta WHERE name = 'owner'")?.["value"];
+    const value = this.first(sql.selectMeta, "owner")?.["value"];
     return typeof value === "string" ? value : null;
   }
 
   /** The groups that have state or entries, except dropped groups. */
   get groups(): readonly GroupId[] {
     const rows = this.rows("SELECT group_id AS id FROM groups UNION SELECT group_id FROM entries ORDER BY id");
-    const droppedGroups = decodeDroppedGroups(this.first(selectDroppedGroups));
+    const droppedGroups = decodeDroppedGroups(this.first(sql.selectMeta, droppedGroupsKey));
     return rows.map((row) => Number(row["id"])).filter((group) => !droppedGroups.includes(group));
   }
 
   /** The state of a group; null if it has none. Throws {@link CorruptError} if it is corrupt. */
   state(group: GroupId): GroupRow | null {
-    const row = this.first("SELECT * FROM groups WHERE group_id = ?", group);
+    const row = this.first(sql.selectGroup, group);
     return row === null ? null : decodeGroup(group, row);
   }
 
@@ -159,8 +144,8 @@ export class StoredLog {
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error; // fall back to the entries
     }
-    const first = this.end(group, selectFirst) ?? 1;
-    const last = this.end(group, selectLast) ?? 0;
+    const first = this.end(group, sql.firstEntry) ?? 1;
+    const last = this.end(group, sql.lastEntry) ?? 0;
     return {
       first: row === null ? Math.max(1, first) : row.compacted.index + 1,
       last: Math.max(row?.lastIndexMin ?? 0, row?.compacted.index ?? 0, last),
@@ -170,22 +155,16 @@ export class StoredLog {
   /** The newest entry that was noted as committed; null if no note matches a stored entry. */
   committed(group: GroupId): EntryId | null {
     const { last } = this.bounds(group);
-    const note = last === 0 ? null : this.first(selectNote, rowKeyOf(group, last))?.["committed"];
-    const notes = [
-      typeof note === "string" ? decodeNote(this.owner, note) : null,
-      readCommitFile(this.directory, this.owner, group),
-    ];
-    let newest: EntryId | null = null;
-    for (const id of notes)
-      if (id !== null && id.index > (newest?.index ?? 0) && this.containsEntry(group, id)) newest = id;
-    return newest;
+    const note = last === 0 ? null : this.first(sql.selectNote, rowKeyOf(group, last))?.["committed"];
+    const notes = [decodeNote(this.owner, note), readCommitFile(this.directory, this.owner, group)];
+    return newestCommitted(notes, (id) => this.containsEntry(group, id));
   }
 
   /** Whether a commit note in the log confirms `owner`. The stored owner has no checksum of its own. */
   wasWrittenBy(owner: string, group: GroupId): boolean {
-    const sql = "SELECT committed FROM entries WHERE place BETWEEN ? AND ? AND committed IS NOT NULL LIMIT 1";
-    const note = this.first(sql, ...rowKeyRange(group))?.["committed"];
-    return typeof note === "string" && decodeNote(owner, note) !== null;
+    const query = "SELECT committed FROM entries WHERE place BETWEEN ? AND ? AND committed IS NOT NULL LIMIT 1";
+    const note = this.first(query, ...rowKeyRange(group))?.["committed"];
+    return decodeNote(owner, note) !== null;
   }
 
   private containsEntry(group: GroupId, { index, term }: EntryId): boolean {
@@ -193,9 +172,9 @@ export class StoredLog {
   }
 
   /** Null if there is no entry, or no readable one. In the latter case, {@link integrityErrors} reports the cause. */
-  private end(group: GroupId, sql: string): Index | null {
+  private end(group: GroupId, query: string): Index | null {
     try {
-      return indexIn(this.first(sql, ...rowKeyRange(group)));
+      return indexIn(this.first(query, ...rowKeyRange(group)));
     } catch (error) {
       if (!(error instanceof SqliteError)) throw error;
       return null;
@@ -212,7 +191,7 @@ export class StoredLog {
   private batch(group: GroupId, { from, to }: { readonly from: Index; readonly to: Index }): readonly InspectedEntry[] {
     try {
       const rows = new Map(
-        this.rows(selectEntries, rowKeyOf(group, from), rowKeyOf(group, to)).map((row) => [row["idx"], row]),
+        this.rows(sql.selectEntries, rowKeyOf(group, from), rowKeyOf(group, to)).map((row) => [row["idx"], row]),
       );
       return Array.from({ length: to - from + 1 }, (_, at) => inspect(group, from + at, rows.get(from + at)));
     } catch (error) {
@@ -225,12 +204,12 @@ export class StoredLog {
     }
   }
 
-  private first(sql: string, ...parameters: readonly (number | bigint)[]): SqliteRow | null {
-    return this.database.prepare(sql).get(...parameters);
+  private first(query: string, ...parameters: readonly SqliteParameter[]): SqliteRow | null {
+    return this.database.prepare(query).get(...parameters);
   }
 
-  private rows(sql: string, ...parameters: readonly (number | bigint)[]): readonly SqliteRow[] {
-    return this.database.prepare(sql).all(...parameters);
+  private rows(query: string, ...parameters: readonly SqliteParameter[]): readonly SqliteRow[] {
+    return this.database.prepare(query).all(...parameters);
   }
 }
 

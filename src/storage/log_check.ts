@@ -11,6 +11,7 @@ import { inspectDirectory, type InspectionOptions, type StoredLog } from "./insp
 import { databaseFile } from "./sqlite_database.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { findCorruptWalFrame } from "./wal_scan.ts";
+import { snapshotsDirectory } from "./data_directory.ts";
 
 /** The intact data of one group. */
 export interface CheckedGroup {
@@ -32,9 +33,6 @@ export interface LogReport {
 
 /** The maximum number of problems to report. */
 const issuesMax = 100;
-
-/** The subdirectory of a data directory that holds the snapshots. */
-const snapshotDirectory = "snapshots";
 
 /**
  * Reads the whole directory. `validatePayload` validates an entry's payload and returns the problem, or null. Throws
@@ -125,7 +123,7 @@ function mayVoteFor({ voters, outgoing, learners, retired }: Membership, id: num
 
 /** Verifies the snapshots and returns their number. */
 function checkSnapshots(directory: string, issues: string[]): number {
-  const path = join(directory, snapshotDirectory);
+  const path = join(directory, snapshotsDirectory);
   if (!existsSync(path)) return 0;
   const store = openSnapshotFiles(path);
   const names = store.list();

@@ -1,13 +1,43 @@
 /** Log reading shared by all stores: validation, corruption errors and size limits. Does no I/O. */
 import { CorruptError } from "../lib/errors.ts";
 import { release } from "../lib/release.ts";
-import type { Entry, EntryId, GroupId, HardState } from "../raft/mod.ts";
+import type { Entry, EntryId, GroupId, HardState, Membership, Restored } from "../raft/mod.ts";
+import { newestCommitted } from "./commit_note.ts";
+import type { Position } from "./write_rules.ts";
 
-/** The stored state that the entries are validated against. */
-export interface LogContext {
+/** What a store keeps for a group besides its entries. */
+export interface GroupState {
   readonly group: GroupId;
-  readonly compacted: EntryId;
   readonly hardState: HardState;
+  readonly boot: number;
+  /** The configuration at `compacted`. */
+  readonly membership: Membership;
+  readonly compacted: EntryId;
+  readonly snapshot: EntryId;
+}
+
+/** The state of a group that a store has never seen. */
+export function newGroupState(group: GroupId, membership: Membership): GroupState {
+  const start = { index: 0, term: 0 };
+  return { group, hardState: { term: 0, vote: null }, boot: 0, membership, compacted: start, snapshot: start };
+}
+
+/** What loading a group returns, and the position for its first write. `state` has the new boot count. */
+export function loadedState(
+  { hardState, membership, boot, compacted, snapshot }: GroupState,
+  { last, termRuns, memberships }: ReturnType<typeof checkLog>,
+  notes: readonly (EntryId | null)[],
+): { readonly restored: Restored; readonly position: Position } {
+  const committed = newestCommitted(
+    notes,
+    ({ index, term }) =>
+      index > compacted.index && index <= last.index && termRuns.findLast((run) => run.index <= index)?.term === term,
+  );
+  const restored = { hardState, membership, memberships, boot, compacted, snapshot, termRuns, lastIndex: last.index };
+  return {
+    restored: committed === null ? restored : { ...restored, committed },
+    position: { seq: 0, hardState, last, compacted, snapshot },
+  };
 }
 
 /**
@@ -16,7 +46,7 @@ export interface LogContext {
  * runs of terms, and the configurations. Throws {@link CorruptError} with the first index that breaks a rule.
  */
 export function checkLog(
-  context: LogContext,
+  context: GroupState,
   entries: Iterable<Entry>,
 ): { readonly last: EntryId; readonly termRuns: readonly EntryId[]; readonly memberships: readonly Entry[] } {
   const termRuns: EntryId[] = [];

@@ -5,32 +5,22 @@
 import { assert } from "../lib/assert.ts";
 import { entryChecksum } from "../lib/checksum.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import type {
-  Entry,
-  EntryId,
-  GroupId,
-  HardState,
-  Index,
-  LogReader,
-  Membership,
-  Persist,
-  Restored,
-  Term,
-} from "../raft/mod.ts";
-import { newestCommitted } from "./commit_note.ts";
-import { checkLog, corruptEntryError, takeEntries } from "./log_reading.ts";
+import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored, Term } from "../raft/mod.ts";
+import {
+  checkLog,
+  corruptEntryError,
+  takeEntries,
+  type GroupState,
+  loadedState,
+  newGroupState,
+} from "./log_reading.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { assertBootstrap, positionAfter, type Position } from "./write_rules.ts";
 
 /** The durable state of one group. Entries are shared with the writer and must not be modified. */
 interface DurableGroup {
-  hardState: HardState;
-  boot: number;
-  /** The configuration at `compacted`. */
-  membership: Membership;
-  compacted: EntryId;
-  snapshot: EntryId;
-  /** Invariant: `entries[i].index === compacted.index + 1 + i`. */
+  state: GroupState;
+  /** Invariant: `entries[i].index === state.compacted.index + 1 + i`. */
   entries: Entry[];
   /** The commit note that was stored with the newest entries. */
   committed: EntryId | null;
@@ -58,8 +48,6 @@ export interface CrashOptions {
   readonly survivingNote?: (notes: readonly EntryId[]) => EntryId | null;
 }
 
-/** The start of a log that was never compacted. */
-const logStart: EntryId = { index: 0, term: 0 };
 const checksumBytes = 4;
 
 export class MemoryStorage implements Storage {
@@ -108,36 +96,17 @@ export class MemoryStorage implements Storage {
     assert(!this.accepted.has(group), "a group is loaded once");
     assertBootstrap(bootstrap);
     const disk = this.durable.get(group) ?? {
-      hardState: { term: 0, vote: null },
-      boot: 0,
-      membership: bootstrap,
-      compacted: logStart,
-      snapshot: logStart,
+      state: newGroupState(group, bootstrap),
       entries: [],
       committed: null,
       notes: [],
     };
     this.durable.set(group, disk);
-    disk.boot++;
-    const { hardState, membership, boot, compacted, snapshot, entries } = disk;
-    const log = checkLog({ group, compacted, hardState }, verifyEntries(group, entries));
-    const { last, termRuns, memberships } = log;
-    const committed = newestCommitted({ compacted, ...log }, [disk.committed, disk.notes.at(-1) ?? null]);
-    this.accepted.set(group, {
-      position: { seq: 0, hardState, last, compacted, snapshot },
-      terms: entries.map((entry) => entry.term),
-    });
-    return {
-      hardState,
-      membership,
-      memberships,
-      boot,
-      compacted,
-      snapshot,
-      termRuns,
-      lastIndex: last.index,
-      ...(committed !== null && { committed }),
-    };
+    disk.state = { ...disk.state, boot: disk.state.boot + 1 };
+    const log = checkLog(disk.state, verifyEntries(group, disk.entries));
+    const { restored, position } = loadedState(disk.state, log, [disk.committed, disk.notes.at(-1) ?? null]);
+    this.accepted.set(group, { position, terms: disk.entries.map((entry) => entry.term) });
+    return restored;
   }
 
   noteCommitted(group: GroupId, committed: EntryId): void {
@@ -204,13 +173,13 @@ export class MemoryStorage implements Storage {
 
   /** The number of durable entries of `group`, and the entry before the first. */
   stored(group: GroupId): { readonly compacted: EntryId; readonly count: number } {
-    const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: logStart };
+    const { entries, compacted } = this.durableLog(group);
     return { compacted, count: entries.length };
   }
 
   /** Flips bit `bit` of the stored entry `index`, counting from its checksum. The corruption is detected on read. */
   corrupt(group: GroupId, { index, bit }: { readonly index: Index; readonly bit: number }): void {
-    const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: logStart };
+    const { entries, compacted } = this.durableLog(group);
     const position = index - compacted.index - 1;
     const entry = entries[position];
     assert(entry !== undefined, "the entry to corrupt is not stored");
@@ -237,12 +206,11 @@ export class MemoryStorage implements Storage {
     for (const { group, hardState, truncateFrom, compaction, entries, committed } of writes) {
       const disk = this.durable.get(group);
       assert(disk !== undefined, "a group must be loaded before it is used");
-      disk.hardState = hardState ?? disk.hardState;
-      if (truncateFrom !== null) disk.entries.length = truncateFrom - disk.compacted.index - 1;
-      if (compaction !== null) {
-        disk.entries = disk.entries.slice(compaction.compacted.index - disk.compacted.index);
-        Object.assign(disk, compaction);
-      }
+      const { compacted } = disk.state;
+      if (truncateFrom !== null) disk.entries.length = truncateFrom - compacted.index - 1;
+      if (compaction !== null) disk.entries = disk.entries.slice(compaction.compacted.index - compacted.index);
+      if (hardState !== null || compaction !== null)
+        disk.state = { ...disk.state, ...compaction, hardState: hardState ?? disk.state.hardState };
       for (const entry of entries) disk.entries.push(entry);
       if (entries.length > 0) disk.committed = committed ?? null;
     }
@@ -253,12 +221,18 @@ export class MemoryStorage implements Storage {
     range: { readonly from: Index; readonly to: Index; readonly bytesMax: number },
   ): readonly Entry[] {
     assert(this.usable, "this storage is closed or lost its power");
-    const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: logStart };
+    const { entries, compacted } = this.durableLog(group);
     const { from, to, bytesMax } = range;
     const first = compacted.index + 1;
     assert(from >= first && from <= to && to < first + entries.length, "entries outside the durable log");
     const taken = takeEntries(verifyEntries(group, entries.slice(from - first, to - first + 1)), bytesMax);
     return taken.map((entry) => ({ ...entry, payload: entry.payload.slice() }));
+  }
+
+  /** Empty for a group that was never loaded. */
+  private durableLog(group: GroupId): { readonly entries: Entry[]; readonly compacted: EntryId } {
+    const disk = this.durable.get(group);
+    return { entries: disk?.entries ?? [], compacted: disk?.state.compacted ?? { index: 0, term: 0 } };
   }
 
   private acceptedGroup(group: GroupId): AcceptedGroup {

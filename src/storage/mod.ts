@@ -26,7 +26,6 @@ export { MemorySnapshots } from "./memory_snapshots.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
 export { unusedPath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";
 export {
-  copyOwner,
   createRestoredDirectory,
   restoreDirectory,
   type RestoredGroup,

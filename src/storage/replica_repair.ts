@@ -8,11 +8,11 @@ import type { GroupId, Term } from "../raft/mod.ts";
 import { commitFile } from "./commit_note.ts";
 import { missingStoreError, snapshotsDirectory } from "./data_directory.ts";
 import { type DirectoryLocation, lockFile } from "./directory_lock.ts";
-import { copyDurably, createDirectory, wrapFileErrors } from "./files.ts";
+import { copyDurably, createDirectory, wrapFileErrors, copyOwner } from "./files.ts";
 import { encodeIdentity, type Identity, identityFile } from "./identity.ts";
 import { StoredLog } from "./inspection.ts";
 import { checkLog, releasePayloads } from "./log_reading.ts";
-import { copyOwner, writeRestoredSnapshot } from "./restored_directory.ts";
+import { writeRestoredSnapshot } from "./restored_directory.ts";
 import { SqliteEntries } from "./sqlite_entries.ts";
 import { liftQuarantine, readQuarantine } from "./quarantine.ts";
 import { decodeGroup, encodeGroup, rowKeyRange } from "./rows.ts";
@@ -70,7 +70,7 @@ export class ReplicaRepair {
       if (statements.selectGroup.get(0) === null) throw new CorruptError(`${databaseFile} has lost the node's state`);
       this.replaceLogs(statements);
       this.verify(database, statements);
-      statements.replaceOwner.run(encodeIdentity(this.identity)); // the cluster has confirmed this copy
+      statements.replaceMeta.run("owner", encodeIdentity(this.identity)); // the cluster has confirmed this copy
       markIncomplete(directory, "repair");
       rmSync(join(directory, commitFile), { force: true });
       statements.commit.run();
@@ -106,7 +106,7 @@ export class ReplicaRepair {
   /** Reads every group as a start does, including the groups that were kept. Throws {@link CorruptError}. */
   private verify(database: SqliteDatabase, statements: Statements): void {
     const { directory } = this.location;
-    const log = new StoredLog(database, { directory, corruptFrame: null });
+    const log = new StoredLog(database, directory, null);
     const [integrityError] = log.integrityErrors();
     if (integrityError !== undefined) throw new CorruptError(integrityError);
     const owner = encodeIdentity(this.identity);

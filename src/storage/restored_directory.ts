@@ -1,13 +1,13 @@
 /**
  * Creates the data directory of a node whose log begins with a snapshot of another cluster.
  */
-import { chownSync, existsSync, rmSync, statSync, rmdirSync } from "node:fs";
+import { existsSync, rmSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import type { Entry, GroupId, Index, Membership, Persist, Term } from "../raft/mod.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 import { type DirectoryLocation, lockFile, lockDirectory, directoryInUse } from "./directory_lock.ts";
-import { createDirectory, wrapFileErrors, namesIn } from "./files.ts";
+import { createDirectory, wrapFileErrors, namesIn, copyOwner } from "./files.ts";
 import { encodeIdentity, identityFile, newDirectoryNumber, writeIdentity, type Owner } from "./identity.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { openSqliteStorage } from "./sqlite.ts";
@@ -105,14 +105,6 @@ export async function restoreDirectory<T extends RestoreOptions>(
 export function isStoreFile(name: string): boolean {
   if ([quarantineFile, incompleteMarks.repair, "node.json", "joining.json"].includes(name)) return true; // they describe these files
   return name === snapshotsDirectory || name.startsWith(databaseFile) || name.startsWith(identityFile);
-}
-
-/** Gives files that root created under `path` to the owner of `reference`, who could not start a node on them otherwise. */
-export function copyOwner(reference: string, path: string): void {
-  const { uid, gid } = statSync(reference);
-  const status = statSync(path);
-  if (status.uid === 0 && uid !== 0) chownSync(path, uid, gid);
-  if (status.isDirectory()) for (const name of namesIn(path)) copyOwner(reference, join(path, name));
 }
 
 /** Writes the store and the identity to a new directory. `finish` runs while the lock is still held. */

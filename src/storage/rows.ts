@@ -2,30 +2,15 @@
 import { assert } from "../lib/assert.ts";
 import { crc32, entryChecksum } from "../lib/checksum.ts";
 import { CorruptError } from "../lib/errors.ts";
-import type { Entry, EntryId, EntryKind, GroupId, HardState, Index, Membership } from "../raft/mod.ts";
+import type { Entry, EntryKind, GroupId, Index, Membership } from "../raft/mod.ts";
 import type { SqliteParameter, SqliteRow, SqliteValue } from "../runtime/runtime.ts";
-import { corruptEntryError } from "./log_reading.ts";
+import { corruptEntryError, type GroupState } from "./log_reading.ts";
 
 /** The hard state and configuration of a group. Checksummed, because a corrupt vote could allow a second vote. */
-export interface GroupRow {
-  readonly group: GroupId;
-  readonly hardState: HardState;
-  readonly boot: number;
-  /** The configuration at `compacted`. */
-  readonly membership: Membership;
-  readonly compacted: EntryId;
-  readonly snapshot: EntryId;
+export interface GroupRow extends GroupState {
   /** A lower bound of the last index: a shorter log has lost entries. It lags, because not every write updates it. */
   readonly lastIndexMin: Index;
 }
-
-export const selectGroup = "SELECT * FROM groups WHERE group_id = ?";
-
-export const replaceGroup = `
-  INSERT OR REPLACE INTO groups
-    (group_id, term, vote, boot, membership, compacted_index, compacted_term, snapshot_index, snapshot_term,
-     last_index_min, checksum)
-  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
 
 /** The row keys reserved for group 0, which come first: enough for a million entries per second for half a year. */
 const rowKeysOfGroupZero = 2 ** 44;
@@ -50,35 +35,18 @@ export function rowKeyOf(group: GroupId, index: Index): number | bigint {
 export const rowKeySql = `
   CASE group_id WHEN 0 THEN idx ELSE ${rowKeysOfGroupZero} + (group_id - 1) * ${rowKeysPerGroup} + idx END`;
 
-/** Selects an inclusive range of row keys. */
-export const selectEntries = `
-  SELECT idx, term, kind, checksum, payload FROM entries WHERE place BETWEEN ? AND ? ORDER BY place`;
-
-/** The commit note stored with an entry; null if it was written without one. */
-export const selectNote = "SELECT committed FROM entries WHERE place = ?";
-
-/** The first and the last entry in a range of row keys. */
-export const selectFirst = "SELECT idx FROM entries WHERE place BETWEEN ? AND ? ORDER BY place LIMIT 1";
-export const selectLast = "SELECT idx FROM entries WHERE place BETWEEN ? AND ? ORDER BY place DESC LIMIT 1";
-
-/** The index in a result of {@link selectFirst} or {@link selectLast}; null if there is no entry. */
+/** The index in a result of `sql.firstEntry` or `sql.lastEntry`; null if there is no entry. */
 export function indexIn(row: SqliteRow | null): Index | null {
   const index = row?.["idx"];
   return typeof index === "number" ? index : null;
 }
 
-/** The parameters of {@link selectFirst} and {@link selectLast} for the whole log of `group`. */
+/** The parameters of `sql.firstEntry` and `sql.lastEntry` for the whole log of `group`. */
 export function rowKeyRange(group: GroupId): readonly [number | bigint, number | bigint] {
   return [rowKeyOf(group, 0), rowKeyOf(group, (group === 0 ? rowKeysOfGroupZero : rowKeysPerGroup) - 1)];
 }
 
-/** Deletes an inclusive range of row keys. */
-export const deleteEntries = "DELETE FROM entries WHERE place BETWEEN ? AND ?";
-
-export const insertEntry = `
-  INSERT INTO entries (place, group_id, idx, term, kind, checksum, payload, committed) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`;
-
-/** The parameters of {@link replaceGroup}. */
+/** The parameters of `sql.replaceGroup`. */
 export function encodeGroup(row: GroupRow): readonly SqliteValue[] {
   const { group, hardState, boot, membership, compacted, snapshot, lastIndexMin } = row;
   const { term, vote } = hardState;
@@ -88,7 +56,7 @@ export function encodeGroup(row: GroupRow): readonly SqliteValue[] {
   return [...cells, cellsChecksum(cells)];
 }
 
-/** Decodes a result of {@link selectGroup}. Throws {@link CorruptError} if any column is corrupt. */
+/** Decodes a result of `sql.selectGroup`. Throws {@link CorruptError} if any column is corrupt. */
 export function decodeGroup(group: GroupId, row: SqliteRow): GroupRow {
   const { term, vote, boot, membership, checksum } = row;
   const { compacted_index, compacted_term, snapshot_index, snapshot_term, last_index_min } = row;
@@ -106,14 +74,14 @@ export function decodeGroup(group: GroupId, row: SqliteRow): GroupRow {
   };
 }
 
-/** The parameters of {@link insertEntry}. `note` is the output of `encodeNote`. */
+/** The parameters of `sql.insertEntry`. `note` is the output of `encodeNote`. */
 export function encodeEntry(group: GroupId, entry: Entry, note: string | null): readonly SqliteParameter[] {
   const { index, term, kind, checksum, payload } = entry;
   return [rowKeyOf(group, index), group, index, term, kind, checksum, payload, note];
 }
 
 /**
- * Decodes the row of {@link selectEntries} that should hold `index`. Throws {@link CorruptError} with that index if the
+ * Decodes the row of `sql.selectEntries` that should hold `index`. Throws {@link CorruptError} with that index if the
  * row is missing or invalid.
  */
 export function decodeEntry(group: GroupId, index: Index, row: SqliteRow | undefined): Entry {

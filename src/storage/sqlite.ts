@@ -7,10 +7,10 @@ import { assert } from "../lib/assert.ts";
 import type { Progress } from "../lib/progress_log.ts";
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
 import { SqliteError, type SqliteDatabase } from "../runtime/runtime.ts";
-import { CommitFile, decodeNote, encodeNote, newestCommitted, readCommitFile } from "./commit_note.ts";
+import { CommitFile, decodeNote, encodeNote, readCommitFile } from "./commit_note.ts";
 import { lockDirectory, type DirectoryLocation, type DirectoryLock } from "./directory_lock.ts";
 import { DroppedLogCleaner } from "./dropped_log_cleaner.ts";
-import { checkLog, releasePayloads } from "./log_reading.ts";
+import { checkLog, releasePayloads, loadedState, newGroupState } from "./log_reading.ts";
 import { decodeGroup, encodeEntry, encodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
 import { databaseFile, diskError, openDatabase, walFrameBytes } from "./sqlite_database.ts";
 import { SqliteEntries } from "./sqlite_entries.ts";
@@ -100,13 +100,13 @@ export class SqliteStorage implements Storage {
     this.walGauge = new WalGauge(`${this.path}-wal`, { frames: walPagesMax, frameBytes: walFrameBytes });
     this.statements = prepareAll(opened.database);
     this.entries = new SqliteEntries(this.statements);
-    this.cleaner = new DroppedLogCleaner(opened.database);
+    this.cleaner = new DroppedLogCleaner(this.statements);
     keepWalOnExit(this.database, this.path);
   }
 
   /** What {@link claim} stored; null in a new store. */
   get owner(): string | null {
-    const value = this.use("read", () => this.statements.selectOwner.get())?.["value"];
+    const value = this.use("read", () => this.statements.selectMeta.get("owner"))?.["value"];
     return typeof value === "string" ? value : null;
   }
 
@@ -117,13 +117,13 @@ export class SqliteStorage implements Storage {
 
   /** Durably records the owner of the store. */
   claim(owner: string): void {
-    this.use("write to", () => this.statements.replaceOwner.run(owner));
+    this.use("write to", () => this.statements.replaceMeta.run("owner", owner));
   }
 
   storedGroups(): StoredGroups {
     const [groups, droppedAt] = this.use("read", () => [
       this.statements.selectGroups.all().map((row) => Number(row["group_id"])),
-      Number(this.statements.selectDroppedAt.get()?.["value"] ?? 0),
+      Number(this.statements.selectMeta.get("dropped_at")?.["value"] ?? 0),
     ]);
     return { groups, droppedAt };
   }
@@ -148,7 +148,7 @@ export class SqliteStorage implements Storage {
       this.statements.begin.run();
       for (const group of groups) this.statements.deleteGroup.run(group);
       this.cleaner.add(groups);
-      this.statements.replaceDroppedAt.run(`${at}`);
+      this.statements.replaceMeta.run("dropped_at", `${at}`);
       this.commit();
     });
     for (const group of groups) this.groups.delete(group);
@@ -165,27 +165,15 @@ export class SqliteStorage implements Storage {
   private find({ group, bootstrap }: NewGroup): { readonly loaded: LoadedGroup; readonly restored: Restored } {
     assert(!this.groups.has(group), "a group is loaded once");
     assertBootstrap(bootstrap);
-    const { row, last, termRuns, memberships, committed } = this.use("read", () => this.recover(group, bootstrap));
-    const { hardState, membership, compacted, snapshot } = row;
+    const { row, restored, position } = this.use("read", () => this.recover(group, bootstrap));
     const loaded: LoadedGroup = {
       group,
-      boot: row.boot + 1,
-      membership,
-      position: { seq: 0, hardState, last, compacted, snapshot },
-      firstRow: this.use("read", () => this.indexOf("firstEntry", group)) ?? compacted.index + 1,
+      boot: restored.boot,
+      membership: row.membership,
+      position,
+      firstRow: this.use("read", () => this.indexOf("firstEntry", group)) ?? row.compacted.index + 1,
       lastIndexMin: row.lastIndexMin,
       needsRowUpdate: false,
-    };
-    const restored = {
-      hardState,
-      membership,
-      memberships,
-      boot: loaded.boot,
-      compacted,
-      snapshot,
-      termRuns,
-      lastIndex: last.index,
-      ...(committed !== null && { committed }),
     };
     return { loaded, restored };
   }
@@ -318,21 +306,16 @@ export class SqliteStorage implements Storage {
   /** Reads what is stored of a group and verifies all of it, one entry at a time. */
   private recover(group: GroupId, bootstrap: Membership) {
     const stored = this.statements.selectGroup.get(group);
-    const row = stored === null ? newGroup(group, bootstrap) : decodeGroup(group, stored);
-    const { compacted, hardState } = row;
+    const row = stored === null ? { ...newGroupState(group, bootstrap), lastIndexMin: 0 } : decodeGroup(group, stored);
+    const { compacted } = row;
     const last = this.lastEntry(group);
     const lastIndex = Math.max(row.lastIndexMin, compacted.index, last instanceof SqliteError ? 0 : last);
     const entries = this.entries.all(group, { from: compacted.index + 1, to: lastIndex }, this.onVerified);
-    const log = checkLog({ group, compacted, hardState }, releasePayloads(entries)); // names the first entry that cannot be read
+    const log = checkLog(row, releasePayloads(entries)); // names the first entry that cannot be read
     if (last instanceof SqliteError) throw last;
-    const notes = [this.noteAt(group, log.last.index), readCommitFile(this.directory, this.notesOwner, group)];
-    return { row, ...log, committed: newestCommitted({ compacted, ...log }, notes) };
-  }
-
-  /** The commit note stored with the entry at `index`. */
-  private noteAt(group: GroupId, index: Index): EntryId | null {
-    const note = this.statements.selectNote.get(rowKeyOf(group, index))?.["committed"];
-    return typeof note === "string" ? decodeNote(this.notesOwner, note) : null;
+    const note = this.statements.selectNote.get(rowKeyOf(group, log.last.index))?.["committed"];
+    const notes = [decodeNote(this.notesOwner, note), readCommitFile(this.directory, this.notesOwner, group)];
+    return { row, ...loadedState({ ...row, boot: row.boot + 1 }, log, notes) };
   }
 
   /** The last stored index: 0 if there is no entry, or the error if it cannot be read. */
@@ -439,10 +422,4 @@ export class SqliteStorage implements Storage {
     assert(loaded !== undefined, "a group must be loaded before it is used");
     return loaded;
   }
-}
-
-function newGroup(group: GroupId, membership: Membership): GroupRow {
-  const start = { index: 0, term: 0 };
-  const hardState = { term: 0, vote: null };
-  return { group, hardState, boot: 0, membership, compacted: start, snapshot: start, lastIndexMin: 0 };
 }
