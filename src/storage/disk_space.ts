@@ -2,9 +2,10 @@
 import { randomBytes } from "node:crypto";
 import { rmSync, statfsSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { isFileError, namesIn } from "./files.ts";
+import { namesIn } from "./files.ts";
 import { databaseFile } from "./sqlite_database.ts";
 import { type FileSystemSize, fileSystemSize } from "../lib/file_system_size.ts";
+import { orNull } from "../lib/system_errors.ts";
 
 /** Room for a full write-ahead log and its checkpoint, plus the share that is kept for the next start. */
 const reserveBytesMax = 10 * 1024 * 1024;
@@ -19,13 +20,8 @@ export class DiskSpace {
 
   /** Bytes of the file system; null if it does not report them. */
   measure(): FileSystemSize | null {
-    try {
-      const space = fileSystemSize(statfsSync(this.directory));
-      return space.size === 0 ? null : space;
-    } catch (error) {
-      if (!isFileError(error)) throw error;
-      return null;
-    }
+    const space = orNull(() => fileSystemSize(statfsSync(this.directory)));
+    return space?.size === 0 ? null : space;
   }
 
   /** Bytes in the log, in complete snapshots, and in snapshots that are being written. */
@@ -48,24 +44,16 @@ export class DiskSpace {
   shrinkReserveIfFull(): void {
     const [size, kept] = [sizeOf(this.reserve), Math.floor(this.reserveBytes() * startupFraction)];
     if (size <= kept || (this.measure()?.available ?? Infinity) >= size) return;
-    try {
-      truncateSync(this.reserve, kept);
-    } catch (error) {
-      if (!isFileError(error)) throw error;
-      this.releaseReserveIfFull(); // a copy-on-write file system may need space to truncate
-    }
+    // A copy-on-write file system may need space to truncate.
+    if (orNull(() => truncateSync(this.reserve, kept)) === null) this.releaseReserveIfFull();
   }
 
   /** Creates the reserve if it is missing and fits into `spareBytes`. A failure is left for the next call. */
   ensureReserve(spareBytes: number): void {
     const bytes = this.reserveBytes();
     if (spareBytes < bytes || sizeOf(this.reserve) >= bytes) return;
-    try {
-      // Zeros would take no space on a file system that compresses.
-      writeFileSync(this.reserve, Buffer.alloc(bytes, randomBytes(256 * 1024)), { mode: 0o600 });
-    } catch (error) {
-      if (!isFileError(error)) throw error;
-    }
+    // Zeros would take no space on a file system that compresses.
+    orNull(() => writeFileSync(this.reserve, Buffer.alloc(bytes, randomBytes(256 * 1024)), { mode: 0o600 }));
   }
 
   private reserveBytes(): number {
