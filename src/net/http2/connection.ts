@@ -29,6 +29,7 @@ import { ResponsePacer } from "./response_pacer.ts";
 import type { HeaderField } from "./static_table.ts";
 import { Http2Stream, type StreamConnection } from "./stream.ts";
 import type { Http2Handler } from "./types.ts";
+import { BoundedMap } from "../../lib/bounded_map.ts";
 
 export interface Http2Limits {
   /** The limit on concurrent requests of a connection, including cancelled requests that still run. */
@@ -71,7 +72,7 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
   /** Cancelled requests that still run. They count against the stream limit. */
   private readonly abandoned = new Set<Http2Stream>();
   /** Streams that we reset recently. Frames that the client sent before it knew are ignored (§5.1). */
-  private readonly recentlyReset = new Set<number>();
+  private readonly recentlyReset: BoundedMap<number, true>;
   private state: "preface" | "settings" | "open" | "leaving" | "closed" = "preface";
   private lastStream = 0;
   /** The highest stream id that the client has skipped. */
@@ -102,6 +103,7 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
     streamBudget = { bytesLeft: Infinity },
   ) {
     this.open = new OpenStreams(streamBudget);
+    this.recentlyReset = new BoundedMap(this.limits.streamsMax);
     this.slice = TimeSlice.of(socket.client);
     this.headers = new HeaderBlocks(limits.headerBytesMax);
   }
@@ -218,8 +220,7 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
   }
 
   reset(stream: number, code: number): void {
-    if (this.recentlyReset.size >= this.limits.streamsMax) this.recentlyReset.clear();
-    this.recentlyReset.add(stream);
+    this.recentlyReset.set(stream, true);
     this.sendControlFrame({ type: frameTypes.reset, flags: 0, stream, payload: Uint8Array.of(0, 0, 0, code) });
     this.cancel(this.streams.get(stream));
   }
