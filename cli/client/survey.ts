@@ -16,6 +16,8 @@ const statusTimeoutMs = 1000;
 export interface LocatedSurvey extends Survey {
   /** The endpoint at which each node responded. */
   readonly endpointOf: ReadonlyMap<NodeReport, string>;
+  /** Whether a member has also tried the silent nodes. A replica of `proa/raft` cannot. */
+  readonly isRelayed?: boolean;
 }
 
 /**
@@ -43,7 +45,8 @@ async function withRelayed(client: HttpClient, direct: LocatedSurvey): Promise<L
   const relayed = nodes.flatMap(({ id, status, age_ms }) =>
     isMissing(id) && isNodeReport(status) && age_ms < statusTimeoutMs ? [status] : [],
   );
-  return { ...direct, reports: [...direct.reports, ...relayed].sort((a, b) => a.node_id - b.node_id) };
+  const reports = [...direct.reports, ...relayed].sort((a, b) => a.node_id - b.node_id);
+  return { ...direct, reports, isRelayed: nodes.length > 0 };
 }
 
 /** The part of {@link survey} that finds the nodes to which this client can connect. */

@@ -65,7 +65,7 @@ export interface ClusterView {
   /** The space that the view describes. */
   readonly space: string;
   readonly term: number;
-  /** Null without a quorum, even if a node still acts as leader. */
+  /** The node that acts as leader. Without a quorum, it steps down after an election timeout. */
   readonly leader: number | null;
   /** The number of voters that form a majority. */
   readonly quorum: number;
@@ -83,7 +83,6 @@ export interface ClusterView {
 
 export interface Assessment {
   readonly view: ClusterView;
-  /** The node that acts as leader, with or without a quorum. */
   readonly leader: NodeReport | null;
   /** The status with the most recent membership. */
   readonly authority: NodeReport | null;
@@ -137,7 +136,7 @@ export function assessHealth({ reports, silent }: Survey, space = "default"): As
     cluster_id: authority?.cluster_id ?? null,
     space,
     term: authority?.term ?? 0,
-    leader: spare < 0 ? null : (leader?.node_id ?? null),
+    leader: leader?.node_id ?? null,
     quorum: Math.floor(members.voters.length / 2) + 1,
     voters: members.voters.length,
     voters_active: members.voters.filter((id) => active.includes(id)).length,

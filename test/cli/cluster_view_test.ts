@@ -90,7 +90,7 @@ describe("the count of active voters follows the rows", () => {
 
   test("a leader whose followers have just crashed has no quorum", () => {
     const alone = leader({ peers: [peer(1, { silent_ms: 600 }), peer(2, { silent_ms: null })] });
-    expect(statesOf(view([alone]))).toEqual(["no_quorum", null, 1, "unreachable", "unreachable", "ok"]);
+    expect(statesOf(view([alone]))).toEqual(["no_quorum", 3, 1, "unreachable", "unreachable", "ok"]);
   });
 
   test("a new leader has no quorum with followers that never responded to it", () => {

@@ -125,18 +125,16 @@ test.skipIf(reason !== null)(
   },
 );
 
-test("all commands agree that the quorum is lost directly after both followers were killed", () =>
+test("no command counts on a node that has just been killed", () =>
   withDemo(async (demo) => {
     await demo.proa("demo up");
-    const { leader } = await demo.json("wait leader");
-    await demo.proa(`demo kill ${[1, 2, 3].filter((id) => id !== leader).join(" ")}`);
-    const [status, shown, own] = await Promise.all([
-      demo.json("cluster status"),
-      demo.proa("leader show --timeout 3s"),
-      demo.status(),
-    ]);
-    expect(status).toMatchObject({ health: "no_quorum", voters_active: 1, leader: null });
-    expect([shown.stdout, own.leader]).toEqual(["", null]);
+    const { leader: first } = await demo.json("wait leader");
+    await demo.proa(`demo kill ${String(first)}`);
+    const { leader } = await demo.json("leader show --timeout 20s");
+    expect(leader).not.toBe(first);
+    expect(await demo.json("cluster status")).toMatchObject({ health: "degraded", voters_active: 2 });
+    await demo.proa(`demo kill ${[1, 2, 3].find((id) => id !== first && id !== leader)}`);
+    expect(await demo.json("cluster status")).toMatchObject({ health: "no_quorum", voters_active: 1 });
   }));
 
 test("doctor detects mismatched transports and cluster keys", async () => {

@@ -2,7 +2,8 @@
 import { clientOf, adminOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { attemptsOf, clusterView, roleLines, type Survey } from "../../../src/api/cluster_view.ts";
+import { assessHealth, attemptsOf, clusterView, roleLines, type Survey } from "../../../src/api/cluster_view.ts";
+import type { NodeReport } from "../../../src/api/node_status.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { survey } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
@@ -24,10 +25,10 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
     const hint = ["see whether it leads: ", proa`leader show --check --node ${node}`];
     throw usageError("leader show", "--node needs --check", hint);
   }
-  const { reports, silent } = await pollForLeader(context);
-  const { leader, term, nodes } = clusterView({ reports, silent });
-  if (leader !== null) {
-    const service = nodes.find(({ id }) => id === leader)?.service ?? null;
+  const { reports, silent, witness } = await pollForLeader(context);
+  if (witness !== undefined) {
+    const { leader, term, servers } = witness;
+    const service = servers.find(({ id }) => id === leader)?.service ?? null;
     return context.output.result(
       { leader, term, service },
       () => `leader ${leader}   term ${term}   ${service ?? "–"}\n`,
@@ -64,13 +65,19 @@ export async function transfer(request: { readonly to: MemberReference | undefin
 /** The polling interval, and the minimum remaining time for another poll. Milliseconds. */
 const pollIntervalMs = 100;
 
-/** Polls until there is a leader, because elections are brief. Gives up at once if no node responds. */
-async function pollForLeader(context: Context): Promise<Survey> {
+/**
+ * Polls until there is a leader, because elections are brief. `witness` is the leader itself. Followers still name a
+ * leader that has just crashed, so they are believed only if no member can ask it, or at the deadline.
+ */
+async function pollForLeader(context: Context): Promise<Survey & { readonly witness?: NodeReport | undefined }> {
   const client = clientOf(context);
   for (let last: Survey | null = null; ;) {
     const found = await survey(client, endpointsOf(context));
     if (found.reports.length === 0) return last ?? found;
-    if (clusterView(found).leader !== null || context.deadline - performance.now() < 2 * pollIntervalMs) return found;
+    const isLast = context.deadline - performance.now() < 2 * pollIntervalMs;
+    const [follower] = found.reports.filter(({ leader }) => leader !== null).sort((a, b) => b.term - a.term);
+    const witness = assessHealth(found).leader ?? (isLast || found.isRelayed !== true ? follower : undefined);
+    if (witness !== undefined || isLast) return { ...found, witness };
     last = found;
     await sleep(pollIntervalMs);
   }

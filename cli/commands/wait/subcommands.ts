@@ -15,8 +15,8 @@ export async function waitForLeader(context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, "a leader", async () => {
     const { reports, silent } = await survey(client, endpointsOf(context));
-    const { leader, spare } = assessHealth({ reports, silent });
-    if (leader !== null && spare >= 0 && hasQuorumSupport(leader, reports))
+    const { leader } = assessHealth({ reports, silent });
+    if (leader !== null && hasQuorumSupport(leader, reports))
       return { done: { leader: leader.node_id, term: leader.term } };
     return { seen: roleLines(reports), attempts: attemptsOf(silent) };
   });

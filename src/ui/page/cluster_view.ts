@@ -132,7 +132,7 @@ export function asUnreachable(view: ClusterView): ClusterView {
 /** Why a local read on the sampled node may return old data; null if the node replicates from a working leader. */
 export function staleReason({ nodes, asked }: Sample): string | null {
   const view = model.clusterView(surveyOf(nodes));
-  if (view.leader === null) return "no leader is reachable";
+  if (view.leader === null || view.health === "no_quorum") return "no leader is reachable";
   const state = view.nodes.find(({ id }) => id === asked)?.state; // a node that forwards requests for this space has no row
   if (state === "snapshot") return `node ${asked} is catching up`;
   return state === "cut_off" || state === "out_of_service" ? `node ${asked} does not replicate from the leader` : null;

@@ -45,7 +45,7 @@ export function AddButton({ cluster }: { readonly cluster: ClusterView }): JSX.E
     <button
       type="button"
       aria-expanded={isAdding.value}
-      disabled={cluster.leader === null && !isAdding.value}
+      disabled={(cluster.leader === null || cluster.spare < 0) && !isAdding.value}
       onClick={toggle}
     >
       Add a node
