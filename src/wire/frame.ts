@@ -13,12 +13,13 @@
  * Payloads come last and are never re-encoded, so that one `Uint8Array` serves the log, the disk and every peer.
  */
 import { assert } from "../lib/assert.ts";
+import { u32At } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
 import type { Entry, Message, NodeId } from "../raft/mod.ts";
-import { chunkPayloads } from "./chunk_codec.ts";
 import { entryRowBytes, writeEntryTable } from "./entry_codec.ts";
+import { encodeMembership } from "./membership_codec.ts";
 import { fieldsOf, kindNumber, messageOf } from "./message_codec.ts";
 import { packFields, unpackFields } from "./msgpack.ts";
 
@@ -92,7 +93,7 @@ export function frameStartBytesBound(message: Message): number {
 /** The payloads that must follow the output of {@link writeFrameStart}, in order. */
 export function payloadsOf(message: Message): readonly Uint8Array[] {
   if (message.kind === "HealthReport" || message.kind === "Propose") return [message.payload];
-  if (message.kind === "InstallSnapshot") return chunkPayloads(message);
+  if (message.kind === "InstallSnapshot") return [encodeMembership(message.membership), message.chunk];
   return entriesOf(message).map((entry) => entry.payload);
 }
 
@@ -165,7 +166,7 @@ export function decodeFrame(frame: Uint8Array, receiver: FrameReceiver): Decoded
   const table = frameHeaderBytes + u32At(frame, offsets.headLength);
   try {
     const message = messageOf(
-      u8At(frame, offsets.kind),
+      frame[offsets.kind] ?? 0,
       { group: u32At(frame, offsets.group), from: u32At(frame, offsets.from), to: u32At(frame, offsets.to) },
       unpackFields(frame.subarray(frameHeaderBytes, table)),
       // Most frames carry no entries, and this check is cheaper than creating views.
@@ -184,8 +185,8 @@ const noBytes = new Uint8Array(0);
 const noEntries = { table: noBytes, payloads: noBytes };
 
 function foreignReason(header: Uint8Array, receiver: FrameReceiver): ForeignReason | null {
-  if (u16At(header, offsets.magic) !== magic) return "magic";
-  if (u8At(header, offsets.version) !== version) return "version";
+  if (u32At(header, offsets.magic) >>> 16 !== magic) return "magic";
+  if (header[offsets.version] !== version) return "version";
   for (let i = 0; i < clusterIdLength; i++) {
     if (header[offsets.clusterId + i] !== receiver.clusterId[i]) return "cluster";
   }
@@ -208,18 +209,4 @@ function payloadStart(header: Uint8Array): number {
 function asU32(value: number): number {
   assert(Number.isInteger(value) && value >= 0 && value < 0x1_0000_0000, "an id or a length that does not fit 32 bits");
   return value;
-}
-
-function u8At(bytes: Uint8Array, offset: number): number {
-  const value = bytes[offset];
-  assert(value !== undefined, "read beyond the bytes");
-  return value;
-}
-
-function u16At(bytes: Uint8Array, offset: number): number {
-  return (u8At(bytes, offset) << 8) | u8At(bytes, offset + 1);
-}
-
-function u32At(bytes: Uint8Array, offset: number): number {
-  return u16At(bytes, offset) * 0x1_0000 + u16At(bytes, offset + 2);
 }

@@ -2,58 +2,119 @@
  * Maps each message to a kind number and a positional array of fields. Rejects fields that do not fit the kind. Frames,
  * addresses and frame checksums are handled elsewhere.
  */
-import { unreachable } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
 import type {
   AppendEntries,
   AppendEntriesResponse,
-  DirectoryNumber,
   EntryId,
-  GroupId,
   Heartbeat,
+  InstallSnapshot,
   Message,
   MessageKind,
-  NodeId,
-  Term,
 } from "../raft/mod.ts";
-import { fieldsOfChunk, readChunk } from "./chunk_codec.ts";
 import { readEntries, type EntryBytes } from "./entry_codec.ts";
+import { decodeMembership, encodeMembership } from "./membership_codec.ts";
 import type { Field, FieldReader } from "./msgpack.ts";
 
 /** A message's group, sender and receiver, from the frame header. */
-export interface Route {
-  readonly group: GroupId;
-  readonly from: NodeId;
-  readonly to: NodeId;
+export type Route = Pick<Message, "group" | "from" | "to">;
+type Envelope = Route & Pick<Message, "term" | "directory">;
+
+/** How a value is stored as fields. */
+interface Part<T> {
+  write(fields: Field[], value: T): void;
+  read(fields: FieldReader): T;
 }
 
-const kindNumbers: Readonly<Record<MessageKind, number>> = {
-  RequestPreVote: 1,
-  RequestPreVoteResponse: 2,
-  RequestVote: 3,
-  RequestVoteResponse: 4,
-  AppendEntries: 5,
-  AppendEntriesResponse: 6,
-  Heartbeat: 7,
-  HeartbeatResponse: 8,
-  ReadIndex: 9,
-  ReadIndexResponse: 10,
-  TimeoutNow: 11,
-  InstallSnapshot: 12,
-  InstallSnapshotResponse: 13,
-  Removed: 14,
-  DirectoryRefused: 15,
-  Pulse: 16,
-  HealthReport: 17,
-  Propose: 18,
+interface MessageFormat<M> {
+  /** Never reused. */
+  readonly number: number;
+  /** Whether the frame may end with payloads. */
+  readonly hasPayloads?: boolean;
+  /** Appends the fields that follow the term and the directory. */
+  write(fields: Field[], message: M): void;
+  read(envelope: Envelope & { readonly kind: MessageKind }, fields: FieldReader, bytes: EntryBytes): M;
+}
+
+const integer: Part<number> = { write: (fields, value) => fields.push(value), read: (fields) => fields.integer() };
+const flag: Part<boolean> = { write: (fields, value) => fields.push(value), read: (fields) => fields.flag() };
+
+const entryId: Part<EntryId> = {
+  write: (fields, { index, term }) => fields.push(index, term),
+  read: (fields) => ({ index: fields.integer(), term: fields.integer() }),
 };
 
-const lastKind = Math.max(...Object.values(kindNumbers));
+const integerOrNull: Part<number | null> = {
+  write: (fields, value) => (value === null ? fields.push(false) : fields.push(true, value)),
+  read: (fields) => (fields.flag() ? fields.integer() : null),
+};
 
-/** The number of a kind on the wire. Numbers are never reused. */
+/** This last field is sent only in groups that can quiesce, because builds from before such groups do not know it. */
+const quiescent: Part<boolean | undefined> = {
+  write: (fields, value) => value === true && fields.push(true),
+  read(fields) {
+    if (!fields.hasMore) return undefined;
+    if (!fields.flag()) throw new CorruptError("a flag that must be omitted when false");
+    return true;
+  },
+};
+
+const outcomes = { accepted: 1, rejected: 2, unreadable: 3 } as const;
+
+const outcome: Part<AppendEntriesResponse["outcome"]> = {
+  write(fields, value) {
+    if (value.kind !== "rejected") fields.push(outcomes[value.kind], value.matchIndex);
+    else fields.push(outcomes.rejected, value.previousIndex, value.hint.index, value.hint.term);
+  },
+  read(fields) {
+    switch (fields.integer()) {
+      case outcomes.accepted:
+        return { kind: "accepted", matchIndex: fields.integer() };
+      case outcomes.rejected:
+        return { kind: "rejected", previousIndex: fields.integer(), hint: entryId.read(fields) };
+      case outcomes.unreadable:
+        return { kind: "unreadable", matchIndex: fields.integer() };
+      default:
+        throw new CorruptError("unknown outcome of an append");
+    }
+  },
+};
+
+/**
+ * A heartbeat carries its session in the low 32 bits of a field, and `leaseMs + 1` in the high bits. Older builds drop
+ * the connection on an additional field, but they echo this field without interpreting it.
+ */
+const sessionRange = 2 ** 32;
+const echoedSession: Part<number> = { ...integer, read: (fields) => fields.integer() % sessionRange };
+
+const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { kind: K }>> } = {
+  RequestPreVote: withParts(1, { lastLog: entryId }),
+  RequestPreVoteResponse: withParts(2, { granted: flag, campaignTerm: integer }),
+  RequestVote: withParts(3, { lastLog: entryId, transfer: flag }),
+  RequestVoteResponse: withParts(4, { granted: flag }),
+  AppendEntries: { number: 5, hasPayloads: true, write: writeAppendEntries, read: readAppendEntries },
+  AppendEntriesResponse: withParts(6, { session: integer, boot: integer, outcome }),
+  Heartbeat: { number: 7, write: writeHeartbeat, read: readHeartbeat },
+  HeartbeatResponse: withParts(8, { round: integer, session: echoedSession, boot: integer, quiescent }),
+  ReadIndex: withParts(9, { request: integer, boot: integer, lease: flag }),
+  ReadIndexResponse: withParts(10, { request: integer, boot: integer, index: integer, lease: flag }),
+  TimeoutNow: withParts(11, {}),
+  InstallSnapshot: { number: 12, hasPayloads: true, write: writeChunk, read: readChunk },
+  InstallSnapshotResponse: withParts(13, { session: integer, boot: integer, index: integer, received: integerOrNull }),
+  Removed: withParts(14, {}),
+  DirectoryRefused: withParts(15, { refused: integer }),
+  Pulse: withParts(16, { boot: integer }),
+  HealthReport: withPayload(17),
+  Propose: withPayload(18),
+};
+
+const kindByNumber: MessageKind[] = [];
+for (const kind of Object.keys(formats) as MessageKind[]) kindByNumber[formats[kind].number] = kind;
+
+/** The number of a kind on the wire. */
 export function kindNumber(kind: MessageKind): number {
-  return kindNumbers[kind];
+  return formats[kind].number;
 }
 
 /**
@@ -61,189 +122,77 @@ export function kindNumber(kind: MessageKind): number {
  * elsewhere in the frame.
  */
 export function fieldsOf(message: Message): readonly Field[] {
-  return [message.term, message.directory, ...ownFieldsOf(message)];
-}
-
-function ownFieldsOf(message: Message): readonly Field[] {
-  switch (message.kind) {
-    case "RequestPreVote":
-      return [message.lastLog.index, message.lastLog.term];
-    case "RequestPreVoteResponse":
-      return [message.granted, message.campaignTerm];
-    case "RequestVote":
-      return [message.lastLog.index, message.lastLog.term, message.transfer];
-    case "RequestVoteResponse":
-      return [message.granted];
-    case "AppendEntries":
-      return [message.previous.index, message.previous.term, message.commitIndex, message.session];
-    case "AppendEntriesResponse":
-      return [message.session, message.boot, ...fieldsOfOutcome(message.outcome)];
-    case "InstallSnapshot":
-      return [...fieldsOfChunk(message)];
-    case "InstallSnapshotResponse":
-      return [message.session, message.boot, message.index, ...fieldsOfReceived(message.received)];
-    case "Heartbeat":
-      return [message.commitIndex, message.round, packSession(message), ...quiesceFields(message)];
-    case "HeartbeatResponse":
-      return [message.round, message.session, message.boot, ...quiesceFields(message)];
-    case "ReadIndex":
-      return [message.request, message.boot, message.lease];
-    case "ReadIndexResponse":
-      return [message.request, message.boot, message.index, message.lease];
-    case "TimeoutNow":
-    case "Removed":
-      return [];
-    case "DirectoryRefused":
-      return [message.refused];
-    case "Propose":
-    case "HealthReport":
-      return [crc32(message.payload)];
-    case "Pulse":
-      return [message.boot];
-    default:
-      return unreachable(message);
-  }
+  const fields: Field[] = [message.term, message.directory];
+  const format: MessageFormat<Message> = formats[message.kind];
+  format.write(fields, message);
+  return fields;
 }
 
 /**
- * Builds the message of kind number `kind` from `fields` and `entries`. Payloads are views of `entries`. Throws {@link
+ * Builds the message of the kind with this `number` from `fields` and `entries`. Payloads are views of `entries`. Throws {@link
  * CorruptError} on an invalid kind, or on missing, extra or out-of-range fields or entries (rule L14). Throws {@link
  * UnknownVersionError} on a message that may come from a newer version (rule X4).
  */
-export function messageOf(kind: number, route: Route, fields: FieldReader, entries: EntryBytes): Message {
-  if (kind > lastKind) throw new UnknownVersionError("a message type that requires a newer proa");
-  const isAppend = kind === kindNumbers.AppendEntries;
-  if (!isAppend && entries.table.length > 0) throw new CorruptError("entries in a message that has none");
-  if (
-    !isAppend &&
-    kind !== kindNumbers.InstallSnapshot &&
-    kind !== kindNumbers.HealthReport &&
-    kind !== kindNumbers.Propose &&
-    entries.payloads.length > 0
-  ) {
+export function messageOf(number: number, route: Route, fields: FieldReader, entries: EntryBytes): Message {
+  if (number >= kindByNumber.length) throw new UnknownVersionError("a message type that requires a newer proa");
+  const kind = kindByNumber[number];
+  if (kind === undefined) throw new CorruptError("unknown kind of message");
+  const format: MessageFormat<Message> = formats[kind];
+  if (kind !== "AppendEntries" && entries.table.length > 0)
+    throw new CorruptError("entries in a message that has none");
+  if (format.hasPayloads !== true && entries.payloads.length > 0)
     throw new CorruptError("payloads in a message that has none");
-  }
-  const message = readMessage(kind, { ...route, term: fields.integer(), directory: fields.integer() }, fields, entries);
+  const { group, from, to } = route;
+  const envelope = { kind, group, from, to, term: fields.integer(), directory: fields.integer() };
+  const message = format.read(envelope, fields, entries);
   fields.end();
   return message;
 }
 
-type Envelope = Route & { readonly term: Term; readonly directory: DirectoryNumber };
-
-/** The literals below are evaluated top to bottom, so their properties must be in the order of {@link fieldsOf}. */
-function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entries: EntryBytes): Message {
-  switch (kind) {
-    case kindNumbers.RequestPreVote:
-      return { kind: "RequestPreVote", ...envelope, lastLog: readEntryId(fields) };
-    case kindNumbers.RequestPreVoteResponse:
-      return { kind: "RequestPreVoteResponse", ...envelope, granted: fields.flag(), campaignTerm: fields.integer() };
-    case kindNumbers.RequestVote:
-      return { kind: "RequestVote", ...envelope, lastLog: readEntryId(fields), transfer: fields.flag() };
-    case kindNumbers.RequestVoteResponse:
-      return { kind: "RequestVoteResponse", ...envelope, granted: fields.flag() };
-    case kindNumbers.AppendEntries:
-      return readAppendEntries(envelope, fields, entries);
-    case kindNumbers.AppendEntriesResponse:
-      return readAppendEntriesResponse(envelope, fields);
-    case kindNumbers.Heartbeat:
-      return {
-        kind: "Heartbeat",
-        ...envelope,
-        commitIndex: fields.integer(),
-        round: fields.integer(),
-        ...unpackSession(fields.integer()),
-        ...readQuiesceFlag(fields),
-      };
-    case kindNumbers.HeartbeatResponse:
-      return {
-        kind: "HeartbeatResponse",
-        ...envelope,
-        round: fields.integer(),
-        session: fields.integer() % sessionRange,
-        boot: fields.integer(),
-        ...readQuiesceFlag(fields),
-      };
-    case kindNumbers.ReadIndex:
-      return {
-        kind: "ReadIndex",
-        ...envelope,
-        request: fields.integer(),
-        boot: fields.integer(),
-        lease: fields.flag(),
-      };
-    case kindNumbers.ReadIndexResponse:
-      return {
-        kind: "ReadIndexResponse",
-        ...envelope,
-        request: fields.integer(),
-        boot: fields.integer(),
-        index: fields.integer(),
-        lease: fields.flag(),
-      };
-    case kindNumbers.TimeoutNow:
-      return { kind: "TimeoutNow", ...envelope };
-    case kindNumbers.InstallSnapshot:
-      return { kind: "InstallSnapshot", ...envelope, ...readChunk(fields, entries.payloads) };
-    case kindNumbers.InstallSnapshotResponse:
-      return {
-        kind: "InstallSnapshotResponse",
-        ...envelope,
-        session: fields.integer(),
-        boot: fields.integer(),
-        index: fields.integer(),
-        received: fields.flag() ? fields.integer() : null,
-      };
-    case kindNumbers.Removed:
-      return { kind: "Removed", ...envelope };
-    case kindNumbers.DirectoryRefused:
-      return { kind: "DirectoryRefused", ...envelope, refused: fields.integer() };
-    case kindNumbers.Propose:
-    case kindNumbers.HealthReport:
-      if (fields.integer() !== crc32(entries.payloads)) throw new CorruptError("a payload does not match its checksum");
-      return {
-        kind: kind === kindNumbers.Propose ? "Propose" : "HealthReport",
-        ...envelope,
-        payload: entries.payloads,
-      };
-    case kindNumbers.Pulse:
-      return { kind: "Pulse", ...envelope, boot: fields.integer() };
-    default:
-      throw new CorruptError("unknown kind of message");
-  }
+/** A message whose own properties are stored in the order of `parts`. */
+function withParts<M>(
+  number: number,
+  parts: { readonly [K in Exclude<keyof M, keyof Envelope | "kind">]: Part<M[K]> },
+): MessageFormat<M> {
+  const rows = Object.entries<Part<unknown>>(parts).map(([name, part]) => ({ name, part }));
+  return {
+    number,
+    write(fields, message) {
+      for (const { name, part } of rows) part.write(fields, message[name as keyof M]);
+    },
+    read(message: Record<string, unknown>, fields) {
+      for (const { name, part } of rows) {
+        const value = part.read(fields);
+        if (value !== undefined) message[name] = value;
+      }
+      return message as M;
+    },
+  };
 }
 
-const sessionRange = 2 ** 32;
-
-/**
- * A heartbeat carries its session in the low 32 bits of a field, and `leaseMs + 1` in the high bits. Older builds drop
- * the connection on an additional field, but they echo this field without interpreting it.
- */
-function packSession({ session, leaseMs }: Heartbeat): number {
-  return leaseMs === undefined ? session : (leaseMs + 1) * sessionRange + session;
+/** A message that consists of a payload. Its only field is the checksum. */
+function withPayload<M extends Extract<Message, { payload: Uint8Array }>>(number: number): MessageFormat<M> {
+  return {
+    number,
+    hasPayloads: true,
+    write: (fields, { payload }) => fields.push(crc32(payload)),
+    read(envelope, fields, { payloads }) {
+      if (fields.integer() !== crc32(payloads)) throw new CorruptError("a payload does not match its checksum");
+      return { ...envelope, payload: payloads } as M;
+    },
+  };
 }
 
-function unpackSession(field: number): Pick<Heartbeat, "session" | "leaseMs"> {
-  if (field < sessionRange) return { session: field };
-  return { session: field % sessionRange, leaseMs: Math.floor(field / sessionRange) - 1 };
-}
-
-/** This field is sent only in groups that can quiesce, because builds from before such groups do not know it. */
-function quiesceFields({ quiescent = false }: { readonly quiescent?: boolean }): readonly Field[] {
-  return quiescent ? [true] : [];
-}
-
-function readQuiesceFlag(fields: FieldReader): { readonly quiescent?: true } {
-  if (!fields.hasMore) return {};
-  if (!fields.flag()) throw new CorruptError("a flag that must be omitted when false");
-  return { quiescent: true };
+function writeAppendEntries(fields: Field[], { previous, commitIndex, session }: AppendEntries): void {
+  fields.push(previous.index, previous.term, commitIndex, session);
 }
 
 function readAppendEntries(envelope: Envelope, fields: FieldReader, bytes: EntryBytes): AppendEntries {
-  const previous = readEntryId(fields);
+  const previous = entryId.read(fields);
   const { entries, unreadable } = readEntries(bytes, { previous, termMax: envelope.term });
   return {
-    kind: "AppendEntries",
     ...envelope,
+    kind: "AppendEntries",
     previous,
     entries,
     commitIndex: fields.integer(),
@@ -252,48 +201,44 @@ function readAppendEntries(envelope: Envelope, fields: FieldReader, bytes: Entry
   };
 }
 
-function readAppendEntriesResponse(envelope: Envelope, fields: FieldReader): AppendEntriesResponse {
+function writeHeartbeat(fields: Field[], message: Heartbeat): void {
+  const { commitIndex, round, session, leaseMs = -1 } = message;
+  fields.push(commitIndex, round, (leaseMs + 1) * sessionRange + session);
+  quiescent.write(fields, message.quiescent);
+}
+
+function readHeartbeat(envelope: Envelope, fields: FieldReader): Heartbeat {
+  const [commitIndex, round, packed] = [fields.integer(), fields.integer(), fields.integer()];
   return {
-    kind: "AppendEntriesResponse",
     ...envelope,
-    session: fields.integer(),
-    boot: fields.integer(),
-    outcome: readOutcome(fields),
+    kind: "Heartbeat",
+    commitIndex,
+    round,
+    session: packed % sessionRange,
+    ...(packed >= sessionRange && { leaseMs: Math.floor(packed / sessionRange) - 1 }),
+    ...(quiescent.read(fields) === true && { quiescent: true }),
   };
 }
 
-function fieldsOfOutcome(outcome: AppendEntriesResponse["outcome"]): readonly Field[] {
-  switch (outcome.kind) {
-    case "accepted":
-      return [outcomes.accepted, outcome.matchIndex];
-    case "rejected":
-      return [outcomes.rejected, outcome.previousIndex, outcome.hint.index, outcome.hint.term];
-    case "unreadable":
-      return [outcomes.unreadable, outcome.matchIndex];
-    default:
-      return unreachable(outcome);
-  }
+/**
+ * A configuration can exceed the size limit of a frame head, so it is sent as a payload before the chunk. One checksum
+ * covers both, because a chunk needs the same protection as an entry (rule P12).
+ */
+function writeChunk(fields: Field[], { session, snapshot, bytes, offset, membership, chunk }: InstallSnapshot): void {
+  const encoded = encodeMembership(membership);
+  fields.push(session, snapshot.index, snapshot.term, bytes, offset, encoded.length, crc32(chunk, crc32(encoded)));
 }
 
-const outcomes = { accepted: 1, rejected: 2, unreadable: 3 } as const;
-
-function readOutcome(fields: FieldReader): AppendEntriesResponse["outcome"] {
-  switch (fields.integer()) {
-    case outcomes.accepted:
-      return { kind: "accepted", matchIndex: fields.integer() };
-    case outcomes.rejected:
-      return { kind: "rejected", previousIndex: fields.integer(), hint: readEntryId(fields) };
-    case outcomes.unreadable:
-      return { kind: "unreadable", matchIndex: fields.integer() };
-    default:
-      throw new CorruptError("unknown outcome of an append");
-  }
-}
-
-function fieldsOfReceived(received: number | null): readonly Field[] {
-  return received === null ? [false] : [true, received];
-}
-
-function readEntryId(fields: FieldReader): EntryId {
-  return { index: fields.integer(), term: fields.integer() };
+function readChunk(envelope: Envelope, fields: FieldReader, { payloads }: EntryBytes): InstallSnapshot {
+  const session = fields.integer();
+  const snapshot = entryId.read(fields);
+  const bytes = fields.integer();
+  const offset = fields.integer();
+  const membershipBytes = fields.integer();
+  if (fields.integer() !== crc32(payloads)) throw new CorruptError("a chunk does not match its checksum");
+  if (membershipBytes > payloads.length) throw new CorruptError("a configuration longer than its frame");
+  const membership = decodeMembership(payloads.subarray(0, membershipBytes));
+  const chunk = payloads.subarray(membershipBytes);
+  if (chunk.length === 0 || offset + chunk.length > bytes) throw new CorruptError("a chunk outside its snapshot");
+  return { ...envelope, kind: "InstallSnapshot", session, snapshot, bytes, offset, membership, chunk };
 }
