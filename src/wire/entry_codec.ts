@@ -2,7 +2,7 @@
  * The encoding of the entries in an AppendEntries: a table of fixed-size rows, then the unmodified payloads back to
  * back. Rejects a batch that no correct leader would send (rule L14) before it reaches the core.
  */
-import { assert, unreachable } from "../lib/assert.ts";
+import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { entryChecksum } from "../lib/checksum.ts";
@@ -12,6 +12,9 @@ import type { Entry, EntryId, EntryKind, Term } from "../raft/mod.ts";
 
 /** A row of the table: term (8), kind (1), payload length (4), checksum (4). The index follows from the position. */
 export const entryRowBytes = 17;
+
+/** In the order of their numbers, from 1. */
+const entryKinds: readonly EntryKind[] = ["noop", "commands", "membership"];
 
 /** The entry part of a frame. So far it is verified only by the frame checksum, which covers just the table. */
 export interface EntryBytes {
@@ -36,7 +39,7 @@ export function writeEntryTable(writer: ByteWriter, entries: readonly Entry[], b
     assert(entry.term >= term && entry.term <= bounds.termMax, "terms of entries to send out of order");
     ({ index, term } = entry);
     writer.u53(entry.term);
-    writer.u8(numberOfKind(entry.kind));
+    writer.u8(entryKinds.indexOf(entry.kind) + 1);
     writer.u32(entry.payload.length);
     writer.u32(entry.checksum);
   }
@@ -69,9 +72,10 @@ export function readEntries(bytes: EntryBytes, bounds: EntryBounds): DecodedEntr
     term = row.term;
     const payload = payloads.bytes(row.payloadLength);
     if (unreadable !== null) continue; // skip everything after an unreadable entry
-    const kind = kindOfNumber(row.kind);
-    if (kind === null) {
-      unreadable = `an entry of kind ${row.kind}, but this proa supports only those up to ${lastKind}`;
+    if (row.kind === 0) throw new CorruptError("an entry without a kind");
+    const kind = entryKinds[row.kind - 1];
+    if (kind === undefined) {
+      unreadable = `an entry of kind ${row.kind}, but this proa supports only those up to ${entryKinds.length}`;
       continue;
     }
     const entry = { index, term, kind, payload, checksum: row.checksum };
@@ -94,36 +98,5 @@ function membershipVersionError(payload: Uint8Array): string | null {
   } catch (error) {
     if (error instanceof UnknownVersionError) return error.message;
     throw error;
-  }
-}
-
-/** The highest known kind number. */
-const lastKind = 3;
-
-function numberOfKind(kind: EntryKind): number {
-  switch (kind) {
-    case "noop":
-      return 1;
-    case "commands":
-      return 2;
-    case "membership":
-      return 3;
-    default:
-      return unreachable(kind);
-  }
-}
-
-function kindOfNumber(kind: number): EntryKind | null {
-  switch (kind) {
-    case 1:
-      return "noop";
-    case 2:
-      return "commands";
-    case 3:
-      return "membership";
-    case 0:
-      throw new CorruptError("an entry without a kind");
-    default:
-      return null;
   }
 }

@@ -135,7 +135,7 @@ function readRenewalId(reader: ByteReader): LeaseRenewalId {
   return { id: reader.u53(), renewal: reader.u53() };
 }
 
-/** Stores never grant a lease id from this number up. See legacy_fingerprint.ts. */
+/** Stores never grant a lease id from this number up. See `writeLegacyFingerprint` in receipt.ts. */
 export const fingerprintLeaseIdMin = 2 ** 52;
 
 export function isFingerprintLeaseId(leaseId: number): boolean {

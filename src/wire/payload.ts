@@ -220,4 +220,3 @@ function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
       checkFormat(commandTable[cursor.kind].body, cursor.body());
   }
 }
-export * from "./command_table.ts";

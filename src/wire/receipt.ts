@@ -1,13 +1,11 @@
-/**
- * The receipt that ends the stored response to a request with an id. It records the origin of the first request.
- *
- *     receipt   a result with the status `receipt` and the body u53 fingerprint, u53 owner
- */
+/** The receipt that ends the stored response to a request with an id. It records the origin of the first request. */
 import { ByteReader } from "../lib/byte_reader.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
+import type { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
+import { decodeStart, encode, fields, u53 } from "../lib/codec.ts";
+import { writeLease } from "./command_table.ts";
+import { fingerprintLeaseIdMin, isFingerprintLeaseId } from "./lease_codec.ts";
 import type { RequestOrigin } from "./once_codec.ts";
-import { readLegacyFingerprint } from "./legacy_fingerprint.ts";
 import { readResult, resultsEnd, writeResult } from "./result_codec.ts";
 
 export interface StoredResponse {
@@ -17,11 +15,18 @@ export interface StoredResponse {
   readonly origin: RequestOrigin | null;
 }
 
-export function writeReceipt(writer: ByteWriter, { fingerprint, owner }: RequestOrigin): void {
-  const body = new ByteWriter(16);
-  body.u53(fingerprint);
-  body.u53(owner);
-  writeResult(writer, { status: "receipt", revision: 0, modRevision: 0, changed: 0, body: body.peek() });
+const receipt = fields({ fingerprint: u53, owner: u53 });
+
+export function writeReceipt(writer: ByteWriter, origin: RequestOrigin): void {
+  writeResult(writer, { status: "receipt", revision: 0, modRevision: 0, changed: 0, body: encode(receipt, origin) });
+}
+
+/**
+ * Compatibility (0.1.0): below feature level 4, a log stores the fingerprint of a request as a trailing renewal of a
+ * lease that cannot exist. Appends that mark to the commands of a request.
+ */
+export function writeLegacyFingerprint(writer: ByteWriter, fingerprint: number): void {
+  writeLease(writer, { kind: "renew", id: fingerprintLeaseIdMin + fingerprint });
 }
 
 /** Separates the results from the receipt, or from the mark that is used below feature level 4. */
@@ -30,14 +35,12 @@ export function readStoredResponse(stored: Uint8Array): StoredResponse {
 
   let last = 0;
   for (let at = 0; at < stored.length; at = resultsEnd(stored, at, 1)) last = at;
-  const result = readResult(new ByteReader(stored.subarray(last)));
-  if (result.status === "receipt" && result.body !== undefined) {
-    const reader = new ByteReader(result.body);
-    return { results: stored.subarray(0, last), origin: { fingerprint: reader.u53(), owner: reader.u53() } };
-  }
-  const fingerprint = readLegacyFingerprint(result);
-  if (fingerprint === null) return { results: stored, origin: null };
-  return { results: stored.subarray(0, last), origin: { fingerprint, owner: 0 } };
+  const { status, body } = readResult(new ByteReader(stored.subarray(last)));
+  const results = stored.subarray(0, last);
+  if (status === "receipt" && body !== undefined) return { results, origin: decodeStart(receipt, body) };
+  const id = status === "leaseNotFound" && body !== undefined ? decodeStart(u53, body) : 0;
+  if (!isFingerprintLeaseId(id)) return { results: stored, origin: null };
+  return { results, origin: { fingerprint: id - fingerprintLeaseIdMin, owner: 0 } };
 }
 
 /** Whether two requests are known to come from different users. */
