@@ -1,8 +1,8 @@
 /** Records all client requests and responses in call and return order. Runs only the checks that need no search. */
 import type { Index } from "../../raft/mod.ts";
-import type { CommandResponse, ReadResponse } from "../workload/responses.ts";
+import type { CommandResponse } from "../workload/responses.ts";
 import type { Command } from "../workload/commands.ts";
-import type { Query } from "../workload/operations.ts";
+import { type Query, spanOf, isIn } from "../workload/operations.ts";
 import type { Reference } from "../model/reference.ts";
 import type { FoundKey } from "../workload/versions.ts";
 import { check } from "../run/violation.ts";
@@ -92,11 +92,10 @@ export class ClientHistory {
   }
 
   /** The read returned. It must reflect everything that was acknowledged before the call. */
-  endRead(record: ReadRecord, response: ReadResponse): void {
-    this.checkFloor(record.floor, response.index);
-    this.checkStale(record.query, response);
+  endRead(record: ReadRecord, index: Index, found: readonly FoundKey[]): void {
+    this.checkFloor(record.floor, index);
     record.returned = ++this.time;
-    record.found = response.found;
+    record.found = found;
   }
 
   /** Checks a response that reflects `index` against the `floor` at the time of its request. */
@@ -109,13 +108,8 @@ export class ClientHistory {
     this.maxIndex = Math.max(this.maxIndex, index);
   }
 
-  /** A stale read only guarantees a result that was correct at some time. */
-  checkStale(query: Query, response: ReadResponse): void {
-    this.reference.checkResponse(query, response);
-  }
-
   /** The keys that a query asks for, whether they exist or not. */
   keysOf(query: Query): readonly string[] {
-    return query.kind === "get" ? [query.key] : this.keys.filter((key) => key >= query.start && key < query.end);
+    return this.keys.filter((key) => isIn(key, spanOf(query)));
   }
 }

@@ -10,10 +10,10 @@ import {
   readHistoryResponse,
   readRevisionAtResponse,
   type RevisionAt,
-  writeHistory,
   writeRevisionAtQuery,
 } from "../../wire/mod.ts";
 import { check } from "../run/violation.ts";
+import { encodeQuery, readStore } from "../workload/queries.ts";
 
 /** How many of the newest and of the oldest readable revisions are compared after each entry. */
 const checkedRevisions = 8;
@@ -129,18 +129,12 @@ export class RecordedTimes {
 }
 
 function revisionAt(store: Store, second: number): RevisionAt {
-  const query = { second, horizon: Number.MAX_SAFE_INTEGER };
-  return readRevisionAtResponse(read(store, (writer) => writeRevisionAtQuery(writer, query)));
+  const query = new ByteWriter(32);
+  writeRevisionAtQuery(query, { second, horizon: Number.MAX_SAFE_INTEGER });
+  return readRevisionAtResponse(new ByteReader(readStore(store, query.peek())));
 }
 
 function compactedRevisionOf(store: Store): number {
-  const query = { key: Uint8Array.of(0), below: null, limit: 1 };
-  return readHistoryResponse(read(store, (writer) => writeHistory(writer, query))).compactedRevision;
-}
-
-function read(store: Store, write: (writer: ByteWriter) => void): ByteReader {
-  const [query, response] = [new ByteWriter(32), new ByteWriter(64)];
-  write(query);
-  store.read(query.peek(), response, { clock: null, responsesBytesMax: Infinity });
-  return new ByteReader(response.peek());
+  const query = encodeQuery({ kind: "history", key: "\0", below: null, limit: 1 });
+  return readHistoryResponse(new ByteReader(readStore(store, query))).compactedRevision;
 }

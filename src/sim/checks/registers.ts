@@ -3,12 +3,11 @@
  */
 import { unreachable } from "../../lib/assert.ts";
 import type { CommandResponse } from "../workload/responses.ts";
-import { valuesOf } from "../workload/commands.ts";
+import { valuesOf, type Transaction } from "../workload/commands.ts";
 import type { ClientHistory, LogicalTime, ReadRecord, WriteRecord } from "./history.ts";
 import type { Model, Operation } from "./linearizability.ts";
-import { isQuery, type SimpleCommand } from "../workload/operations.ts";
+import { isIn, isQuery, type SimpleCommand, spanOf, type Query } from "../workload/operations.ts";
 import type { Reference } from "../model/reference.ts";
-import type { Transaction } from "../workload/transactions.ts";
 import type { FoundKey, ValueId } from "../workload/versions.ts";
 import { check } from "../run/violation.ts";
 
@@ -146,8 +145,8 @@ function valueIn(found: readonly FoundKey[], key: string): ValueId {
   return found.find((item) => item.key === key)?.version.value ?? absent;
 }
 
-function touches(command: SimpleCommand, key: string): boolean {
-  return command.kind === "deleteRange" ? key >= command.start && key < command.end : command.key === key;
+function touches(operation: SimpleCommand | Query, key: string): boolean {
+  return isIn(key, spanOf(operation));
 }
 
 function inputOf(command: SimpleCommand, response: CommandResponse | null, values: Revisions): KeyInput {
@@ -188,8 +187,8 @@ function inputsOfTxn(
   branch.forEach((operation, position) => {
     const result = txn?.operations[position];
     if (isQuery(operation)) {
-      const isIn = operation.kind === "get" ? operation.key === key : key >= operation.start && key < operation.end;
-      if (isIn && result?.kind === "query") inputs.push({ kind: "read", value: valueIn(result.found, key) });
+      if (touches(operation, key) && result?.kind === "query")
+        inputs.push({ kind: "read", value: valueIn(result.found, key) });
     } else if (touches(operation, key)) {
       const existed = operation.kind === "delete" && result?.kind === "delete" ? result.deleted === 1 : null;
       inputs.push({ ...unconditional(operation, "ok"), existed });

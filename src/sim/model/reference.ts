@@ -23,17 +23,19 @@ import {
   type Space,
   type SpaceChange,
 } from "../../wire/mod.ts";
-import { type CommandResponse, describeResponse } from "../workload/responses.ts";
-import { type Command, commandAt, describeCommand, sameCommand, valuesOf } from "../workload/commands.ts";
-import { type Query, spanOf } from "../workload/operations.ts";
-import { describeHistorical, type HistoricalQuery } from "../workload/historical_queries.ts";
+import type { CommandResponse } from "../workload/responses.ts";
+import { type Command, commandAt, valuesOf } from "../workload/commands.ts";
+import { spanOf } from "../workload/operations.ts";
 import { type Permission, covers, permissionOf } from "./reference_policy.ts";
 import { ReferenceRequests } from "./reference_requests.ts";
 import { type Plan, driftMax } from "../run/plan.ts";
-import { historicalText } from "./reference_history.ts";
 import { type Lease, ReferenceStore } from "./reference_store.ts";
-import { describeFound, type FoundKey, type ValueId } from "../workload/versions.ts";
+import type { ValueId } from "../workload/versions.ts";
 import { check } from "../run/violation.ts";
+import { show } from "../checks/matches.ts";
+import type { ReadQuery, ReadResponse } from "../workload/queries.ts";
+import { isDeepStrictEqual } from "node:util";
+import { expectedResponse } from "./reference_history.ts";
 
 interface ExecutedCommand {
   readonly command: Command;
@@ -247,7 +249,7 @@ export class Reference {
     for (const command of commands) {
       for (const value of valuesOf(command)) {
         const isApplied = this.indexOfValue.has(value);
-        check(!isApplied, "C2", () => `${describeCommand(command)} was refused and is applied (C2)`);
+        check(!isApplied, "C2", () => `${show(command)} was refused and is applied (C2)`);
         this.rejected.add(value);
       }
     }
@@ -259,69 +261,26 @@ export class Reference {
     actual: { readonly index: Index; readonly responses: readonly CommandResponse[] },
   ): void {
     const done = this.executed[actual.index] ?? [];
-    const matchesAt = (start: number): boolean =>
-      commands.every((command, position) => {
-        const executed = done[start + position];
-        const response = actual.responses[position];
-        return (
-          executed !== undefined &&
-          response !== undefined &&
-          sameCommand(executed.command, command) &&
-          describeResponse(executed.response) === describeResponse(response)
-        );
-      });
-    const found = done.some((_, start) => matchesAt(start));
-    check(found, "C3", () => {
-      const description = commands.map(describeCommand).join(", ");
-      const responses = actual.responses.map(describeResponse).join(", ");
-      const expectedResponses = done.map(({ response }) => describeResponse(response)).join(", ");
-      return `${description} was answered by entry ${actual.index} with ${responses}, which did ${expectedResponses} (C3)`;
-    });
+    const reported = commands.map((command, position) => ({ command, response: actual.responses[position] }));
+    const found = done.some((_, start) => isDeepStrictEqual(done.slice(start, start + commands.length), reported));
+    check(found, "C3", () => `a client got ${show(reported)} from entry ${actual.index}, which did ${show(done)} (C3)`);
   }
 
   /** Checks a read's response: exactly what `query` selects at `index`. */
-  checkResponse(
-    query: Query,
-    response: { readonly index: Index; readonly revision: number; readonly found: readonly FoundKey[] },
-  ): void {
-    const { index, revision, found } = response;
-    const expectedRevision = this.revisionAt(index);
+  checkRead(query: ReadQuery, index: Index, actual: ReadResponse): void {
+    const expected = expectedResponse(query, this.stateAt(this.positionOf(index)));
     check(
-      revision === expectedRevision,
+      isDeepStrictEqual(actual, expected),
       "C5",
-      () => `revision ${revision} at ${index} should be ${expectedRevision} (C5)`,
-    );
-    const [actual, expected] = [
-      describeFound(found),
-      describeFound(this.stateAt(this.positionOf(index)).find(spanOf(query))),
-    ];
-    check(actual === expected, "C5", () => `at ${index} a node reads ${actual} instead of ${expected} (C5)`);
-  }
-
-  /** Checks the response to a history query at `index`. */
-  checkHistorical(query: HistoricalQuery, response: { readonly index: Index; readonly text: string }): void {
-    const { index, text } = response;
-    const expected = historicalText(query, this.stateAt(this.positionOf(index)));
-    check(
-      text === expected,
-      "C5",
-      () => `at ${index} a node answers ${describeHistorical(query)} with ${text} instead of ${expected} (C5)`,
+      () => `at ${index} a node answers ${show(query)} with ${show(actual)} instead of ${show(expected)} (C5)`,
     );
   }
 
   private onApplied(command: Command, index: Index): void {
     for (const value of valuesOf(command)) {
       const before = this.indexOfValue.get(value);
-      check(
-        before === undefined,
-        "C3",
-        () => `${describeCommand(command)} appears in entries ${before} and ${index} (C3)`,
-      );
-      check(
-        !this.rejected.has(value),
-        "C2",
-        () => `${describeCommand(command)} was refused and is applied at ${index} (C2)`,
-      );
+      check(before === undefined, "C3", () => `${show(command)} appears in entries ${before} and ${index} (C3)`);
+      check(!this.rejected.has(value), "C2", () => `${show(command)} was refused and is applied at ${index} (C2)`);
       this.indexOfValue.set(value, index);
     }
   }

@@ -1,24 +1,9 @@
-/** Computes the expected responses to historical queries from the complete list of changes. */
-import { unreachable } from "../../lib/assert.ts";
-import {
-  compactedText,
-  deletedText,
-  foundText,
-  futureText,
-  type HistoricalQuery,
-  type WatchQuery,
-} from "../workload/historical_queries.ts";
-import { describeVersion, type FoundKey, type KeyVersion } from "../workload/versions.ts";
-import { type KeySpan, spanOf } from "../workload/operations.ts";
+/** Computes the expected responses to queries from the complete list of changes. */
+import type { WatchQuery, ReadQuery, ReadResponse, KeyChange } from "../workload/queries.ts";
+import type { FoundKey } from "../workload/versions.ts";
+import { type KeySpan, spanOf, isIn } from "../workload/operations.ts";
 
-/** A key that was put or deleted. */
-export interface Change {
-  readonly key: string;
-  readonly revision: number;
-  /** Null: the key was deleted. */
-  readonly version: KeyVersion | null;
-  /** The previous version; null if the key did not exist. */
-  readonly previous: KeyVersion | null;
+export interface Change extends KeyChange {
   /** `revoke` and `expiry`: the key was deleted with its lease. */
   readonly cause: "command" | "revoke" | "expiry";
   /** The preceding change, of any key. */
@@ -33,27 +18,24 @@ export interface HistoricalView {
   find(span: KeySpan, revision: number): readonly FoundKey[];
 }
 
-/** The expected response to `query`, as text (historical_queries.ts). */
-export function historicalText(query: HistoricalQuery, view: HistoricalView): string {
-  switch (query.kind) {
-    case "getAt":
-    case "rangeAt":
-      return textAt(view, query.revision, spanOf(query));
-    case "history":
-      return historyText(view, query);
-    case "changes":
-      return changesText(view, query);
-    default:
-      return unreachable(query);
+export function expectedResponse(query: ReadQuery, view: HistoricalView): ReadResponse {
+  const { revision, compactedRevision } = view;
+  if (query.kind === "changes") return expectedChanges(view, query);
+  if (query.kind === "history") {
+    const wanted = versionsOf(view, query.key, query.below ?? Infinity);
+    const changes = wanted.slice(0, query.limit ?? Infinity).map((change) => reported(change, false));
+    return { revision, compactedRevision, more: wanted.length > changes.length, changes };
   }
+  return unreadable(view, query.revision) ?? { revision, found: view.find(spanOf(query), query.revision ?? revision) };
 }
 
-function textAt(view: HistoricalView, requestedRevision: number, span: KeySpan): string {
-  const { revision, compactedRevision } = view;
-  if (requestedRevision > revision) return futureText(revision);
-  if (requestedRevision < compactedRevision) return compactedText(compactedRevision);
-  const found = view.find(span, requestedRevision).map(({ key, version }) => `${key}=${describeVersion(version)}`);
-  return foundText(revision, found);
+/** The error of a read at the revision `requested`, if any. */
+export function unreadable(
+  { revision, compactedRevision }: HistoricalView,
+  requested = revision,
+): { readonly error: "COMPACTED" | "FUTURE_REVISION"; readonly revision: number } | null {
+  if (requested < compactedRevision) return { error: "COMPACTED", revision: compactedRevision };
+  return requested > revision ? { error: "FUTURE_REVISION", revision } : null;
 }
 
 /** The versions of a key before `below`, newest first, down to the version visible at the oldest readable revision. */
@@ -70,33 +52,23 @@ export function versionsOf(view: HistoricalView, key: string, below = Infinity):
   return readable.filter((change) => change.revision < below);
 }
 
-function historyText(
-  view: HistoricalView,
-  { key, below, limit }: HistoricalQuery & { readonly kind: "history" },
-): string {
-  const wanted = versionsOf(view, key, below ?? Infinity);
-  const shown = wanted.slice(0, limit ?? Infinity).map(changeText);
-  return `${foundText(view.revision, shown)} above ${view.compactedRevision}, ${wanted.length > shown.length}`;
-}
-
-function changesText(view: HistoricalView, query: WatchQuery): string {
+function expectedChanges(view: HistoricalView, query: WatchQuery): ReadResponse {
   const { revision, compactedRevision } = view;
-  const { start, end, only, from } = query;
-  if (from.revision <= compactedRevision) return compactedText(compactedRevision);
+  const { from } = query;
+  if (from.revision <= compactedRevision) return { error: "COMPACTED", revision: compactedRevision };
   const changes = view.changesAfter(from.revision - 1);
   const first = changes.filter((change) => change.revision === from.revision).slice(from.skip);
   const later = changes.filter((change) => change.revision > from.revision);
-  const wanted = [...first, ...later].filter(({ key, version }) => {
-    return key >= start && key < end && (only === null || (version === null) === (only === "delete"));
-  });
-  const shown = wanted.map((change) => {
-    const before =
-      query.previous && change.previous !== null ? ` was ${change.key}=${describeVersion(change.previous)}` : "";
-    return `${changeText(change)}${before}`;
-  });
-  return `${foundText(revision, shown)} then ${from.revision > revision ? `${from.revision}+${from.skip}` : `${revision + 1}+0`}`;
+  const wanted = [...first, ...later].filter((change) => isWatched(change, query, query.only));
+  const next = from.revision > revision ? from : { revision: revision + 1, skip: 0 };
+  return { revision, next, changes: wanted.map((change) => reported(change, query.previous)) };
 }
 
-function changeText({ key, revision, version }: Change): string {
-  return version === null ? deletedText(key, revision) : `${key}=${describeVersion(version)}`;
+/** Whether a watch of `span` receives the change. */
+export function isWatched({ key, version }: Change, span: KeySpan, only?: "put" | "delete" | null): boolean {
+  return isIn(key, span) && only !== (version === null ? "put" : "delete");
+}
+
+function reported({ key, revision, version, previous }: Change, hasPrevious: boolean): KeyChange {
+  return { key, revision, version, previous: hasPrevious ? previous : null };
 }

@@ -6,13 +6,11 @@ import { isDeepStrictEqual } from "node:util";
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Index, Millis } from "../../raft/mod.ts";
 import { defaultSettings, type LeaseCheckpoint, type RulesChange } from "../../wire/mod.ts";
-import type { CommandResponse, OperationResponse } from "../workload/responses.ts";
-import type { Command } from "../workload/commands.ts";
-import type { LeaseRequestCommand, LeaseResponse } from "../workload/lease_commands.ts";
+import type { CommandResponse, OperationResponse, LeaseResponse } from "../workload/responses.ts";
+import type { Command, Condition, Transaction, LeaseRequest } from "../workload/commands.ts";
 import { isIn, isQuery, type KeySpan, type Operation, type SimpleCommand, spanOf } from "../workload/operations.ts";
 import type { Change } from "./reference_history.ts";
 import { type PolicyRejection, ReferencePolicy } from "./reference_policy.ts";
-import type { Condition, Transaction } from "../workload/transactions.ts";
 import { compareValues, type FoundKey, type KeyVersion } from "../workload/versions.ts";
 
 export interface Lease {
@@ -120,7 +118,7 @@ export class ReferenceStore {
 
   private executeCommand(command: Command): CommandResponse {
     if (command.kind === "txn") return this.executeTxn(command);
-    if (command.kind === "lease") return this.executeLease(command);
+    if (command.kind === "lease") return this.executeLease(command.request);
     if (command.kind === "set") {
       this.settings = { ...this.settings, ...command.settings };
       return this.emptyResponse;
@@ -150,7 +148,7 @@ export class ReferenceStore {
     return { ...this.emptyResponse, status: "leaseNotFound", lease: { kind: "missing", id: missing.lease } };
   }
 
-  private executeLease({ request }: LeaseRequestCommand): CommandResponse {
+  private executeLease(request: LeaseRequest): CommandResponse {
     const { id } = request;
     const lease = this.leases.get(id);
     if (request.kind === "grant") {

@@ -5,8 +5,6 @@
 import type { NodeEvent } from "../../events/mod.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { startClients, type RequestCounters } from "../workload/clients.ts";
-import type { WatchedGroup } from "../checks/watched_groups.ts";
-import { clusterViewOf } from "../workload/cluster_view.ts";
 import { Cluster } from "../world/cluster.ts";
 import { startFaults, coreFaults } from "../faults/start_faults.ts";
 import { startHistoryReaders } from "../workload/history_readers.ts";
@@ -91,10 +89,10 @@ export function resultOf(
 function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecided: number }): void {
   const { plan } = cluster;
   let isOver = false;
-  run.requests = startClients(cluster, () => isOver);
-  cluster.groups.onBootstrapped = ({ group }) => {
-    const isRemoved = (): boolean => cluster.leader?.node?.spaces.wasRemoved(group) === true;
-    startClients(clusterViewOf(cluster, group), () => isOver || isRemoved(), clientsPerSpace);
+  run.requests = startClients(cluster, cluster.groups.of(0), () => isOver);
+  cluster.groups.onBootstrapped = (watched) => {
+    const isRemoved = (): boolean => cluster.leader?.node?.spaces.wasRemoved(watched.group) === true;
+    startClients(cluster, watched, () => isOver || isRemoved(), clientsPerSpace);
   };
   startHistoryReaders(cluster, () => isOver);
   const endFaults = startFaults(cluster, coreFaults);
@@ -123,16 +121,12 @@ export function runUntil(cluster: Cluster, condition: () => boolean, deadline: M
 /** A black-box check of I9: each key's history in each group is linearizable. Returns the number of undecided keys. */
 function checkHistories({ groups, plan }: Cluster): number {
   let undecided = 0;
-  for (const watched of groups.all) undecided += checkGroupHistory(watched, plan);
-  return undecided;
-}
-
-function checkGroupHistory({ history, reference }: WatchedGroup, plan: Plan): number {
-  let undecided = 0;
-  for (const [key, operations] of operationsByKey(history, plan.keys, reference)) {
-    const verdict = checkLinearizability(keyModel, operations, searchStepsMax);
-    check(verdict !== "violation", "I9", () => `what clients saw of key ${key} is not linearizable (I9)`);
-    if (verdict === "undecided") undecided++;
+  for (const { history, reference } of groups.all) {
+    for (const [key, operations] of operationsByKey(history, plan.keys, reference)) {
+      const verdict = checkLinearizability(keyModel, operations, searchStepsMax);
+      check(verdict !== "violation", "I9", () => `what clients saw of key ${key} is not linearizable (I9)`);
+      if (verdict === "undecided") undecided++;
+    }
   }
   return undecided;
 }

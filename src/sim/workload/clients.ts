@@ -4,23 +4,18 @@
  */
 import type { Random } from "../../lib/random.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
-import { fingerprintOf, type RequestId } from "../../wire/mod.ts";
+import { fingerprintOf, type RequestId, requestIdText } from "../../wire/mod.ts";
 import type { WriteRecord } from "../checks/history.ts";
 import { between, happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Host } from "../world/host.ts";
-import {
-  decodeResponses,
-  decodeReadResponse,
-  type CommandResponse,
-  decodeOnceResponses,
-  type ReadResponse,
-} from "./responses.ts";
-import { type Command, describeCommand, encodeCommands, encodeOnce } from "./commands.ts";
+import { decodeOnceResponses } from "./responses.ts";
+import { type Command, encodeCommands, encodeOnce } from "./commands.ts";
 import { RequestGenerator } from "./request_generator.ts";
-import { describeQuery, encodeQuery, type Query } from "./operations.ts";
-import { sendRead, sendWrite, type RequestOutcome } from "./requests.ts";
-import type { ClusterView } from "./cluster_view.ts";
+import type { Query } from "./operations.ts";
+import { type RequestOutcome, Requester } from "./requests.ts";
 import type { ValueId } from "./versions.ts";
+import type { Cluster } from "../world/cluster.ts";
+import type { WatchedGroup } from "../checks/watched_groups.ts";
 
 /** How the requests of a run ended. */
 export interface RequestCounters {
@@ -34,15 +29,17 @@ export interface RequestCounters {
 /** The most attempts for one request before the client moves on to the next. */
 const attemptsMax = 4;
 
-/** Starts the clients of a run. They run until `isOver`. */
+/** Starts the clients of a group. They run until `isOver`. */
 export function startClients(
-  cluster: ClusterView,
+  cluster: Cluster,
+  watched: WatchedGroup,
   isOver: () => boolean,
   count = cluster.plan.clients,
 ): RequestCounters {
   const counters: RequestCounters = { applied: 0, answered: 0, refused: 0, unknown: 0 };
   const values = { last: 0 };
-  for (let number = 1; number <= count; number++) new Client(number, cluster, { counters, values, isOver }).pause();
+  for (let number = 1; number <= count; number++)
+    new Client(number, cluster, watched, { counters, values, isOver }).pause();
   return counters;
 }
 
@@ -59,16 +56,19 @@ class Client {
   private leader: Host | null = null;
   /** The node that this client is pinned to, if any. */
   private readonly pinnedHost: Host | null;
+  private readonly requester: Requester;
   private readonly generator: RequestGenerator;
   /** The sequence number of its latest write with an id. */
   private lastSeq = 0;
 
   constructor(
     private readonly number: number,
-    private readonly cluster: ClusterView,
+    private readonly cluster: Cluster,
+    private readonly watched: WatchedGroup,
     private readonly shared: SharedClientState,
   ) {
-    const { group } = cluster;
+    const { group } = watched;
+    this.requester = new Requester(cluster, watched, number);
     this.random = streamOf(cluster.plan.seed, group === 0 ? `client ${number}` : `client ${number} of group ${group}`);
     this.generator = new RequestGenerator(cluster.plan, this.random, number);
     this.pinnedHost = happens(this.random, 0.3) ? pick(this.random, cluster.hosts) : null;
@@ -105,26 +105,14 @@ class Client {
   }
 
   private tryWrite(draft: () => readonly Command[], attempts: number): void {
-    const { cluster } = this;
-    const { history } = cluster;
-    const commands = draft();
-    const encoded = encodeCommands(commands);
-    const record = history.beginWrite(commands);
-    sendWrite(cluster, {
-      client: this.number,
-      host: this.chooseHost(),
-      name: () => describeCommands(commands),
-      request: { commands: encoded, count: commands.length },
-      onApplied: ({ index, results }) =>
-        this.endWrite(record, { index, responses: decodeResponses(commands, results) }),
-      onRejected: () => history.rejectWrite(record),
-      onEnd: (requestOutcome) => this.after(requestOutcome, attempts, (left) => this.tryWrite(draft, left)),
-    });
+    const onEnd = (outcome: RequestOutcome): void =>
+      this.after(outcome, attempts, (left) => this.tryWrite(draft, left));
+    this.requester.write(draft(), { host: this.chooseHost(), onEnd }, (record) => this.learnFromWrite(record));
   }
 
   /** A write with an id. It is resent unchanged until a response arrives, and sometimes again after that (rule C1). */
   private writeOnce(commands: readonly Command[]): void {
-    const { history } = this.cluster;
+    const { history } = this.watched;
     const encoded = encodeCommands(commands);
     const seq = ++this.lastSeq;
     // Every other request uses the encoding of feature level 4.
@@ -136,19 +124,17 @@ class Client {
   }
 
   private tryOnce(write: OnceWrite, attempts: number): void {
-    const { cluster } = this;
-    const { history, reference } = cluster;
+    const { history, reference } = this.watched;
     const { request, record, id } = write;
-    sendWrite(cluster, {
-      client: this.number,
+    this.requester.writeEncoded([requestIdText(id), ...record.commands], {
       host: this.chooseHost(),
-      name: () => `${id.session}.${id.seq}: ${describeCommands(record.commands)}`,
       request,
       onApplied: (outcome) => {
         const responses = decodeOnceResponses(record.commands, outcome.results);
         const response = { index: reference.indexOfRequest(id), responses };
-        if (record.responses === null) this.endWrite(record, response);
-        else reference.checkWrite(record.commands, response);
+        if (record.responses !== null) return reference.checkWrite(record.commands, response);
+        history.endWrite(record, response);
+        this.learnFromWrite(record);
       },
       onRejected: () => {
         if (!write.mayHaveApplied) history.rejectWrite(record);
@@ -169,32 +155,22 @@ class Client {
     });
   }
 
-  private endWrite(
-    record: WriteRecord,
-    response: { readonly index: number; readonly responses: readonly CommandResponse[] },
-  ): void {
-    this.cluster.history.endWrite(record, response);
-    this.shared.counters.applied += record.commands.length;
-    record.commands.forEach((command, position) =>
-      this.generator.learnFromWrite(command, response.responses[position]),
-    );
+  private learnFromWrite({ commands, responses }: WriteRecord): void {
+    this.shared.counters.applied += commands.length;
+    commands.forEach((command, position) => this.generator.learnFromWrite(command, responses?.[position]));
   }
 
   private tryRead(query: Query, consistency: Consistency, attempts: number): void {
-    const { cluster } = this;
-    const { history, plan } = cluster;
-    const isLinearizable = consistency === "linearizable" || (consistency === "lease" && plan.leasesHold);
+    const { history } = this.watched;
+    const isLinearizable = consistency === "linearizable" || (consistency === "lease" && this.cluster.plan.leasesHold);
     const record = isLinearizable ? history.beginRead(query) : null;
-    sendRead(cluster, {
-      client: this.number,
+    this.requester.read(query, consistency, {
       host: consistency === "lease" ? this.chooseLeader() : this.chooseHost(),
-      name: () => `${consistency} ${describeQuery(query)}`,
-      request: { queries: encodeQuery(query), count: 1, consistency },
-      onResponse: (outcome) => {
-        const response = decodeReadResponse(query, outcome);
-        if (record === null) return history.checkStale(query, response);
-        history.endRead(record, response);
-        this.learnFromRead(query, response);
+      onResponse: ({ found = [] }, index) => {
+        if (record === null) return;
+        history.endRead(record, index, found);
+        this.shared.counters.answered++;
+        this.generator.learnFromRead(history.keysOf(query), found);
       },
       onEnd: (requestOutcome) => this.after(requestOutcome, attempts, (left) => this.tryRead(query, consistency, left)),
     });
@@ -218,24 +194,19 @@ class Client {
   private chooseHost(): Host {
     const { cluster, random, leader, pinnedHost } = this;
     if (pinnedHost !== null && cluster.hosts.includes(pinnedHost)) return pinnedHost;
-    const { claimedLeaders } = cluster;
+    const claimedLeaders = cluster.leadersOf(this.watched.group);
     if (claimedLeaders.length > 1 && happens(random, 0.5)) return pick(random, claimedLeaders);
     if (leader !== null && happens(random, 0.9)) return leader;
-    const { leader: known } = cluster;
+    const known = cluster.leaderOf(this.watched.group);
     return known !== null && happens(random, 0.6) ? known : pick(random, cluster.hosts);
   }
 
   /** A node that considers itself leader. Prefers a deposed one, because that is where a lease can be wrong. */
   private chooseLeader(): Host {
     const { cluster, random } = this;
-    const { leader } = cluster;
-    const deposed = cluster.claimedLeaders.filter((host) => host !== leader);
+    const leader = cluster.leaderOf(this.watched.group);
+    const deposed = cluster.leadersOf(this.watched.group).filter((host) => host !== leader);
     return deposed.length > 0 && happens(random, 0.8) ? pick(random, deposed) : this.chooseHost();
-  }
-
-  private learnFromRead(query: Query, response: ReadResponse): void {
-    this.shared.counters.answered++;
-    this.generator.learnFromRead(this.cluster.history.keysOf(query), response.found);
   }
 }
 
@@ -246,8 +217,4 @@ interface OnceWrite {
   readonly id: RequestId;
   /** Whether it was sent before with an unknown outcome. */
   mayHaveApplied: boolean;
-}
-
-function describeCommands(commands: readonly Command[]): string {
-  return commands.map(describeCommand).join(", ");
 }

@@ -1,51 +1,141 @@
 /** Client commands and their encoding. Every put writes a unique value, which identifies it. */
+import { assert, unreachable } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import {
-  type CommandCursor,
-  decodeSettings,
-  type RequestId,
-  type Settings,
-  writeOnce,
-  writeSet,
-} from "../../wire/mod.ts";
-import { describeLeaseRequest, leaseRequestOf, type LeaseRequestCommand, writeLeaseRequest } from "./lease_commands.ts";
-import { describeSimple, isQuery, simpleCommandAt, type SimpleCommand, writeSimple } from "./operations.ts";
-import { describeTransaction, type Transaction, transactionOf, writeTransaction } from "./transactions.ts";
-import type { ValueId } from "./versions.ts";
+import { encode } from "../../lib/codec.ts";
+import * as wire from "../../wire/mod.ts";
+import { isQuery, openEnd, type Operation, type Query, type SimpleCommand } from "./operations.ts";
+import { encodeQuery, rangeBytes } from "./queries.ts";
+import { namedValue, type NamedValue, valueBytes, type ValueId } from "./versions.ts";
 
-/** Changes settings of the cluster. */
-export interface SetCommand {
-  readonly kind: "set";
-  readonly settings: Partial<Settings>;
+export interface Condition {
+  readonly key: string;
+  /** If absent, the condition covers one key; otherwise every key from `key` up to `end`. */
+  readonly end?: string;
+  readonly target: wire.CompareTarget;
+  readonly relation: wire.CompareRelation;
+  /** A value for the target "value", else a number. */
+  readonly operand: NamedValue | number;
 }
 
-export type Command = SimpleCommand | Transaction | SetCommand | LeaseRequestCommand;
+export interface Transaction {
+  readonly kind: "txn";
+  readonly conditions: readonly Condition[];
+  /** Puts and deletes have no condition of their own. */
+  readonly then: readonly Operation[];
+  readonly else: readonly Operation[];
+}
+
+export type LeaseRequest = Exclude<wire.LeaseCommand, { kind: "expire" | "checkpoint" }>;
+
+export type Command =
+  | SimpleCommand
+  | Transaction
+  | { readonly kind: "set"; readonly settings: Partial<wire.Settings> }
+  | { readonly kind: "lease"; readonly request: LeaseRequest };
 
 /** Reused, because runs make millions of requests. */
-const writer = new ByteWriter(4096);
+const shared = new ByteWriter(4096);
 
-export function encodeCommands(commands: readonly Command[]): Uint8Array {
-  for (const command of commands) {
-    if (command.kind === "txn") writeTransaction(writer, command);
-    else if (command.kind === "set") writeSet(writer, command.settings);
-    else if (command.kind === "lease") writeLeaseRequest(writer, command);
-    else writeSimple(writer, command);
-  }
+/** Queries occur only in the branches of a transaction. */
+export function encodeCommands(commands: readonly (Command | Query)[], writer = shared): Uint8Array {
+  for (const command of commands) writeCommand(writer, command);
   return writer.take();
+}
+
+function writeCommand(writer: ByteWriter, command: Command | Query): void {
+  switch (command.kind) {
+    case "put":
+      return wire.writePut(writer, { ...command, key: wire.keyBytes(command.key), value: valueBytes(command) });
+    case "delete":
+      return wire.writeDelete(writer, { key: wire.keyBytes(command.key), ifRevision: command.ifRevision });
+    case "deleteRange":
+      return wire.writeDeleteRange(writer, rangeBytes(command));
+    case "get":
+    case "range":
+      return wire.writeTxnQuery(writer, encodeQuery(command));
+    case "set":
+      return wire.writeSet(writer, command.settings);
+    case "lease": // TTLs may be shorter than users can request, so that many leases expire within a run
+      return wire.writeBodyCommand(writer, "lease", encode(wire.leaseCommand, command.request));
+    case "txn":
+      return wire.writeTxn(writer, {
+        compare: command.conditions.map(comparisonOf),
+        then: encodeCommands(command.then, new ByteWriter()),
+        else: encodeCommands(command.else, new ByteWriter()),
+      });
+    default:
+      unreachable(command);
+  }
+}
+
+function comparisonOf({ key, end, target, relation, operand }: Condition): wire.Comparison {
+  return {
+    key: wire.keyBytes(key),
+    ...(end !== undefined && { end: wire.keyBytes(end) }),
+    target,
+    relation,
+    operand: typeof operand === "number" ? operand : valueBytes(operand),
+  };
 }
 
 /** A request with an id. */
-export function encodeOnce(id: RequestId, commands: Uint8Array): Uint8Array {
-  const writer = new ByteWriter();
-  writeOnce(writer, { ...id, commands });
-  return writer.take();
+export function encodeOnce(id: wire.RequestId, commands: Uint8Array): Uint8Array {
+  wire.writeOnce(shared, { ...id, commands });
+  return shared.take();
 }
 
-/** The command at `cursor`; null if it is of a kind that clients do not send. */
-export function commandAt(cursor: CommandCursor): Command | null {
-  if (cursor.kind === "txn") return transactionOf(cursor.body());
-  if (cursor.kind === "set") return { kind: "set", settings: decodeSettings(cursor.body()) };
-  return cursor.kind === "lease" ? leaseRequestOf(cursor.body()) : simpleCommandAt(cursor);
+/** The command at `cursor`; null unless it is a setting, a transaction or a simple command. */
+export function commandAt(cursor: wire.CommandCursor): Command | null {
+  if (cursor.kind === "set") return { kind: "set", settings: wire.decodeSettings(cursor.body()) };
+  if (cursor.kind !== "txn") return simpleCommandAt(cursor);
+  const { compare, then, else: otherwise } = wire.decodeTxn(cursor.body());
+  return { kind: "txn", conditions: compare.map(conditionOf), then: decodeBranch(then), else: decodeBranch(otherwise) };
+}
+
+function simpleCommandAt(cursor: wire.CommandCursor): SimpleCommand | null {
+  switch (cursor.kind) {
+    case "put": {
+      const { ifRevision, lease, ttlMs } = cursor;
+      return { kind: "put", key: cursor.keyText(), ...namedValue(cursor.valueView()), ifRevision, lease, ttlMs };
+    }
+    case "delete":
+      return { kind: "delete", key: cursor.keyText(), ifRevision: cursor.ifRevision };
+    case "deleteRange":
+      return { kind: "deleteRange", start: cursor.keyText(), end: cursor.endText() ?? openEnd };
+    default:
+      return null;
+  }
+}
+
+function conditionOf({ key, end, target, relation, operand }: wire.Comparison): Condition {
+  return {
+    key: wire.keyText(key),
+    ...(end !== undefined && { end: endText(end) }),
+    target,
+    relation,
+    operand: typeof operand === "number" ? operand : namedValue(operand),
+  };
+}
+
+function decodeBranch(bytes: Uint8Array): readonly Operation[] {
+  const operations: Operation[] = [];
+  for (const cursor = new wire.CommandCursor(bytes); cursor.next();) {
+    const operation = cursor.kind === "query" ? queryOf(cursor.body()) : simpleCommandAt(cursor);
+    assert(operation !== null, "clients put nothing else into a transaction");
+    operations.push(operation);
+  }
+  return operations;
+}
+
+function queryOf(bytes: Uint8Array): Query {
+  const query = wire.decodeQuery(bytes);
+  if (query.kind === "get") return { kind: "get", key: wire.keyText(query.key) };
+  assert(query.kind === "range", "clients put no other query into a transaction");
+  return { kind: "range", start: wire.keyText(query.start), end: endText(query.end) };
+}
+
+function endText(end: Uint8Array | null): string {
+  return end === null ? openEnd : wire.keyText(end);
 }
 
 /** The values that a command may write. No other command uses any of them. */
@@ -53,15 +143,4 @@ export function valuesOf(command: Command): readonly ValueId[] {
   if (command.kind === "put") return [command.value];
   if (command.kind !== "txn") return [];
   return [...command.then, ...command.else].flatMap((operation) => (isQuery(operation) ? [] : valuesOf(operation)));
-}
-
-export function describeCommand(command: Command): string {
-  if (command.kind === "txn") return describeTransaction(command);
-  if (command.kind === "lease") return describeLeaseRequest(command);
-  return command.kind === "set" ? `set ${JSON.stringify(command.settings)}` : describeSimple(command);
-}
-
-/** Whether two commands are the same. */
-export function sameCommand(a: Command, b: Command): boolean {
-  return describeCommand(a) === describeCommand(b);
 }

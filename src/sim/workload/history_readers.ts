@@ -4,20 +4,13 @@
  */
 import type { Random } from "../../lib/random.ts";
 import { featureLevels } from "../../wire/mod.ts";
-import { decodeResponses } from "./responses.ts";
-import { sendRead, sendWrite } from "./requests.ts";
 import { happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { type Command, describeCommand, encodeCommands } from "./commands.ts";
 import type { Host } from "../world/host.ts";
-import {
-  describeHistorical,
-  encodeHistorical,
-  historicalResponse,
-  type HistoricalQuery,
-  type WatchQuery,
-} from "./historical_queries.ts";
+import type { WatchQuery, ReadQuery } from "./queries.ts";
 import { startWallClocks } from "./wall_clocks.ts";
+import { drawRange } from "./request_generator.ts";
+import { Requester } from "./requests.ts";
 
 /** The first client number of history readers, above those of all other clients. */
 const firstNumber = 101;
@@ -31,21 +24,23 @@ export function startHistoryReaders(cluster: Cluster, isOver: () => boolean): vo
 
 class HistoryReader {
   private readonly random: Random;
+  private readonly requester: Requester;
   /** The watched range and the resume position, which the reader must not lose. */
   private watch: WatchQuery;
   /** The newest revision that it has seen. */
   private revision = 1;
 
   constructor(
-    private readonly number: number,
+    number: number,
     private readonly cluster: Cluster,
     private readonly isOver: () => boolean,
   ) {
     const random = streamOf(cluster.plan.seed, `historian ${number}`);
     this.random = random;
+    this.requester = new Requester(cluster, cluster.groups.of(0), number);
     this.watch = {
       kind: "changes",
-      ...(happens(random, 0.6) ? { start: "a", end: "z" } : this.drawRange()),
+      ...(happens(random, 0.6) ? { start: "a", end: "z" } : drawRange(random, cluster.plan)),
       only: pick(random, [null, null, null, "put", "delete"] as const),
       previous: happens(random, 0.5),
       from: { revision: 2, skip: 0 },
@@ -75,24 +70,18 @@ class HistoryReader {
   }
 
   private sendQuery(
-    query: HistoricalQuery,
+    query: ReadQuery,
     consistency: "stale" | "linearizable",
     onNext: (next: WatchQuery["from"]) => void = () => undefined,
   ): void {
-    const { cluster } = this;
-    const { history, reference } = cluster;
+    const { history, reference } = this.cluster;
     const { floor } = history;
-    sendRead(cluster, {
-      client: this.number,
+    this.requester.read(query, consistency, {
       host: this.chooseHost(),
-      name: () => `${consistency} ${describeHistorical(query)}`,
-      request: { queries: encodeHistorical(query), count: 1, consistency },
-      onResponse: ({ responses, appliedIndex }) => {
-        const { text, next } = historicalResponse(query, responses.slice());
-        reference.checkHistorical(query, { index: appliedIndex, text });
-        if (consistency === "linearizable") history.checkFloor(floor, appliedIndex);
-        this.revision = Math.max(this.revision, reference.revisionAt(appliedIndex));
-        if (next !== null) onNext(next);
+      onResponse: ({ revision, next }, index) => {
+        if (consistency === "linearizable") history.checkFloor(floor, index);
+        this.revision = Math.max(this.revision, reference.revisionAt(index));
+        onNext(next ?? { revision: revision + 1, skip: 0 }); // after an error, skip what is compacted
       },
       onEnd: () => this.pause(),
     });
@@ -101,35 +90,24 @@ class HistoryReader {
   /** Lowers the history retention, so that requested revisions are soon compacted. */
   private set(): void {
     const { cluster, random } = this;
-    const { history } = cluster;
     const settings = happens(random, 0.2)
       ? { history_bytes: pick(random, [1024, 4096]) }
       : { history_revisions: pick(random, [1, 2, 5, 20, 100]) };
     const hasTimes = (cluster.leader?.node?.view(0).level ?? 0) >= featureLevels.time;
     const age = hasTimes && { history_age: pick(random, [0, 0, 0, 1]) };
-    const commands: readonly Command[] = [{ kind: "set", settings: { ...settings, ...age } }];
-    const record = history.beginWrite(commands);
-    sendWrite(cluster, {
-      client: this.number,
-      host: cluster.leader ?? this.chooseHost(),
-      name: () => commands.map(describeCommand).join(),
-      request: { commands: encodeCommands(commands), count: 1 },
-      onApplied: ({ index, results }) =>
-        history.endWrite(record, { index, responses: decodeResponses(commands, results) }),
-      onRejected: () => history.rejectWrite(record),
-      onEnd: () => this.pause(),
-    });
+    const call = { host: cluster.leader ?? this.chooseHost(), onEnd: () => this.pause() };
+    this.requester.write([{ kind: "set", settings: { ...settings, ...age } }], call);
   }
 
-  private drawQuery(): HistoricalQuery {
+  private drawQuery(): ReadQuery {
     const { random } = this;
     const key = pick(random, this.cluster.plan.keys);
-    const kind = pick(random, ["getAt", "rangeAt", "history", "changes"] as const);
+    const kind = pick(random, ["get", "range", "history", "changes"] as const);
     switch (kind) {
-      case "getAt":
+      case "get":
         return { kind, key, revision: this.drawRevision() };
-      case "rangeAt":
-        return { kind, ...this.drawRange(), revision: this.drawRevision() };
+      case "range":
+        return { kind, ...drawRange(random, this.cluster.plan), revision: this.drawRevision() };
       case "history": {
         const below = happens(random, 0.5) ? null : this.drawRevision();
         return { kind, key, below, limit: happens(random, 0.5) ? null : random.integer(1, 4) };
@@ -144,11 +122,6 @@ class HistoryReader {
     const { random, revision } = this;
     if (happens(random, 0.1)) return revision + random.integer(1, 3);
     return happens(random, 0.5) ? Math.max(1, revision - random.integer(0, 12)) : random.integer(1, revision);
-  }
-
-  private drawRange(): { readonly start: string; readonly end: string } {
-    const start = pick(this.random, this.cluster.plan.keys);
-    return { start, end: String.fromCharCode(start.charCodeAt(0) + this.random.integer(1, 3)) };
   }
 
   private chooseHost(): Host {

@@ -3,8 +3,7 @@ import type { Random } from "../../lib/random.ts";
 import { compareRelations } from "../../wire/mod.ts";
 import type { CommandResponse } from "./responses.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
-import type { Command } from "./commands.ts";
-import type { LeaseRequest } from "./lease_commands.ts";
+import type { Command, LeaseRequest, Condition, Transaction } from "./commands.ts";
 import {
   type LeaseOptions,
   conflicts,
@@ -13,9 +12,9 @@ import {
   type Operation,
   type Query,
   type SimpleCommand,
+  type KeySpan,
 } from "./operations.ts";
 import type { Plan } from "../run/plan.ts";
-import type { Condition, Transaction } from "./transactions.ts";
 import { type FoundKey, type KeyVersion, type NamedValue, type ValueId, valueIdBytes } from "./versions.ts";
 
 /** A revision that no key ever has. */
@@ -44,7 +43,7 @@ export class RequestGenerator {
 
   query(random = this.random): Query {
     if (happens(random, 0.8)) return { kind: "get", key: this.key(random) };
-    return { kind: "range", ...this.range(random) };
+    return { kind: "range", ...drawRange(random, this.plan) };
   }
 
   /** Values are assigned later: see {@link withValues}. */
@@ -82,7 +81,9 @@ export class RequestGenerator {
     const key = this.key(random);
     const ifRevision = conditions && happens(random, 0.35) ? this.revision(random, key) : null;
     if (happens(random, 0.75)) return { kind: "put", key, value: 0, length: 0, ifRevision, ...this.leaseOptions() };
-    return happens(random, 0.2) ? { kind: "deleteRange", ...this.range(random) } : { kind: "delete", key, ifRevision };
+    return happens(random, 0.2)
+      ? { kind: "deleteRange", ...drawRange(random, this.plan) }
+      : { kind: "delete", key, ifRevision };
   }
 
   private transaction(): Transaction {
@@ -146,11 +147,6 @@ export class RequestGenerator {
     return pick(random, this.plan.keys);
   }
 
-  private range(random: Random): { readonly start: string; readonly end: string } {
-    const start = this.key(random);
-    return { start, end: String.fromCharCode(start.charCodeAt(0) + random.integer(1, 3)) };
-  }
-
   /** Each attempt writes unique values, which reveal which attempt took effect. */
   withValues(command: Command, newValue: () => ValueId): Command {
     if (command.kind === "set" || command.kind === "lease") return command;
@@ -182,6 +178,11 @@ export class RequestGenerator {
       else this.versions.set(key, version);
     }
   }
+}
+
+export function drawRange(random: Random, { keys }: Plan): KeySpan {
+  const start = pick(random, keys);
+  return { start, end: String.fromCharCode(start.charCodeAt(0) + random.integer(1, 3)) };
 }
 
 /** A transaction grants no leases. */

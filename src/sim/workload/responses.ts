@@ -1,23 +1,19 @@
-/** Decodes the responses that nodes send to clients. */
+/** Decodes the results of commands. */
 import { assert } from "../../lib/assert.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
-import type { ReadOutcome } from "../../store/groups/mod.ts";
-import type { Index } from "../../raft/mod.ts";
 import {
   type CommandResult,
-  keyText,
-  readGetResponse,
-  readRangeResponse,
+  type GrantedLease,
+  readGrantedLease,
   readResult,
   readStoredResponse,
   readTxnResult,
   type TxnOperationResult,
 } from "../../wire/mod.ts";
-import type { Command } from "./commands.ts";
-import { type LeaseResponse, leaseResponse } from "./lease_commands.ts";
-import { isQuery, type Operation, type Query } from "./operations.ts";
-import type { Transaction } from "./transactions.ts";
-import { describeFound, type FoundKey, versionOf } from "./versions.ts";
+import type { Command, Transaction } from "./commands.ts";
+import { isQuery, type Operation } from "./operations.ts";
+import type { FoundKey } from "./versions.ts";
+import { decodeRead } from "./queries.ts";
 
 /** The result of a command. */
 export interface CommandResponse extends Pick<CommandResult, "status" | "revision" | "modRevision" | "changed"> {
@@ -34,17 +30,12 @@ export interface TxnResponse {
 export type OperationResponse =
   | { readonly kind: "put"; readonly modRevision: number }
   | { readonly kind: "delete"; readonly deleted: number }
-  | ({ readonly kind: "query" } & QueryResponse);
+  | { readonly kind: "query"; readonly revision: number; readonly found: readonly FoundKey[] };
 
-export interface QueryResponse {
-  readonly revision: number;
-  readonly found: readonly FoundKey[];
-}
-
-/** The response to a read, and the index of the last entry that it reflects. */
-export interface ReadResponse extends QueryResponse {
-  readonly index: Index;
-}
+/** The part of a command's result that concerns a lease. */
+export type LeaseResponse =
+  | ({ readonly kind: "granted" } & GrantedLease)
+  | { readonly kind: "missing"; readonly id: number };
 
 /** Decodes one result for each of `commands`. */
 export function decodeResponses(commands: readonly Command[], bytes: Uint8Array): readonly CommandResponse[] {
@@ -81,38 +72,15 @@ function operationResponse(operation: Operation | undefined, result: TxnOperatio
   if (result.kind === "put" || result.kind === "delete") return result;
   assert(result.kind === "query", "no transaction of the simulator reads so much that it is left out");
   assert(operation !== undefined && isQuery(operation), "only queries are answered");
-  return { kind: "query", ...queryResponse(operation, new ByteReader(result.answer)) };
+  const { revision, found } = decodeRead(operation, result.answer);
+  assert(found !== undefined, "a query in a transaction has failed");
+  return { kind: "query", revision, found };
 }
 
-/** Decodes the response to `query` from a copy, because its bytes may change after the call. */
-export function decodeReadResponse(query: Query, outcome: ReadOutcome & { kind: "answered" }): ReadResponse {
-  return { index: outcome.appliedIndex, ...queryResponse(query, new ByteReader(outcome.responses.slice())) };
-}
-
-function queryResponse(query: Query, reader: ByteReader): QueryResponse {
-  if (query.kind === "get") {
-    const { revision, state } = readGetResponse(reader);
-    return { revision, found: state === null ? [] : [{ key: query.key, version: versionOf(state) }] };
-  }
-  const { revision, items } = readRangeResponse(reader);
-  return { revision, found: items.map(({ key, state }) => ({ key: keyText(key), version: versionOf(state) })) };
-}
-
-/** Equal for equivalent results. */
-export function describeResponse({ status, revision, modRevision, changed, txn, lease }: CommandResponse): string {
-  const rest =
-    txn === null ? "" : ` ${txn.succeeded ? "then" : "else"} ${txn.operations.map(describeOperation).join()}`;
-  const leased = lease === null ? "" : ` ${JSON.stringify(lease)}`;
-  return `${status}/${revision}/${modRevision}/${changed}${rest}${leased}`;
-}
-
-function describeOperation(response: OperationResponse): string {
-  switch (response.kind) {
-    case "put":
-      return `put ${response.modRevision}`;
-    case "delete":
-      return `deleted ${response.deleted}`;
-    case "query":
-      return `read ${response.revision}: ${describeFound(response.found)}`;
-  }
+/** The lease information in the result of a put or lease command; null if there is none. */
+function leaseResponse(result: CommandResult): LeaseResponse | null {
+  const { status, body } = result;
+  if (body === undefined) return null;
+  if (status === "leaseNotFound") return { kind: "missing", id: new ByteReader(body).u53() };
+  return { kind: "granted", ...readGrantedLease(result) };
 }

@@ -51,11 +51,3 @@ export function versionOf({ value, createRevision, modRevision, version, lease }
 export function compareValues(a: NamedValue, b: NamedValue): number {
   return a.value - b.value || a.length - b.length;
 }
-
-export function describeFound(found: readonly FoundKey[]): string {
-  return found.map(({ key, version }) => `${key}=${describeVersion(version)}`).join();
-}
-
-export function describeVersion({ value, length, createRevision, modRevision, version, lease }: KeyVersion): string {
-  return `${value}(${length})/${createRevision}/${modRevision}/${version}${lease === 0 ? "" : ` on ${lease}`}`;
-}

@@ -2,7 +2,7 @@
 import type { NodeEvent } from "../../events/mod.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
-import { type GroupId, type Membership, newMembership, type NodeId } from "../../raft/mod.ts";
+import { type GroupId, type Membership, newMembership, type NodeId, type Entry } from "../../raft/mod.ts";
 import { type MembershipRequest, type NodeConfig, type NodePorts, Node } from "../../store/groups/mod.ts";
 import { clusterIdBytes } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
@@ -19,14 +19,11 @@ import { Timeline } from "./timeline.ts";
 import { Trace } from "../run/trace.ts";
 import { serverOf } from "./incarnation.ts";
 import type { SimClock } from "./clock.ts";
-import type { Entry } from "../../raft/mod.ts";
 import type { Store } from "../../store/mod.ts";
 
 const clusterId = "70726f615f73696d756c61746f720000";
 
 export class Cluster {
-  /** The group of `default`, for its clients. */
-  readonly group = 0;
   readonly timeline = new Timeline();
   readonly trace: Trace;
   readonly network: SimNetwork;
@@ -142,19 +139,20 @@ export class Cluster {
     return this.hosts.filter((host) => host.isUp);
   }
 
-  /** Of the machines that consider themselves leader, the one with the highest term. */
+  /** The leader of `default`. */
   get leader(): Host | null {
-    let leader: Host | null = null;
-    for (const host of this.up) {
-      if (host.state.role.kind !== "leader") continue;
-      if (leader === null || host.state.term > leader.state.term) leader = host;
-    }
-    return leader;
+    return this.leaderOf(0);
+  }
+
+  /** Of the machines that consider themselves leader of the group, the one with the highest term. */
+  leaderOf(group: GroupId): Host | null {
+    const termOf = ({ node }: Host): number => node?.inspect(group).term ?? 0;
+    return this.leadersOf(group).sort((a, b) => termOf(b) - termOf(a))[0] ?? null;
   }
 
   /** All machines whose node considers itself leader, including deposed leaders that do not know it yet. */
-  get claimedLeaders(): readonly Host[] {
-    return this.hosts.filter((host) => host.isUp && host.state.role.kind === "leader");
+  leadersOf(group: GroupId): Host[] {
+    return this.hosts.filter(({ node }) => node?.hosts(group) === true && node.inspect(group).role.kind === "leader");
   }
 
   /** A machine to be hit by a fault: the leader more often than others. */

@@ -1,6 +1,6 @@
 /** What all machines of a run share: the plan, virtual time, the network, and the checks that watch them. */
 import type { NodeEvent } from "../../events/mod.ts";
-import type { Membership } from "../../raft/mod.ts";
+import type { Membership, Entry } from "../../raft/mod.ts";
 import type { SimNetwork } from "./network.ts";
 import type { Plan } from "../run/plan.ts";
 import type { WatchedGroups, WatchedGroup } from "../checks/watched_groups.ts";
@@ -8,7 +8,6 @@ import type { Timeline } from "./timeline.ts";
 import type { Trace } from "../run/trace.ts";
 import type { NodeConfig, NodePorts, Node } from "../../store/groups/mod.ts";
 import type { SimClock } from "./clock.ts";
-import type { Entry } from "../../raft/mod.ts";
 import type { Store } from "../../store/mod.ts";
 
 export interface SimEnvironment {

@@ -2,8 +2,9 @@
 import { type ImageSink, Store } from "../../store/mod.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Entry, Index } from "../../raft/mod.ts";
-import { writeRange } from "../../wire/mod.ts";
 import { check } from "../run/violation.ts";
+import { encodeQuery } from "../workload/queries.ts";
+import { openEnd } from "../workload/operations.ts";
 
 export interface StoreObserver {
   /** Whether to check that a partly applied entry is invisible, which reads all keys before each entry. */
@@ -16,11 +17,7 @@ export interface StoreObserver {
 }
 
 /** All keys with their values. */
-const fullRangeQuery = ((): Uint8Array => {
-  const writer = new ByteWriter();
-  writeRange(writer, { start: new Uint8Array(0), end: null, limit: null, keysOnly: false });
-  return writer.take();
-})();
+const fullRangeQuery = encodeQuery({ kind: "range", start: "", end: openEnd });
 
 const responses = new ByteWriter();
 

@@ -3,7 +3,6 @@
  * description, and checked against the access and the response schema that it declares.
  */
 import { keyRoutes } from "../../../api/key_routes.ts";
-import * as responses from "../../../api/responses.ts";
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { type RouteName, apiRoutes } from "../../../api/routes.ts";
 import { defaultSpace, supportedLevel } from "../../../wire/mod.ts";
@@ -12,7 +11,7 @@ import { check } from "../../run/violation.ts";
 import { anyUser, rootOnly } from "../checks/access.ts";
 import { checkBackup, floorsBefore } from "../checks/backups.ts";
 import type { Call } from "../checks/calls.ts";
-import { matches, oneOf } from "../checks/matches.ts";
+import { matches, oneOf } from "../../checks/matches.ts";
 import type { CallDraw, Draws } from "./draws.ts";
 import { drawMessage, etcdCall, etcdFailure, etcdRangeOf, etcdStreamCall } from "./etcd.ts";
 import { etcdKeyCalls } from "./etcd_keys.ts";
@@ -20,6 +19,7 @@ import { type RouteArguments, routeCall } from "./http.ts";
 import { accesses, drawPolicyChange, policyCall, roleNames, selectedBy, success, userNames } from "./policy_calls.ts";
 import { downloadBackup } from "../../../client/backup_download.ts";
 import { unsimulatedReason } from "../coverage.ts";
+import * as responses from "../../../api/responses.ts";
 
 /** A space that comes and goes, and has no keys. */
 const temporarySpace = "t";

@@ -5,7 +5,7 @@ import type { ReferenceStore } from "../../model/reference_store.ts";
 import type { Plan } from "../../run/plan.ts";
 import { happens, pick, sample, streamOf } from "../../run/random_draws.ts";
 import { type KeySpan, type Operation, type SimpleCommand, conflicts, openEnd } from "../../workload/operations.ts";
-import type { Condition, Transaction } from "../../workload/transactions.ts";
+import type { Condition, Transaction } from "../../workload/commands.ts";
 import { type NamedValue, namedValue } from "../../workload/versions.ts";
 import type { Host } from "../../world/host.ts";
 import type { Call } from "../checks/calls.ts";

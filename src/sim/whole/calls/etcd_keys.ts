@@ -12,11 +12,11 @@ import type { Id } from "../../../protocols/etcd/proto/schema.ts";
 import { keyBytes, keyText, storedLeaseId } from "../../../wire/mod.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { type Operation, conflicts, spanOf } from "../../workload/operations.ts";
-import type { Condition } from "../../workload/transactions.ts";
+import type { Condition } from "../../workload/commands.ts";
 import { type FoundKey, compareValues, namedValue, valueBytes } from "../../workload/versions.ts";
 import { type Requirement, anyUser, mayRun } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
-import { oneOf } from "../checks/matches.ts";
+import { oneOf } from "../../checks/matches.ts";
 import { type CallDraw, type Draws, chosenLeaseIds } from "./draws.ts";
 import {
   drawMessage,
@@ -28,7 +28,8 @@ import {
   keyValueOf,
   spanOfEtcd,
 } from "./etcd.ts";
-import { remainingOf, unreadable } from "./expectations.ts";
+import { remainingOf } from "./expectations.ts";
+import { unreadable } from "../../model/reference_history.ts";
 
 /** In the order of etcd's enums. */
 const relations = ["=", ">", "<", "!="] as const;

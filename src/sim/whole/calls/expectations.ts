@@ -1,5 +1,5 @@
 /** What the reference expects of reads and commands, before a protocol gives the result its form. */
-import { type Change, versionsOf } from "../../model/reference_history.ts";
+import { type Change, versionsOf, unreadable } from "../../model/reference_history.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
 import type { Command } from "../../workload/commands.ts";
@@ -41,14 +41,6 @@ export function expectRead(
       return unreadable(store, revision) ?? formOf(store.find(spanOf(keys), revision), { revision: store.revision });
     },
   };
-}
-
-export function unreadable(
-  { revision, compactedRevision }: ReferenceStore,
-  requested = revision,
-): { readonly error: "COMPACTED" | "FUTURE_REVISION"; readonly revision: number } | null {
-  if (requested < compactedRevision) return { error: "COMPACTED", revision: compactedRevision };
-  return requested > revision ? { error: "FUTURE_REVISION", revision } : null;
 }
 
 /** The first `limit` items, and the last of them if more follow. */

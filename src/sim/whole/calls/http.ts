@@ -9,7 +9,7 @@ import { keyBytes } from "../../../wire/mod.ts";
 import { check } from "../../run/violation.ts";
 import { type KeySpan, openEnd } from "../../workload/operations.ts";
 import type { Call } from "../checks/calls.ts";
-import { matches, show } from "../checks/matches.ts";
+import { matches, show } from "../../checks/matches.ts";
 import { errorOfCall } from "../clients/session.ts";
 import type { Draws } from "./draws.ts";
 import { requestOf } from "../../../api/build_request.ts";

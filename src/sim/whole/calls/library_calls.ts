@@ -9,7 +9,7 @@ import { keyBytes } from "../../../wire/mod.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
 import { type KeySpan, type Operation, openEnd, spanOf } from "../../workload/operations.ts";
 import type { CommandResponse } from "../../workload/responses.ts";
-import type { Condition } from "../../workload/transactions.ts";
+import type { Condition } from "../../workload/commands.ts";
 import { type KeyVersion, valueBytes } from "../../workload/versions.ts";
 import { anyUser, mayRun } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
@@ -22,10 +22,10 @@ import {
   expectRead,
   pageOf,
   remainingOf,
-  unreadable,
 } from "./expectations.ts";
+import { unreadable } from "../../model/reference_history.ts";
 import { KeyValue } from "../../../client/keys/key_value.ts";
-import { oneOf } from "../checks/matches.ts";
+import { oneOf } from "../../checks/matches.ts";
 
 interface LibraryCall extends Expectation {
   readonly input: unknown;

@@ -1,15 +1,16 @@
 /** Each change of users and roles that the log has, as a request of the HTTP API and of the etcd API. */
 import type { RouteName } from "../../../api/routes.ts";
 import type { EtcdErrorName } from "../../../protocols/etcd/errors.ts";
-import { type Right, type RulesChange, keyBytes } from "../../../wire/mod.ts";
+import type { Right, RulesChange } from "../../../wire/mod.ts";
 import { type Permission, type PolicyRejection, permissionOf } from "../../model/reference_policy.ts";
-import { openEnd, spanOf } from "../../workload/operations.ts";
+import { spanOf } from "../../workload/operations.ts";
 import type { Call } from "../checks/calls.ts";
 import { passwordWith } from "../clients/session.ts";
 import { simDigest } from "../world/platform.ts";
 import { type Draws, keyPrefix } from "./draws.ts";
 import { etcdCall, etcdFailure, etcdRangeOf } from "./etcd.ts";
 import { type RouteArguments, keyFields, routeCall } from "./http.ts";
+import { rangeBytes } from "../../workload/queries.ts";
 
 export const userNames = ["alice", "bob"] as const;
 export const roleNames = ["team", "guests"] as const;
@@ -158,5 +159,5 @@ function drawPermission(draw: Draws): Permission {
 }
 
 function rightOf({ start, end, ...rest }: Permission): Right {
-  return { ...rest, start: keyBytes(start), end: end === openEnd ? null : keyBytes(end) };
+  return { ...rest, ...rangeBytes({ start, end }) };
 }

@@ -12,7 +12,7 @@ import type { Cluster } from "../../world/cluster.ts";
 import type { Host } from "../../world/host.ts";
 import { type Identity, type Requirement, allows } from "./access.ts";
 import type { Ledger } from "./ledger.ts";
-import { matches, show } from "./matches.ts";
+import { matches, show } from "../../checks/matches.ts";
 
 export interface Call {
   readonly name: string;

@@ -1,11 +1,11 @@
 /** Compares what one watch receives with the changes of the reference, over any protocol (U5). */
 import type { Reference } from "../../model/reference.ts";
-import type { Change } from "../../model/reference_history.ts";
+import { type Change, isWatched } from "../../model/reference_history.ts";
 import { check } from "../../run/violation.ts";
-import { type KeySpan, isIn } from "../../workload/operations.ts";
+import type { KeySpan } from "../../workload/operations.ts";
 import { allows, type Identity } from "./access.ts";
 import type { CallWorld } from "./calls.ts";
-import { matches, oneOf, show } from "./matches.ts";
+import { matches, oneOf, show } from "../../checks/matches.ts";
 
 export interface WatchFilter {
   readonly span: KeySpan;
@@ -95,9 +95,7 @@ export class WatchCheck {
 
   private changesFrom(revision: number): readonly Change[] {
     const { span, only } = this.filter;
-    const isWanted = ({ key, version }: Change): boolean =>
-      isIn(key, span) && only !== (version === null ? "put" : "delete");
-    return this.reference.store.changesAfter(revision - 1).filter(isWanted);
+    return this.reference.store.changesAfter(revision - 1).filter((change) => isWatched(change, span, only));
   }
 
   private checkAllowed(revision: number): void {

@@ -11,7 +11,7 @@ import { renewLeases, revokeLease } from "../calls/etcd_keys.ts";
 import { success } from "../calls/policy_calls.ts";
 import { rootOnly } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
-import { oneOf } from "../checks/matches.ts";
+import { oneOf } from "../../checks/matches.ts";
 import type { SimCaller } from "./caller.ts";
 import type { View } from "./follower.ts";
 import { checkHandover, queueIn } from "./lock_holders.ts";

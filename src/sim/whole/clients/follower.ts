@@ -8,7 +8,7 @@ import { check } from "../../run/violation.ts";
 import { valueBytes } from "../../workload/versions.ts";
 import { keyPrefix } from "../calls/draws.ts";
 import { textOf } from "../calls/library_calls.ts";
-import { matches, show } from "../checks/matches.ts";
+import { matches, show } from "../../checks/matches.ts";
 import { type Session, errorOfCall } from "./session.ts";
 
 export interface View {

@@ -9,7 +9,7 @@ import { type FoundKey, valueBytes } from "../../workload/versions.ts";
 import type { Draws } from "../calls/draws.ts";
 import { textOf } from "../calls/library_calls.ts";
 import { rootOnly } from "../checks/access.ts";
-import { matches } from "../checks/matches.ts";
+import { matches } from "../../checks/matches.ts";
 import type { View } from "./follower.ts";
 import { type Session, errorOfCall } from "./session.ts";
 

@@ -1,0 +1,109 @@
+/** Queries and their encoding: keys now or at old revisions, the versions of a key, and the changes that feed a watch. */
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { ProaError } from "../../lib/errors.ts";
+import type { Store } from "../../store/mod.ts";
+import { type KeySpan, type Query, openEnd } from "./operations.ts";
+import { type FoundKey, type KeyVersion, versionOf } from "./versions.ts";
+import * as wire from "../../wire/mod.ts";
+
+export type ReadQuery =
+  | (Query & { readonly revision?: number })
+  | { readonly kind: "history"; readonly key: string; readonly below: number | null; readonly limit: number | null }
+  | WatchQuery;
+
+/** The changes of a range, from a position on. */
+export interface WatchQuery extends KeySpan {
+  readonly kind: "changes";
+  readonly only: "put" | "delete" | null;
+  readonly previous: boolean;
+  readonly from: wire.ChangesPosition;
+}
+
+/** A key that was put or deleted. */
+export interface KeyChange {
+  readonly key: string;
+  readonly revision: number;
+  /** Null: the key was deleted. */
+  readonly version: KeyVersion | null;
+  /** The previous version; null if the key did not exist, or if the query did not ask for it. */
+  readonly previous: KeyVersion | null;
+}
+
+/** A response has the fields of its kind of query. */
+export interface ReadResponse {
+  /** The revision of the store. With the error COMPACTED, the oldest readable revision. */
+  readonly revision: number;
+  readonly error?: string;
+  readonly found?: readonly FoundKey[];
+  readonly changes?: readonly KeyChange[];
+  readonly compactedRevision?: number;
+  readonly more?: boolean;
+  /** Where a watch resumes. */
+  readonly next?: wire.ChangesPosition;
+}
+
+/** Reused, because runs make millions of requests. */
+const writer = new ByteWriter(256);
+
+export function encodeQuery(query: ReadQuery): Uint8Array {
+  if (query.kind === "changes") wire.writeChanges(writer, { ...query, ...rangeBytes(query) });
+  else if (query.kind === "history") wire.writeHistory(writer, { ...query, key: wire.keyBytes(query.key) });
+  else if (query.kind === "range")
+    wire.writeRange(writer, { ...query, ...rangeBytes(query), limit: null, keysOnly: false });
+  else if (query.revision === undefined) wire.writeGet(writer, wire.keyBytes(query.key));
+  else wire.writeGetAt(writer, { key: wire.keyBytes(query.key), revision: query.revision });
+  return writer.take();
+}
+
+export function rangeBytes({ start, end }: KeySpan): { readonly start: Uint8Array; readonly end: Uint8Array | null } {
+  return { start: wire.keyBytes(start), end: end === openEnd ? null : wire.keyBytes(end) };
+}
+
+/** Queries a store directly, without its node. */
+export function readStore(store: Store, query: Uint8Array): Uint8Array {
+  const response = new ByteWriter(256);
+  store.read(query, response, { clock: null, responsesBytesMax: Infinity });
+  return response.peek();
+}
+
+export function decodeRead(query: ReadQuery, response: Uint8Array): ReadResponse {
+  try {
+    return decodeResult(query, response);
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.revision === undefined) throw error;
+    return { error: error.code, revision: error.revision };
+  }
+}
+
+function decodeResult(query: ReadQuery, response: Uint8Array): ReadResponse {
+  const reader = new ByteReader(response);
+  switch (query.kind) {
+    case "get": {
+      const { revision, state } = wire.readGetResponse(reader);
+      return { revision, found: state === null ? [] : [{ key: query.key, version: versionOf(state) }] };
+    }
+    case "range": {
+      const { revision, items } = wire.readRangeResponse(reader);
+      return {
+        revision,
+        found: items.map(({ key, state }) => ({ key: wire.keyText(key), version: versionOf(state) })),
+      };
+    }
+    case "history": {
+      const { revision, compactedRevision, more, versions } = wire.readHistoryResponse(reader);
+      return { revision, compactedRevision, more, changes: versions.map((state) => changeOf(query.key, state, null)) };
+    }
+    case "changes": {
+      const { revision, next, changes: received } = wire.readChangesResponse(response);
+      const changes = received.map(({ key, state, previous }) => changeOf(wire.keyText(key), state, previous));
+      return { revision, next, changes };
+    }
+  }
+}
+
+function changeOf(key: string, state: wire.KeyState, previous: wire.KeyState | null): KeyChange {
+  const isDeleted = state.version === 0 && state.value.length === 0 && state.createRevision === 0 && state.lease === 0;
+  const version = isDeleted ? null : versionOf(state);
+  return { key, revision: state.modRevision, version, previous: previous && versionOf(previous) };
+}
