@@ -3,13 +3,16 @@ import { linkSync, mkdirSync, existsSync, realpathSync, copyFileSync, renameSync
 import { join } from "node:path";
 import { ProaError, CorruptError } from "../lib/errors.ts";
 import {
-  SavedSnapshot,
+  type SavedSnapshot,
   type MissingSpace,
   BackupEncoder,
   openRandomAccessFile,
   BackupFile,
   unusedPath,
-  type RandomAccessFile,
+  dataBytesIn,
+  headBytesMax,
+  metadataIn,
+  tailBytes,
 } from "../storage/mod.ts";
 import { AtomicFile } from "../lib/atomic_file.ts";
 import { spaceFileName } from "./backup_location.ts";
@@ -40,7 +43,7 @@ export interface ReadReport {
 
 export interface SavedSpace {
   readonly space: string;
-  readonly snapshot: SavedSnapshot;
+  readonly snapshot: Pick<SavedSnapshot, "facts" | "bytes">;
   readonly report: ReadReport | null;
 }
 
@@ -154,15 +157,15 @@ async function saveSpaces(
   return outcome;
 }
 
+/** Keeps only the first and last bytes, which hold the metadata. The source has checked the digest. */
 async function readSpace(source: SnapshotSource, space: string, onChunk: OnChunk): Promise<SavedSpace> {
-  const headAndTail = new HeadAndTailBuffer();
+  let [head, tail] = [Buffer.alloc(0), Buffer.alloc(0)];
   const report = await source.read(space, (bytes) => {
-    headAndTail.append(bytes);
+    if (head.length < headBytesMax) head = Buffer.concat([head, bytes.subarray(0, headBytesMax)]);
+    tail = Buffer.concat([tail, bytes.subarray(-tailBytes)]).subarray(-tailBytes);
     return onChunk(bytes);
   });
-  const snapshot = new SavedSnapshot(headAndTail);
-  snapshot.close();
-  return { space, snapshot, report };
+  return { space, snapshot: { facts: metadataIn(head), bytes: dataBytesIn(tail) }, report };
 }
 
 /**
@@ -232,42 +235,5 @@ class EncryptingOutput {
     const copied = encrypted.pipeTo(new WritableStream({ write: (chunk) => this.target.append(chunk) }));
     copied.catch(() => undefined); // reported by the next call
     return { writer: writable.getWriter(), copied };
-  }
-}
-
-/** Exceeds the header of any snapshot, including the member list. */
-const firstBytesMax = 256 * 1024;
-
-/** Exceeds the trailing checksums and the digest. */
-const lastBytesMax = 4096;
-
-/** Keeps the first and last bytes of a streamed snapshot, which hold its metadata, and discards the rest. */
-class HeadAndTailBuffer implements RandomAccessFile {
-  size = 0;
-  private readonly first: Uint8Array[] = [];
-  private firstBytes = 0;
-  private last = new Uint8Array(0);
-
-  append(bytes: Uint8Array): void {
-    this.size += bytes.length;
-    if (this.firstBytes < firstBytesMax) {
-      const kept = bytes.slice(0, firstBytesMax - this.firstBytes);
-      this.first.push(kept);
-      this.firstBytes += kept.length;
-    }
-    const joined = Buffer.concat([this.last, bytes.subarray(-lastBytesMax)]);
-    this.last = new Uint8Array(joined.subarray(-lastBytesMax));
-  }
-
-  read({ position, length }: { readonly position: number; readonly length: number }): Uint8Array {
-    if (position + length <= this.firstBytes)
-      return new Uint8Array(Buffer.concat(this.first).subarray(position, position + length));
-    const start = position - (this.size - this.last.length);
-    if (start < 0 || start + length > this.last.length) throw new CorruptError("it is not kept");
-    return this.last.slice(start, start + length);
-  }
-
-  close(): void {
-    this.first.length = 0;
   }
 }

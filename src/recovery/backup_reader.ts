@@ -1,11 +1,12 @@
 /** Opens a backup for `backup info` and `backup restore`, and verifies it before anything in it is used. */
-import { statSync } from "node:fs";
+import { statSync, existsSync } from "node:fs";
 import { isBoltFile } from "./bolt_file.ts";
-import { Store } from "../store/mod.ts";
+import type { Store } from "../store/mod.ts";
 import { CorruptError, ProaError, wrongFormatIn } from "../lib/errors.ts";
 import { BackupFile, type RandomAccessFile, type MissingSpace, type SavedSnapshot } from "../storage/mod.ts";
 import { type BackupSource, withPlainFile } from "./plain_file.ts";
-import { ReplicaData } from "../raft_app/mod.ts";
+import { spaceFileIn } from "./backup_location.ts";
+import { defaultSpace } from "../wire/mod.ts";
 
 const corruptHint = "the file is corrupt or truncated: use another copy, or save a new one with proa backup save";
 const otherFileHint =
@@ -15,6 +16,15 @@ const otherFileHint =
 interface BackupReaders<T> {
   proa(backup: BackupFile, digest: string): T;
   etcd(file: RandomAccessFile): T;
+}
+
+/** A verified backup. `Space` is what a command keeps of each space. */
+export interface BackupContents<Space> {
+  readonly digest: string;
+  readonly main: Space;
+  readonly others: ReadonlyMap<string, Space>;
+  /** The spaces that the backup itself reports as missing. */
+  readonly missing: readonly MissingSpace[];
 }
 
 /** Runs `work` on a file, which may be encrypted or compressed. Throws USAGE, UNAUTHORIZED or DATA_CORRUPT. */
@@ -42,23 +52,38 @@ export function withBackup<T>(source: BackupSource, work: BackupReaders<T>): Pro
   });
 }
 
-/** Builds the store, which checks what checksums cannot: key order, counts and the state hash. */
-export function storeOf(saved: SavedSnapshot): Store {
-  const store = new Store();
-  const sink = store.restore(saved.meta.index);
-  saved.readAll((chunk) => sink.push(chunk));
-  sink.finish();
-  return store;
+export function contentsOf<Space>(
+  { main, others, missing }: BackupFile,
+  digest: string,
+  load: (saved: SavedSnapshot) => Space,
+): BackupContents<Space> {
+  return {
+    digest,
+    main: load(main),
+    others: new Map([...others].map(([space, saved]) => [space, load(saved)])),
+    missing,
+  };
 }
 
-/** The data of a `proa/raft` replica; null for a backup of a store. */
-export function replicaOf(saved: SavedSnapshot): ReplicaData | null {
-  if (saved.facts.isReplica !== true) return null;
-  const replica = new ReplicaData();
-  const sink = replica.restore(saved.meta);
-  saved.readAll((chunk) => sink.push(chunk));
-  sink.finish();
-  return replica;
+/**
+ * Reads a directory with one file per space. `default.snapshot` may itself hold several spaces; the other files add to
+ * or replace them.
+ */
+export async function readDirectory<Contents extends BackupContents<{ readonly store: Store | null }>>(
+  directory: BackupSource,
+  read: (file: BackupSource) => Promise<Contents>,
+): Promise<Contents> {
+  const first = await read(spaceFileIn(directory, defaultSpace));
+  const others = new Map(first.others);
+  const digests = [first.digest];
+  for (const { name } of first.main.store?.spaces.list ?? []) {
+    const file = spaceFileIn(directory, name);
+    if (!existsSync(file.path)) continue;
+    const { main, digest } = await read(file);
+    others.set(name, main);
+    digests.push(digest);
+  }
+  return { ...first, others, digest: digests.join() };
 }
 
 /**
@@ -74,7 +99,7 @@ export function missingSpaces(
     .map(({ name }) => recorded.find(({ space }) => space === name) ?? { space: name, reason: "it was not saved" });
 }
 
-/** The inverse of {@link storeOf}. A slice is valid until the next one is requested. */
+/** The inverse of `storeOf`. A slice is valid until the next one is requested. */
 export function* imageSlices(store: Store): Iterable<Uint8Array> {
   const sliceBytes = 256 * 1024;
   const image = store.image();

@@ -1,7 +1,7 @@
 /** Creates the data directory of one node of a new cluster from a backup. */
-import { statSync, existsSync } from "node:fs";
+import { statSync } from "node:fs";
 import { createHash, randomUUID } from "node:crypto";
-import { type BackupAccess, withLocalBackup, spaceFileIn } from "./backup_location.ts";
+import { type BackupAccess, withLocalBackup } from "./backup_location.ts";
 import type { NodeId, Membership, EntryId, GroupId } from "../raft/mod.ts";
 import {
   type RestoreOptions,
@@ -11,17 +11,24 @@ import {
   rejectEtcdDirectory,
   restoreDirectory,
   type RestoredGroup,
-  type SavedSnapshot,
 } from "../storage/mod.ts";
 import { Store } from "../store/mod.ts";
-import { defaultRevisionBump, type Space, defaultSpace } from "../wire/mod.ts";
-import { missingSpaces, storeOf, withBackup, imageSlices, replicaOf } from "./backup_reader.ts";
+import { defaultRevisionBump, type Space } from "../wire/mod.ts";
+import {
+  missingSpaces,
+  withBackup,
+  imageSlices,
+  type BackupContents,
+  contentsOf,
+  readDirectory,
+} from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import type { BackupSource } from "./plain_file.ts";
 import type { ReplicaData } from "../raft_app/mod.ts";
 import { ProaError } from "../lib/errors.ts";
 import { fenceStore, fencingNotes, replicaTermBump } from "./fencing.ts";
+import { stateOf, type Survivor } from "./survivor.ts";
 
 export interface RestoreRequest extends BackupAccess {
   /** A backup of proa, a snapshot of etcd, a directory of backups, or an S3 address. */
@@ -66,18 +73,12 @@ export interface Restored extends RestoreOptions {
 }
 
 /** The state of one space, and the log position at which it was saved. */
-interface SavedStore extends EntryId {
-  readonly store: Store;
-  readonly replica?: { readonly state: ReplicaData; readonly cluster: string };
+interface SavedStore extends EntryId, Pick<Survivor, "store" | "replica"> {
+  readonly cluster?: string;
 }
 
 /** A backup in memory, after all checks. */
-interface LoadedBackup {
-  readonly digest: string;
-  readonly main: SavedStore;
-  readonly others: ReadonlyMap<string, SavedStore>;
-  /** The spaces that the backup itself reports as missing. */
-  readonly missing: readonly MissingSpace[];
+interface LoadedBackup extends BackupContents<SavedStore> {
   /** Set for a snapshot of etcd. */
   readonly losses?: readonly string[];
 }
@@ -88,7 +89,7 @@ export function restoreBackup(location: DirectoryLocation, request: RestoreReque
   return restoreDirectory(location, () =>
     withLocalBackup(request.file, { ...request, ambiguity: "reject" }, async (source) => {
       const isDirectory = statSync(source.path, { throwIfNoEntry: false })?.isDirectory() === true;
-      const backup = await (isDirectory ? loadDirectory(source) : loadFile(source, request));
+      const backup = await (isDirectory ? readDirectory(source, loadFile) : loadFile(source, request));
       return newCluster(backup, { ...request, file: source.name });
     }),
   );
@@ -113,13 +114,13 @@ function newCluster(
     isEtcdMember = false,
   } = request;
   const { store, replica } = main;
-  const cluster = replica !== undefined && request.keepsReplicaName === true ? replica.cluster : request.cluster;
-  if (replica === undefined && request.needsReplica === true)
+  const cluster = (replica !== null && request.keepsReplicaName === true ? main.cluster : null) ?? request.cluster;
+  if (replica === null && request.needsReplica === true)
     throw new ProaError(
       "USAGE",
       `Cannot restore a replica from ${request.file}: it is a backup of the key-value store`,
     );
-  if (replica !== undefined && (withoutAuth || bumpRevision > 0 || markCompacted || isEtcdMember)) {
+  if (replica !== null && (withoutAuth || bumpRevision > 0 || markCompacted || isEtcdMember)) {
     throw new ProaError("USAGE", `Cannot restore ${request.file}: it is a backup of a proa/raft replica`, {
       hint: "omit the options for users, revisions and etcd",
     });
@@ -129,24 +130,24 @@ function newCluster(
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
   const hasEndedRotation = endSavedRotation(store);
   if (withoutAuth) store.disableAuth();
-  const revision = (replica?.state ?? store).revision + bumpRevision;
-  const keepsRevisions = replica !== undefined || losses !== undefined || isEtcdMember;
+  const revision = (replica ?? store).revision + bumpRevision;
+  const keepsRevisions = replica !== null || losses !== undefined || isEtcdMember;
   const revisionBump = request.bumpRevision ?? (keepsRevisions ? 0 : defaultRevisionBump);
   const changes = [
     ...(hasEndedRotation ? ["rotation ended"] : []),
     ...(withoutAuth ? ["without auth"] : []),
-    ...(replica === undefined ? [`new lease ids, bump ${revisionBump}`] : []),
+    ...(replica === null ? [`new lease ids, bump ${revisionBump}`] : []),
     ...(markCompacted ? ["compacted"] : []),
   ];
   const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });
-  const stores = replica === undefined ? [main, ...others.values()].map((saved) => saved.store) : [];
+  const stores = replica === null ? [main, ...others.values()].map((saved) => saved.store) : [];
   for (const each of stores) {
     fenceStore(each, clusterId, revisionBump);
     if (markCompacted) each.compactAll();
   }
   return {
-    ...restoredGroup(0, replica?.state ?? store, main, membership),
-    isReplica: replica !== undefined,
+    ...restoredGroup(0, replica ?? store, main, membership),
+    isReplica: replica !== null,
     ...{ revision, revisionBump, notes: fencingNotes(stores, revisionBump) },
     owner: { clusterId, cluster, nodeId: id },
     others: spaces.flatMap((space) => {
@@ -175,18 +176,8 @@ export function restoredGroup(
   return { group, index: base.index, term: base.term, termBump, entries, membership, copyImage };
 }
 
-function loadBackup({ main, others, missing }: BackupFile, digest: string): LoadedBackup {
-  const load = (saved: SavedSnapshot): SavedStore => {
-    const state = replicaOf(saved);
-    if (state === null) return { ...saved.meta, store: storeOf(saved) };
-    return { ...saved.meta, store: new Store(), replica: { state, cluster: saved.facts.cluster } };
-  };
-  return {
-    digest,
-    main: load(main),
-    others: new Map([...others].map(([space, saved]) => [space, load(saved)])),
-    missing,
-  };
+function loadBackup(backup: BackupFile, digest: string): LoadedBackup {
+  return contentsOf(backup, digest, (saved) => ({ ...saved.facts, ...stateOf(saved, saved.facts.isReplica === true) }));
 }
 
 function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
@@ -194,26 +185,15 @@ function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<L
     proa: loadBackup,
     etcd: (bytes) => {
       const { store, digest, losses } = readEtcdSnapshot(bytes, { skipHashCheck });
-      return { digest, main: { store, index: store.appliedIndex, term: 1 }, others: new Map(), missing: [], losses };
+      return {
+        digest,
+        main: { store, replica: null, index: store.appliedIndex, term: 1 },
+        others: new Map(),
+        missing: [],
+        losses,
+      };
     },
   });
-}
-
-/**
- * Loads one file per space. `default.snapshot` may itself hold several spaces; the other files add to or replace them.
- */
-async function loadDirectory(directory: BackupSource): Promise<LoadedBackup> {
-  const first = await loadFile(spaceFileIn(directory, defaultSpace));
-  const others = new Map(first.others);
-  const digests = [first.digest];
-  for (const { name } of first.main.store.spaces.list) {
-    const file = spaceFileIn(directory, name);
-    if (!existsSync(file.path)) continue;
-    const { main, digest } = await loadFile(file);
-    others.set(name, main);
-    digests.push(digest);
-  }
-  return { ...first, others, digest: digests.join() };
 }
 
 /** Derived from the inputs, so all nodes of one restored cluster compute the same id. A single node gets a new id. */

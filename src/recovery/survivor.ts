@@ -20,6 +20,7 @@ import {
   readQuarantine,
   type Identity,
   type StoredLog,
+  type SnapshotReader,
 } from "../storage/mod.ts";
 import { decodeMembership, defaultSpace, unsupportedPayloadReason, type Space } from "../wire/mod.ts";
 import { ReplicaData, formatVersion } from "../raft_app/mod.ts";
@@ -82,6 +83,33 @@ export function groupOfSpace(log: StoredLog, directory: string, name: string): G
   });
 }
 
+/** Builds the store, which checks what checksums cannot: key order, counts and the state hash. */
+export function storeOf(snapshot: SnapshotReader): Store {
+  const store = new Store();
+  fill(store.restore(snapshot.meta.index), snapshot);
+  return store;
+}
+
+/** The state in a snapshot. For a replica of `proa/raft`, the store is empty. */
+export function stateOf(snapshot: SnapshotReader, isReplica: boolean): Pick<Survivor, "store" | "replica"> {
+  if (!isReplica) return { store: storeOf(snapshot), replica: null };
+  const replica = new ReplicaData();
+  fill(replica.restore(snapshot.meta), snapshot);
+  return { store: new Store(), replica };
+}
+
+function fill(sink: ReturnType<Store["restore"]>, snapshot: SnapshotReader): void {
+  snapshot.readAll((chunk) => sink.push(chunk));
+  sink.finish();
+}
+
+/** Whether nothing of the node's data is corrupt or quarantined. */
+export function isIntact(main: Survivor, spaces: readonly SpaceSurvivor[]): boolean {
+  return [main, ...spaces.map(({ survivor }) => survivor)].every(
+    ({ leftOut, alarm }) => leftOut.length === 0 && alarm === null,
+  );
+}
+
 function readGroup(log: StoredLog, directory: string, group: GroupId): Survivor {
   const reader = new SurvivorReader(log, group);
   reader.restore(join(directory, "snapshots"));
@@ -134,11 +162,7 @@ class SurvivorReader {
       if (id?.group !== this.group) continue;
       try {
         const reader = snapshots.open(name);
-        const store = new Store();
-        const replica = reader.read({ offset: 0, bytesMax: 1 })[0] === formatVersion ? new ReplicaData() : null;
-        const sink = replica?.restore(id) ?? store.restore(id.index);
-        reader.readAll((chunk) => sink.push(chunk));
-        sink.finish();
+        const { store, replica } = stateOf(reader, reader.read({ offset: 0, bytesMax: 1 })[0] === formatVersion);
         reader.close();
         this.store = store;
         this.replica = replica;

@@ -33,13 +33,7 @@ export {
   restoredLogOf,
   writeRestoredSnapshot,
 } from "./restored_directory.ts";
-export {
-  headBytesMax,
-  metadataIn,
-  SavedSnapshot,
-  SavedSnapshotEncoder,
-  type SavedSnapshotMetadata,
-} from "./saved_snapshot.ts";
+export * from "./saved_snapshot.ts";
 export { openSnapshotFiles } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
 

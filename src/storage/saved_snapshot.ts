@@ -14,7 +14,7 @@ import { withoutPadding } from "./padded_snapshot.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { SnapshotEncoder } from "./snapshot_encoder.ts";
 import { snapshotName, type SnapshotId, type SnapshotMeta } from "./snapshots.ts";
-import { decodeJsonHeader, encodeJsonHeader } from "./snapshot_format.ts";
+import { decodeJsonHeader, encodeJsonHeader, trailerBytes } from "./snapshot_format.ts";
 
 /** The metadata in the header of a saved snapshot. */
 export interface SavedSnapshotMetadata extends SnapshotId {
@@ -49,6 +49,7 @@ const metadataBytesMax = 4096;
 export const digestBytes = 32;
 /** The first bytes of a file that {@link metadataIn} needs. */
 export const headBytesMax = 2 * metadataBytesMax;
+export const tailBytes = trailerBytes + digestBytes;
 
 /** Encodes snapshot data that arrives in slices as a saved snapshot file. */
 export class SavedSnapshotEncoder extends SnapshotEncoder {
@@ -118,6 +119,11 @@ export function verifyDigest(file: RandomAccessFile): string {
 /** The metadata of the file that begins with `head`. Throws {@link CorruptError}. */
 export function metadataIn(head: Uint8Array): SavedSnapshotMetadata {
   return readHead(fileOfBytes(head)).facts;
+}
+
+/** The size of the snapshot data in an unpadded file whose last {@link tailBytes} are `tail`. */
+export function dataBytesIn(tail: Uint8Array): number {
+  return new ByteReader(tail).u53();
 }
 
 /** The metadata and the size of the header. */

@@ -13,6 +13,11 @@ const identity = option(
   "the secret key for an encrypted backup, as age-keygen writes it; - is stdin",
 );
 
+const backupFile = required(
+  text,
+  "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd; - is stdin",
+);
+
 const save = command({
   path: ["backup", "save"],
   inSpace: true,
@@ -73,12 +78,7 @@ const info = command({
     "Verifies every checksum and the digest. If the file is corrupt or truncated, reports the position and exits " +
     "with 9. FILE may also be a directory that save --all wrote.",
   timeLimit: "step",
-  args: {
-    file: required(
-      text,
-      "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd; - is stdin",
-    ),
-  },
+  args: { file: backupFile },
   options: { identity },
   examples: [
     { command: "proa backup info backup.snapshot", description: "verify a file" },
@@ -99,12 +99,7 @@ const restore = command({
     "so use a different --salt to restore the same file for the same members again. " +
     "The data directory must be empty or missing. FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup if all its backups belong to one cluster.",
   timeLimit: "step",
-  args: {
-    file: required(
-      text,
-      "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd; - is stdin",
-    ),
-  },
+  args: { file: backupFile },
   options: {
     id,
     servers,

@@ -2,31 +2,35 @@
 import { existsSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { fieldLines } from "../../output/table.ts";
-import { missingSpaces, storeOf, withBackup } from "../../../src/recovery/backup_reader.ts";
+import {
+  missingSpaces,
+  withBackup,
+  type BackupContents,
+  contentsOf,
+  readDirectory,
+} from "../../../src/recovery/backup_reader.ts";
 import { readEtcdSnapshot } from "../../../src/recovery/etcd_snapshot.ts";
-import { sizeText, type SnapshotInfo, snapshotInfo } from "./metadata.ts";
+import { sizeText, snapshotInfo } from "./metadata.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
-import type { BackupFile, RandomAccessFile, MissingSpace, SavedSnapshot } from "../../../src/storage/mod.ts";
+import type { BackupFile, RandomAccessFile, SavedSnapshot } from "../../../src/storage/mod.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
-import { withLocalBackup, spaceFileIn } from "../../../src/recovery/backup_location.ts";
+import { withLocalBackup, spaceFileIn, spaceFileName } from "../../../src/recovery/backup_location.ts";
 import { backupAccessOf } from "./scheduled.ts";
 import type { BackupSource } from "../../../src/recovery/plain_file.ts";
 import { mapSettings, settingsJson, storedSettings } from "../../../src/lib/cluster_settings.ts";
+import { storeOf } from "../../../src/recovery/survivor.ts";
+import { basename } from "node:path";
 
 interface Description {
   readonly info: object;
   readonly rows: readonly (readonly [name: string, value: string])[];
 }
 
-/** A verified backup. `store` belongs to the space that `main` describes. */
-interface Contents {
-  readonly space: string;
-  readonly main: SnapshotInfo;
+interface SpaceContents {
+  readonly saved: SavedSnapshot;
+  /** Only that of the first space of a backup is decoded. */
   readonly store: Store | null;
-  readonly others: ReadonlyMap<string, SnapshotInfo>;
-  readonly missing: readonly MissingSpace[];
-  readonly digest: string;
 }
 
 export async function showSnapshot(
@@ -39,9 +43,9 @@ export async function showSnapshot(
 
 async function showFile(source: BackupSource, { output }: Context): Promise<void> {
   const { info, rows } = existsSync(spaceFileIn(source, defaultSpace).path)
-    ? describeBackup(await readDirectory(source))
+    ? describeBackup(await readDirectory(source, readSpaceFile))
     : await withBackup(source, {
-        proa: (backup, digest) => describeBackup(contentsOf(backup, digest)),
+        proa: (backup, digest) => describeBackup(spacesOf(backup, digest)),
         etcd: describeEtcdSnapshot,
       });
   output.result({ file: source.name, ok: true, ...info }, () => fieldLines(rows, 8));
@@ -59,45 +63,36 @@ function describeEtcdSnapshot(file: RandomAccessFile): Description {
   };
 }
 
-function contentsOf({ main, others, missing }: BackupFile, digest: string): Contents {
-  return {
-    space: main.facts.space ?? defaultSpace,
-    main: snapshotInfo(main),
-    store: readableStore(main),
-    others: new Map([...others].map(([space, saved]) => [space, snapshotInfo(saved)])),
-    missing,
-    digest,
-  };
+function spacesOf(backup: BackupFile, digest: string, decodes = true): BackupContents<SpaceContents> {
+  return contentsOf(backup, digest, (saved) => ({
+    saved,
+    store: decodes && saved === backup.main ? readableStore(saved) : null,
+  }));
 }
 
-/** Verifies the files of a directory from `save --all` that a restore would read. */
-async function readDirectory(directory: BackupSource): Promise<Contents> {
-  const read = (file: BackupSource): Promise<Contents> =>
-    withBackup(file, {
-      proa: contentsOf,
-      etcd() {
-        throw new ProaError("USAGE", `${file.name} is a snapshot of etcd`, {
-          hint: "specify that file, not its directory",
-        });
-      },
-    });
-  const first = await read(spaceFileIn(directory, defaultSpace));
-  const others = new Map(first.others);
-  const digests = [first.digest];
-  for (const { name } of first.store?.spaces.list ?? []) {
-    const file = spaceFileIn(directory, name);
-    if (!existsSync(file.path)) continue;
-    const { main, digest } = await read(file);
-    others.set(name, main);
-    digests.push(digest);
-  }
-  return { ...first, others, digest: digests.join() };
+/** Verifies one file of a directory from `save --all`. */
+function readSpaceFile(file: BackupSource): Promise<BackupContents<SpaceContents>> {
+  return withBackup(file, {
+    proa: (backup, digest) => spacesOf(backup, digest, basename(file.path) === spaceFileName(defaultSpace)),
+    etcd() {
+      throw new ProaError("USAGE", `${file.name} is a snapshot of etcd`, {
+        hint: "specify that file, not its directory",
+      });
+    },
+  });
 }
 
-function describeBackup({ space: name, main, store, others, missing: recorded, digest }: Contents): Description {
+function describeBackup({
+  main: first,
+  others,
+  missing: recorded,
+  digest,
+}: BackupContents<SpaceContents>): Description {
+  const [main, store] = [snapshotInfo(first.saved), first.store];
+  const all = [[first.saved.facts.space ?? defaultSpace, first] as const, ...others];
   const info = {
     ...main,
-    spaces: [[name, main] as const, ...others].map(([space, facts]) => ({ space, ...facts })),
+    spaces: all.map(([space, { saved }]) => ({ space, ...snapshotInfo(saved) })),
     missing: store === null ? recorded : missingSpaces(store, others, recorded),
     users: store === null ? null : [...store.rules.users.keys()],
     roles: store === null ? null : [...store.rules.roles.keys()],

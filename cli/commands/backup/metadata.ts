@@ -1,23 +1,7 @@
 /** The metadata of a saved snapshot, with the field names of the JSON output. */
 import type { SavedSnapshot } from "../../../src/storage/mod.ts";
 
-export interface SnapshotInfo {
-  readonly cluster: string;
-  readonly cluster_id: string;
-  readonly node_id: number;
-  readonly index: number;
-  readonly term: number;
-  readonly revision: number;
-  readonly keys: number;
-  /** The size of the store's data, excluding the framing of the file. */
-  readonly bytes: number;
-  readonly saved_at: string;
-  readonly version: string;
-  /** Set for a replica of `proa/raft`, whose revision is the sequence number of its last command. */
-  readonly replica?: true;
-}
-
-export function snapshotInfo({ facts, bytes }: SavedSnapshot): SnapshotInfo {
+export function snapshotInfo({ facts, bytes }: Pick<SavedSnapshot, "facts" | "bytes">) {
   const { cluster, clusterId, nodeId, index, term, revision, keys, savedAt, version } = facts;
   return {
     cluster,
@@ -27,13 +11,15 @@ export function snapshotInfo({ facts, bytes }: SavedSnapshot): SnapshotInfo {
     term,
     revision,
     keys,
+    /** The size of the store's data, excluding the framing of the file. */
     bytes,
     saved_at: savedAt,
     version,
+    // The revision of a replica of `proa/raft` is the sequence number of its last command.
     ...(facts.isReplica && { replica: true }),
   };
 }
 
-export function sizeText({ revision, keys, bytes, replica }: SnapshotInfo): string {
+export function sizeText({ revision, keys, bytes, replica }: ReturnType<typeof snapshotInfo>): string {
   return `${replica ? `${revision} commands` : `revision ${revision}, ${keys} keys`}, ${bytes} bytes`;
 }

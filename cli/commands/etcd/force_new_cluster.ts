@@ -1,7 +1,7 @@
 /** `--force-new-cluster`: makes this member a cluster of its own, as `proa node recover` does. */
 import type { Runtime } from "../../../src/runtime/runtime.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
-import { readSurvivors } from "../../../src/recovery/survivor.ts";
+import { readSurvivors, isIntact } from "../../../src/recovery/survivor.ts";
 import { membersOf } from "../../../src/raft/mod.ts";
 import { recoverDirectory } from "../../../src/recovery/recover.ts";
 import { etcdUsageError } from "./flags.ts";
@@ -15,11 +15,8 @@ export async function forceNewCluster(runtime: Runtime, data: string, logger: Lo
   const { kept, survivor, notes } = await recoverDirectory(runtime, {
     data,
     revisionBump: 0, // as in etcd
-    confirm({ leftOut, alarm }, spaces) {
-      const isIntact = [{ leftOut, alarm }, ...spaces.map((space) => space.survivor)].every(
-        (one) => one.leftOut.length === 0 && one.alarm === null,
-      );
-      if (!isIntact)
+    confirm(found, spaces) {
+      if (!isIntact(found, spaces))
         throw etcdUsageError(
           `--force-new-cluster would leave out corrupt data of ${data}`,
           `use another member, or see what is lost with proa node recover --data ${quoteWord(data)}`,

@@ -8,7 +8,7 @@ import { noteTrustedCa } from "../cert/restored_ca.ts";
 import { err } from "../../output/output.ts";
 import { commitStatusFields, commitStatusText } from "../../../src/recovery/commit_status.ts";
 import { notePausedBackups } from "../backup/scheduled.ts";
-import type { SpaceSurvivor, Survivor } from "../../../src/recovery/survivor.ts";
+import { type SpaceSurvivor, type Survivor, isIntact } from "../../../src/recovery/survivor.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { formatServers, type ServerAddress } from "../../../src/api/server_list.ts";
@@ -35,16 +35,14 @@ export async function recoverNode(flags: RecoverFlags, { runtime, output, env }:
     async confirm(survivor, spaces) {
       const risk = riskText(survivor, spaces);
       contents = summarizeSpaces(survivor, spaces);
-      const isCorrupt = [survivor, ...spaces.map((entry) => entry.survivor)].some(
-        ({ leftOut, alarm }) => leftOut.length > 0 || alarm !== null,
-      );
+
       if (!flags.yes) await confirm(risk, { ...flags, data }, output);
-      else if ((isCorrupt || contents.missing.length > 0) && output.mode === "table") err(`${risk}\n`); // even with --quiet
+      else if ((!isIntact(survivor, spaces) || contents.missing.length > 0) && output.mode === "table")
+        err(`${risk}\n`); // even with --quiet
       else output.note(risk);
     },
   });
-  const needsServers = servers !== undefined || new PkiDirectory(data).readMember() === null;
-  printResult(recovered, { data, contents, config: flags.config, needsServers }, output);
+  printResult(recovered, { ...flags, data, servers }, contents, output);
 }
 
 interface SpacesSummary {
@@ -69,22 +67,14 @@ function summarizeSpaces({ store }: Survivor, spaces: readonly SpaceSurvivor[]):
 
 function printResult(
   { directory, kept, clusterId, self, servers, survivor, revisionBump, notes }: Recovered,
-  {
-    data,
-    contents,
-    config,
-    needsServers,
-  }: {
-    readonly data: string;
-    readonly contents: SpacesSummary;
-    readonly config: string | undefined;
-    readonly needsServers: boolean;
-  },
+  { data, config, servers: listed }: RecoverFlags & { readonly data: string },
+  contents: SpacesSummary,
   output: Context["output"],
 ): void {
   const { store, replica, revision, last, identity } = survivor;
   const { cluster, nodeId } = identity;
   // The list replaces one in the node's configuration, which names the old members. A managed node has no list.
+  const needsServers = listed !== undefined || new PkiDirectory(data).readMember() === null;
   const serversFlag = needsServers ? ` ${quoteLine(["--servers", servers])}` : "";
   const next =
     replica !== null

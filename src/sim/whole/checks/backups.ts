@@ -1,9 +1,10 @@
 /** Loads a backup as a restore does, and compares each space in it with the log (U14). */
-import { missingSpaces, storeOf } from "../../../recovery/backup_reader.ts";
+import { missingSpaces } from "../../../recovery/backup_reader.ts";
 import { BackupFile, fileOfBytes } from "../../../storage/mod.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
 import { check } from "../../run/violation.ts";
 import type { Ledger } from "./ledger.ts";
+import { storeOf } from "../../../recovery/survivor.ts";
 
 /** The position of each space when a backup began. */
 export type BackupFloors = ReadonlyMap<string, number>;
