@@ -51,7 +51,7 @@ export function secureNode(
     }),
     service: {
       listen: tls.listener({ respondsToPlain: true }),
-      security: new PeerSecurity(credentials, acceptsPlain ? probeTls : null),
+      security: new PeerSecurity(credentials, acceptsPlain),
       acceptsPlain,
       needsCertificate: settings.clientCertificates === "required",
       checkClient: policy?.checkClient.bind(policy),
@@ -61,12 +61,10 @@ export function secureNode(
   };
 }
 
+/** Queries a node over plain HTTP whether it supports TLS; null if it does not respond. */
 async function probeTls(endpoint: string): Promise<boolean | null> {
   return (await probe(endpoint, "GET /livez", probeTimeoutMs, { security: plainHttp }))?.headers.has(tlsHeader) ?? null;
 }
-
-/** Queries a node over plain HTTP whether it supports TLS; null if it does not respond. */
-type TlsProbe = (endpoint: string) => Promise<boolean | null>;
 
 /** How long a result is cached, because a node may restart with another configuration. Milliseconds. */
 const validMs = 5000;
@@ -75,18 +73,18 @@ const validMs = 5000;
 class PeerSecurity {
   private readonly known = new Map<string, { readonly isSecure: boolean; readonly untilMs: number }>();
 
-  /** `probeTls` is null if all nodes must use TLS. */
+  /** Without `allowsPlain`, all nodes must use TLS. */
   constructor(
     private readonly credentials: TlsCredentials,
-    private readonly probeTls: TlsProbe | null,
+    private readonly allowsPlain: boolean,
   ) {}
 
   materialFor(endpoint: string): ClientMaterial | null | Promise<ClientMaterial | null> {
-    if (this.probeTls === null) return this.credentials.current();
+    if (!this.allowsPlain) return this.credentials.current();
     const known = this.known.get(endpoint);
     if (known !== undefined && known.untilMs > performance.now())
       return known.isSecure ? this.credentials.current() : null;
-    return this.probe(endpoint, this.probeTls);
+    return this.probe(endpoint);
   }
 
   /** The transport logs a peer's certificate problems. Requests report only that they failed. */
@@ -94,7 +92,7 @@ class PeerSecurity {
     return Promise.resolve(null);
   }
 
-  private async probe(endpoint: string, probeTls: TlsProbe): Promise<ClientMaterial | null> {
+  private async probe(endpoint: string): Promise<ClientMaterial | null> {
     const supportsTls = await probeTls(endpoint);
     const isSecure = supportsTls ?? this.known.get(endpoint)?.isSecure ?? false;
     if (supportsTls !== null) this.known.set(endpoint, { isSecure, untilMs: performance.now() + validMs });

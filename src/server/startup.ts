@@ -179,7 +179,7 @@ async function start<T>(
     service: listenAt(self.service, settings.listenService),
   };
   isOpen = !hasCredentials && !isLoopback(bound.replicate.host);
-  if (peers().length > 0) secure?.tls.credentials.verify();
+  if (peers().length > 0) secure?.tls.credentials.read(); // peers raise the requirements
   await warnOfCertificateHost(settings, self, logger);
   await environment.beforeListening?.(member);
   await attached.beforeListening?.(self);

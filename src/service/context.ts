@@ -3,7 +3,6 @@ import type { Clock, NodeService } from "../store/groups/mod.ts";
 import type { GroupId, Server } from "../raft/mod.ts";
 import type { HostStatistics } from "../runtime/host_statistics.ts";
 import type { Access } from "./access/access.ts";
-import type { ActiveCertificate } from "./access/tls.ts";
 import type { EventStreams } from "./cluster/event_streams.ts";
 import type { NodeSurveys } from "./cluster/node_survey.ts";
 import type { SnapshotStreams } from "./cluster/snapshot_streams.ts";
@@ -16,6 +15,7 @@ import type { ServedSpaces } from "./spaces/served_spaces.ts";
 import type { Watches } from "./watch/watches.ts";
 import type { Json } from "../api/types.ts";
 import type { ServicePlatform } from "./platform.ts";
+import type { UsedCertificate } from "../net/tls/node_tls.ts";
 
 /** The service as seen from one space. This node may or may not host that space. */
 export interface ServiceContext {
@@ -38,7 +38,7 @@ export interface ServiceContext {
   /** Null if the start parameters are unknown. */
   readonly start: Json<"machine">["start"];
   /** The certificates in use; empty without TLS. */
-  readonly certificates: () => readonly ActiveCertificate[];
+  readonly certificates: () => readonly UsedCertificate[];
   readonly clock: Clock;
   readonly platform: ServicePlatform;
   readonly limits: ServiceLimits;

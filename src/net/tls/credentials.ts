@@ -16,9 +16,9 @@ export interface TlsMaterial {
 /** A client may have no certificate, and may use the system trust store. */
 export type ClientMaterial = Partial<TlsMaterial>;
 
-export interface TlsCredentials<M extends ClientMaterial = TlsMaterial> {
+export interface TlsCredentials {
   /** The current material. The same object is returned until it changes. Never throws. */
-  current(): M;
+  current(): TlsMaterial;
 }
 
 /** The paths of the certificates and the key. */

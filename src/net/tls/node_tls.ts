@@ -5,13 +5,14 @@
 import type { Listen } from "../http/stream.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { ClientMaterial, TlsMaterial, TlsPaths } from "./credentials.ts";
-import { completePaths } from "./files.ts";
+import { completePaths, readMaterial } from "./files.ts";
 import { certificateDetails, parseCertificate, type CertificateDetails } from "./inspect.ts";
 import { splitPem, tlsError } from "./pem.ts";
 import type { TlsRestrictions } from "./restrictions.ts";
 import { WatchedFiles } from "./watched_files.ts";
 import { OpenConnections } from "./open_connections.ts";
 import { listenWithTls } from "./terminator.ts";
+import { checkMaterial } from "./checks.ts";
 
 export interface NodeTlsSettings extends TlsPaths {
   /** `both` is for a migration: it also accepts plain connections, and uses them for nodes without TLS. */
@@ -32,27 +33,27 @@ export interface UsedCertificate extends Pick<CertificateDetails, "name" | "from
 
 export class NodeTls {
   readonly settings: NodeTlsSettings;
-  readonly credentials: WatchedFiles<TlsMaterial>;
+  readonly credentials: WatchedFiles;
   readonly connections: OpenConnections;
   private readonly logger: Logger;
 
   /** Throws TLS_FAILED for certificates that cannot be used. A node without peers needs only a server certificate. */
   constructor(settings: NodeTlsSettings, logger: Logger, hasPeers: () => boolean = () => true) {
     const { hasSeparateClientCa = false, isUnverified = false } = settings;
-    const verifiesPeers = (): boolean => !isUnverified && hasPeers();
+
     const paths = hasSeparateClientCa ? settings : completePaths(settings);
     this.settings = { ...settings, ...paths };
     this.logger = logger;
-    this.credentials = new WatchedFiles({
-      paths,
-      skipsIssuer: () => hasSeparateClientCa && !verifiesPeers(),
-      usages: () => (verifiesPeers() ? ["server", "client"] : ["server"]),
-      requireParts: (material) => ({
-        ...requireCompleteMaterial(material, verifiesPeers() || settings.clientCertificates === "required"),
-        ...(isUnverified && { rejectUnauthorized: false }),
-      }),
-      logger,
-    });
+    const read = (): TlsMaterial => {
+      const verifiesPeers = !isUnverified && hasPeers();
+      const found = readMaterial(paths);
+      const material = requireCompleteMaterial(found, verifiesPeers || settings.clientCertificates === "required");
+      const { ca = "", ...own } = found;
+      for (const part of hasSeparateClientCa && !verifiesPeers ? [{ ca }, own] : [found])
+        checkMaterial(part, paths, verifiesPeers ? ["server", "client"] : ["server"]);
+      return isUnverified ? { ...material, rejectUnauthorized: false } : material;
+    };
+    this.credentials = new WatchedFiles(paths, read, logger);
     this.connections = new OpenConnections(this.credentials);
   }
 

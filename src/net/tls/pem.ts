@@ -8,6 +8,7 @@ import { quoteWord } from "../../lib/shell_quote.ts";
 import { hasCode, readFailure } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
 import { readOnce } from "../../lib/pipes.ts";
+import { childrenOf } from "./der.ts";
 
 /** The blocks of one file in their order, each as PEM with a trailing newline. */
 export interface PemFile {
@@ -23,7 +24,9 @@ const fileBytesMax = 4 * 1024 * 1024;
 export function readPemFile(path: string): PemFile {
   const bytes = bytesOf(path);
   const blocks = blocksIn(path, bytes);
-  const certificates = blocks.filter(({ label }) => certificateLabels.has(label)).map(pemOf);
+  const certificates = blocks
+    .filter(({ label }) => certificateLabels.has(label))
+    .map((block) => pemOf({ ...block, label: "CERTIFICATE" }));
   const keys = blocks.filter(({ label }) => keyLabels.has(label)).map(pemOf);
   if (certificates.length + keys.length > 0) return { path, certificates, keys };
   const [other] = blocks;
@@ -47,8 +50,9 @@ export function splitPem(text: string): readonly string[] {
 
 interface Block {
   readonly label: string;
-  /** Base64 in lines of 64 characters, preceded by the headers of an encrypted key. */
-  readonly lines: readonly string[];
+  readonly base64: string;
+  /** The headers of an encrypted key. */
+  readonly headers?: readonly string[];
 }
 
 const certificateLabels: ReadonlySet<string> = new Set(["CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE"]);
@@ -59,20 +63,22 @@ const keyLabels: ReadonlySet<string> = new Set([
   "ENCRYPTED PRIVATE KEY",
 ]);
 
-function pemOf({ label, lines }: Block): string {
-  const name = certificateLabels.has(label) ? "CERTIFICATE" : label;
-  return [`-----BEGIN ${name}-----`, ...lines, `-----END ${name}-----`, ""].join("\n");
+/** Writes one block, in lines of 64 characters. */
+export function pemOf({ label, base64, headers = [] }: Block): string {
+  const head = headers.length === 0 ? "" : `${headers.join("\n")}\n\n`;
+  return `-----BEGIN ${label}-----\n${head}${base64.replace(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
 }
 
 function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
-  if (isDer(bytes)) return [blockOfDer(bytes)];
+  const derLabel = labelOfDer(Buffer.from(bytes));
+  if (derLabel !== null) return [{ label: derLabel, base64: Buffer.from(bytes).toString("base64") }];
   const decoded = decodeText(bytes);
   if (!decoded.ok) throw tlsError(`Cannot use ${path}: ${decoded.reason}`, { hint: hintFor("", path) });
   const text = decoded.text.trimStart().startsWith("LS0tLS1CRUdJT") // "-----BEGIN" in Base64, as in a Kubernetes secret
     ? Buffer.from(decoded.text, "base64").toString("latin1")
     : decoded.text;
   const found = text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([^]*?)-----END \1-----/g);
-  const blocks = [...found].map(([, label = "", content = ""]) => ({ label, lines: linesOf(content) }));
+  const blocks = [...found].map(([, label = "", content = ""]) => blockOf(label, content));
   const isTruncated = blocks.length === 0 && text.includes("-----BEGIN ");
   if (isTruncated)
     throw tlsError(`Cannot use ${path}: the file is truncated`, {
@@ -81,8 +87,8 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
   return blocks;
 }
 
-/** The lines of a block, without the text around them. */
-function linesOf(content: string): readonly string[] {
+/** A block, without the text around its lines. */
+function blockOf(label: string, content: string): Block {
   const lines = content
     .replaceAll("\\n", "\n")
     .split(/[\r\n]+/)
@@ -92,45 +98,26 @@ function linesOf(content: string): readonly string[] {
     .filter((line) => !line.includes(":"))
     .join("")
     .replace(/\s/g, "");
-  const body = base64.match(/.{1,64}/g) ?? [];
-  return headers.length === 0 ? body : [...headers, "", ...body];
+  return { label, base64, headers };
 }
 
-/** Whether `bytes` are one DER sequence of the declared length. Text that merely begins with "0" is not. */
-function isDer(bytes: Uint8Array): boolean {
-  if (bytes[0] !== tag.sequence) return false;
-  const start = contentOffset(bytes, 0);
-  const digits = bytes.subarray(2, start);
-  const length = start === 2 ? (bytes[1] ?? 0) : digits.reduce((sum, digit) => sum * 256 + digit, 0);
-  return start + length === bytes.length;
-}
+const tag = { octets: 0x04, oid: 0x06, sequence: 0x30 } as const;
 
 /**
- * The first elements identify the type: anything but a certificate begins with an integer or an encryption algorithm.
+ * Null unless `content` is one DER sequence of the declared length. Text that merely begins with "0" is not. The first
+ * elements identify the type: anything but a certificate begins with an integer or an encryption algorithm.
  */
-function blockOfDer(bytes: Uint8Array): Block {
-  const inner = contentOffset(bytes, 0);
-  const base64 = Buffer.from(bytes).toString("base64");
-  const lines = base64.match(/.{1,64}/g) ?? [];
-  return { label: labelOfDer(bytes, inner), lines };
-}
-
-const tag = { integer: 0x02, octets: 0x04, oid: 0x06, sequence: 0x30 } as const;
-
-function labelOfDer(bytes: Uint8Array, inner: number): string {
-  if (bytes[inner] === tag.sequence)
-    return bytes[contentOffset(bytes, inner)] === tag.oid ? "ENCRYPTED PRIVATE KEY" : "CERTIFICATE";
-  if (bytes[inner] === tag.oid) return "PKCS7";
-  const version = bytes[inner + 2];
+function labelOfDer(content: Buffer): string | null {
+  const [outer] = childrenOf({ content });
+  if (outer?.tag !== tag.sequence) return null;
+  if (outer.content.byteOffset + outer.content.length !== content.byteOffset + content.length) return null;
+  const [first, second] = childrenOf(outer);
+  if (first?.tag === tag.sequence) return first.content[0] === tag.oid ? "ENCRYPTED PRIVATE KEY" : "CERTIFICATE";
+  if (first?.tag === tag.oid) return "PKCS7";
+  const version = first?.content[0];
   if (version === 3) return "PKCS12";
-  if (version === 1 && bytes[inner + 3] === tag.octets) return "EC PRIVATE KEY";
-  return bytes[inner + 3] === tag.sequence ? "PRIVATE KEY" : "RSA PRIVATE KEY";
-}
-
-/** The offset of the content of the element at `at`. */
-function contentOffset(bytes: Uint8Array, at: number): number {
-  const length = bytes[at + 1] ?? 0;
-  return at + 2 + (length < 0x80 ? 0 : length & 0x7f);
+  if (version === 1 && second?.tag === tag.octets) return "EC PRIVATE KEY";
+  return second?.tag === tag.sequence ? "PRIVATE KEY" : "RSA PRIVATE KEY";
 }
 
 function describeLabel(label: string): string {

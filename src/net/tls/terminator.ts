@@ -12,7 +12,7 @@ import { reportInternalError } from "../http/failure_boundary.ts";
 import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsMaterial } from "./credentials.ts";
 import { parseCertificate, usagesIn } from "./inspect.ts";
-import { splitPem } from "./pem.ts";
+import { splitPem, pemOf } from "./pem.ts";
 import { applyRestrictions, type TlsRestrictions } from "./restrictions.ts";
 import type { OpenConnections } from "./open_connections.ts";
 import { listenForSockets } from "../http/node_listener.ts";
@@ -142,10 +142,7 @@ const trustedForClients = Buffer.from("300c300a06082b06010505070302", "hex");
 function toTrustAnchor(pem: string): string {
   const { raw } = parseCertificate(pem, "the CA file");
   if (usagesIn(raw)?.includes("client") === false) return pem;
-  const lines = Buffer.concat([raw, trustedForClients])
-    .toString("base64")
-    .replace(/.{1,64}/g, "$&\n");
-  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
+  return pemOf({ label: "TRUSTED CERTIFICATE", base64: Buffer.concat([raw, trustedForClients]).toString("base64") });
 }
 
 function runGuarded(socket: Socket, run: () => void): void {

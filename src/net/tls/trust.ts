@@ -7,6 +7,7 @@ import { delimiter, join } from "node:path";
 import process from "node:process";
 import { orNull } from "../../lib/system_errors.ts";
 import type { ClientMaterial } from "./credentials.ts";
+import { pemOf } from "./pem.ts";
 
 /** The first bundle that exists is used: Debian and Arch, Fedora and RHEL, openSUSE, then Alpine and macOS. */
 const bundles = [
@@ -54,7 +55,7 @@ export function systemCaCertificates(): string | null {
   const keychain = hasKeychain ? (store.getCACertificates?.("system") ?? []) : [];
   const builtIn = certificatesIn(store.getCACertificates?.("default") ?? store.rootCertificates);
   const added = [...certificatesIn([...files.map(textOf), ...keychain])].filter((base64) => !builtIn.has(base64));
-  return [...builtIn, ...added.filter(isCertificate)].map(pemOf).join("");
+  return [...builtIn, ...added.filter(isCertificate)].map((base64) => pemOf({ label: "CERTIFICATE", base64 })).join("");
 }
 
 function filesIn(directory: string): readonly string[] {
@@ -75,12 +76,8 @@ function certificatesIn(texts: readonly string[]): ReadonlySet<string> {
 function isCertificate(base64: string): boolean {
   const { X509Certificate } = process.getBuiltinModule("node:crypto");
   try {
-    return new X509Certificate(pemOf(base64)).raw.length > 0;
+    return new X509Certificate(pemOf({ label: "CERTIFICATE", base64 })).raw.length > 0;
   } catch {
     return false;
   }
-}
-
-function pemOf(base64: string): string {
-  return `-----BEGIN CERTIFICATE-----\n${base64.replace(/.{1,64}/g, "$&\n")}-----END CERTIFICATE-----\n`;
 }

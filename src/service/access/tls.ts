@@ -4,14 +4,7 @@ import { ProaError, type ErrorReason } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
 import type { CaTrust } from "./ca_trust.ts";
-
-/** A certificate that this node uses now. */
-export interface ActiveCertificate {
-  readonly kind: "node" | "authority";
-  readonly name: string;
-  readonly from: Date;
-  readonly until: Date;
-}
+import type { UsedCertificate } from "../../net/tls/node_tls.ts";
 
 export interface ServiceTls {
   readonly listen: Listen;
@@ -24,7 +17,7 @@ export interface ServiceTls {
   readonly checkClient?: ((client: ClientConnection, path: string) => ProaError | null) | undefined;
   /** Set in a cluster with its own CA. */
   readonly trust?: CaTrust | undefined;
-  readonly certificates?: () => readonly ActiveCertificate[];
+  readonly certificates?: () => readonly UsedCertificate[];
 }
 
 /** Tells plain clients that this port also supports TLS. Nodes check it during a migration to TLS. */

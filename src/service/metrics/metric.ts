@@ -2,10 +2,10 @@
 import type { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { NodeMetrics, NodeStatus, ReplicaStatus } from "../../store/groups/mod.ts";
 import type { DataStats, ProcessStats } from "../../runtime/host_statistics.ts";
-import type { ActiveCertificate } from "../access/tls.ts";
 import type { BackupStatus } from "../backup/schedule.ts";
 import type { RequestCounts } from "./request_counts.ts";
 import type { Sample } from "./sample.ts";
+import type { UsedCertificate } from "../../net/tls/node_tls.ts";
 
 /** Everything that the metrics of one scrape are read from. */
 export interface Readings {
@@ -20,7 +20,7 @@ export interface Readings {
   readonly process: ProcessStats | null;
   readonly data: DataStats | null;
   /** Omitted if the node does not use TLS. */
-  readonly certificates?: readonly ActiveCertificate[];
+  readonly certificates?: readonly UsedCertificate[];
 }
 
 /** The readings that do not depend on the kind of state machine. */
