@@ -67,7 +67,6 @@ export async function openClientPorts(
     faultInjection,
     followMember,
     audit,
-    demo: faultInjection?.demo ?? null,
     page: settings.noUi === true ? null : async (request) => (await import("../ui/serve.ts")).servePage(request),
     machine: machineOf(runtime, { directory: data, snapshots: snapshotsDirectory }),
     tls: secure?.service ?? null,

@@ -1,5 +1,5 @@
 /** Network fault injection for a node started with `--allow-faults`. Other nodes do not load this file. */
-import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import type { FaultControl, DemoControl } from "../protocols/rest/cluster/fault_routes.ts";
 import type { PeerLinks } from "../service/routing/peer_links.ts";
 import { faultLine } from "../faults/fault_text.ts";
@@ -12,6 +12,7 @@ import { DemoController } from "../demo/demo_controller.ts";
 import { faultJson, readFaults, ensureSecret } from "../demo/fault_files.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { Transport } from "../transport/mod.ts";
+import { isSameSecret } from "../auth/join_token.ts";
 
 export interface FaultInjection {
   /** The peer transport, wrapped to inject faults. */
@@ -55,7 +56,7 @@ export function withFaultInjection(
     else logger.log("info", "network faults injected", { links: activeFaults });
   };
   reload();
-  const isSecret = (text: string): boolean => timingSafeEqual(digest(text), digest(ensureSecret(directory)));
+  const isSecret = (text: string): boolean => isSameSecret(text, ensureSecret(directory));
   const demoControl = DemoController.of(directory, program);
   return {
     transport: new FaultyTransport(transport, { ...shared, isOrdered: kind === "tcp" }),
@@ -70,9 +71,4 @@ export function withFaultInjection(
         ? null
         : { isSecret, state: () => demoControl.state(), run: (args) => demoControl.run(args) },
   };
-}
-
-/** Digests have equal length, so a comparison leaks nothing about the secret. */
-function digest(text: string): Buffer {
-  return createHash("sha256").update(text).digest();
 }

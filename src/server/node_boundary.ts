@@ -1,5 +1,5 @@
 /** The failure boundary between request code and the node, which call each other on the same stack. */
-import { catchInternalErrors, throwUncaught } from "../net/http/failure_boundary.ts";
+import { catchInternalErrors, throwUncaught, catchErrors, reportRequestError } from "../net/http/failure_boundary.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
 
 type Method = (...args: unknown[]) => unknown;
@@ -43,12 +43,12 @@ export function withFailureBoundary(node: NodeService): NodeService {
   return Object.defineProperties({}, descriptors) as NodeService;
 }
 
-/** The clock as request code sees it. An exception in a timer is an internal error. */
-export function containedClock(clock: Clock): Clock {
+/** A clock whose timers pass their exceptions to `onError`. For request code, they are internal errors. */
+export function containedClock(clock: Clock, onError = reportRequestError): Clock {
   return {
     now: () => clock.now(),
-    at: (deadline, callback) => clock.at(deadline, catchInternalErrors(callback)),
-    defer: (callback) => clock.defer(catchInternalErrors(callback)),
+    at: (deadline, callback) => clock.at(deadline, catchErrors(callback, onError)),
+    defer: (callback) => clock.defer(catchErrors(callback, onError)),
   };
 }
 

@@ -6,12 +6,7 @@ import type { Logger } from "../lib/logger.ts";
 import { ServerResponse } from "../net/http/response.ts";
 import type { ConnectionLimit, ServerRequest, Upgrade } from "../net/http/types.ts";
 import type { NodeService } from "../store/groups/mod.ts";
-import {
-  type FaultControl,
-  type DemoControl,
-  faultHandlers,
-  demoHandlers,
-} from "../protocols/rest/cluster/fault_routes.ts";
+import { faultHandlers, demoHandlers } from "../protocols/rest/cluster/fault_routes.ts";
 import { type Page, wantsPage } from "../protocols/rest/page.ts";
 import { type Route, timeoutOf } from "../protocols/rest/request/exchange.ts";
 import { errorResponse } from "../protocols/rest/request/responses.ts";
@@ -39,7 +34,6 @@ import { RequestCounts } from "../service/metrics/request_counts.ts";
 import { Pipeline } from "../service/pipeline.ts";
 import { BodyReceiver } from "../service/request_bodies.ts";
 import { forwardTargetOf } from "../service/routing/peer_http.ts";
-import type { PeerLinks } from "../service/routing/peer_links.ts";
 import { Router } from "../service/routing/router.ts";
 import { type NamedSpace, ServedSpaces } from "../service/spaces/served_spaces.ts";
 import { Watches } from "../service/watch/watches.ts";
@@ -53,6 +47,7 @@ import { withTimeoutOrNull } from "../service/metrics/timeout.ts";
 import type { Listen } from "../net/http/stream.ts";
 import type { JwtTokens } from "../auth/jwt.ts";
 import { TokenSharing, type TokenStorage } from "../service/access/token_sharing.ts";
+import type { FaultInjection } from "./fault_injection.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;
@@ -67,12 +62,11 @@ export interface ServiceOptions {
   readonly allowedHosts?: readonly string[];
   /** How many more files and connections this process can open. If omitted, connections are not limited. */
   readonly spareDescriptors?: number;
-  /** With fault injection: the handler of fault commands, and the faulty links for requests to other nodes. */
-  readonly faultInjection?: { readonly control: FaultControl; readonly links: PeerLinks } | null;
+  /** With fault injection: the handlers of fault and demo commands, and the faulty links for requests to other nodes. */
+  readonly faultInjection?: Pick<FaultInjection, "control" | "links" | "demo"> | null;
   /** The dashboard that browsers get at `/`; null to serve none. */
   readonly page?: Page | null;
-  /** For a node of a demo: the handler of commands that kill and start nodes. */
-  readonly demo?: DemoControl | null;
+
   /** The audit log for changes and denials. If omitted, nothing is audited. */
   readonly audit?: AuditLog | null;
   /** The source of process and disk metrics. If omitted, those metrics are absent. */
@@ -139,10 +133,10 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   const surveys = new NodeSurveys({ node, clock, access, router });
   const bodies = new BodyReceiver(clock, limits);
   const requests = new RequestCounts();
-  const { page = null, demo = null } = options;
+  const { page = null } = options;
   const allRoutes = routesWith({
     ...(faultInjection && faultHandlers(faultInjection.control)),
-    ...(demo && demoHandlers(demo)),
+    ...(faultInjection?.demo && demoHandlers(faultInjection.demo)),
   });
   const { machine = null, start = null } = options;
   const spaces: ServedSpaces<ServiceContext> = new ServedSpaces({

@@ -1,18 +1,17 @@
 /** Runs the key-value store on the startup sequence. */
-import { randomBytes } from "node:crypto";
+import { randomBytes, randomInt } from "node:crypto";
 import { Node, type NodeConfig } from "../store/groups/mod.ts";
 import type { StartOptions, NodeEnvironment, NodeSettings } from "./settings.ts";
 import { startServer, type NodeParts, type AttachedApplication, type Ports } from "./startup.ts";
 import { ManagedNode, StartAgain } from "./managed/managed_node.ts";
-import { GuardedTransport } from "./health/mod.ts";
+import { GuardedTransport, HealthMonitor } from "./health/mod.ts";
 import { timeOfDay, systemClock } from "../runtime/system_clock.ts";
 import { seededRandom } from "../lib/random.ts";
 import { Store } from "../store/mod.ts";
-import { monitorHealth } from "./monitor_health.ts";
 import { foundAtCurrentLevel } from "./founding.ts";
 import { etcdAddressOf } from "./addresses.ts";
 import { rejectOpenPeerPort } from "./open_peer_port.ts";
-import { lockOutEtcd } from "../storage/mod.ts";
+import { lockOutEtcd, DiskSpace, readQuarantine, writeQuarantine } from "../storage/mod.ts";
 import { openClientPorts } from "./client_ports.ts";
 import { removeNodeFile, writeNodeFile } from "../host/node_file.ts";
 import { rootResetTask } from "./root_reset.ts";
@@ -24,6 +23,7 @@ import { localAddressOf } from "../api/listen_address.ts";
 import { memberOf } from "./member.ts";
 import { drain } from "./drain.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
+import { memoryLimit } from "../runtime/memory_limit.ts";
 
 export interface StoreNode {
   readonly node: Node;
@@ -79,7 +79,23 @@ async function attachStore(
     newMachine: () => new Store(randomBytes(4).readInt32BE()),
   });
   running.defer(() => node.stop());
-  running.defer(monitorHealth(node, settings, { runtime, storage, transport, logger }));
+  // The monitor must exist before the node's first turn.
+  const monitor = new HealthMonitor(node, {
+    transport,
+    logger,
+    clock: systemClock,
+    process: randomInt(2 ** 47),
+    disk: new DiskSpace(data),
+    shrinkLog: (copyBytesMax) => storage.shrink(copyBytesMax),
+    readMemoryLimit: () => (settings.isMemoryLimitDetected === true ? memoryLimit() : settings.memoryLimitBytes),
+    collectGarbage: () => runtime.collectGarbage(),
+    retention: settings.etcdMember?.retention,
+    residentBytes: () => process.memoryUsage.rss(),
+    quarantine: readQuarantine(data, id),
+    saveQuarantine: (quarantine) => writeQuarantine(data, quarantine),
+  });
+  node.health = monitor;
+  running.defer(() => monitor.stop());
   const peers = Promise.withResolvers<PeerApi>();
   running.defer(foundAtCurrentLevel(node, peers.promise));
   if (logger.wantsDebug === true) logEvents(node, logger);

@@ -51,18 +51,30 @@ export function reportInternalError(scope: FailureScope, error: unknown): void {
 export function catchInternalErrors<Args extends unknown[]>(
   callback: (...args: Args) => unknown,
 ): (...args: Args) => void {
+  return catchErrors(callback, reportRequestError);
+}
+
+/** Wraps a callback so that its exception goes to `onError`. */
+export function catchErrors<Args extends unknown[]>(
+  callback: (...args: Args) => unknown,
+  onError: (error: unknown) => void,
+): (...args: Args) => void {
   return (...args) => {
     try {
       callback(...args);
     } catch (error) {
-      reportInternalError("request", error);
+      onError(error);
     }
   };
 }
 
+export function reportRequestError(error: unknown): void {
+  reportInternalError("request", error);
+}
+
 /** Lets request code continue without a caller that awaits it. A rejection is an internal error. */
 export function detach(work: Promise<unknown>): void {
-  work.catch((error: unknown) => reportInternalError("request", error));
+  work.catch(reportRequestError);
 }
 
 /** Throws outside every handler, before the event loop runs any further I/O or timer. */

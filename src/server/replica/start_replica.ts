@@ -7,7 +7,6 @@ import { silentLogger } from "../../lib/logger.ts";
 import { seededRandom } from "../../lib/random.ts";
 import { formatHostPort } from "../../api/server_list.ts";
 import { checkOptionNames, createMachine, MachineNode, messagePack, type StateMachine } from "../../raft_app/mod.ts";
-import type { Clock } from "../../driver/mod.ts";
 import { currentRuntime } from "../../runtime/current.ts";
 import { systemClock, timeOfDay } from "../../runtime/system_clock.ts";
 import { notListed } from "../addresses.ts";
@@ -23,6 +22,8 @@ import { systemPlatform } from "../../runtime/platform.ts";
 import { StateAccess } from "./state_access.ts";
 import { ValueEncoding } from "./value_encoding.ts";
 import { PeerHttp } from "../../service/routing/peer_http.ts";
+import { catchErrors, throwUncaught } from "../../net/http/failure_boundary.ts";
+import { containedClock } from "../node_boundary.ts";
 
 const optionNames = [
   "id",
@@ -91,11 +92,7 @@ function attachMachine(
       // The disk may fail again, and the first error counts.
     }
   };
-  const clock: Clock = {
-    now: systemClock.now,
-    at: (deadline, callback) => systemClock.at(deadline, guarded(callback, fail)),
-    defer: (callback) => systemClock.defer(guarded(callback, fail)),
-  };
+  const clock = containedClock(systemClock, fail);
   const random = seededRandom(randomBytes(4).readUInt32BE());
   const node = new MachineNode(config, {
     machine,
@@ -107,13 +104,14 @@ function attachMachine(
     timeOfDay,
     random,
     logger,
-    ...(options.onApplied && { onApplied: guarded(options.onApplied.bind(options), throwUncaught) }),
-    ...(options.onRestored && { onRestored: guarded(options.onRestored.bind(options), throwUncaught) }),
+    // A listener's exception does not concern the replicated state, so it is reported as that of any event listener.
+    ...(options.onApplied && { onApplied: catchErrors(options.onApplied.bind(options), throwUncaught) }),
+    ...(options.onRestored && { onRestored: catchErrors(options.onRestored.bind(options), throwUncaught) }),
   });
   // The driver runs in callbacks of the clock, and in these two.
   storage.onError = fail;
   const { onPeerDown } = transport;
-  transport.onPeerDown = guarded((peer) => onPeerDown?.(peer), fail);
+  transport.onPeerDown = catchErrors((peer) => onPeerDown?.(peer), fail);
   running.defer(() => node.stop());
   const encoding = new ValueEncoding(node, data, options.exactValues);
   running.defer(() => encoding.stop());
@@ -213,24 +211,4 @@ async function replicaOptionsOf(options: ReplicaOptions): Promise<StartOptions> 
     throw new ProaError("USAGE", `Cannot join ${JSON.stringify(text)}: expected host:port`);
   });
   return { ...settings, limits, join };
-}
-
-function guarded<Args extends readonly unknown[]>(
-  callback: (...args: Args) => void,
-  onError: (error: unknown) => void,
-): (...args: Args) => void {
-  return (...args) => {
-    try {
-      callback(...args);
-    } catch (error) {
-      onError(error);
-    }
-  };
-}
-
-/** A listener's exception does not concern the replicated state, so it is reported as that of any event listener. */
-function throwUncaught(error: unknown): void {
-  queueMicrotask(() => {
-    throw error;
-  });
 }

@@ -11,22 +11,6 @@ import type {
 import type { ReplicaStatus } from "../../driver/mod.ts";
 import type { NodeOptions } from "../node_options.ts";
 
-type SharedOption =
-  | "id"
-  | "servers"
-  | "data"
-  | "existing"
-  | "insecure"
-  | "listen"
-  | "listenService"
-  | "transport"
-  | "clusterKeyFile"
-  | "tls"
-  | "allowedHosts"
-  | "electionTimeoutMs"
-  | "heartbeatMs"
-  | "logger";
-
 /** The command and the result of a state machine. */
 type Signature<Machine> = Machine extends { apply(command: infer Command, context: never): infer Result }
   ? [Command, Result]
@@ -34,7 +18,7 @@ type Signature<Machine> = Machine extends { apply(command: infer Command, contex
 
 export interface ReplicaOptions<Machine = StateMachine>
   extends
-    Pick<NodeOptions, SharedOption>,
+    Omit<NodeOptions, "cluster" | "etcdPort" | "etcdSpace" | "etcd">,
     StateListeners<NoInfer<Signature<Machine>[0]>, NoInfer<Signature<Machine>[1]>> {
   /** Creates the state machine in its initial state. The replica then restores its snapshot and replays its log. */
   readonly machine: () => Machine;

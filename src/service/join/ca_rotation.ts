@@ -29,6 +29,7 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import { invalidRequest } from "../../lib/errors.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { ServiceContext } from "../context.ts";
+import { memberIds } from "../../api/cluster_view.ts";
 
 const action = "rotate the CA";
 /** Keeps the record small. A node that has missed more rotations needs a copy of the CA. */
@@ -146,8 +147,7 @@ function replacementOf(records: Records, next: Authority): readonly RecordChange
 }
 
 function membersToAdopt(node: NodeService): readonly NodeId[] {
-  const { voters, outgoing, learners } = node.status(groupZero).members;
-  return [...new Set([...voters, ...outgoing, ...learners])].filter((id) => !hasAdopted(node.records, id));
+  return memberIds(node.status(groupZero).members).filter((id) => !hasAdopted(node.records, id));
 }
 
 /** Whether member `id` has recorded that it has a certificate of the CA in `records`. */

@@ -18,7 +18,7 @@ export async function createToken(
 ): Promise<JoinToken & StoredToken> {
   const { cert } = requireAuthority(await newestRecords(call));
   const expiresAt = ttlMs === 0 ? null : call.context.platform.wallTime() + ttlMs;
-  const token = { ...(preShared ?? newJoinToken(cert)), expiresAt, clusterId: clusterIdOf(call) };
+  const token = { ...(preShared ?? newJoinToken(cert)), expiresAt, clusterId: call.context.node.clusterId };
   await storeToken(call, token);
   return token;
 }
@@ -64,9 +64,5 @@ export async function checkToken(call: Call, token: JoinToken): Promise<void> {
 }
 
 async function newestTokens(call: Call): Promise<readonly StoredToken[]> {
-  return tokensIn(await newestRecords(call), clusterIdOf(call));
-}
-
-function clusterIdOf({ context }: Call): string {
-  return context.node.clusterId;
+  return tokensIn(await newestRecords(call), call.context.node.clusterId);
 }
