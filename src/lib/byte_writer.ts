@@ -133,6 +133,16 @@ export class ByteWriter {
   }
 }
 
+/** What `write` appends to an empty writer, in a buffer of its own. */
+export function written<Arguments extends readonly unknown[]>(
+  write: (writer: ByteWriter, ...args: Arguments) => void,
+  ...args: Arguments
+): Uint8Array<ArrayBuffer> {
+  const writer = new ByteWriter();
+  write(writer, ...args);
+  return writer.take();
+}
+
 /** Without a `DataView`, as in `ByteReader`. */
 function setWord(bytes: Uint8Array, at: number, word: number): void {
   bytes[at] = word >> 24;

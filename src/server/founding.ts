@@ -12,7 +12,7 @@ import type { Member } from "./member.ts";
 import { writeStateFile } from "../storage/mod.ts";
 import type { Node } from "../store/groups/mod.ts";
 import { groupZero } from "../service/group.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
+import { written } from "../lib/byte_writer.ts";
 import { writeLevel, supportedLevel, featureLevels } from "../wire/mod.ts";
 import { parseHost } from "../lib/hosts.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
@@ -110,9 +110,8 @@ export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => 
   const { log, isVoter } = node.inspect(groupZero);
   if (log.lastIndex > 0 || !isVoter) return () => undefined;
   const propose = (level: number): void => {
-    const writer = new ByteWriter(16);
-    writeLevel(writer, level);
-    node.write(groupZero, { commands: writer.take(), count: 1, stamp: node.rules(groupZero).stamp }, () => undefined);
+    const commands = written(writeLevel, level);
+    node.write(groupZero, { commands, count: 1, stamp: node.rules(groupZero).stamp }, () => undefined);
   };
   const stopping = new AbortController();
   const found = async (): Promise<void> => {

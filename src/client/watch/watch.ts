@@ -1,5 +1,5 @@
 /** Client-side watches: fetches batches of changes from any reachable node, and tracks the position. */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import {
   readChangesResponse,
@@ -131,9 +131,7 @@ async function fetchChanges(
 ): Promise<ChangesResponse> {
   const { router, clock } = dependencies;
   const timeoutMs = isShort ? firstPollMs : pollMs;
-  const writer = new ByteWriter();
-  writeChanges(writer, { ...request, from });
-  const query = writer.take();
+  const query = written(writeChanges, { ...request, from });
   let timeouts = 0;
   for (const attempts = new Attempts(); ;) {
     // A large response on a slow link needs more time than the latency suggests, so the allowance grows with each timeout.

@@ -1,6 +1,6 @@
 /** Builds the commands and queries of the etcd services, and reads their results. */
 import { ByteReader } from "../../lib/byte_reader.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
@@ -26,13 +26,6 @@ const anyKey = Uint8Array.of(0);
 export function done(result: CommandResult): CommandResult {
   if (result.status === "ok") return result;
   throw leaseError("write", result) ?? new ProaError("INTERNAL", `Cannot write: the store returned ${result.status}`);
-}
-
-/** The output of `append`, in a separate buffer. */
-export function written(append: (writer: ByteWriter) => void): Uint8Array {
-  const writer = new ByteWriter();
-  append(writer);
-  return writer.take();
 }
 
 export async function readKey(store: StoreAccess, key: Uint8Array): Promise<GetResponse> {

@@ -1,8 +1,9 @@
 /** Remembers which compaction preceded the latest compaction of each space. As in etcd, a restart forgets this. */
+import { written } from "../../lib/byte_writer.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { readHistoryResponse } from "../../wire/mod.ts";
-import { writeCompactionQuery, written } from "./commands.ts";
+import { writeCompactionQuery } from "./commands.ts";
 
 interface GroupCompactions {
   readonly stop: () => void;

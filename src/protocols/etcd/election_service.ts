@@ -1,8 +1,9 @@
 /** The Election service of etcd. It interoperates with clients that run elections directly on keys. */
+import { written } from "../../lib/byte_writer.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { successor } from "../../lib/key_order.ts";
 import { readTxnResult, writeDelete, writePut, writeTxn } from "../../wire/mod.ts";
-import { done, written } from "./commands.ts";
+import { done } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, statusOfFailure } from "./errors.ts";
 import { keyValueOf, leaseOf, noBytes } from "./key_values.ts";

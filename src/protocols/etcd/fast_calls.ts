@@ -1,8 +1,7 @@
 /** Fast paths for the two most frequent calls, a plain put and a single-key get. They skip decoding into objects. */
-import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { aliasedIdMin, type KeyState, leaseError, readGetResponse, writeGet, writePut } from "../../wire/mod.ts";
-import { written } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { etcdError, statusOfError, statusOfFailure } from "./errors.ts";
 import { keyValueOf, noBytes } from "./key_values.ts";
@@ -168,7 +167,7 @@ function headerPartsOf(
   term: number,
   revisionBytes: number,
 ): { readonly start: Uint8Array; readonly end: Uint8Array } {
-  const end = written((writer) => writeNumber(writer, 0x20, term));
+  const end = written(writeNumber, 0x20, term);
   const start = written((writer) => {
     writer.u8(0x0a);
     writer.u8(ids.length + 1 + revisionBytes + end.length);

@@ -2,6 +2,7 @@
  * One stream of lease renewals. Renewals that arrive while a batch is being committed form the next batch, so throughput
  * does not depend on commit latency. Responses are sent in the order of the requests.
  */
+import { written } from "../../lib/byte_writer.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { TimeSlice } from "../../net/http/time_slice.ts";
 import { ProaError } from "../../lib/errors.ts";
@@ -12,7 +13,7 @@ import { leaseOf } from "./key_values.ts";
 import { keepAuthenticated } from "./permission.ts";
 import type { Id, MessageOf } from "./proto/schema.ts";
 import { sendEncoded, type Sink, type StreamReceiver } from "./rpc.ts";
-import { done, written } from "./commands.ts";
+import { done } from "./commands.ts";
 import { writeMessage, writeVarint } from "./proto/binary.ts";
 import { LeaseKeepAliveResponse } from "./proto/cluster_messages.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
@@ -87,7 +88,7 @@ export class KeepAliveStream implements StreamReceiver<{ readonly ID: Id }> {
   private async processBatch(requested: readonly Id[]): Promise<void> {
     const { context } = this;
     // Taken first, so that a lease is never reported alive at a revision after its revocation.
-    const header = written((writer) => writeMessage(writer, LeaseKeepAliveResponse, { header: headerOf(context) }));
+    const header = written(writeMessage, LeaseKeepAliveResponse, { header: headerOf(context) });
     const ttls = new Map<Id, number>();
     for (let start = 0; start < requested.length && !this.isClosed; start += batchMax) {
       const batch = requested.slice(start, start + batchMax);

@@ -1,5 +1,5 @@
 /** The KV service of etcd: one key, a range, or a transaction. */
-import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import { compactHistory } from "../../service/keys/compaction.ts";
 import { mapInSlices } from "../../service/slices.ts";
 import {
@@ -12,7 +12,7 @@ import {
   writeRange,
   writeTxnQuery,
 } from "../../wire/mod.ts";
-import { compactedRevision, done, newestRevision, readKey, runAtomically, written } from "./commands.ts";
+import { compactedRevision, done, newestRevision, readKey, runAtomically } from "./commands.ts";
 import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { fastPut, fastRange } from "./fast_calls.ts";
@@ -116,11 +116,7 @@ async function putKey(context: EtcdContext, request: PutRequest): Promise<PutOut
   if (!request.prev_kv)
     return { revision: done(await store.run((writer) => writePut(writer, put))).revision, previous: null };
   const { revision, responses } = await runAtomically(store, [
-    (branch) =>
-      writeTxnQuery(
-        branch,
-        written((writer) => writeGet(writer, key)),
-      ),
+    (branch) => writeTxnQuery(branch, written(writeGet, key)),
     (branch) => writePut(branch, put),
   ]);
   const previous = responses[0] === undefined ? null : readGetResponse(responses[0]).state;
@@ -164,7 +160,7 @@ export async function deleteKeys(
     const { revision, changed } = done(await store.run(remove));
     return { revision, deleted: changed, previous: [] };
   }
-  const query = written((writer) => writeRange(writer, { ...range, limit: null, keysOnly: false }));
+  const query = written(writeRange, { ...range, limit: null, keysOnly: false });
   const { revision, responses, deleted } = await runAtomically(store, [
     (branch) => writeTxnQuery(branch, query),
     remove,

@@ -2,6 +2,7 @@
  * The queue behind locks and elections, as etcd's client libraries implement it. Each contender has a key under a
  * common prefix, attached to its lease, and the oldest key is the holder.
  */
+import { written } from "../../lib/byte_writer.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ProaError } from "../../lib/errors.ts";
@@ -20,7 +21,7 @@ import {
   writeTxnQuery,
 } from "../../wire/mod.ts";
 import type { KeyRange } from "../../wire/mod.ts";
-import { done, written } from "./commands.ts";
+import { done } from "./commands.ts";
 import type { EtcdContext } from "./context.ts";
 import { EtcdError, statusOfError } from "./errors.ts";
 import { ensurePermitted } from "./key_permissions.ts";
@@ -114,15 +115,8 @@ export async function enqueue(
   await ensurePermitted(context, permissionsToContend(name, entry.lease));
   const lease = entry.lease === 0 ? (await grant(context, { TTL: ttl, ID: 0 })).ID : entry.lease;
   const key = keyIn(name, lease.toString(16));
-  const then = written((writer) =>
-    writePut(writer, { key, value: entry.value, lease: leaseOf(lease), ifRevision: null }),
-  );
-  const otherwise = written((writer) =>
-    writeTxnQuery(
-      writer,
-      written((query) => writeGet(query, key)),
-    ),
-  );
+  const then = written(writePut, { key, value: entry.value, lease: leaseOf(lease), ifRevision: null });
+  const otherwise = written((writer) => writeTxnQuery(writer, written(writeGet, key)));
   const compare = [{ key, target: "create_revision", relation: "=", operand: 0 }] as const;
   const result = done(await store.run((writer) => writeTxn(writer, { compare, then, else: otherwise })));
   const [found] = readTxnResult(result.body ?? noBytes).operations;

@@ -1,6 +1,7 @@
 /**
  * Describes each call of the API once, and serves it over gRPC. The JSON gateway serves the same calls over HTTP/1.1.
  */
+import { written } from "../../lib/byte_writer.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import {
   type CallHead,
@@ -18,7 +19,6 @@ import { etcdError, statusOfError } from "./errors.ts";
 import { decodeMessage, writeMessage } from "./proto/binary.ts";
 import { encodeInSlices } from "./proto/large_messages.ts";
 import type { Fields, MessageOf, MessageType } from "./proto/schema.ts";
-import { written } from "./commands.ts";
 import { fieldsMaxOf } from "./request_size.ts";
 
 /** The properties of a call besides its messages. */

@@ -1,7 +1,7 @@
 /** Responds to a gRPC range in key order from the local replica. The response is never in memory as a whole. */
+import { written } from "../../lib/byte_writer.ts";
 import type { MessageSource } from "../../net/http2/mod.ts";
 import type { RangeCursor } from "../../store/groups/mod.ts";
-import { written } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { rangeOf } from "./key_values.ts";
 import { etcdLeaseId } from "./lease_ids.ts";
@@ -23,8 +23,8 @@ export async function streamRange(context: EtcdContext, request: RangeRequest): 
   // The count passes the request pipeline, which authorizes and audits the range and waits for the read index.
   const { revision, count } = await readRange(context.store, { ...request, count_only: true });
   const limit = request.limit > 0 ? request.limit : Infinity;
-  const head = written((writer) => writeMessage(writer, RangeResponse, { header: headerOf(context, revision) }));
-  const tail = written((writer) => writeMessage(writer, RangeResponse, { more: count > limit, count }));
+  const head = written(writeMessage, RangeResponse, { header: headerOf(context, revision) });
+  const tail = written(writeMessage, RangeResponse, { more: count > limit, count });
   const range = { ...rangeOf(request.key, request.range_end), revision: request.revision || revision, limit };
   const cursor = node.hosts(group) ? node.openRange(group, range) : null;
   if (cursor === null) return null;

@@ -1,6 +1,6 @@
 /** One branch of a transaction: converts its operations for the store, and builds the responses from the results. */
 import { ByteReader } from "../../lib/byte_reader.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { ByteWriter, written } from "../../lib/byte_writer.ts";
 import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
 import { RangeIndex } from "../../service/watch/range_index.ts";
 import type { KeyRange, TxnOperationResult } from "../../wire/mod.ts";
@@ -13,7 +13,6 @@ import {
   writeRange,
   writeTxnQuery,
 } from "../../wire/mod.ts";
-import { written } from "./commands.ts";
 import { etcdError } from "./errors.ts";
 import { keyValueOf, leaseOf, rangeOf, textOf } from "./key_values.ts";
 import type { KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp } from "./proto/kv_messages.ts";
@@ -125,10 +124,7 @@ export class TxnPlan {
     const range = this.queriedRange(operation);
     if (range !== null) {
       const keysOnly = operation.request_range?.count_only === true;
-      writeTxnQuery(
-        branch,
-        written((writer) => writeRange(writer, { ...range, limit: pageSize(this.rangeKeysMax), keysOnly })),
-      );
+      writeTxnQuery(branch, written(writeRange, { ...range, limit: pageSize(this.rangeKeysMax), keysOnly }));
       this.count++;
     }
     if (put !== null) this.addPut(put);

@@ -1,7 +1,6 @@
 /** Encodes each event once for all watches, and sends the events of one stream as fast as its client reads them. */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { ByteWriter, written } from "../../lib/byte_writer.ts";
 import type { Change } from "../../wire/mod.ts";
-import { written } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { keyValueOf } from "./key_values.ts";
 import { etcdLeaseId } from "./lease_ids.ts";
@@ -138,7 +137,7 @@ export class WatchOutbox {
   private headerAt(revision: number): Uint8Array {
     if (this.header?.revision !== revision) {
       const header = headerOf(this.context, revision);
-      this.header = { revision, bytes: written((writer) => writeMessage(writer, WatchResponse, { header })) };
+      this.header = { revision, bytes: written(writeMessage, WatchResponse, { header }) };
     }
     return this.header.bytes;
   }

@@ -9,7 +9,7 @@
  * - A linearizable request needs a policy that the leader of `default` confirmed within {@link policyLeaseMs}. A change
  *   that takes a permission away is acknowledged only after that time.
  */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import type { Clock, NodeService, PolicyFloor } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
@@ -25,11 +25,12 @@ export const policyLeaseMs = 200;
 const leaderlessMsMax = 1000;
 
 /** A query for an empty range. It needs no permission, and is as fresh as any other read. */
-export const emptyQuery = ((): Uint8Array => {
-  const writer = new ByteWriter();
-  writeRange(writer, { start: Uint8Array.of(0), end: Uint8Array.of(0), limit: 1, keysOnly: true });
-  return writer.take();
-})();
+export const emptyQuery = written(writeRange, {
+  start: Uint8Array.of(0),
+  end: Uint8Array.of(0),
+  limit: 1,
+  keysOnly: true,
+});
 
 export interface FreshnessOptions {
   readonly node: NodeService;

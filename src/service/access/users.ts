@@ -1,7 +1,7 @@
 /** The operations on users, roles and authentication. Passwords leave this module only as digests. */
 import { passwordLengthMax, scryptHasher } from "../../auth/passwords.ts";
 import { rootRole, type Rules, type User } from "../../auth/rules.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { ByteWriter, written } from "../../lib/byte_writer.ts";
 import { decodeStart } from "../../lib/codec.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import {
@@ -80,10 +80,9 @@ export const signIn = operation<
 });
 
 async function change(call: Call, changes: readonly RulesChange[]): Promise<CommandResult> {
-  const writer = new ByteWriter();
-  writeRules(writer, changes);
+  const body = written(writeRules, changes);
   await agreeOnLevel(call, featureLevels.users);
-  const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
+  const batch = { kind: "write", consistency: "linearizable", count: 1, body } as const;
   return submit(call, batch, (reader) => {
     const result = readResult(reader);
     if (result.status === "rulesRefused") throw policyChangeError(decodeStart(rulesRejection, result.body));

@@ -2,7 +2,7 @@
  * Raises the feature level, after which the log may hold entries that older builds cannot read. The level rises only
  * when a request needs it and every member supports it, so nodes can be rolled back until then.
  */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { supportedLevel, readResult, writeLevel } from "../../wire/mod.ts";
 import { ownCaller } from "../access/access.ts";
@@ -48,9 +48,7 @@ const raiseLevel = operation<number, unknown>({
   async run(call, level) {
     requireLeader(call);
     await rejectOldMembers(call, level);
-    const writer = new ByteWriter(16);
-    writeLevel(writer, level);
-    await submitHere(call, writer.peek(), readResult);
+    await submitHere(call, written(writeLevel, level), readResult);
   },
 });
 

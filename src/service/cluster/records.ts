@@ -1,5 +1,5 @@
 /** Reads and writes cluster records from any node. A change needs the role root. */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { proa, ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { featureLevels, readResult, type RecordChange, writeRecordChanges } from "../../wire/mod.ts";
@@ -14,10 +14,9 @@ export async function newestRecords(call: Call): Promise<NodeService["records"]>
 
 /** Applies `changes` atomically. Returns false if a condition fails. Throws TOO_LARGE if the records are full. */
 export async function changeRecords(call: Call, changes: readonly RecordChange[]): Promise<boolean> {
-  const writer = new ByteWriter();
-  writeRecordChanges(writer, changes);
+  const body = written(writeRecordChanges, changes);
   await agreeOnLevel(call, featureLevels.records);
-  const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
+  const batch = { kind: "write", consistency: "linearizable", count: 1, body } as const;
   const { status } = await submit(inDefaultSpace(call), batch, readResult);
   if (status === "ok") return true;
   if ((await newestRecords(call)).after(changes) !== "full") return false;

@@ -1,5 +1,5 @@
 /** Reads and changes the replicated settings of a space. */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { readResult, readSettingsResponse, type Settings, writeSet, writeSettingsQuery } from "../../wire/mod.ts";
 import { type Call, query, submit } from "../call.ts";
 import { operation } from "../operation.ts";
@@ -22,8 +22,7 @@ export const changeSettings = operation<Partial<Settings>>({
       ...storedSettings(settings),
     };
     if (turnsOff && Object.keys(changes).length === 0) return;
-    const writer = new ByteWriter();
-    writeSet(writer, changes);
-    await submit(call, { kind: "write", consistency: "linearizable", count: 1, body: writer.peek() }, readResult);
+    const body = written(writeSet, changes);
+    await submit(call, { kind: "write", consistency: "linearizable", count: 1, body }, readResult);
   },
 });

@@ -1,5 +1,5 @@
 /** Compacts the history on request. Only the leader knows whether a revision exists yet. */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { readHistoryResponse, readResult, writeCompact, writeHistory, featureLevels } from "../../wire/mod.ts";
 import { type Call, awaitApplied, submit, submitHere } from "../call.ts";
@@ -33,16 +33,14 @@ async function compact(call: Call, target: number): Promise<number> {
     throw new ProaError("COMPACTED", `Cannot compact at revision ${target}: it is already compacted`, {
       revision: compactedRevision,
     });
-  const writer = new ByteWriter(16);
-  writeCompact(writer, { revision: target, retain: call.context.node.view(groupZero).level >= featureLevels.etcd });
-  await submitHere(call, writer.peek(), readResult);
+  const retain = call.context.node.view(groupZero).level >= featureLevels.etcd;
+  await submitHere(call, written(writeCompact, { revision: target, retain }), readResult);
   return revision;
 }
 
 async function revisionBounds(call: Call): Promise<{ readonly revision: number; readonly compactedRevision: number }> {
-  const writer = new ByteWriter(32);
-  writeHistory(writer, { key: Uint8Array.of(0), below: null, limit: 1 });
-  return submit(call, { kind: "read", consistency: "stale", count: 1, body: writer.peek() }, (reader) => {
+  const body = written(writeHistory, { key: Uint8Array.of(0), below: null, limit: 1 });
+  return submit(call, { kind: "read", consistency: "stale", count: 1, body }, (reader) => {
     const { revision, compactedRevision } = readHistoryResponse(reader);
     return { revision, compactedRevision };
   });

@@ -1,7 +1,7 @@
 /** Puts or deletes one key under a condition on its revision, as a single command if possible and else as a transaction. */
 import { assert } from "../../lib/assert.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { ByteWriter, written } from "../../lib/byte_writer.ts";
 import { invalidRequest, type ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
@@ -85,11 +85,7 @@ function comparisonsOf(
 
 /** The query that returns the key's current revision when the condition fails. */
 function revisionQuery(key: Uint8Array): Uint8Array {
-  const query = new ByteWriter();
-  writeGet(query, key);
-  const branch = new ByteWriter();
-  writeTxnQuery(branch, query.peek());
-  return branch.take();
+  return written(writeTxnQuery, written(writeGet, key));
 }
 
 /** Converts the transaction's result to the result of the equivalent single command. */

@@ -1,6 +1,6 @@
 /** The operations on keys. */
 import { assert } from "../../lib/assert.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import type { Index } from "../../raft/mod.ts";
 import {
@@ -68,9 +68,7 @@ export function listVersions(call: Call, history: Read<HistoryQuery>): Promise<P
 }
 
 export function deleteKeys(call: Call, range: KeyRange): Promise<CommandResult> {
-  const writer = new ByteWriter();
-  writeDeleteRange(writer, range);
-  return submitCommand(call, writer.peek());
+  return submitCommand(call, written(writeDeleteRange, range));
 }
 
 /** Resolves with the revision and the encoded results of the branch that ran. */
@@ -78,9 +76,7 @@ export async function runTransaction(
   call: Call,
   txn: Txn,
 ): Promise<{ readonly revision: number; readonly body: Uint8Array }> {
-  const writer = new ByteWriter();
-  writeTxn(writer, txn);
-  const result = await submitCommand(call, writer.peek());
+  const result = await submitCommand(call, written(writeTxn, txn));
   const error = leaseError("run the transaction", result);
   if (error !== null) throw error;
   assert(result.body !== undefined, "the result of a transaction has no body");

@@ -1,5 +1,5 @@
 /** The operations on leases. Each `encode` callback gets views of the response, and must copy the bytes that it keeps. */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import {
   type CommandResult,
   type LeaseResponse,
@@ -18,9 +18,7 @@ import { submitCommand } from "./command.ts";
 
 /** Grants, renews or revokes a lease. `action` completes "Cannot …" in error messages. */
 export async function changeLease(call: Call, action: string, command: LeaseCommand): Promise<CommandResult> {
-  const writer = new ByteWriter();
-  writeLease(writer, command);
-  const result = await submitCommand(call, writer.peek());
+  const result = await submitCommand(call, written(writeLease, command));
   const error = leaseError(action, result);
   if (error === null) return result;
   if (error.code !== "FORBIDDEN" || !("id" in command)) throw error;

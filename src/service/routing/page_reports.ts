@@ -2,7 +2,7 @@
  * Reports to the leader which revisions clients of this node list page by page, so that they are not compacted meanwhile. A
  * report is a small read at that revision, as any client may send it.
  */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import { writeRange } from "../../wire/mod.ts";
@@ -65,9 +65,8 @@ export class PageReports {
       // Also ends a loop of two nodes that each consider the other the leader.
       if (now - (reported.get(revision) ?? -Infinity) < intervalMs) return;
       reported.set(revision, now);
-      const writer = new ByteWriter();
-      writeRange(writer, { start: new Uint8Array(0), end: null, limit: 1, keysOnly: true, revision });
-      const read = { kind: "read", consistency: "stale", count: 1, body: writer.take() } as const;
+      const body = written(writeRange, { start: new Uint8Array(0), end: null, limit: 1, keysOnly: true, revision });
+      const read = { kind: "read", consistency: "stale", count: 1, body } as const;
       const token = access.delegationTokenOf(ownCaller);
       const report = { ...read, group, hops: 1, timeoutMs, ...(token !== null && { proof: token }) };
       this.connections.forward(leader, report, ({ kind }) => {

@@ -1,5 +1,5 @@
 /** Reads and changes the directory of spaces, on any node, for authorized clients. */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { decodeStart } from "../../lib/codec.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { isSpaceName, spaceNameError } from "../../lib/space_name.ts";
@@ -128,9 +128,8 @@ const writeDirectory = operation<{ readonly name: string; readonly what: SpaceCh
   need: "root",
   audit: ({ name, what }) => spacesEvent(name, what),
   run(call, { name, what }) {
-    const writer = new ByteWriter();
-    writeSpaceChange(writer, what);
-    return submit(call, { kind: "write", consistency: "linearizable", count: 1, body: writer.take() }, (response) => {
+    const body = written(writeSpaceChange, what);
+    return submit(call, { kind: "write", consistency: "linearizable", count: 1, body }, (response) => {
       const result = readResult(response);
       if (result.status === "spaceRefused") throw spaceChangeError(result, name, what.kind);
       return { ...result, body: result.body?.slice() };

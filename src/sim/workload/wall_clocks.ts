@@ -1,5 +1,5 @@
 /** Makes the leaders of a run record times, from wall clocks that are skewed and jump in both directions. */
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { featureLevels, writeLevel } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
@@ -16,9 +16,8 @@ export function startWallClocks(cluster: Cluster, isOver: () => boolean): void {
     cluster.leader?.request(
       (node, onResponse) => {
         if (node.view(0).level >= featureLevels.time) return onResponse();
-        const writer = new ByteWriter(16);
-        writeLevel(writer, featureLevels.time);
-        node.write(0, { commands: writer.take(), count: 1, stamp: node.rules(0).stamp }, onResponse);
+        const commands = written(writeLevel, featureLevels.time);
+        node.write(0, { commands, count: 1, stamp: node.rules(0).stamp }, onResponse);
       },
       () => undefined,
     );

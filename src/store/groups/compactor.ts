@@ -11,7 +11,7 @@
  * The compactor has no timer and reads no monotonic clock, so it is deterministic in the simulator.
  */
 import type { Propose } from "../../driver/mod.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { featureLevels, secondOf, writeCompact } from "../../wire/mod.ts";
@@ -105,9 +105,8 @@ export class Compactor {
     const revision = Math.max(due ?? 0, targets.alarm, targets.retention);
     if (revision <= store.compactedRevision) return;
     this.isInFlight = true;
-    const command = new ByteWriter(16);
-    writeCompact(command, { revision, retain: store.level >= featureLevels.etcd });
-    this.ports.propose({ commands: command.take(), count: 1 }, () => (this.isInFlight = false));
+    const commands = written(writeCompact, { revision, retain: store.level >= featureLevels.etcd });
+    this.ports.propose({ commands, count: 1 }, () => (this.isInFlight = false));
   }
 
   /**

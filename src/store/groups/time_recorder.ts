@@ -5,7 +5,7 @@
  * compares the wall clock with the monotonic clock, and then leaves at least one revision without a time.
  */
 import type { Propose } from "../../driver/mod.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import { written } from "../../lib/byte_writer.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { clockSkewSecondsMax, secondOf, writeTime } from "../../wire/mod.ts";
 import type { KeyValueStore } from "../mod.ts";
@@ -58,9 +58,7 @@ export class TimeRecorder {
     }
     if (second === this.proposedSecond) return;
     this.proposedSecond = second;
-    const command = new ByteWriter(16);
-    writeTime(command, second);
-    propose({ commands: command.take(), count: 1, stamp }, (outcome) => {
+    propose({ commands: written(writeTime, second), count: 1, stamp }, (outcome) => {
       if (outcome.kind !== "applied") this.reset();
     });
   }
