@@ -13,6 +13,7 @@ import {
   type KeyRange,
   type Query,
   QueryCursor,
+  someCommand,
   wrappedCommand,
 } from "../wire/mod.ts";
 import type { Rights } from "./rights.ts";
@@ -115,14 +116,13 @@ export function missingForQuery(query: Query, rights: Rights): MissingPermission
 
 /** Whether commands renew or revoke leases. The affected keys are known only at apply time. */
 export function touchesLeases(commands: Uint8Array): boolean {
-  if (areSingleKeyCommands(commands)) return false;
-  for (const cursor = new CommandCursor(commands); cursor.next();) {
-    if (cursor.kind === "once" && touchesLeases(decodeOnce(cursor.body()).commands)) return true;
-    if (cursor.kind !== "lease") continue;
-    const command = decodeLease(cursor.body());
-    if (command.kind === "revoke" || (command.kind === "renew" && !isFingerprintLeaseId(command.id))) return true;
-  }
-  return false;
+  return !areSingleKeyCommands(commands) && someCommand(commands, touchesLease);
+}
+
+function touchesLease(cursor: CommandCursor): boolean {
+  if (cursor.kind !== "lease") return false;
+  const command = decodeLease(cursor.body());
+  return command.kind === "revoke" || (command.kind === "renew" && !isFingerprintLeaseId(command.id));
 }
 
 function copyRange({ start, end }: KeyRange): KeyRange {

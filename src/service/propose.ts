@@ -6,11 +6,10 @@ import { type Clock, mayScan, type NodeService, type WriteOutcome, type WriteChe
 import {
   areSingleKeyCommands,
   checkEntrySize,
-  CommandCursor,
-  decodeOnce,
   decodeRules,
   payloadHeaderBytesMax,
   scanCostMax,
+  someCommand,
   unsupportedPayloadReason,
   type Right,
   type RulesChange,
@@ -89,12 +88,10 @@ export class Proposer {
 }
 
 function mayRevoke(commands: Uint8Array, before: Rules): boolean {
-  for (const cursor = new CommandCursor(commands); cursor.next();) {
-    if (cursor.kind === "once" && mayRevoke(decodeOnce(cursor.body()).commands, before)) return true;
-    if (cursor.kind === "rules" && decodeRules(cursor.body()).some((change) => !onlyGrants(change, before)))
-      return true;
-  }
-  return false;
+  return someCommand(
+    commands,
+    (command) => command.kind === "rules" && decodeRules(command.body()).some((change) => !onlyGrants(change, before)),
+  );
 }
 
 function onlyGrants(change: RulesChange, before: Rules): boolean {

@@ -18,6 +18,7 @@ import {
   readStoredResponse,
   readTxnResult,
   type RequestOrigin,
+  someCommand,
   writeLegacyFingerprint,
   writeResult,
 } from "../wire/mod.ts";
@@ -118,11 +119,9 @@ function containsReads(results: Uint8Array): boolean {
 }
 
 function readsKeys(commands: Uint8Array): boolean {
-  for (const cursor = new CommandCursor(commands); cursor.next();) {
-    if (cursor.kind === "query" || (cursor.kind === "once" && readsKeys(decodeOnce(cursor.body()).commands)))
-      return true;
-    const txn = cursor.kind === "txn" ? decodeTxn(cursor.body()) : null;
-    if (txn !== null && (readsKeys(txn.then) || readsKeys(txn.else))) return true;
-  }
-  return false;
+  return someCommand(commands, (command) => {
+    if (command.kind !== "txn") return command.kind === "query";
+    const txn = decodeTxn(command.body());
+    return readsKeys(txn.then) || readsKeys(txn.else);
+  });
 }

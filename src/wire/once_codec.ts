@@ -9,7 +9,7 @@
 import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, ProaError } from "../lib/errors.ts";
-import { beginBodyCommand, endBodyCommand } from "./command_codec.ts";
+import { beginBodyCommand, CommandCursor, endBodyCommand } from "./command_codec.ts";
 import { commandTable } from "./command_table.ts";
 
 /** Identifies a request. Different requests must have different ids. */
@@ -78,6 +78,14 @@ export function decodeOnce(body: Uint8Array): OnceRequest {
   const seq = reader.u53();
   const origin = (first & flagOrigin) === 0 ? undefined : { fingerprint: reader.u53(), owner: reader.u53() };
   return { session, born, seq, origin, commands: reader.bytes(reader.remaining) };
+}
+
+/** Whether `matches` holds for one of these valid commands, including those inside requests with an id. */
+export function someCommand(commands: Uint8Array, matches: (command: CommandCursor) => boolean): boolean {
+  for (const cursor = new CommandCursor(commands); cursor.next();)
+    if (cursor.kind === "once" ? someCommand(decodeOnce(cursor.body()).commands, matches) : matches(cursor))
+      return true;
+  return false;
 }
 
 /** `1042-k3J9x.7`: born, session and number; the number 1 is left out. */

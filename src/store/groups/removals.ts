@@ -7,7 +7,7 @@
  */
 import { membersOf, type NodeId } from "../../raft/mod.ts";
 import type { Clock, HostedGroup, MembershipOutcome, MembershipRequest } from "../../driver/mod.ts";
-import { CommandCursor, type Space } from "../../wire/mod.ts";
+import { someCommand, type Space } from "../../wire/mod.ts";
 import type { SpaceVoters } from "./space_reconciler.ts";
 import type { StoreMachine } from "./store_machine.ts";
 
@@ -58,9 +58,7 @@ export class NodeRemover {
 
   /** Sees every write to `default`: a change of the directory invalidates the checks in progress. */
   onWrite(commands: Uint8Array): void {
-    if (this.activeChecks.size === 0) return;
-    for (const cursor = new CommandCursor(commands); cursor.next();)
-      if (cursor.kind === "space") this.directoryWrites++;
+    if (this.activeChecks.size > 0 && someCommand(commands, ({ kind }) => kind === "space")) this.directoryWrites++;
   }
 
   /** Takes the next step of a change of the cluster's members. */

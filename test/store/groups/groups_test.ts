@@ -1,9 +1,9 @@
 /** Multiple groups on the same nodes: creation, membership and removal follow the space directory. */
 import { describe, expect, test } from "bun:test";
-import { ByteWriter } from "../../../src/lib/byte_writer.ts";
+import { ByteWriter, written } from "../../../src/lib/byte_writer.ts";
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../../src/store/groups/mod.ts";
 import type { GroupId, NodeId } from "../../../src/raft/mod.ts";
-import { featureLevels, type SpaceChange, writeLevel, writeSpaceChange } from "../../../src/wire/mod.ts";
+import { featureLevels, type SpaceChange, writeLevel, writeOnce, writeSpaceChange } from "../../../src/wire/mod.ts";
 import { serverOf, TestCluster, textOf } from "./cluster.ts";
 
 class SpacesCluster extends TestCluster {
@@ -342,20 +342,21 @@ describe("node removal (rule G5)", () => {
     expect(steps).toEqual(["check", "refused"]);
   });
 
-  test("must be retried if a space is created during the safety check", () => {
-    const cluster = new SpacesCluster({ nodes: 3 });
-    const { id } = cluster.follower();
-    cluster.putIn(cluster.create("all"), "key", "value");
-    expect(cluster.removeNode(id)?.kind).toBe("demoted");
-    cluster.advance(3000);
-    const change = { kind: "create", name: "late", founders: [id], voters: [id], quotaBytes: 0 } as const;
-    const writer = new ByteWriter();
-    writeSpaceChange(writer, change);
-    const outcome = cluster.removeNode(id, () => {
-      cluster.leader().write(0, { commands: writer.take(), count: 1 }, () => undefined);
+  for (const hasId of [false, true])
+    test(`must be retried if a space is created during the safety check, ${hasId ? "with" : "without"} a request id`, () => {
+      const cluster = new SpacesCluster({ nodes: 3 });
+      const { id } = cluster.follower();
+      cluster.putIn(cluster.create("all"), "key", "value");
+      expect(cluster.removeNode(id)?.kind).toBe("demoted");
+      cluster.advance(3000);
+      const change = { kind: "create", name: "late", founders: [id], voters: [id], quotaBytes: 0 } as const;
+      const create = written(writeSpaceChange, change);
+      const commands = hasId ? written(writeOnce, { born: 0, session: "s", seq: 1, commands: create }) : create;
+      const outcome = cluster.removeNode(id, () => {
+        cluster.leader().write(0, { commands, count: 1 }, () => undefined);
+      });
+      expect(outcome).toMatchObject({ kind: "refused", reason: "changing" });
     });
-    expect(outcome).toMatchObject({ kind: "refused", reason: "changing" });
-  });
 });
 
 test("a space leader makes no membership change while the default space is unavailable (rule G4)", () => {
