@@ -1,6 +1,7 @@
 /** Parses and runs one command line, and ends the process with its exit status. */
 import { commands } from "./commands/index.ts";
-import { version } from "./commands/version.ts";
+import { runCommand } from "./commands/implementations.ts";
+import { printVersion } from "./commands/version.ts";
 import { createContext, type Environment } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
 import { globalsInContext, usesContext } from "./client/contexts.ts";
@@ -92,7 +93,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
           ? await (await import("./client/sign_in.ts")).signIn(context, command.path)
           : undefined;
         if (!isNode && authorization !== undefined) setProcessAuthorization(authorization);
-        return await command.run(input, { ...context, authorization });
+        return await runCommand(command, input, { ...context, authorization });
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
         const { explain } = await import("./client/error_hints.ts");
@@ -101,8 +102,8 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       }
     }
     case "version":
-      return version.run(
-        { args: {}, options: {} },
+      return printVersion(
+        {},
         createContext({ ...processContext, commands, globals: resolveGlobals(invocation.globals, processContext.env) }),
       );
     case "help":

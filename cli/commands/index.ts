@@ -1,5 +1,5 @@
 /** The table of all commands, in the order of the help pages. Loading it must stay cheap: it is loaded for every command. */
-import type { Command } from "../parser/command.ts";
+import type { Input } from "../parser/command.ts";
 import { authCommands } from "./auth/commands.ts";
 import { backupCommands } from "./backup/commands.ts";
 import { benchCommands } from "./bench/commands.ts";
@@ -32,7 +32,7 @@ import { userCommands } from "./user/commands.ts";
 import { version } from "./version.ts";
 import { waitCommands } from "./wait/commands.ts";
 
-export const commands: readonly Command[] = [
+export const commands = [
   ...kvCommands,
   ...kvStreamCommands,
   ...leaseCommands,
@@ -64,4 +64,19 @@ export const commands: readonly Command[] = [
   ...completionCommands,
   ...manCommands,
   version,
-];
+] as const;
+
+type CommandsByName = { readonly [C in (typeof commands)[number] as NameOf<C["path"]>]: C };
+type NameOf<Path> = Path extends readonly [infer Group extends string, infer Subcommand extends string]
+  ? `${Group} ${Subcommand}`
+  : Path extends readonly [infer Name extends string]
+    ? Name
+    : never;
+
+/** The words of a command after `proa`, such as `kv put`. */
+export type CommandName = keyof CommandsByName;
+
+/** The parsed arguments and options of a command. Durations are in milliseconds, and sizes in bytes. */
+export type RequestOf<Name extends CommandName> = Omit<InputOf<Name>["args"], keyof InputOf<Name>["options"]> &
+  InputOf<Name>["options"];
+type InputOf<Name extends CommandName> = Input<CommandsByName[Name]["args"], CommandsByName[Name]["options"]>;

@@ -1,4 +1,5 @@
 /** `proa version`. */
+import type { Context } from "../context.ts";
 import { command } from "../parser/command.ts";
 import { productVersion } from "../version.ts";
 
@@ -11,13 +12,14 @@ export const version = command({
     { command: "proa version", description: "for a bug report" },
     { command: "proa version --json", description: "for a script" },
   ],
-  run: async (_input, { runtime, output }) => {
-    const info = {
-      version: productVersion,
-      runtime: runtime.name,
-      runtime_version: runtime.version,
-      platform: `${process.platform}-${process.arch}`,
-    };
-    output.result(info, () => `proa ${info.version} (${info.runtime} ${info.runtime_version}, ${info.platform})\n`);
-  },
 });
+
+export function printVersion(_request: unknown, { runtime, output }: Context): void {
+  const info = {
+    version: productVersion,
+    runtime: runtime.name,
+    runtime_version: runtime.version,
+    platform: `${process.platform}-${process.arch}`,
+  };
+  output.result(info, () => `proa ${info.version} (${info.runtime} ${info.runtime_version}, ${info.platform})\n`);
+}

@@ -1,14 +1,18 @@
 /**
  * A command is a value in a table, from which the parser, help, manual and completions are derived. This file does not
- * depend on the parser. The parameter types of `run` are inferred from the command's specs.
+ * depend on the parser. The type of a command's input is inferred from its specs.
  */
-import type { ArgumentOutline, Context, OptionOutline } from "../context.ts";
+import type { ArgumentOutline, OptionOutline } from "../context.ts";
 import { assert } from "../../src/lib/assert.ts";
 
-/** One command. `run` must import its dependencies lazily, especially servers, to keep startup fast. */
-export interface Command<A extends ArgumentSpecs = ArgumentSpecs, O extends OptionSpecs = OptionSpecs> {
+/** The declaration of one command. cli/commands/implementations.ts names the function that runs it. */
+export interface Command<
+  A extends ArgumentSpecs = ArgumentSpecs,
+  O extends OptionSpecs = OptionSpecs,
+  P extends readonly string[] = readonly string[],
+> {
   /** The words that name it after `proa`, such as `["kv", "put"]`. */
-  readonly path: readonly string[];
+  readonly path: P;
   /** One line for lists of commands, without a full stop. */
   readonly summary: string;
   /** Whole sentences for its own help page, where the summary does not say everything. */
@@ -27,8 +31,6 @@ export interface Command<A extends ArgumentSpecs = ArgumentSpecs, O extends Opti
   readonly inSpace?: true;
   /** Whether everything after its name, except a request for help, is passed on as arguments. */
   readonly hasOwnParser?: true;
-  /** Runs the command. Throws a `ProaError` on failure; any other exception is a bug. */
-  run(input: Input<A, O>, context: Context): Promise<void>;
 }
 
 export interface Example {
@@ -76,10 +78,10 @@ export interface OptionSpec<T> extends OptionOutline {
   read(texts: readonly string[]): T;
 }
 
-/** Keeps the types of a command's specs, so that `run` is typed by them. */
-export function command<const A extends ArgumentSpecs, const O extends OptionSpecs>(
-  spec: Command<A, O>,
-): Command<A, O> {
+/** Keeps the types of a command's specs, so that its implementation is typed by them. */
+export function command<const A extends ArgumentSpecs, const O extends OptionSpecs, const P extends readonly string[]>(
+  spec: Command<A, O, P>,
+): Command<A, O, P> {
   return spec;
 }
 

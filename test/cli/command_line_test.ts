@@ -11,8 +11,6 @@ import { duration, integer, text } from "../../cli/parser/values.ts";
 import { splitWords } from "../../cli/input/shell_words.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
-const nothing = (): Promise<void> => Promise.resolve();
-
 const table: readonly Command[] = [
   command({
     path: ["box", "put"],
@@ -25,11 +23,10 @@ const table: readonly Command[] = [
       watch: optionWithBare("interval", duration, "1s", ""),
     },
     examples: [],
-    run: nothing,
   }),
-  command({ path: ["box", "get"], summary: "Get", args: {}, options: {}, examples: [], run: nothing }),
-  command({ path: ["lab"], summary: "Lab", args: {}, options: {}, examples: [], run: nothing }),
-  command({ path: ["lab", "up"], summary: "Up", args: {}, options: {}, examples: [], run: nothing }),
+  command({ path: ["box", "get"], summary: "Get", args: {}, options: {}, examples: [] }),
+  command({ path: ["lab"], summary: "Lab", args: {}, options: {}, examples: [] }),
+  command({ path: ["lab", "up"], summary: "Up", args: {}, options: {}, examples: [] }),
 ];
 
 /** The command, arguments and options that a line means. */

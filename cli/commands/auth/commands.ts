@@ -16,7 +16,6 @@ const enable = command({
       description: "create the root user, then require authentication",
     },
   ],
-  run: async (_input, context) => (await import("./subcommands.ts")).enable(context),
 });
 
 const disable = command({
@@ -25,7 +24,6 @@ const disable = command({
   args: {},
   options: { yes: yesFlag },
   examples: [{ command: "proa auth disable --user root", description: "needs the role root" }],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).disable(options, context),
 });
 
 const status = command({
@@ -34,7 +32,6 @@ const status = command({
   args: {},
   options: {},
   examples: [{ command: "proa auth status --json", description: "enabled, user and roles" }],
-  run: async (_input, context) => (await import("./subcommands.ts")).status(context),
 });
 
 const token = command({
@@ -54,7 +51,6 @@ const token = command({
     },
     { command: "proa auth token --user ada --ttl 12h --json", description: "with its roles" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).token(options, context),
 });
 
 export const authCommands = [enable, disable, status, token];

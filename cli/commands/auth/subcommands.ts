@@ -3,13 +3,14 @@ import type { Context } from "../../context.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { adminOf } from "../../client/client.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
+import type { RequestOf } from "../index.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 
-export async function enable(context: Context): Promise<void> {
+export async function enable(_request: unknown, context: Context): Promise<void> {
   context.output.confirmation(await adminOf(context).setAuth(true), "ok every request needs a user");
 }
 
-export async function disable(options: { readonly yes: boolean }, context: Context): Promise<void> {
+export async function disable(options: RequestOf<"auth disable">, context: Context): Promise<void> {
   const admin = adminOf(context);
   await confirmAtTerminal(options, context.output, async () => {
     // Like the change, the list of users needs the role root.
@@ -19,7 +20,7 @@ export async function disable(options: { readonly yes: boolean }, context: Conte
   context.output.confirmation(await admin.setAuth(false), "ok no request needs a user");
 }
 
-export async function status(context: Context): Promise<void> {
+export async function status(_request: unknown, context: Context): Promise<void> {
   const response = await adminOf(context).auth();
   const { enabled, user, roles } = response;
   context.output.result(response, () => {
@@ -28,7 +29,7 @@ export async function status(context: Context): Promise<void> {
   });
 }
 
-export async function token({ ttl }: { readonly ttl: number | undefined }, context: Context): Promise<void> {
+export async function token({ ttl }: RequestOf<"auth token">, context: Context): Promise<void> {
   const { user: userArgument, tls } = context.globals;
   if (userArgument === null && typeof tls?.cert === "string")
     throw new ProaError("USAGE", "Cannot sign in: a token requires a password, not a client certificate", {

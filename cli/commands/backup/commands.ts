@@ -68,7 +68,6 @@ const save = command({
     },
     { command: "curl -OJ http://127.0.0.1:5001/v1/snapshot", description: "the same file by HTTP" },
   ],
-  run: async ({ args, options }, context) => (await import("./save.ts")).saveSnapshot({ ...args, ...options }, context),
 });
 
 const info = command({
@@ -85,7 +84,6 @@ const info = command({
     { command: "proa backup info /mnt/backups --identity identity.txt", description: "the newest encrypted backup" },
     { command: "proa backup info backup.snapshot --json | jq .revision", description: "for a script" },
   ],
-  run: async ({ args, options }, context) => (await import("./info.ts")).showSnapshot({ ...args, ...options }, context),
 });
 
 const { id, servers, members, learners, data, cluster } = nodeSettingFlags;
@@ -158,13 +156,6 @@ const restore = command({
       description: "with the file that the node is started with",
     },
   ],
-  run: async ({ args, options }, context) => {
-    const { withEtcdutlFlags } = await import("../etcd/restore_flags.ts");
-    return (await import("./restore.ts")).restoreSnapshot(
-      { ...args, ...withEtcdutlFlags(options, context.env) },
-      context,
-    );
-  },
 });
 
 const status = command({
@@ -177,7 +168,6 @@ const status = command({
     { command: "proa backup status", description: "the last backup and the last error" },
     { command: "proa backup status --json | jq .age_ms", description: "for a script" },
   ],
-  run: async (_input, context) => (await import("./scheduled.ts")).showStatus(context),
 });
 
 const ls = command({
@@ -199,7 +189,6 @@ const ls = command({
     { command: "proa backup ls /mnt/backups", description: "without a cluster" },
     { command: "proa backup ls s3://backups/prod --json", description: "with the address of each file" },
   ],
-  run: async ({ args }, context) => (await import("./scheduled.ts")).listAt(args, context),
 });
 
 export const backupCommands = [save, ls, info, restore, status] as const;

@@ -17,6 +17,7 @@ import type { BackupFile, RandomAccessFile, SavedSnapshot } from "../../../src/s
 import { defaultSpace } from "../../../src/wire/mod.ts";
 import { withLocalBackup, spaceFileIn, spaceFileName } from "../../../src/recovery/backup_location.ts";
 import { backupAccessOf } from "./scheduled.ts";
+import type { RequestOf } from "../index.ts";
 import type { BackupSource } from "../../../src/recovery/plain_file.ts";
 import { mapSettings, settingsJson, storedSettings } from "../../../src/lib/cluster_settings.ts";
 import { storeOf } from "../../../src/recovery/survivor.ts";
@@ -33,10 +34,7 @@ interface SpaceContents {
   readonly store: Store | null;
 }
 
-export async function showSnapshot(
-  { file, identity }: { readonly file: string; readonly identity?: readonly string[] | undefined },
-  context: Context,
-): Promise<void> {
+export async function showSnapshot({ file, identity }: RequestOf<"backup info">, context: Context): Promise<void> {
   const access = { ...backupAccessOf(context, identity), ambiguity: "note" } as const;
   await withLocalBackup(file, access, (source) => showFile(source, context));
 }

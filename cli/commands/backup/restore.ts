@@ -1,37 +1,29 @@
 /** `proa backup restore`: creates the data directory of one node of a new cluster from a backup. */
 import { resolve } from "node:path";
 import { configFileOf, configFlagOf } from "../../config/config_file.ts";
-import type { NodeSettingValues, NodeValues } from "../../config/node_settings.ts";
+import type { NodeValues } from "../../config/node_settings.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { resolveNode, sourcedSettings } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { noteTrustedCa } from "../cert/restored_ca.ts";
 import { err } from "../../output/output.ts";
 import { notePausedBackups, backupAccessOf } from "./scheduled.ts";
+import { withEtcdutlFlags } from "../etcd/restore_flags.ts";
+import type { RequestOf } from "../index.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
 import { newMembership, type Membership } from "../../../src/raft/mod.ts";
 import { authorityIn } from "../../../src/service/join/join_records.ts";
-import { type RestoreRequest, restoreBackup } from "../../../src/recovery/restore.ts";
+import { restoreBackup } from "../../../src/recovery/restore.ts";
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { serversOf } from "../../../src/server/addresses.ts";
 import { securityRecordOf } from "../../../src/server/recorded_security.ts";
 import { reusedRevisionsWarning } from "../../../src/recovery/fencing.ts";
 import { defaultRevisionBump } from "../../../src/wire/mod.ts";
 
-export interface RestoreFlags
-  extends
-    Partial<NodeSettingValues>,
-    Pick<RestoreRequest, "file" | "withoutAuth" | "bumpRevision" | "markCompacted" | "skipHashCheck"> {
-  readonly salt: string;
-  readonly config: string | undefined;
-  readonly identity: readonly string[] | undefined;
-  /** Whether the node will be started with `proa etcd`. */
-  readonly isEtcdMember: boolean;
-}
-
-export async function restoreSnapshot(flags: RestoreFlags, context: Context): Promise<void> {
+export async function restoreSnapshot(typed: RequestOf<"backup restore">, context: Context): Promise<void> {
+  const flags = withEtcdutlFlags(typed, context.env);
   const { runtime, output, env } = context;
   const { config, isEtcdMember } = flags;
   const sources = { typed: flags, env, file: configFileOf(flags, env) };
@@ -98,7 +90,12 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
 
 function noteNextStep(
   { rules, records }: Store,
-  { data, cert, config, isEtcdMember }: NodeValues & Pick<RestoreFlags, "config" | "isEtcdMember">,
+  {
+    data,
+    cert,
+    config,
+    isEtcdMember,
+  }: NodeValues & { readonly config: string | undefined; readonly isEtcdMember: boolean },
   output: Context["output"],
 ): void {
   // A cluster that was created with --init has its CA in the backup, and enables TLS by itself.
@@ -115,7 +112,7 @@ function noteNextStep(
 }
 
 /** Without a server list, the node is restored alone at its advertised address, and the other hosts join it. */
-function membershipOf(values: NodeValues, flags: RestoreFlags): Membership {
+function membershipOf(values: NodeValues, flags: RequestOf<"backup restore">): Membership {
   const { id, advertise, init, join = [] } = values;
   const { servers, learners } = initialMembersOf(values);
   const usage = (message: string, hint: string): ProaError =>

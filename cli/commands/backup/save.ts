@@ -10,6 +10,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { nodeDirectoryOf } from "../../config/resolve.ts";
 import { clusterAccessOf } from "../../client/client.ts";
 import { productVersion } from "../../version.ts";
+import type { RequestOf } from "../index.ts";
 import {
   type SnapshotSource,
   type SavedBackup,
@@ -21,19 +22,10 @@ import {
 import { spaceFileName } from "../../../src/recovery/backup_location.ts";
 import { parseRecipients } from "../../../src/service/backup/encryption.ts";
 
-export interface SaveRequest {
-  readonly file: string;
-  readonly consistency: "linearizable" | "stale";
-  /** The directory of a stopped node, to be read instead of a running cluster. */
-  readonly data: string | undefined;
-  readonly config: string | undefined;
-  /** Whether `file` is a directory that gets one file per space. */
-  readonly all: boolean;
-  /** Replaces the cluster's setting `backup_recipients`. */
-  readonly recipient: readonly string[] | undefined;
-}
-
-export async function saveSnapshot({ file, consistency, all, ...flags }: SaveRequest, context: Context): Promise<void> {
+export async function saveSnapshot(
+  { file, consistency, all, ...flags }: RequestOf<"backup save">,
+  context: Context,
+): Promise<void> {
   const data = flags.config === undefined ? flags.data : (await nodeDirectoryOf(flags, context.env)).data;
   const { space } = context.globals;
   if (all && space !== null && space !== context.env["PROA_SPACE"])

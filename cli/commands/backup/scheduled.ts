@@ -11,10 +11,11 @@ import type { BackupAccess } from "../../../src/recovery/backup_location.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { listBackups } from "../../../src/service/backup/listing.ts";
 import { readText } from "../../input/text_file.ts";
+import type { RequestOf } from "../index.ts";
 import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { sizeText } from "../../../src/lib/size.ts";
 
-export async function showStatus(context: Context): Promise<void> {
+export async function showStatus(_request: unknown, context: Context): Promise<void> {
   const status = await adminOf(context).backupStatus();
   const { state, to, interval_ms: intervalMs, keep, keep_daily: daily, keep_weekly: weekly, last, error } = status;
   const { recipients = [], last_run: run = null, warning = null } = status as Partial<typeof status>; // older nodes omit them
@@ -49,7 +50,7 @@ export function notePausedBackups({ records }: Store, output: Context["output"])
   return { backups_paused: true };
 }
 
-export async function listAt({ address }: { readonly address: string | undefined }, context: Context): Promise<void> {
+export async function listAt({ address }: RequestOf<"backup ls">, context: Context): Promise<void> {
   const to = address ?? (await adminOf(context).backupStatus()).to;
   if (to === null)
     throw usageError("backup ls", "this cluster schedules no backups", "name a directory or an S3 address");

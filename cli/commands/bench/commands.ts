@@ -63,7 +63,6 @@ const bench = command({
     },
     { command: "proa bench --local 3 --op mixed --key-count 20 --check", description: "check linearizability" },
   ],
-  run: async ({ options }, context) => (await import("./run.ts")).runBench(options, context),
 });
 
 export const benchCommands = [bench];

@@ -1,29 +1,11 @@
 /** Validates the options of `proa bench` and turns them into a plan, before any I/O. */
 import { usageError } from "../../parser/usage_error.ts";
-import type { TransportKind } from "../../../src/demo/cluster_file.ts";
+import type { RequestOf } from "../index.ts";
 
 export type Operation = "put" | "get";
 export type Consistency = "linearizable" | "lease" | "stale";
 
-export interface BenchRequest {
-  readonly op: Operation | "mixed";
-  readonly consistency: Consistency;
-  readonly inFlight: number | undefined;
-  readonly connections: number;
-  readonly callers: number | undefined;
-  readonly rate: number | undefined;
-  readonly valueSize: number;
-  readonly keyCount: number;
-  /** Milliseconds. */
-  readonly duration: number;
-  readonly warmup: number;
-  readonly local: number | undefined;
-  /** The peer transports to measure on a local cluster. */
-  readonly transport: readonly TransportKind[] | undefined;
-  /** The packet loss rates to measure, in percent. */
-  readonly loss: readonly number[] | undefined;
-  readonly check: boolean;
-}
+export type BenchRequest = RequestOf<"bench">;
 
 export interface BenchPlan {
   readonly op: Operation | "mixed";

@@ -31,7 +31,6 @@ const ca = command({
     { command: "proa cert ca", description: "tls/ca.crt and tls/ca.key" },
     { command: "proa cert ca --renew", description: "before the old one expires" },
   ],
-  run: async ({ options }, context) => (await import("./issue.ts")).makeCaFiles(options, context),
 });
 
 const node = command({
@@ -56,7 +55,6 @@ const node = command({
     },
     { command: "proa cert node db4.example.org 10.0.0.4 --name node-4", description: "for a node that joins later" },
   ],
-  run: async ({ args, options }, context) => (await import("./issue.ts")).makeNodeFiles(args.hosts, options, context),
 });
 
 const client = command({
@@ -72,7 +70,6 @@ const client = command({
       description: "the key and the CA are found next to the certificate",
     },
   ],
-  run: async ({ args, options }, context) => (await import("./issue.ts")).makeClientFiles(args.name, options, context),
 });
 
 const show = command({
@@ -90,8 +87,6 @@ const show = command({
     { command: "proa cert show", description: "all certificates in the directory tls" },
     { command: "proa cert show 10.0.0.1:5001 --ca tls/ca.crt", description: "the certificate of a running node" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./show.ts")).showCertificates(args.certificates, options, context),
 });
 
 const rotate = command({
@@ -116,7 +111,6 @@ const rotate = command({
     { command: "proa cert rotate", description: "after a host was removed, or a backup has leaked" },
     { command: "proa cert rotate --overlap 24h", description: "with a day to update the clients" },
   ],
-  run: async ({ options }, context) => (await import("./rotate.ts")).rotate(options, context),
 });
 
 export const certCommands = [ca, node, client, show, rotate] as const;

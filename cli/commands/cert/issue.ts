@@ -2,9 +2,9 @@
 import { isIP } from "node:net";
 import { existsSync } from "node:fs";
 import type { Context } from "../../context.ts";
+import type { RequestOf } from "../index.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import type { ServerAddress } from "../../../src/api/server_list.ts";
 import {
   createCertificateDirectory,
   readSigner,
@@ -16,14 +16,10 @@ import {
 } from "../../../src/net/tls/ca_files.ts";
 import { type DirectoryLocation, lockFilesIn } from "../../../src/storage/mod.ts";
 
-interface CaOptions {
-  readonly dir: string;
-  readonly name: string;
-  readonly days: number;
-  readonly renew: boolean;
-}
-
-export async function makeCaFiles({ dir, name, days, renew }: CaOptions, { output, runtime }: Context): Promise<void> {
+export async function makeCaFiles(
+  { dir, name, days, renew }: RequestOf<"cert ca">,
+  { output, runtime }: Context,
+): Promise<void> {
   validateName(name);
   const issued = await whileLocked({ runtime, directory: dir }, () =>
     writeCa({ directory: dir, name, days, isRenewal: renew }),
@@ -40,19 +36,7 @@ export async function makeCaFiles({ dir, name, days, renew }: CaOptions, { outpu
   output.confirmation({ name, ...jsonOf(issued) }, lines.join("\n"));
 }
 
-interface SigningOptions {
-  readonly dir: string;
-  readonly ca: string | undefined;
-  readonly caKey: string | undefined;
-  readonly days: number;
-}
-
-interface NodeOptions extends SigningOptions {
-  readonly servers: readonly ServerAddress[] | undefined;
-  readonly name: string | undefined;
-}
-
-export async function makeNodeFiles(hosts: readonly string[], options: NodeOptions, context: Context): Promise<void> {
+export async function makeNodeFiles({ hosts, ...options }: RequestOf<"cert node">, context: Context): Promise<void> {
   const { servers, name } = options;
   const usage = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot make a certificate for a node: ${reason}`, {
@@ -72,7 +56,7 @@ export async function makeNodeFiles(hosts: readonly string[], options: NodeOptio
   return issue(plans, "node", options, context);
 }
 
-export function makeClientFiles(name: string, options: SigningOptions, context: Context): Promise<void> {
+export function makeClientFiles({ name, ...options }: RequestOf<"cert client">, context: Context): Promise<void> {
   return issue([{ name, hosts: [] }], "client", options, context);
 }
 
@@ -82,7 +66,7 @@ const loopbackHosts = ["localhost", "127.0.0.1", "::1"];
 async function issue(
   subjects: readonly { readonly name: string; readonly hosts: readonly string[] }[],
   kind: IssueOptions["kind"],
-  { dir: directory, ca, caKey, days }: SigningOptions,
+  { dir: directory, ca, caKey, days }: Omit<RequestOf<"cert client">, "name">,
   { output, runtime }: Context,
 ): Promise<void> {
   const signer = (): Signer => readSigner(directory, { ca: ca ?? null, key: caKey ?? null });

@@ -4,6 +4,7 @@ import type { Json } from "../../../src/api/types.ts";
 import type { Context } from "../../context.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
+import type { RequestOf } from "../index.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
@@ -11,12 +12,6 @@ import { Admin } from "../../../src/client/admin.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 
 type CaStatus = Json<"caStatus">;
-
-interface RotateOptions {
-  readonly overlap: number | undefined;
-  readonly force: boolean;
-  readonly yes: boolean;
-}
 
 interface ClusterFeatures {
   readonly hasUsers: boolean;
@@ -28,7 +23,7 @@ const attemptMs = 5000;
 const pollMs = 200;
 const wayBack = "see docs/operating/security.md#a-node-that-missed-a-rotation";
 
-export async function rotate({ overlap = 0, force, yes }: RotateOptions, context: Context): Promise<void> {
+export async function rotate({ overlap = 0, force, yes }: RequestOf<"cert rotate">, context: Context): Promise<void> {
   const { output, globals } = context;
   const before = await adminOf(context)
     .ca()

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { tlsPathsOf } from "../../client/security.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
 import { fieldLines } from "../../output/table.ts";
+import type { RequestOf } from "../index.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { readClientEndpoint } from "../../../src/api/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -15,12 +16,6 @@ import { certificateDetails, parseCertificate, type CertificateDetails } from ".
 import { readPemFile, tlsError } from "../../../src/net/tls/pem.ts";
 import { formatInstant } from "../../../src/lib/moment.ts";
 
-interface ShowOptions {
-  readonly dir: string;
-  readonly ca: string | undefined;
-  readonly key: string | undefined;
-}
-
 interface CertificateInfo {
   /** The file or endpoint that it is from. */
   readonly source: string;
@@ -29,12 +24,8 @@ interface CertificateInfo {
   readonly problem: string | null;
 }
 
-export async function showCertificates(
-  named: readonly string[],
-  options: ShowOptions,
-  context: Context,
-): Promise<void> {
-  const sources = named.length > 0 ? named : certificatesIn(options.dir);
+export async function showCertificates(options: RequestOf<"cert show">, context: Context): Promise<void> {
+  const sources = options.certificates.length > 0 ? options.certificates : certificatesIn(options.dir);
   const timeoutMs = context.globals.timeoutMs ?? timeoutMsDefault; // for each endpoint
   const infos: CertificateInfo[] = [];
   for (const source of sources) {
@@ -69,7 +60,7 @@ async function inspectEndpoint(endpoint: string, ca: string | null, timeoutMs: n
   return { source: endpoint, facts: certificateDetails(certificate), problem };
 }
 
-function inspectFile(path: string, options: ShowOptions): readonly CertificateInfo[] {
+function inspectFile(path: string, options: RequestOf<"cert show">): readonly CertificateInfo[] {
   const named = { ca: options.ca ?? null, key: options.key ?? null };
   const { certificates } = readPemFile(path);
   return certificates.map((pem, at) => {

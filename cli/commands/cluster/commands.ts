@@ -25,7 +25,6 @@ const status = command({
       description: "a line every five seconds",
     },
   ],
-  run: async ({ options }, context) => (await import("./status.ts")).status(options, context),
 });
 
 const events = command({
@@ -50,7 +49,6 @@ const events = command({
     { command: "proa cluster events --kinds election --since 10m", description: "leader changes and their causes" },
     { command: "proa cluster events --output jsonl | jq 'select(.kind == \"elected\")'", description: "for scripts" },
   ],
-  run: async ({ options }, context) => (await import("./events.ts")).events(options, context),
 });
 
 const dryRun = flag("validate and show the change without applying it");
@@ -67,7 +65,6 @@ const members = command({
     { command: "proa cluster members", description: "a line for each node" },
     { command: "proa cluster members --json | jq .voters", description: "the ids of the voters" },
   ],
-  run: async (_input, context) => (await import("./members.ts")).members(context),
 });
 
 const add = command({
@@ -93,7 +90,6 @@ const add = command({
       description: "a learner with a custom client port",
     },
   ],
-  run: async ({ args, options }, context) => (await import("./members.ts")).add(args, options, context),
 });
 
 const promote = command({
@@ -103,7 +99,6 @@ const promote = command({
   args: { id: required(member, "the learner: its id, name or host") },
   options: { dryRun },
   examples: [{ command: "proa cluster promote 4 --timeout 1m", description: "as soon as it has caught up" }],
-  run: async ({ args, options }, context) => (await import("./members.ts")).promote(args.id, options, context),
 });
 
 const remove = command({
@@ -118,7 +113,6 @@ const remove = command({
     { command: "proa cluster remove 3 --dry-run", description: "the quorum before and after" },
     { command: "proa cluster remove 3", description: "the id 3 cannot be used again" },
   ],
-  run: async ({ args, options }, context) => (await import("./members.ts")).remove(args.id, options, context),
 });
 
 const setVoters = command({
@@ -135,8 +129,6 @@ const setVoters = command({
     },
     { command: "proa cluster set-voters 4,5,6", description: "in one change" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./members.ts")).setVoters(args.nodes.join(","), options, context),
 });
 
 const set = command({
@@ -160,7 +152,6 @@ const set = command({
     { command: "proa cluster set history_bytes=1GiB history_revisions=1000000", description: "two at once" },
     { command: "proa cluster set backup_to=/mnt/backups backup_interval=6h", description: "schedules backups" },
   ],
-  run: async ({ args, options }, context) => (await import("./settings.ts")).set(args.settings, options, context),
 });
 
 const compact = command({
@@ -176,7 +167,6 @@ const compact = command({
     { command: "proa cluster compact", description: "keep only the current values" },
     { command: "proa cluster compact 5000 --space team-a", description: "keep revision 5000 and later" },
   ],
-  run: async ({ args, options }, context) => (await import("./compact.ts")).compact({ ...args, ...options }, context),
 });
 
 const upgrade = command({
@@ -191,7 +181,6 @@ const upgrade = command({
     { command: "proa cluster upgrade --dry-run", description: "what the level would add" },
     { command: "proa cluster upgrade", description: "the last step of an upgrade" },
   ],
-  run: async ({ options }, context) => (await import("./upgrade.ts")).upgrade(options, context),
 });
 
 export const clusterCommands = [status, events, members, add, promote, remove, setVoters, set, compact, upgrade];

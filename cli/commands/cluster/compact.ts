@@ -2,13 +2,11 @@
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
+import type { RequestOf } from "../index.ts";
 import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 
-export async function compact(
-  { revision, yes }: { readonly revision: number | undefined; readonly yes: boolean },
-  context: Context,
-): Promise<void> {
+export async function compact({ revision, yes }: RequestOf<"cluster compact">, context: Context): Promise<void> {
   const limit = revision === undefined ? "the current revision" : `revision ${revision}`;
   const question = `Discard the history of the space ${context.globals.space ?? "default"} before ${limit}?`;
   try {

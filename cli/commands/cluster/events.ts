@@ -8,27 +8,17 @@ import { survey } from "../../client/survey.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { eventLine } from "../../output/event_line.ts";
 import { jsonLine, out } from "../../output/output.ts";
+import type { RequestOf } from "../index.ts";
 import { type EventKind, kindNames, kindsNamed, type ReceivedEvent } from "../../../src/events/mod.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import type { MemberReference } from "../../../src/client/admin.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
-
-export interface EventsRequest {
-  readonly follow: boolean;
-  /** Kinds or topics. */
-  readonly kinds: readonly string[] | undefined;
-  readonly nodes: readonly MemberReference[] | undefined;
-  readonly last: number | undefined;
-  /** Milliseconds. */
-  readonly since: number | undefined;
-}
 
 /** The interval at which received events are printed. Milliseconds. */
 const printIntervalMs = 50;
 
-export async function events(request: EventsRequest, context: Context): Promise<void> {
+export async function events(request: RequestOf<"cluster events">, context: Context): Promise<void> {
   const { output } = context;
   const kinds = request.kinds?.flatMap(kindsOrError);
   const nodes = request.nodes && (await adminOf(context).idsOf(request.nodes));

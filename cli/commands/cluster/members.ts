@@ -13,18 +13,11 @@ import { adminOf } from "../../client/client.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { memberList } from "../../parser/values.ts";
-
-interface DryRunOption {
-  readonly dryRun: boolean;
-}
-
-interface RemovalOptions extends DryRunOption {
-  readonly yes: boolean;
-}
+import type { RequestOf } from "../index.ts";
 
 type Change = Json<"memberChangeResult">;
 
-export async function members(context: Context): Promise<void> {
+export async function members(_request: unknown, context: Context): Promise<void> {
   const report = await adminOf(context).members();
   context.output.result(report, () => membersText(report));
 }
@@ -49,8 +42,7 @@ function membersText({ leader, voters, outgoing, learners, servers }: Json<"memb
 }
 
 export async function add(
-  { id, address, client }: { readonly id: number; readonly address: string; readonly client: string | undefined },
-  { learner, dryRun: plan }: DryRunOption & { readonly learner: boolean },
+  { id, address, client, learner, dryRun: plan }: RequestOf<"cluster add">,
   context: Context,
 ): Promise<void> {
   const [server] = parseServers([String(id), address, ...(client === undefined ? [] : [client])].join(","));
@@ -84,8 +76,7 @@ function notPromotedError(id: number, error: ProaError, context: Context): ProaE
 }
 
 export async function promote(
-  member: MemberReference,
-  { dryRun: plan }: DryRunOption,
+  { id: member, dryRun: plan }: RequestOf<"cluster promote">,
   context: Context,
 ): Promise<void> {
   const id = await adminOf(context).idOf(member);
@@ -95,8 +86,7 @@ export async function promote(
 }
 
 export async function remove(
-  member: MemberReference,
-  { dryRun: plan, yes }: RemovalOptions,
+  { id: member, dryRun: plan, yes }: RequestOf<"cluster remove">,
   context: Context,
 ): Promise<void> {
   const id = await adminOf(context).idOf(member);
@@ -106,7 +96,11 @@ export async function remove(
   else printChange(context, change, `node ${id} removed permanently   ${changeText(change)}`);
 }
 
-export async function setVoters(ids: string, { dryRun: plan, yes }: RemovalOptions, context: Context): Promise<void> {
+export async function setVoters(
+  { nodes, dryRun: plan, yes }: RequestOf<"cluster set-voters">,
+  context: Context,
+): Promise<void> {
+  const ids = nodes.join(",");
   const { space } = context.globals;
   if (space !== null && space !== "default") {
     const message = `Cannot set the voters of the space ${space}: this command changes the members of the cluster`;

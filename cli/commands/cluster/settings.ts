@@ -18,13 +18,13 @@ import { noteCommand } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { stdoutIsTerminal, warn } from "../../output/output.ts";
+import type { RequestOf } from "../index.ts";
 
 type JsonSettings = Readonly<Record<string, unknown>>;
 
 /** Each assignment is NAME=VALUE. */
 export async function set(
-  assignments: readonly string[],
-  options: { readonly yes: boolean },
+  { settings: assignments, ...options }: RequestOf<"cluster set">,
   context: Context,
 ): Promise<void> {
   const { output } = context;

@@ -8,17 +8,12 @@ import { jsonLine, out, stdoutIsTerminal, type Output, type Style } from "../../
 import { usageError } from "../../parser/usage_error.ts";
 import { survey } from "../../client/survey.ts";
 import { table } from "../../output/table.ts";
+import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { noEndpointError } from "../../../src/client/call_errors.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-export interface StatusRequest {
-  readonly check: boolean;
-  /** The refresh interval in milliseconds; undefined to print once. */
-  readonly watch: number | undefined;
-}
-
-export async function status(request: StatusRequest, context: Context): Promise<void> {
+export async function status(request: RequestOf<"cluster status">, context: Context): Promise<void> {
   if (request.watch !== undefined) {
     if (request.check) throw usageError("cluster status", "--check and --watch are mutually exclusive");
     return watch(request.watch, context);

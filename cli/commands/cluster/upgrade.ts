@@ -4,13 +4,11 @@ import { confirmAtTerminal, isInteractive } from "../../input/confirmation.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import { survey } from "../../client/survey.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
+import type { RequestOf } from "../index.ts";
 import { featuresBetween, supportedLevel } from "../../../src/wire/mod.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 
-export async function upgrade(
-  { dryRun: plan, yes }: { readonly dryRun: boolean; readonly yes: boolean },
-  context: Context,
-): Promise<void> {
+export async function upgrade({ dryRun: plan, yes }: RequestOf<"cluster upgrade">, context: Context): Promise<void> {
   const admin = adminOf(context);
   const own = await admin.status();
   const { reports } = await survey(clientOf(context), endpointsOf(context));

@@ -25,11 +25,6 @@ const completion = command({
     },
   ],
   timeLimit: "served",
-  run: async ({ args }, context) => {
-    const { complete, printScript } = await import("./run.ts");
-    if (args.line.length === 0) printScript(args.shell);
-    else await complete(args.shell, args.line, context);
-  },
 });
 
 export const completionCommands = [completion];

@@ -5,18 +5,18 @@ import { clusterLookup } from "./cluster_lookup.ts";
 import { bashCompletions, readBashLine } from "./bash_line.ts";
 import { scripts } from "./scripts.ts";
 import { suggest, type Completions } from "./suggestions.ts";
+import type { RequestOf } from "../index.ts";
 
-export type Shell = keyof typeof scripts;
-
-export function printScript(shell: Shell): void {
-  out(scripts[shell]);
+export async function completion({ shell, line }: RequestOf<"completion">, context: Context): Promise<void> {
+  if (line.length === 0) out(scripts[shell]);
+  else await complete(shell, line, context);
 }
 
 /**
  * Prints a header (a kind, then `part` or `whole`) and the candidates. bash receives quoted lines that it can insert
  * directly. The other shells receive texts with descriptions, and quote the texts themselves.
  */
-export async function complete(shell: Shell, line: readonly string[], context: Context): Promise<void> {
+async function complete(shell: keyof typeof scripts, line: readonly string[], context: Context): Promise<void> {
   const sources = { table: context.commands, lookup: clusterLookup(context) };
   if (shell === "bash") {
     const [typed = "", replaced = ""] = line;

@@ -13,7 +13,6 @@ const check = command({
     { command: "proa config check node.toml", description: "before a node is started with it" },
     { command: "proa config check node.toml --json", description: "for an editor or a script" },
   ],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).checkConfig(args.file, context),
 });
 
 const print = command({
@@ -31,7 +30,6 @@ const print = command({
     { command: "proa config print --config node.toml", description: "the file, merged with variables and defaults" },
     { command: "proa config print --id 1 --heartbeat 50ms > node.toml", description: "turn flags into a file" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).printConfig(options, context),
 });
 
 const schema = command({
@@ -40,7 +38,6 @@ const schema = command({
   args: {},
   options: {},
   examples: [{ command: "proa config schema > proa.schema.json", description: "for an editor that completes TOML" }],
-  run: async (_input, context) => (await import("./subcommands.ts")).printSchema(context),
 });
 
 const example = command({
@@ -49,7 +46,6 @@ const example = command({
   args: {},
   options: {},
   examples: [{ command: "proa config example > node.toml", description: "a template to edit" }],
-  run: async (_input, context) => (await import("./subcommands.ts")).printExample(context),
 });
 
 export const configCommands = [check, print, schema, example] as const;

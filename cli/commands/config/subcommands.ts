@@ -1,21 +1,16 @@
 /** The subcommands of `proa config`. */
 import { configFileOf, readConfig, type ConfigFile, type LocatedConfigIssue } from "../../config/config_file.ts";
-import {
-  keysOf,
-  settingNames,
-  settingOf,
-  type NodeSettingName,
-  type NodeSettingValues,
-} from "../../config/node_settings.ts";
+import { keysOf, settingNames, settingOf, type NodeSettingName } from "../../config/node_settings.ts";
 import { conflictOf, sourcedSettings, valuesOf, variableOf } from "../../config/resolve.ts";
 import type { TomlValue } from "../../config/setting_types.ts";
 import { jsonSchema } from "../../config/schema.ts";
 import { kebabCase } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
+import type { RequestOf } from "../index.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 /** Prints the errors in the file at `path`. Throws USAGE if there are any. */
-export function checkConfig(path: string, { output }: Context): void {
+export function checkConfig({ file: path }: RequestOf<"config check">, { output }: Context): void {
   const parsed = readConfig(path);
   const errors = parsed.ok ? conflictsOf(parsed.file) : parsed.mistakes;
   const missing = parsed.ok ? missingIn(parsed.file) : [];
@@ -30,10 +25,7 @@ export function checkConfig(path: string, { output }: Context): void {
 }
 
 /** Prints the settings that a node would start with, and their sources. */
-export function printConfig(
-  options: NodeSettingValues & { readonly config: string | undefined },
-  { env, output }: Context,
-): void {
+export function printConfig(options: RequestOf<"config print">, { env, output }: Context): void {
   const resolved = sourcedSettings({ typed: options, env, file: configFileOf(options, env) });
   const rows = [...resolved].map(([name, { value, source }]) => {
     const setting = settingOf(name);
@@ -56,7 +48,7 @@ export function printConfig(
 }
 
 /** Prints the JSON Schema, indented unless JSON output is selected. */
-export function printSchema({ output }: Context): void {
+export function printSchema(_request: unknown, { output }: Context): void {
   const schema = jsonSchema();
   output.result(schema, () => `${JSON.stringify(schema, null, 2)}\n`);
 }
@@ -70,7 +62,7 @@ const exampleHead = `# The configuration of a node. Flags override variables, an
 `;
 
 /** Prints the file of a cluster's first host, with every other setting commented out. */
-export function printExample({ output }: Context): void {
+export function printExample(_request: unknown, { output }: Context): void {
   const names = new Set<NodeSettingName>(["init", "advertise", "join", "tokenFile", "data", ...settingNames]);
   const toml = `${exampleHead}${tomlText([...names].map(exampleOf))}`;
   output.result({ toml }, () => toml);

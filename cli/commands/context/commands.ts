@@ -31,7 +31,6 @@ const add = command({
       description: "with a user and a space",
     },
   ],
-  run: async ({ args, options }, context) => (await import("./subcommands.ts")).add({ ...args, ...options }, context),
 });
 
 const exportFile = command({
@@ -54,8 +53,6 @@ const exportFile = command({
     { command: "proa context export prod.json", description: "on a host of the cluster" },
     { command: "proa context export ada.json --for ada", description: "with a new certificate for the user ada" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./export.ts")).exportContext({ ...args, ...options }, context),
 });
 
 const importFile = command({
@@ -71,8 +68,6 @@ const importFile = command({
     { command: "proa context import prod.json", description: "later commands go to this cluster" },
     { command: "ssh host-a proa context export | proa context import -", description: "without a file" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./import.ts")).importContext({ ...args, ...options }, context),
 });
 
 const use = command({
@@ -82,7 +77,6 @@ const use = command({
   args: { name: optional(text, "the name of the context") },
   options: { none: flag("use no context: commands go to a running demo or the default ports") },
   examples: [{ command: "proa context use prod", description: "later commands go to this cluster" }],
-  run: async ({ args, options }, context) => (await import("./subcommands.ts")).use({ ...args, ...options }, context),
 });
 
 const ls = command({
@@ -92,7 +86,6 @@ const ls = command({
   args: {},
   options: {},
   examples: [{ command: "proa context ls", description: "all contexts" }],
-  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const rm = command({
@@ -102,7 +95,6 @@ const rm = command({
   args: { name: required(text, "the name of the context") },
   options: { yes: yesFlag },
   examples: [{ command: "proa context rm test", description: "certificate files are kept, unless they were imported" }],
-  run: async ({ args, options }, context) => (await import("./subcommands.ts")).rm({ ...args, ...options }, context),
 });
 
 export const contextCommands = [exportFile, importFile, add, use, ls, rm];

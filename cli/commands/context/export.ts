@@ -10,6 +10,7 @@ import type { Context } from "../../context.ts";
 import { out, stdoutIsTerminal } from "../../output/output.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import { usageError } from "../../parser/usage_error.ts";
+import type { RequestOf } from "../index.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
@@ -20,14 +21,7 @@ import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
 import { readPemFile } from "../../../src/net/tls/pem.ts";
 
-interface ExportRequest {
-  readonly file: string | undefined;
-  readonly for: string | undefined;
-  readonly caKey: string | undefined;
-  readonly days: number | undefined;
-  readonly withPassword: boolean;
-  readonly replace: boolean;
-}
+type ExportRequest = RequestOf<"context export">;
 
 type Credentials = Pick<Connection, "user" | "password" | "cert" | "key">;
 

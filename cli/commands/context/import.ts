@@ -5,19 +5,14 @@ import { changeContexts, withImportedContext } from "../../client/context_store.
 import type { Context } from "../../context.ts";
 import { readText } from "../../input/text_file.ts";
 import { escapeControls } from "../../output/escape.ts";
+import type { RequestOf } from "../index.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
-
-interface ImportRequest {
-  readonly file: string;
-  readonly name: string | undefined;
-  readonly replace: boolean;
-}
 
 /** A CA file may be a whole trust store. Bytes. */
 const fileBytesMax = 8 * 1024 * 1024;
 
-export function importContext({ file, replace, ...request }: ImportRequest, context: Context): void {
+export function importContext({ file, replace, ...request }: RequestOf<"context import">, context: Context): void {
   const { env, output } = context;
   const text = readText(file, { what: "the connection file", bytesMax: fileBytesMax });
   const connection = parseConnection(text, file === "-" ? "stdin" : file);

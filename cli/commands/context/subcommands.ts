@@ -5,12 +5,13 @@ import type { Context } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
+import type { RequestOf } from "../index.ts";
 import { contextNamed, type Contexts, readContexts } from "../../../src/client/contexts.ts";
 import { processSecurity } from "../../../src/client/security.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 export async function add(
-  request: { readonly name: string; readonly use: boolean; readonly replace: boolean },
+  request: RequestOf<"context add">,
   { env, globals, output, runtime }: Context,
 ): Promise<void> {
   const { name } = request;
@@ -29,10 +30,7 @@ export async function add(
   output.confirmation({ name, current }, `added context ${name}${current ? " (current)" : ""}`);
 }
 
-export function use(
-  { name, none }: { readonly name: string | undefined; readonly none: boolean },
-  { env, output, runtime }: Context,
-): void {
+export function use({ name, none }: RequestOf<"context use">, { env, output, runtime }: Context): void {
   if (none === (name !== undefined)) throw usageError("context use", "give either a name or --none");
   changeContexts({ env, runtime }, (all) => {
     if (name !== undefined) contextNamed(all, name);
@@ -47,7 +45,7 @@ export function warnIfOverridden({ env, output }: Pick<Context, "env" | "output"
   if (variable !== undefined) output.note(`warning: ${variable} is set and overrides the current context`);
 }
 
-export function ls({ env, output }: Context): void {
+export function ls(_request: unknown, { env, output }: Context): void {
   const { current, contexts } = readContexts(env);
   const listed = [...contexts].map(([name, { password, token, ...shown }]) => ({
     name,
@@ -63,10 +61,7 @@ export function ls({ env, output }: Context): void {
   output.result({ current, contexts: listed }, () => table(columns, rows));
 }
 
-export async function rm(
-  { name, yes }: { readonly name: string; readonly yes: boolean },
-  { env, output, runtime }: Context,
-): Promise<void> {
+export async function rm({ name, yes }: RequestOf<"context rm">, { env, output, runtime }: Context): Promise<void> {
   const saved = contextNamed(readContexts(env), name);
   const files = usesImportedFiles(env, name, saved) ? " and its imported certificates" : "";
   await confirmAtTerminal({ yes }, output, () => `Remove the context ${name}${files}?`);

@@ -44,7 +44,6 @@ const foreground = command({
     { command: "proa demo --etcd-port 2379", description: "serve etcdctl on its default port" },
     { command: "proa demo up && proa kv put greeting hello", description: "the same in the background" },
   ],
-  run: async ({ options }, context) => (await import("./foreground.ts")).runForeground(options, context),
 });
 
 const up = command({
@@ -59,7 +58,6 @@ const up = command({
     { command: "proa demo up && proa kv put greeting hello", description: "a write right after the start" },
     { command: "proa demo up --nodes 1 --dir ./one", description: "a single node with its data in ./one" },
   ],
-  run: async ({ options }, context) => (await import("./background.ts")).startBackground(options, context),
 });
 
 const status = command({
@@ -72,7 +70,6 @@ const status = command({
     { command: "proa demo status", description: "nodes, processes, ports and roles" },
     { command: "proa demo status --json", description: "the same for a script, with the paths of data and logs" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).showStatus(options, context),
 });
 
 const env = command({
@@ -88,7 +85,6 @@ const env = command({
     { command: "proa demo env --shell fish | source", description: "fish" },
     { command: "proa demo env --shell powershell | Invoke-Expression", description: "PowerShell" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).showEnvironment(options, context),
 });
 
 const logs = command({
@@ -104,7 +100,6 @@ const logs = command({
     { command: "proa demo logs", description: "the end of each log" },
     { command: "proa demo logs 2 --follow", description: "follow the log of node 2" },
   ],
-  run: async ({ args, options }, context) => (await import("./logs.ts")).showLogs({ ...args, ...options }, context),
 });
 
 const kill = command({
@@ -117,8 +112,6 @@ const kill = command({
     { command: "proa demo kill leader", description: "trigger an election" },
     { command: "proa demo kill 1 2", description: "leave three nodes without a majority" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).killNodes({ ...args, ...options }, context),
 });
 
 const restart = command({
@@ -132,8 +125,6 @@ const restart = command({
     { command: "proa demo restart 2", description: "bring back a node that was killed" },
     { command: "proa demo restart 1 2 3 && proa wait ready", description: "a rolling restart" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).restartNodes({ ...args, ...options }, context),
 });
 
 const down = command({
@@ -147,7 +138,6 @@ const down = command({
     { command: "proa demo down", description: "proa demo up resumes with the same data" },
     { command: "proa demo down --wipe", description: "the next start creates an empty cluster" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).stopCluster(options, context),
 });
 
 export const demoCommands = [foreground, up, status, env, logs, kill, restart, ...faultCommands, down] as const;

@@ -19,7 +19,6 @@ const pause = command({
     { command: "proa demo pause leader", description: "another node is elected; the old leader does not know" },
     { command: "proa demo pause 1 2", description: "leave three nodes without a majority" },
   ],
-  run: async ({ args, options }, context) => (await import("./faults.ts")).pauseNodes({ ...args, ...options }, context),
 });
 
 const resume = command({
@@ -31,8 +30,6 @@ const resume = command({
     { command: "proa demo resume 2", description: "one node" },
     { command: "proa demo resume", description: "all paused nodes" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./faults.ts")).resumeNodes({ ...args, ...options }, context),
 });
 
 const partition = command({
@@ -53,7 +50,6 @@ const partition = command({
     { command: "proa demo partition --one-way 1/2,3", description: "node 1 receives messages but cannot send any" },
     { command: "proa demo partition --add 1-2", description: "also disconnect nodes 1 and 2; both still reach node 3" },
   ],
-  run: async ({ args, options }, context) => (await import("./faults.ts")).partition({ ...args, ...options }, context),
 });
 
 const delay = command({
@@ -67,7 +63,6 @@ const delay = command({
     { command: "proa demo delay all 20ms --jitter 5ms", description: "15 to 25 ms on every link" },
     { command: "proa demo delay 1-2 0", description: "remove the delay" },
   ],
-  run: async ({ args, options }, context) => (await import("./faults.ts")).delayLinks({ ...args, ...options }, context),
 });
 
 const drop = command({
@@ -80,8 +75,6 @@ const drop = command({
     { command: "proa demo drop 1-3 20%", description: "one message in five" },
     { command: "proa demo drop all 5%", description: "a bad network" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./faults.ts")).dropMessages({ ...args, ...options }, context),
 });
 
 const heal = command({
@@ -95,7 +88,6 @@ const heal = command({
     { command: "proa demo heal", description: "all nodes reach each other again" },
     { command: "proa demo heal 1-2", description: "heal one link" },
   ],
-  run: async ({ args, options }, context) => (await import("./faults.ts")).heal({ ...args, ...options }, context),
 });
 
 export const faultCommands = [pause, resume, partition, delay, drop, heal] as const;

@@ -3,8 +3,9 @@ import type { Context } from "../../context.ts";
 import { InvalidValueError, type Parse } from "../../parser/command.ts";
 import { clusterIn, demoCommand, notRunningError, runningClusterFile } from "./cluster.ts";
 import { changeFaults } from "./fault_updates.ts";
-import { type LinkNames, type NodeName, parseGroups, parseLinks } from "./link_arguments.ts";
+import { type NodeName, parseGroups, parseLinks } from "./link_arguments.ts";
 import { type Demo, idsOf, processOf, requireNodes } from "./node_arguments.ts";
+import type { RequestOf } from "../index.ts";
 import { faultLine } from "../../../src/faults/fault_text.ts";
 import { type Direction, type LinkFault, type Impairment, withImpairment } from "../../../src/faults/link_faults.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -13,14 +14,7 @@ import type { NodeFile } from "../../../src/host/node_file.ts";
 import { processIsPaused, requirePosix, signalProcess } from "../../../src/host/processes.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 
-interface DirectoryOption {
-  readonly dir: string | undefined;
-}
-
-export async function pauseNodes(
-  { nodes, dir }: DirectoryOption & { readonly nodes: readonly NodeName[] },
-  context: Context,
-): Promise<void> {
+export async function pauseNodes({ nodes, dir }: RequestOf<"demo pause">, context: Context): Promise<void> {
   requirePosix("demo pause", "SIGSTOP");
   requireNodes(nodes, "proa demo pause leader");
   const demo = runningDemo(dir, context);
@@ -31,10 +25,7 @@ export async function pauseNodes(
   confirmProcesses("paused", processes, context);
 }
 
-export async function resumeNodes(
-  { nodes, dir }: DirectoryOption & { readonly nodes: readonly number[] },
-  context: Context,
-): Promise<void> {
+export async function resumeNodes({ nodes, dir }: RequestOf<"demo resume">, context: Context): Promise<void> {
   const demo = runningDemo(dir, context);
   const ids = await idsOf(nodes, demo, "resume", context);
   for (const id of ids) processOf(demo, id, "resume", context);
@@ -45,12 +36,7 @@ export async function resumeNodes(
 }
 
 export async function partition(
-  {
-    groups: words,
-    add,
-    oneWay,
-    dir,
-  }: DirectoryOption & { readonly groups: readonly string[]; readonly add: boolean; readonly oneWay: boolean },
+  { groups: words, add, oneWay, dir }: RequestOf<"demo partition">,
   context: Context,
 ): Promise<void> {
   const text = words.join(" "); // spaces around the / split the groups into several arguments
@@ -88,13 +74,10 @@ function partitionArgument<T>(text: string, parse: Parse<T>): T {
   }
 }
 
-export interface LinkFaultOptions extends DirectoryOption {
-  readonly links: LinkNames;
-  readonly oneWay: boolean;
-}
+type LinkFaultOptions = Omit<RequestOf<"demo drop">, "share">;
 
 export async function delayLinks(
-  { delay, jitter = 0, ...links }: LinkFaultOptions & { readonly delay: number; readonly jitter: number | undefined },
+  { delay, jitter = 0, ...links }: RequestOf<"demo delay">,
   context: Context,
 ): Promise<void> {
   if (jitter > delay) {
@@ -105,18 +88,12 @@ export async function delayLinks(
   await applyLinkFault(links, { delayMs: delay, jitterMs: jitter }, context);
 }
 
-export async function dropMessages(
-  { share, ...links }: LinkFaultOptions & { readonly share: number },
-  context: Context,
-): Promise<void> {
+export async function dropMessages({ share, ...links }: RequestOf<"demo drop">, context: Context): Promise<void> {
   await applyLinkFault(links, { drop: share }, context);
 }
 
 /** Also works while no node runs, and then affects the next start. */
-export async function heal(
-  { links = "all", dir }: DirectoryOption & { readonly links: LinkNames | undefined },
-  context: Context,
-): Promise<void> {
+export async function heal({ links = "all", dir }: RequestOf<"demo heal">, context: Context): Promise<void> {
   const cluster = clusterIn(dir, context);
   const file = cluster.file();
   if (file === null) throw notRunningError(cluster, context);

@@ -2,6 +2,7 @@
 import type { Context } from "../../context.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { clusterIn, demoCommand } from "./cluster.ts";
+import type { RequestOf } from "../index.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { LogFile } from "../../../src/demo/log_file.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
@@ -14,16 +15,7 @@ interface NodeLog {
   readonly file: LogFile;
 }
 
-export async function showLogs(
-  options: {
-    readonly node: number | undefined;
-    readonly lines: number;
-    readonly follow: boolean;
-    readonly dir: string | undefined;
-  },
-  context: Context,
-): Promise<void> {
-  const { node, lines, follow, dir } = options;
+export async function showLogs({ node, lines, follow, dir }: RequestOf<"demo logs">, context: Context): Promise<void> {
   const logs = findLogs(dir, node, context);
   const asObjects = context.output.mode === "jsonl" || (context.output.mode === "json" && follow);
   const print = (log: NodeLog, text: string): void => {

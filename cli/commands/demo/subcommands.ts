@@ -12,9 +12,9 @@ import {
   startError,
   warnIfOtherCluster,
 } from "./cluster.ts";
-import type { NodeName } from "./link_arguments.ts";
 import { idsOf, processOf, requireNodes, serverOf } from "./node_arguments.ts";
 import { lockedError, startDeadline } from "./start.ts";
+import type { RequestOf } from "../index.ts";
 import type { LocalCluster, StartFailure } from "../../../src/demo/cluster.ts";
 import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
 import type { NodeFile } from "../../../src/host/node_file.ts";
@@ -22,11 +22,7 @@ import { postRequest, requestIsPending } from "../../../src/demo/requests.ts";
 import type { ServerAddress } from "../../../src/api/server_list.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 
-interface DirectoryOption {
-  readonly dir: string | undefined;
-}
-
-export async function showStatus({ dir }: DirectoryOption, context: Context): Promise<void> {
+export async function showStatus({ dir }: RequestOf<"demo status">, context: Context): Promise<void> {
   const cluster = clusterIn(dir, context);
   const file = runningClusterFile(cluster, context);
   const states = await cluster.states();
@@ -37,7 +33,7 @@ export async function showStatus({ dir }: DirectoryOption, context: Context): Pr
   warnIfOtherCluster(cluster, file, context);
 }
 
-export function showEnvironment({ shell, dir }: DirectoryOption & { readonly shell: Shell }, context: Context): void {
+export function showEnvironment({ shell, dir }: RequestOf<"demo env">, context: Context): void {
   const cluster = clusterIn(dir, context);
   const variables = clientEnvironment(cluster.layout, runningClusterFile(cluster, context));
   context.output.result(variables, () =>
@@ -47,8 +43,6 @@ export function showEnvironment({ shell, dir }: DirectoryOption & { readonly she
   );
 }
 
-type Shell = keyof typeof assignmentFormats;
-
 /** How each shell exports a variable. The values need no further quoting. */
 const assignmentFormats = {
   sh: (name: string, value: string) => `export ${name}='${value}'`,
@@ -56,10 +50,7 @@ const assignmentFormats = {
   powershell: (name: string, value: string) => `$env:${name} = '${value}'`,
 } as const;
 
-export async function killNodes(
-  { nodes, dir }: DirectoryOption & { readonly nodes: readonly NodeName[] },
-  context: Context,
-): Promise<void> {
+export async function killNodes({ nodes, dir }: RequestOf<"demo kill">, context: Context): Promise<void> {
   requireNodes(nodes, "proa demo kill leader");
   const cluster = clusterIn(dir, context);
   const file = runningClusterFile(cluster, context);
@@ -72,10 +63,7 @@ export async function killNodes(
   );
 }
 
-export async function restartNodes(
-  { nodes, dir }: DirectoryOption & { readonly nodes: readonly number[] },
-  context: Context,
-): Promise<void> {
+export async function restartNodes({ nodes, dir }: RequestOf<"demo restart">, context: Context): Promise<void> {
   requireNodes(nodes, "proa demo restart 1");
   const cluster = clusterIn(dir, context);
   const file = cluster.file();
@@ -90,10 +78,7 @@ export async function restartNodes(
   );
 }
 
-export async function stopCluster(
-  { wipe, yes, dir }: DirectoryOption & { readonly wipe: boolean; readonly yes: boolean },
-  context: Context,
-): Promise<void> {
+export async function stopCluster({ wipe, yes, dir }: RequestOf<"demo down">, context: Context): Promise<void> {
   const cluster = clusterIn(dir, context);
   const { directory } = cluster.layout;
   if (cluster.file() === null) {

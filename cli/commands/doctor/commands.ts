@@ -18,7 +18,6 @@ const doctor = command({
     },
     { command: "proa doctor --json | jq -r '.findings[].message'", description: "for a script" },
   ],
-  run: async (_input, context) => (await import("./run.ts")).runDoctor(context),
 });
 
 export const doctorCommands = [doctor] as const;

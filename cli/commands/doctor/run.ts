@@ -9,7 +9,7 @@ import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 
 /** Throws CHECK_FAILED when something is wrong. */
-export async function runDoctor(context: Context): Promise<void> {
+export async function runDoctor(_request: unknown, context: Context): Promise<void> {
   const { output } = context;
   const examination = await examine(context);
   const findings = diagnose(examination);

@@ -18,7 +18,6 @@ const etcd = command({
     { command: "proa etcd", description: "one member on localhost:2379, with its data in default.etcd" },
     { command: "proa etcd --config-file /etc/etcd/etcd.yaml", description: "with the configuration of an etcd member" },
   ],
-  run: async ({ args }, context) => (await import("./start.ts")).startAsEtcd(args.flags, context),
 });
 
 export const etcdCommands = [etcd] as const;

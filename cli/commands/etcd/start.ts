@@ -21,12 +21,13 @@ import { choice } from "../../parser/values.ts";
 import { serviceAddresses } from "../../../src/lib/member_url.ts";
 import type { EtcdProcess } from "../node/run.ts";
 import { jwtTokensOf } from "./auth_token.ts";
+import type { RequestOf } from "../index.ts";
 
 interface Ports extends Pick<EtcdMemberOptions, "listeners" | "clientTls" | "peerTls"> {
   readonly peer: MemberUrl;
 }
 
-export async function startAsEtcd(argv: readonly string[], context: Context): Promise<void> {
+export async function startAsEtcd({ flags: argv }: RequestOf<"etcd">, context: Context): Promise<void> {
   const flags = await readFlags(argv, context.env);
   if (flags.isOn("version")) {
     const { etcdVersion } = await import("../../../src/protocols/etcd/mod.ts");

@@ -8,6 +8,7 @@ import { libraryClient } from "../../client/library.ts";
 import { lineWords } from "../../input/line_words.ts";
 import { readLines, type Line } from "../../input/line_reader.ts";
 import { jsonLine, out, warn } from "../../output/output.ts";
+import type { RequestOf } from "../index.ts";
 import { batchOperation, resultJson, type BatchResult } from "../../../src/client/keys/batch_operations.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
@@ -16,11 +17,6 @@ import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { invalidRequest, ProaError } from "../../../src/lib/errors.ts";
 import { notUtf8 } from "../../../src/lib/text_encoding.ts";
-
-export interface BatchRequest {
-  readonly file: string;
-  readonly stopOnError: boolean;
-}
 
 /** A parsed input line: an operation or an error. */
 interface Item {
@@ -33,7 +29,7 @@ interface Outcome {
   readonly result: BatchResult;
 }
 
-export async function batch({ file, stopOnError }: BatchRequest, context: Context): Promise<void> {
+export async function batch({ file, stopOnError }: RequestOf<"kv batch">, context: Context): Promise<void> {
   const tally = new Tally();
   using client = libraryClient(context);
   for await (const lines of readLines(file)) {

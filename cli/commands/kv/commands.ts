@@ -2,7 +2,7 @@
 import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
-import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
+import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, requestIdText, signedInteger, text, timeToLive } from "../../parser/values.ts";
 import { kvEditCommands } from "./edit_commands.ts";
 import { atOption, revisionNumber } from "./time_options.ts";
@@ -51,7 +51,6 @@ const put = command({
     { command: "proa kv put session/ada here --ttl 30s", description: "gone after 30 seconds, unless it is put again" },
     { command: "proa kv put -- offset -5", description: "a value that looks like an option" },
   ],
-  run: async ({ args, options }, context) => (await import("./put.ts")).put({ ...args, ...options }, context),
 });
 
 const get = command({
@@ -88,8 +87,6 @@ const get = command({
       description: "the local state of one node",
     },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./get.ts")).get({ ...options, ...keyOrPrefix({ ...args, ...options }, "get") }, context),
 });
 
 const incr = command({
@@ -112,7 +109,6 @@ const incr = command({
     { command: "proa kv incr stock --by -3", description: "subtract three" },
     { command: "id=$(proa kv incr next-id)", description: "a number that no other client gets" },
   ],
-  run: async ({ args, options }, context) => (await import("./incr.ts")).incr({ ...args, ...options }, context),
 });
 
 const del = command({
@@ -144,8 +140,6 @@ const del = command({
     { command: "proa kv del --prefix session/", description: "all keys below session/" },
     { command: "proa kv del --start a --end c", description: "from a (inclusive) to c (exclusive)" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./del.ts")).del({ ...options, ...keyOrPrefix({ ...args, ...options }, "del") }, context),
 });
 
 const ls = command({
@@ -186,11 +180,6 @@ const ls = command({
     { command: 'proa kv ls --start "$next" --key-encoding percent', description: "the next page" },
     { command: "proa kv ls --output jsonl | jq -r .key", description: "one JSON object per line" },
   ],
-  run: async ({ args, options }, context) => {
-    const { ls } = await import("./ls.ts");
-    const { key, prefix } = keyOrPrefix({ key: args.prefix, prefix: options.prefix }, "ls");
-    await ls({ ...options, prefix: key ?? prefix }, context);
-  },
 });
 
 const batch = command({
@@ -222,7 +211,6 @@ const batch = command({
     },
     { command: "proa kv batch -f steps.jsonl --stop-on-error", description: "stop at the first failure" },
   ],
-  run: async ({ options }, context) => (await import("./batch.ts")).batch(options, context),
 });
 
 const history = command({
@@ -245,7 +233,6 @@ const history = command({
     { command: "proa kv history greeting --limit 1", description: "the latest put or delete" },
     { command: "proa kv history greeting --json", description: "with values, versions, revisions and times" },
   ],
-  run: async ({ args, options }, context) => (await import("./history.ts")).history({ ...args, ...options }, context),
 });
 
 const txn = command({
@@ -278,7 +265,6 @@ const txn = command({
     },
     { command: "proa kv txn -f move.json --json", description: "from a file, with every result" },
   ],
-  run: async ({ options }, context) => (await import("./txn.ts")).txn(options, context),
 });
 
 export const kvCommands = [put, get, del, ls, incr, history, ...kvEditCommands, txn, batch];

@@ -2,7 +2,7 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { type Hint, ProaError } from "../../../src/lib/errors.ts";
@@ -11,24 +11,16 @@ import { kvCommand } from "./hints.ts";
 import { prefixWithKeys } from "./missing_key.ts";
 import { pages } from "./ls.ts";
 import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
+import type { RequestOf } from "../index.ts";
+import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import { bytesOfJson, jsonBytes, displayKey } from "../../../src/lib/key_text.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
 
-export interface DelRequest {
-  readonly key: string | undefined;
-  readonly ifRev: number | undefined;
-  readonly prefix: string | undefined;
-  readonly start: string | undefined;
-  readonly end: string | undefined;
-  readonly dryRun: boolean;
-  readonly yes: boolean;
-  readonly ignoreMissing: boolean;
-  readonly requestId: string | undefined;
-  readonly keyEncoding: KeyEncoding;
-}
+type DelRequest = WithPrefix<RequestOf<"kv del">>;
 
-export async function del(request: DelRequest, context: Context): Promise<void> {
+export async function del(typed: RequestOf<"kv del">, context: Context): Promise<void> {
+  const request = keyOrPrefix(typed, "del");
   const target = deletionTarget(request);
   if (request.dryRun) return preview(target, request, context);
   const isEverything = target.kind === "range" && target.range.start.length === 0 && target.range.end === null;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { kvCommand } from "./hints.ts";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
-import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { exitStatusOf, shellLine, startedPid } from "../../process/process_group.ts";
 import { replace } from "../../../src/client/keys/update.ts";
@@ -13,13 +13,11 @@ import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 import { jsonLine } from "../../output/output.ts";
+import type { RequestOf } from "../index.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { commandHardLimits, isLargeValue } from "../../../src/wire/limits.ts";
 
-export async function edit(
-  request: { readonly key: string; readonly keyEncoding: KeyEncoding },
-  context: Context,
-): Promise<void> {
+export async function edit(request: RequestOf<"kv edit">, context: Context): Promise<void> {
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "edit" });
   using client = libraryClient(context);
   const found = await client.get(key);

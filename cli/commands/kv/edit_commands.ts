@@ -1,7 +1,7 @@
 /** The subcommands of `proa kv` that edit a value, compare revisions and undo changes. */
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { command, flag, option, optional, required } from "../../parser/command.ts";
-import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
+import { prefixOption } from "../../parser/key_prefix.ts";
 import { text } from "../../parser/values.ts";
 import { atOption, revisionNumber, revisionOrMoment } from "./time_options.ts";
 
@@ -19,7 +19,6 @@ const edit = command({
   examples: [
     { command: "proa kv edit app/config.yaml", description: "the extension selects the editor's highlighting" },
   ],
-  run: async ({ args, options }, context) => (await import("./edit.ts")).edit({ ...args, ...options }, context),
 });
 
 const args = { key: optional(text, "one key; omit it for a range") };
@@ -49,8 +48,6 @@ const diff = command({
     { command: "proa kv diff --prefix app/ --rev 41", description: "all changes under app/ since revision 41" },
     { command: "proa kv diff --prefix app/ --at 1h --until 30m", description: "the changes of half an hour" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./revert.ts")).diff({ ...options, ...keyOrPrefix({ ...args, ...options }, "diff") }, context),
 });
 
 const revert = command({
@@ -77,11 +74,6 @@ const revert = command({
       description: "undo revision 42 and keep later changes",
     },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./revert.ts")).revertKeys(
-      { ...options, ...keyOrPrefix({ ...args, ...options }, "revert") },
-      context,
-    ),
 });
 
 export const kvEditCommands = [edit, diff, revert];

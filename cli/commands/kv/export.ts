@@ -7,11 +7,13 @@ import { formatOfFileName } from "../../import/detection.ts";
 import { AtomicFile } from "../../../src/lib/atomic_file.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { exportFormat } from "../../import/export_frame.ts";
-import { parseBound, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseBound } from "../../input/key_encoding.ts";
 import { libraryClient } from "../../client/library.ts";
 import { escapeControls, escapeJsonControls } from "../../output/escape.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
+import type { RequestOf } from "../index.ts";
+import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { versionJson } from "../../../src/client/watch/event_json.ts";
@@ -21,15 +23,8 @@ const chunkLength = 64 * 1024;
 
 type Format = "jsonl" | "json" | "yaml" | "env" | "dir";
 
-export interface ExportRequest {
-  readonly path: string | undefined;
-  readonly format: Format | undefined;
-  readonly prefix: string | undefined;
-  readonly rev: number | undefined;
-  readonly keyEncoding: KeyEncoding;
-}
-
-export async function exportKeys(request: ExportRequest, context: Context): Promise<void> {
+export async function exportKeys(typed: RequestOf<"kv export">, context: Context): Promise<void> {
+  const request = keyOrPrefix(typed, "export");
   const prefix = parseBound({ text: request.prefix ?? "", encoding: request.keyEncoding, verb: "export" });
   const { path: givenPath = "-" } = request;
   const path = namesStdout(givenPath) ? "-" : givenPath;

@@ -2,43 +2,36 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
 import { jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { getKey } from "../../../src/client/http/kv_requests.ts";
-import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
 import { kvCommand } from "./hints.ts";
-import { ls } from "./ls.ts";
+import { list } from "./ls.ts";
 import { prefixWithKeys } from "./missing_key.ts";
 import { chosenRevision, localMomentText, type RevisionChoice } from "./revision_at.ts";
-
-export interface GetRequest extends RevisionChoice {
-  readonly key: string | undefined;
-  readonly prefix: string | undefined;
-  /** Whether to write unescaped bytes to a terminal. */
-  readonly raw: boolean;
-  readonly default: string | undefined;
-  readonly consistency: Consistency;
-  readonly keyEncoding: KeyEncoding;
-}
+import type { RequestOf } from "../index.ts";
+import { keyOrPrefix } from "../../parser/key_prefix.ts";
 
 /** What `kv get --prefix` lists. */
 const prefixListDefaults = {
   start: undefined,
   end: undefined,
   limit: undefined,
+  depth: undefined,
   values: true,
   keysOnly: false,
   count: false,
 } as const;
 
-export async function get(request: GetRequest, context: Context): Promise<void> {
+export async function get(typed: RequestOf<"kv get">, context: Context): Promise<void> {
+  const request = keyOrPrefix(typed, "get");
   const { prefix } = request;
   if (prefix !== undefined && request.default !== undefined) throw usageError("kv get", "--default is for one key");
-  if (prefix !== undefined) return ls({ ...prefixListDefaults, ...request, prefix }, context);
+  if (prefix !== undefined) return list({ ...prefixListDefaults, ...request }, context);
   if (request.key === undefined) throw usageError("kv get", "specify a key, or --prefix");
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "get" });
   const { key: text, consistency, keyEncoding } = request;

@@ -2,25 +2,17 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import { localTimeText } from "../../output/local_time.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
+import type { RequestOf } from "../index.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyHistory } from "../../../src/client/http/kv_requests.ts";
-import type { Consistency } from "../../../src/client/operation.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
 
-export interface HistoryRequest {
-  readonly key: string;
-  readonly limit: number | undefined;
-  readonly below: number | undefined;
-  readonly consistency: Consistency;
-  readonly keyEncoding: KeyEncoding;
-}
-
-export async function history(request: HistoryRequest, context: Context): Promise<void> {
+export async function history(request: RequestOf<"kv history">, context: Context): Promise<void> {
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "history" });
   const { consistency } = request;
   const pages = pagesOf({ start: request.below, limit: request.limit }, async ({ start: below, limit }) => {

@@ -10,7 +10,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import { badLine, type Pair } from "../../import/pair.ts";
 import { splitAtDuplicates, RepeatedKeys } from "../../import/repeated_keys.ts";
-import { sourceOf, type SourceOptions } from "../../import/source.ts";
+import { sourceOf } from "../../import/source.ts";
 import { libraryClient } from "../../client/library.ts";
 import { readTextChunks } from "../../input/text_chunks.ts";
 import type { Client } from "../../../src/client/client.ts";
@@ -24,21 +24,12 @@ import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { CommandResult } from "../../../src/wire/mod.ts";
 import { revert } from "../../../src/client/keys/revert.ts";
 import type { Change } from "./changes.ts";
+import type { RequestOf } from "../index.ts";
+import type { WithPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { isLockKey } from "../../../src/client/leases/lock.ts";
 
-export interface ImportRequest {
-  readonly file: string;
-  readonly from: ImportFormat | undefined;
-  readonly ifAbsent: boolean;
-  readonly dryRun: boolean;
-}
-
-export interface FileImportRequest extends ImportRequest, Omit<SourceOptions, "file"> {
-  readonly prefix: string | undefined;
-  readonly delete: boolean;
-  readonly yes: boolean;
-}
+export type ImportRequest = WithPrefix<RequestOf<"kv import">>;
 
 interface Item {
   readonly operation: Operation<CommandResult>;
@@ -53,7 +44,7 @@ interface Progress {
   revision: number | null;
 }
 
-export async function importKeys(request: FileImportRequest, context: Context): Promise<void> {
+export async function importFile(request: ImportRequest, context: Context): Promise<void> {
   const { prefix } = request;
   if (request.delete && prefix === undefined)
     throw usageError("kv import", "--delete needs --prefix; --prefix '' means every key");
@@ -90,12 +81,12 @@ export async function importKeys(request: FileImportRequest, context: Context): 
     context.output.note("each nested object is one JSON value; --flatten makes a key of each nested value");
 }
 
-async function openSource(request: FileImportRequest): Promise<Source> {
+async function openSource(request: ImportRequest): Promise<Source> {
   const { file, from, flatten, keyColumn, valueColumn } = request;
   const isDirectory = file !== "-" && statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
   if (isDirectory && from !== undefined) throw usageError("kv import", "--from does not apply to a directory");
   const source = isDirectory ? directorySource(file) : await sourceOf(readTextChunks(file), from ?? null, request);
-  if (flatten === true && !["json", "yaml", "toml", "ini"].includes(source.form))
+  if (flatten && !["json", "yaml", "toml", "ini"].includes(source.form))
     throw usageError("kv import", `--flatten does not apply to ${source.form}`);
   if ((keyColumn ?? valueColumn) !== undefined && source.form !== "csv" && source.form !== "tsv")
     throw usageError("kv import", "--key-column and --value-column apply only to tables");
@@ -183,7 +174,7 @@ async function showDryRun(
 
 /** Makes the prefix equal to the input. Writes only the differences, and deletes last. */
 async function synchronize(
-  request: FileImportRequest & ImportInput & { readonly prefix: string },
+  request: ImportRequest & ImportInput & { readonly prefix: string },
   context: Context,
 ): Promise<void> {
   const { pairs, form, prefix, yes } = request;

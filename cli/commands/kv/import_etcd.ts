@@ -18,15 +18,8 @@ const pageKeys = 1000;
 /** The delay between write attempts. Milliseconds. */
 const retryDelayMs = 500;
 
-export interface EtcdImportRequest extends ImportRequest {
-  readonly url: string;
-  readonly prefix: string | undefined;
-  readonly follow: boolean;
-  readonly delete: boolean;
-}
-
-export async function importFromEtcd(request: EtcdImportRequest, context: Context): Promise<void> {
-  const { url, prefix, follow, dryRun, ifAbsent } = request;
+export async function importFromEtcd(url: string, request: ImportRequest, context: Context): Promise<void> {
+  const { prefix, follow, dryRun, ifAbsent } = request;
   if ((follow || request.delete) && (dryRun || ifAbsent)) {
     throw new ProaError(
       "USAGE",

@@ -6,7 +6,8 @@ import { kvCommand, typedKey } from "./hints.ts";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
+import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { bytesOfJson, jsonBytes, displayKey, utf8Text } from "../../../src/lib/key_text.ts";
@@ -17,13 +18,6 @@ import { conflictPauseMs } from "../../../src/client/retry.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
 import type { Json } from "../../../src/api/types.ts";
 
-export interface IncrRequest {
-  readonly key: string;
-  readonly by: bigint;
-  readonly requestId: string | undefined;
-  readonly keyEncoding: KeyEncoding;
-}
-
 /** The state of the key. `modRevision` is 0 if the key does not exist. */
 interface Counter {
   readonly value: Uint8Array;
@@ -33,7 +27,7 @@ interface Counter {
 
 const absentCounter: Counter = { value: new TextEncoder().encode("0"), modRevision: 0, lease: 0 };
 
-export async function incr({ by, requestId, ...typed }: IncrRequest, context: Context): Promise<void> {
+export async function incr({ by, requestId, ...typed }: RequestOf<"kv incr">, context: Context): Promise<void> {
   const key = parseKey({ text: typed.key, encoding: typed.keyEncoding, verb: "incr" });
   const client = clientOf(context);
   let counter = await read(client, key);

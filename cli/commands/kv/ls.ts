@@ -3,7 +3,6 @@ import type { SuggestedCommand } from "../../../src/lib/errors.ts";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { bytesOfJson, jsonBytes, percentEncode } from "../../../src/lib/key_text.ts";
@@ -11,25 +10,21 @@ import { listKeys, nextKeyOf } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { kvCommand } from "./hints.ts";
 import { rangeFromOptions } from "./range.ts";
-import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
+import { chosenRevision } from "./revision_at.ts";
+import type { RequestOf } from "../index.ts";
+import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
 import { pagesOf } from "../../../src/lib/pages.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
 
-export interface LsRequest extends RevisionChoice {
-  readonly prefix: string | undefined;
-  readonly start: string | undefined;
-  readonly end: string | undefined;
-  readonly limit: number | undefined;
-  readonly depth?: number | undefined;
-  readonly values: boolean;
-  readonly keysOnly: boolean;
-  readonly count: boolean;
-  readonly consistency: Consistency;
-  readonly keyEncoding: KeyEncoding;
+type LsRequest = WithPrefix<RequestOf<"kv ls">>;
+
+export function ls(request: RequestOf<"kv ls">, context: Context, args: { readonly prefix?: string }): Promise<void> {
+  const { key, prefix } = keyOrPrefix({ key: args.prefix, prefix: request.prefix }, "ls");
+  return list({ ...request, prefix: key ?? prefix }, context);
 }
 
-export async function ls(typed: LsRequest, context: Context): Promise<void> {
+export async function list(typed: LsRequest, context: Context): Promise<void> {
   if (typed.values && typed.keysOnly) throw usageError("kv ls", "--values and --keys-only are mutually exclusive");
   const readAt = (options: readonly (string | number)[]): SuggestedCommand =>
     kvCommand("ls", typed, typed.values ? ["--values", ...options] : options);

@@ -1,7 +1,7 @@
 /** Implements `proa kv put`: writes one value, optionally with a condition or a lease. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
-import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { putKey } from "../../../src/client/http/kv_requests.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
@@ -9,21 +9,11 @@ import { kvCommand, type TypedKeys } from "./hints.ts";
 import { fileBytes } from "../../input/file_bytes.ts";
 import { readFully } from "../../process/descriptors.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
+import type { RequestOf } from "../index.ts";
 import { hintText, ProaError } from "../../../src/lib/errors.ts";
 import { defaultCommandLimits } from "../../../src/wire/limits.ts";
 
-export interface PutRequest {
-  readonly key: string;
-  readonly value: string;
-  readonly ifAbsent: boolean;
-  readonly ifRev: number | undefined;
-  readonly ttl: number | undefined;
-  readonly lease: number | undefined;
-  readonly requestId: string | undefined;
-  readonly keyEncoding: KeyEncoding;
-}
-
-export async function put(request: PutRequest, context: Context): Promise<void> {
+export async function put(request: RequestOf<"kv put">, context: Context): Promise<void> {
   if (request.ifAbsent && request.ifRev !== undefined)
     throw usageError("kv put", "--if-absent and --if-rev are mutually exclusive");
   if (request.ttl !== undefined && request.lease !== undefined)

@@ -8,21 +8,19 @@ import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { printChanges } from "./changes.ts";
 import { kvCommand } from "./hints.ts";
-import { rangeFromOptions, type RangeOptions } from "./range.ts";
-import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
-import type { TypedMoment } from "./time_options.ts";
+import { rangeFromOptions } from "./range.ts";
+import { chosenRevision } from "./revision_at.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
+import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
+import type { RequestOf } from "../index.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
 import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
-interface SpanRequest extends RangeOptions, RevisionChoice {
-  readonly key: string | undefined;
-  readonly until: number | TypedMoment | undefined;
-  readonly dryRun?: boolean;
-}
+/** The options that both commands have. */
+type SpanRequest = Omit<WithPrefix<RequestOf<"kv diff">>, "keysOnly" | "exitCode"> & { readonly dryRun?: boolean };
 
 /** The revision of a space before its first write. */
 const emptyRevision = 1;
@@ -34,10 +32,8 @@ const skipReasons = {
   lock: "it belongs to a lock",
 } as const;
 
-export async function diff(
-  request: SpanRequest & { readonly keysOnly: boolean; readonly exitCode: boolean },
-  context: Context,
-): Promise<void> {
+export async function diff(typed: RequestOf<"kv diff">, context: Context): Promise<void> {
+  const request = keyOrPrefix(typed, "diff");
   using client = libraryClient(context);
   const { selection, ...span } = await spanOf(client, request, "diff", context);
   const count = await printChanges(differences(client, selection, span), {
@@ -49,10 +45,8 @@ export async function diff(
     throw new ProaError("CHECK_FAILED", `${count} keys differ from revision ${span.from}`);
 }
 
-export async function revertKeys(
-  request: SpanRequest & { readonly dryRun: boolean; readonly yes: boolean },
-  context: Context,
-): Promise<void> {
+export async function revertKeys(typed: RequestOf<"kv revert">, context: Context): Promise<void> {
+  const request = keyOrPrefix(typed, "revert");
   const { output } = context;
   using client = libraryClient(context);
   const { selection, ...span } = await spanOf(client, request, "revert", context);

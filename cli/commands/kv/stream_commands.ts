@@ -1,10 +1,8 @@
 /** The subcommands of `proa kv` that stream: watch, export and import. */
-import { existsSync } from "node:fs";
 import { command, flag, option, optional, optionOr } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { usageError } from "../../parser/usage_error.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
-import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
+import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, duration, integer, text } from "../../parser/values.ts";
 
 const watch = command({
@@ -54,8 +52,6 @@ const watch = command({
       description: "mirror a value of any size to a file",
     },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./watch.ts")).watch({ ...options, ...keyOrPrefix({ ...args, ...options }, "watch") }, context),
 });
 
 const exportKeys = command({
@@ -84,11 +80,6 @@ const exportKeys = command({
       description: "from one cluster into another",
     },
   ],
-  run: async ({ args, options }, context) => {
-    const { exportKeys } = await import("./export.ts");
-    const { prefix } = keyOrPrefix({ key: undefined, prefix: options.prefix }, "export");
-    await exportKeys({ ...args, ...options, prefix }, context);
-  },
 });
 
 const importFormats = [
@@ -152,23 +143,6 @@ const importKeys = command({
       description: "one key, unless it exists",
     },
   ],
-  run: async ({ args: { path }, options: { prefix, ...options } }, context) => {
-    if (path !== undefined && options.file !== "-") throw usageError("kv import", "give either a path or --file");
-    const isUrl =
-      path !== undefined && path !== "-" && !existsSync(path) && (options.from === "etcd" || /^https?:/.test(path));
-    if (prefix === true && (!isUrl || options.delete)) throw usageError("kv import", "--prefix needs a prefix");
-    const request = { ...options, prefix: prefix === true ? undefined : prefix };
-    if (isUrl ? options.from !== "etcd" : options.follow)
-      throw usageError(
-        "kv import",
-        "a URL and --follow need a running etcd",
-        `proa kv import --from etcd ${isUrl ? path : "URL"}`,
-      );
-    if (!isUrl) return (await import("./import.ts")).importKeys({ ...request, file: path ?? options.file }, context);
-    if (options.flatten || (options.document ?? options.keyColumn ?? options.valueColumn) !== undefined)
-      throw usageError("kv import", "--flatten, --document, --key-column and --value-column apply only to files");
-    return (await import("./import_etcd.ts")).importFromEtcd({ ...request, url: path }, context);
-  },
 });
 
 export const kvStreamCommands = [watch, exportKeys, importKeys];

@@ -5,6 +5,7 @@ import { escapeBytes } from "../../output/escape.ts";
 import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { lineWords, type LineWords } from "../../input/line_words.ts";
 import { readText } from "../../input/text_file.ts";
+import type { RequestOf } from "../index.ts";
 import { readJsonText, findDuplicateKey } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
@@ -15,15 +16,9 @@ import type { Json } from "../../../src/api/types.ts";
 /** The largest request body that a node accepts. */
 const bodyBytesMax = 6 * 1024 * 1024;
 
-export interface TxnRequest {
-  readonly file: string;
-  readonly must: boolean;
-  readonly requestId: string | undefined;
-}
-
 type Fields = Readonly<Record<string, unknown>>;
 
-export async function txn({ file, must, requestId }: TxnRequest, context: Context): Promise<void> {
+export async function txn({ file, must, requestId }: RequestOf<"kv txn">, context: Context): Promise<void> {
   const text = readText(file, { what: "the transaction", bytesMax: bodyBytesMax });
   const body = (text.trimStart().startsWith("{") ? jsonOf(text) : txnOfLines(text)) as Json<"txn">; // the node checks it
   const outcome = await callKeyRoute(clientOf(context), "POST /v1/txn", { body, requestId }, "run the transaction");

@@ -1,7 +1,7 @@
 /** Implements `proa kv watch`: prints each event or passes it to a command, and records where to resume. */
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { libraryClient } from "../../client/library.ts";
 import { limitBlocking } from "../../process/descriptors.ts";
@@ -11,6 +11,8 @@ import { kvCommand } from "./hints.ts";
 import { rangeFromOptions } from "./range.ts";
 import type { EventHandler } from "./watch_exec.ts";
 import { Cursor } from "./watch_cursor.ts";
+import type { RequestOf } from "../index.ts";
+import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import type { WatchSelection } from "../../../src/client/calls.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { eventJson } from "../../../src/client/watch/event_json.ts";
@@ -19,24 +21,10 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { HistoryPin, isOtherHistory } from "../../../src/client/history_pin.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 
-export interface WatchRequest {
-  readonly key: string | undefined;
-  readonly prefix: string | undefined;
-  readonly start: string | undefined;
-  readonly end: string | undefined;
-  readonly from: number | undefined;
-  readonly initial: boolean;
-  readonly only: "put" | "delete" | undefined;
-  readonly prev: boolean;
-  readonly count: number | undefined;
-  readonly cursor: string | undefined;
-  readonly exec: string | undefined;
-  readonly retries: number;
-  readonly retryPause: number;
-  readonly keyEncoding: KeyEncoding;
-}
+type WatchRequest = WithPrefix<RequestOf<"kv watch">>;
 
-export async function watch(request: WatchRequest, context: Context): Promise<void> {
+export async function watch(typed: RequestOf<"kv watch">, context: Context): Promise<void> {
+  const request = keyOrPrefix(typed, "watch");
   const selection = selectionOf(request);
   if (request.initial && request.from !== undefined)
     throw usageError("kv watch", "--initial and --from are mutually exclusive");

@@ -8,9 +8,6 @@ const ls = command({
   args: {},
   options: {},
   examples: [{ command: "proa lab ls", description: "their names, and what they show" }],
-  run: async (_input, context) => {
-    (await import("./ls.ts")).listExperiments(context);
-  },
 });
 
 const run = command({
@@ -30,9 +27,6 @@ const run = command({
     { command: "proa lab run leader-dies --step", description: "one, at your own pace" },
     { command: "proa lab run 9 --json | jq .experiments[0].verdict", description: "for scripts" },
   ],
-  run: async ({ args, options }, context) => {
-    await (await import("./run.ts")).runLab({ names: args.names, ...options }, context);
-  },
 });
 
 export const labCommands = [ls, run];

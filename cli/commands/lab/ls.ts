@@ -4,7 +4,7 @@ import { table } from "../../output/table.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { experiments } from "./experiments.ts";
 
-export function listExperiments({ output }: Context): void {
+export function listExperiments(_request: unknown, { output }: Context): void {
   const rows = experiments.map(({ name, title, question }, at) => ({ number: at + 1, name, title, question }));
   if (output.mode === "jsonl") for (const row of rows) out(jsonLine(row));
   else

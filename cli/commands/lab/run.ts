@@ -11,12 +11,7 @@ import { experiments, experimentsNamed } from "./experiments.ts";
 import type { Experiment } from "./experiment.ts";
 import { type LabObserver, InconclusiveError, CheckFailedError, Lab } from "./lab.ts";
 import { TemporaryCluster } from "../../process/temporary_cluster.ts";
-
-export interface LabRequest {
-  readonly names: readonly string[];
-  readonly step: boolean;
-  readonly keep: boolean;
-}
+import type { RequestOf } from "../index.ts";
 
 /** The limit of attempts for an experiment that a busy machine makes inconclusive. */
 const attemptsMax = 5;
@@ -32,7 +27,7 @@ interface Report {
   readonly elapsed_ms: number;
 }
 
-export async function runLab(request: LabRequest, context: Context): Promise<void> {
+export async function runLab(request: RequestOf<"lab run">, context: Context): Promise<void> {
   const chosen = experimentsNamed(request.names);
   const end = new StopCondition(context);
   const cluster = await TemporaryCluster.plan(context.runtime, {
@@ -83,7 +78,7 @@ export async function runLab(request: LabRequest, context: Context): Promise<voi
 
 interface LabSession {
   readonly lab: Lab;
-  readonly request: LabRequest;
+  readonly request: RequestOf<"lab run">;
   readonly context: Context;
 }
 

@@ -22,7 +22,6 @@ const show = command({
     { command: "proa leader show --json | jq .leader", description: "the id alone" },
     { command: "proa leader show --check -q && ./nightly-report", description: "in the crontab of every machine" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).show(options, context),
 });
 
 const transfer = command({
@@ -40,7 +39,6 @@ const transfer = command({
     { command: "proa leader transfer --to 3", description: "to node 3" },
     { command: "proa leader transfer", description: "to the most caught-up node, before maintenance of the leader" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).transfer(options, context),
 });
 
 export const leaderCommands = [show, transfer];

@@ -6,17 +6,12 @@ import { assessHealth, attemptsOf, clusterView, roleLines, type Survey } from ".
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { survey } from "../../client/survey.ts";
+import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { noEndpointError } from "../../../src/client/call_errors.ts";
 import { attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
-import type { MemberReference } from "../../../src/client/admin.ts";
 
-export interface ShowRequest {
-  readonly check: boolean;
-  readonly node: MemberReference | undefined;
-}
-
-export async function show({ check, node }: ShowRequest, context: Context): Promise<void> {
+export async function show({ check, node }: RequestOf<"leader show">, context: Context): Promise<void> {
   if (check) {
     const id = node === undefined ? node : await adminOf(context).idOf(node);
     return (await import("./check.ts")).checkLeader(id, context);
@@ -43,7 +38,7 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
   });
 }
 
-export async function transfer(request: { readonly to: MemberReference | undefined }, context: Context): Promise<void> {
+export async function transfer(request: RequestOf<"leader transfer">, context: Context): Promise<void> {
   const admin = adminOf(context);
   const target = request.to === undefined ? undefined : await admin.idOf(request.to);
   const result = await admin.transferLeadership(target).catch(async (error: unknown) => {

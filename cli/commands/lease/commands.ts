@@ -30,7 +30,6 @@ const grant = command({
     { command: "proa kv put worker/1 here --lease 1042", description: "attach a key to the lease" },
     { command: "proa lease grant 12h --id 7 --json", description: "with an explicit id" },
   ],
-  run: async ({ args, options }, context) => (await import("./subcommands.ts")).grant({ ...args, ...options }, context),
 });
 
 const keepalive = command({
@@ -46,8 +45,6 @@ const keepalive = command({
     { command: "proa lease keepalive 1042 --once", description: "reset the TTL once" },
     { command: "proa lease keepalive 1042", description: "renew until interrupted" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./keepalive.ts")).keepalive({ ...args, ...options }, context),
 });
 
 const revoke = command({
@@ -58,8 +55,6 @@ const revoke = command({
   args: { id },
   options: { requestId, yes: yesFlag },
   examples: [{ command: "proa lease revoke 1042", description: "without waiting for it to expire" }],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).revoke({ ...args, ...options }, context),
 });
 
 const ls = command({
@@ -77,7 +72,6 @@ const ls = command({
       description: "leases that expire soon",
     },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).ls(options, context),
 });
 
 const ttl = command({
@@ -91,7 +85,6 @@ const ttl = command({
     { command: "proa lease ttl 1042", description: "granted TTL, remaining TTL and key count" },
     { command: "proa lease ttl 1042 --json | jq .remaining_ms", description: "milliseconds" },
   ],
-  run: async ({ args, options }, context) => (await import("./subcommands.ts")).ttl({ ...args, ...options }, context),
 });
 
 export const leaseCommands = [grant, keepalive, revoke, ls, ttl];

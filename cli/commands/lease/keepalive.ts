@@ -4,17 +4,13 @@ import { clientOf } from "../../client/client.ts";
 import { libraryClient } from "../../client/library.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
+import type { RequestOf } from "../index.ts";
 import type { KeptLease } from "../../../src/client/leases/leases.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import type { GrantedLease } from "../../../src/wire/mod.ts";
 
-interface KeepaliveRequest {
-  readonly id: number;
-  readonly once: boolean;
-}
-
-export async function keepalive(request: KeepaliveRequest, context: Context): Promise<void> {
+export async function keepalive(request: RequestOf<"lease keepalive">, context: Context): Promise<void> {
   await renew(request, context).catch(async (error: unknown) => {
     if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
     // Only the HTTP response suggests a grant, because the library does not know the user's roles.
@@ -23,7 +19,7 @@ export async function keepalive(request: KeepaliveRequest, context: Context): Pr
   });
 }
 
-async function renew({ id, once }: KeepaliveRequest, context: Context): Promise<void> {
+async function renew({ id, once }: RequestOf<"lease keepalive">, context: Context): Promise<void> {
   using client = libraryClient(context);
   const onRenewed = (lease: GrantedLease): void => report(lease, context);
   if (once) {

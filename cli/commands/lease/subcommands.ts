@@ -5,6 +5,7 @@ import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
+import type { RequestOf } from "../index.ts";
 import { bytesOfJson } from "../../../src/lib/key_text.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -12,23 +13,13 @@ import { callKeyRoute, nextKeyOf } from "../../../src/client/http/kv_requests.ts
 import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
 import type { Json, QueryInput } from "../../../src/api/types.ts";
 
-export interface GrantRequest {
-  /** Milliseconds. */
-  readonly ttl: number;
-  readonly id: number | undefined;
-  readonly requestId: string | undefined;
-}
-
-export async function grant({ ttl, id, requestId }: GrantRequest, context: Context): Promise<void> {
+export async function grant({ ttl, id, requestId }: RequestOf<"lease grant">, context: Context): Promise<void> {
   const input = { body: { ttl: `${ttl}ms`, id }, requestId };
   const granted = await callKeyRoute(clientOf(context), "POST /v1/leases", input, "grant a lease");
   context.output.result(granted, () => `${granted.id}\n`);
 }
 
-export async function revoke(
-  { id, requestId, yes }: { readonly id: number; readonly requestId: string | undefined; readonly yes: boolean },
-  context: Context,
-): Promise<void> {
+export async function revoke({ id, requestId, yes }: RequestOf<"lease revoke">, context: Context): Promise<void> {
   await confirmAtTerminal({ yes }, context.output, () => revocationQuestion(id, requestId, context));
   const input = { name: id, requestId };
   const revoked = await callKeyRoute(clientOf(context), "DELETE /v1/leases/{id}", input, `revoke lease ${id}`);
@@ -54,7 +45,7 @@ async function revocationQuestion(id: number, requestId: string | undefined, con
   return `${revocation}, and delete its ${count === 1 ? "key" : "keys"} ${names.join(", ")}?`;
 }
 
-export async function ls({ limit }: { readonly limit: number | undefined }, context: Context): Promise<void> {
+export async function ls({ limit }: RequestOf<"lease ls">, context: Context): Promise<void> {
   const { mode } = context.output;
   const pages = pagesOf({ start: 0, limit }, async (wanted) => {
     const query = { after: wanted.start || null, limit: wanted.limit && Math.min(wanted.limit, pageMax) };
@@ -93,10 +84,7 @@ function leasesText(leases: Json<"leasesPage">["leases"]): string {
   );
 }
 
-export async function ttl(
-  { id, keys: withKeys }: { readonly id: number; readonly keys: boolean },
-  context: Context,
-): Promise<void> {
+export async function ttl({ id, keys: withKeys }: RequestOf<"lease ttl">, context: Context): Promise<void> {
   const pages = pagesOf({ start: noKey }, async ({ start }) => {
     const page = await showLease(id, { start, limit: withKeys ? null : 1 }, context);
     return { ...page, items: page.keys, next: withKeys ? nextKeyOf(page) : null };

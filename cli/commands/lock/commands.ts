@@ -30,7 +30,6 @@ const lock = command({
     { command: "proa lock deploy --timeout 10s -- make deploy", description: "gives up after ten seconds with 124" },
     { command: "proa lock -n 3 workers -- ./work", description: "a semaphore: three at a time" },
   ],
-  run: async ({ args, options }, context) => (await import("./run.ts")).runLocked({ ...args, ...options }, context),
 });
 
 const locks = command({
@@ -46,7 +45,6 @@ const locks = command({
     { command: "proa locks", description: "all locks" },
     { command: "proa locks nightly --json", description: "one lock, for a script" },
   ],
-  run: async ({ args }, context) => (await import("./list.ts")).listLocks(args.name, context),
 });
 
 export const lockCommands = [lock, locks];

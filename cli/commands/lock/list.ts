@@ -5,11 +5,12 @@ import type { Context } from "../../context.ts";
 import { escapeText } from "../../output/escape.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
+import type { RequestOf } from "../index.ts";
 import type { LockEntry, LockState } from "../../../src/client/leases/lock_entries.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 
-export async function listLocks(name: string | undefined, context: Context): Promise<void> {
+export async function listLocks({ name }: RequestOf<"locks">, context: Context): Promise<void> {
   const { output } = context;
   using client = libraryClient(context);
   const locks = await client.locks({ name }).catch((error: unknown) => {

@@ -25,8 +25,6 @@ const show = command({
       description: "the entries of one term",
     },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).showLog({ ...args, ...options }, context),
 });
 
 const verify = command({
@@ -41,7 +39,6 @@ const verify = command({
     { command: "proa log verify ./n1", description: "before a node is started on a disk that was repaired" },
     { command: "proa log verify ./n1 --json | jq -r '.problems[]'", description: "one problem per line" },
   ],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).verifyLog(args, context),
 });
 
 const other = required(text, "the data directory of another node of the same cluster");
@@ -60,9 +57,6 @@ const diff = command({
     { command: "proa log diff ./n1 ./n2", description: "after a failure, before anything is deleted" },
     { command: "proa log diff ./n1 ./n2 --json | jq .parts_at", description: "the first entry that differs, or null" },
   ],
-  run: async ({ args }, context) => {
-    (await import("./diff.ts")).diffLogs([args.directory, args.other], context);
-  },
 });
 
 export const logCommands = [show, verify, diff];

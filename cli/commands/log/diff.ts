@@ -8,6 +8,7 @@ import { inspectDirectory, readIdentity, type InspectedEntry, type StoredLog } f
 import { defaultSpace } from "../../../src/wire/mod.ts";
 import { groupOfSpace } from "../../../src/recovery/survivor.ts";
 import { contentText } from "./subcommands.ts";
+import type { RequestOf } from "../index.ts";
 
 /** One of the two logs. */
 interface LogSide {
@@ -38,13 +39,12 @@ interface Verdict {
 }
 
 /** Prints where two logs diverge. Throws CHECK_FAILED if they do. */
-export function diffLogs(directories: readonly [string, string], context: Context): void {
+export function diffLogs({ directory: left, other: right }: RequestOf<"log diff">, context: Context): void {
   const { runtime, globals } = context;
   const space = globals.space ?? defaultSpace;
-  checkSameCluster(directories);
+  checkSameCluster([left, right]);
   const open = <T>(directory: string, inspect: (log: StoredLog) => T): T =>
     inspectDirectory({ runtime, directory: resolve(directory), scratch: tmpdir() }, inspect);
-  const [left, right] = directories;
   open(left, (leftLog) => {
     open(right, (rightLog) => compare([sideOf(left, leftLog, space), sideOf(right, rightLog, space)], context));
   });

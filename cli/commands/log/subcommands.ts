@@ -10,16 +10,10 @@ import { decodeMembership, defaultSpace } from "../../../src/wire/mod.ts";
 import { recoveryHint } from "../node/corrupt_data.ts";
 import { groupOfSpace } from "../../../src/recovery/survivor.ts";
 import { commandsIn } from "./entry_text.ts";
-
-export interface ShowRequest {
-  readonly directory: string;
-  readonly from: Index | undefined;
-  readonly to: Index | undefined;
-  readonly limit: number | undefined;
-}
+import type { RequestOf } from "../index.ts";
 
 /** Prints entries as they are read. */
-export function showLog(request: ShowRequest, { runtime, output, globals }: Context): void {
+export function showLog(request: RequestOf<"log show">, { runtime, output, globals }: Context): void {
   const directory = resolve(request.directory);
   inspectDirectory({ runtime, directory, scratch: tmpdir() }, (log) => {
     const group = groupOfSpace(log, directory, globals.space ?? defaultSpace);
@@ -41,7 +35,7 @@ export function showLog(request: ShowRequest, { runtime, output, globals }: Cont
 }
 
 /** Prints the problems of a data directory, if any. */
-export function verifyLog({ directory: typed }: { readonly directory: string }, { runtime, output }: Context): void {
+export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runtime, output }: Context): void {
   const directory = resolve(typed);
   const { groups, snapshots, problems } = checkDirectory({ runtime, directory, scratch: tmpdir() }, payloadErrorOf);
   const fields = groups.map((checked) => ({

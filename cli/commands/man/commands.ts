@@ -13,11 +13,6 @@ const man = command({
     { command: "proa man kv put | man -l -", description: "read one page" },
     { command: "proa man --dir ~/.local/share/man/man1", description: "then man proa-kv-put finds them" },
   ],
-  run: async ({ args, options }, context) => {
-    const { printPage, writePages } = await import("./run.ts");
-    if (options.dir === undefined) printPage(args.command, context);
-    else writePages(options.dir, args.command, context);
-  },
 });
 
 export const manCommands = [man];

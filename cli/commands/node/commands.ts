@@ -74,7 +74,6 @@ const start = command({
       description: "a shared file, with flags for per-node settings",
     },
   ],
-  run: async ({ options }, context) => (await import("./start.ts")).startNodeWith(options, context),
 });
 
 const stop = command({
@@ -91,7 +90,6 @@ const stop = command({
     { command: "proa node stop --data ./n1", description: "a graceful shutdown" },
     { command: "proa node stop --data ./n1 --force", description: "for an unresponsive node" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).stopNodeOf(options, context),
 });
 
 const status = command({
@@ -108,7 +106,6 @@ const status = command({
     { command: "proa node status -e 127.0.0.1:5002", description: "one node by its client port" },
     { command: "proa node status --data ./n1 --json", description: "one node by its data directory, for a script" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).showNode(options, context),
 });
 
 const recover = command({
@@ -139,7 +136,6 @@ const recover = command({
       description: "on a machine with another address",
     },
   ],
-  run: async ({ options }, context) => (await import("./recover.ts")).recoverNode(options, context),
 });
 
 const resetPassword = command({
@@ -153,7 +149,6 @@ const resetPassword = command({
   examples: [
     { command: "proa node reset-password --data /var/lib/proa", description: "as root or as the user of the node" },
   ],
-  run: async ({ options }, context) => (await import("./reset_password.ts")).resetPassword(options, context),
 });
 
 const repair = command({
@@ -172,7 +167,6 @@ const repair = command({
       description: "with the address of a healthy node",
     },
   ],
-  run: async ({ options }, context) => (await import("./repair.ts")).repairNode(options, context),
 });
 
 export const nodeCommands = [start, stop, status, repair, recover, resetPassword] as const;

@@ -11,20 +11,16 @@ import { notePausedBackups } from "../backup/scheduled.ts";
 import { type SpaceSurvivor, type Survivor, isIntact } from "../../../src/recovery/survivor.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
-import { formatServers, type ServerAddress } from "../../../src/api/server_list.ts";
+import { formatServers } from "../../../src/api/server_list.ts";
 import { type MissingSpace, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
-import { type DirectoryFlags, nodeDirectoryOf } from "../../config/resolve.ts";
+import { nodeDirectoryOf } from "../../config/resolve.ts";
 import { recoverDirectory, type Recovered } from "../../../src/recovery/recover.ts";
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { PkiDirectory } from "../../../src/server/managed/pki_directory.ts";
 import { configFlagOf } from "../../config/config_file.ts";
+import type { RequestOf } from "../index.ts";
 
-export interface RecoverFlags extends DirectoryFlags {
-  readonly servers: readonly ServerAddress[] | undefined;
-  readonly yes: boolean;
-}
-
-export async function recoverNode(flags: RecoverFlags, { runtime, output, env }: Context): Promise<void> {
+export async function recoverNode(flags: RequestOf<"node recover">, { runtime, output, env }: Context): Promise<void> {
   const { data, ...configured } = await nodeDirectoryOf(flags, env);
   const { servers = configured.servers } = flags;
   let contents: SpacesSummary = { spaces: [], missing: [] };
@@ -67,7 +63,7 @@ function summarizeSpaces({ store }: Survivor, spaces: readonly SpaceSurvivor[]):
 
 function printResult(
   { directory, kept, clusterId, self, servers, survivor, revisionBump, notes }: Recovered,
-  { data, config, servers: listed }: RecoverFlags & { readonly data: string },
+  { data, config, servers: listed }: RequestOf<"node recover"> & { readonly data: string },
   contents: SpacesSummary,
   output: Context["output"],
 ): void {
@@ -140,7 +136,7 @@ function countText({ store, replica, revision }: Survivor): string {
 /** Returns if the operator confirms. Throws USAGE otherwise, or if no prompt is possible. */
 async function confirm(
   risk: string,
-  { data, servers, config }: RecoverFlags & { readonly data: string },
+  { data, servers, config }: RequestOf<"node recover"> & { readonly data: string },
   output: Context["output"],
 ): Promise<void> {
   const serverFlags = servers === undefined ? [] : ["--servers", formatServers(servers)];

@@ -1,6 +1,6 @@
 /** `proa node repair`. */
 import { resolve } from "node:path";
-import { type DirectoryFlags, nodeDirectoryOf } from "../../config/resolve.ts";
+import { nodeDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { clusterAccessOf } from "../../client/client.ts";
@@ -13,10 +13,11 @@ import { verifiedProcess, useAdministratorCertificate } from "./subcommands.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
 import { configureTls } from "../../client/security.ts";
 import { configFlagOf } from "../../config/config_file.ts";
+import type { RequestOf } from "../index.ts";
 
 const stopTimeoutMs = 15_000;
 
-export async function repairNode(flags: DirectoryFlags & { readonly yes: boolean }, given: Context): Promise<void> {
+export async function repairNode(flags: RequestOf<"node repair">, given: Context): Promise<void> {
   const { runtime, output, env } = given;
   const settings = await nodeDirectoryOf(flags, env);
   const directory = resolve(settings.data);

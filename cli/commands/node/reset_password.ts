@@ -9,8 +9,9 @@ import { type Context, timeoutMsDefault } from "../../context.ts";
 import { newPassword } from "../../input/password.ts";
 import { dataDirectoryOf } from "../../config/resolve.ts";
 import { nodeOf } from "./subcommands.ts";
+import type { RequestOf } from "../index.ts";
 
-export async function resetPassword(options: { readonly data: string | undefined }, context: Context): Promise<void> {
+export async function resetPassword(options: RequestOf<"node reset-password">, context: Context): Promise<void> {
   const data = dataDirectoryOf(options.data, context.env);
   const { id } = nodeOf(data, context.runtime);
   const digest = await digestOfPassword(await newPassword("root"));

@@ -7,6 +7,7 @@ import { configureTls } from "../../client/security.ts";
 import { dataDirectoryOf } from "../../config/resolve.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { statusFields, statusSummary } from "./status_text.ts";
+import type { RequestOf } from "../index.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { lockHolder } from "../../../src/host/lock_holder.ts";
 import { type NodeFile, readNodeFile } from "../../../src/host/node_file.ts";
@@ -16,7 +17,7 @@ import { Admin } from "../../../src/client/admin.ts";
 
 /** Stops the node that uses a data directory. */
 export async function stopNodeOf(
-  { data: given, force }: { readonly data: string | undefined; readonly force: boolean },
+  { data: given, force }: RequestOf<"node stop">,
   { runtime, output, deadline, env }: Context,
 ): Promise<void> {
   const data = dataDirectoryOf(given, env);
@@ -43,7 +44,7 @@ export function verifiedProcess(data: string, recorded: NodeFile): Pick<NodeFile
 }
 
 /** Prints the status that one node reports. */
-export async function showNode({ data }: { readonly data: string | undefined }, context: Context): Promise<void> {
+export async function showNode({ data }: RequestOf<"node status">, context: Context): Promise<void> {
   const { output, deadline } = context;
   const endpoints =
     data === undefined ? endpointsOf(context).slice(0, 1) : [localAddressOf(nodeOf(data, context.runtime))];

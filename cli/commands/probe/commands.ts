@@ -23,7 +23,6 @@ const probe = command({
     { command: "proa probe --space team-a", description: "the same for one space: each space has its own leader" },
     { command: "proa probe -o jsonl", description: "one line of JSON for each put, and one for the summary" },
   ],
-  run: async ({ options }, context) => (await import("./run.ts")).runProbe(options, context),
 });
 
 export const probeCommands = [probe];

@@ -8,17 +8,9 @@ import { putKey } from "../../../src/client/http/kv_requests.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import { type ProbedPut, ProbeRecord, putJson, putText, summaryText } from "./record.ts";
+import type { RequestOf } from "../index.ts";
 
-export interface ProbeRequest {
-  /** Milliseconds. */
-  readonly interval: number;
-  readonly count: number | undefined;
-  /** Milliseconds. */
-  readonly patience: number;
-  readonly key: string;
-}
-
-export async function runProbe(request: ProbeRequest, context: Context): Promise<void> {
+export async function runProbe(request: RequestOf<"probe">, context: Context): Promise<void> {
   const key = parseKey({ text: request.key, encoding: "text", verb: "probe" });
   const record = new ProbeRecord(request.interval);
   const end = new StopCondition(context);

@@ -20,7 +20,6 @@ const add = command({
   args: { name },
   options: {},
   examples: [{ command: "proa role add app", description: "then: proa role grant app …" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).add(args, context),
 });
 
 const grant = command({
@@ -38,7 +37,6 @@ const grant = command({
     { command: "proa role grant app --lock nightly", description: "its users can take the lock nightly" },
     { command: "proa role grant audit read '' --prefix", description: "every key" },
   ],
-  run: async ({ args, options }, context) => (await import("./subcommands.ts")).grant({ ...args, ...options }, context),
 });
 
 const revoke = command({
@@ -49,8 +47,6 @@ const revoke = command({
   args: { name, key, end },
   options: keyOptions,
   examples: [{ command: "proa role revoke app app/ --prefix", description: "for all its users at once" }],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).revoke({ ...args, ...options }, context),
 });
 
 const ls = command({
@@ -59,7 +55,6 @@ const ls = command({
   args: {},
   options: {},
   examples: [{ command: "proa role ls", description: "the role root always exists and has all permissions" }],
-  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const show = command({
@@ -68,7 +63,6 @@ const show = command({
   args: { name },
   options: {},
   examples: [{ command: "proa role show app", description: "one permission per line" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).show(args, context),
 });
 
 const rm = command({
@@ -78,8 +72,6 @@ const rm = command({
   args: { name },
   options: { yes: yesFlag },
   examples: [{ command: "proa role rm app", description: "its users are kept" }],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).remove({ ...args, ...options }, context),
 });
 
 export const roleCommands = [add, grant, revoke, ls, show, rm];

@@ -1,6 +1,6 @@
 /** Implements `proa role`. */
 import type { Context } from "../../context.ts";
-import { type KeyEncoding, parseBound, parseKey } from "../../input/key_encoding.ts";
+import { parseBound, parseKey } from "../../input/key_encoding.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -9,29 +9,19 @@ import { lockKeyPrefix } from "../../../src/client/leases/lock.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
+import type { RequestOf } from "../index.ts";
 import type { Json } from "../../../src/api/types.ts";
 
-interface PermissionOptions {
-  readonly name: string;
-  readonly key: string | undefined;
-  readonly end: string | undefined;
-  readonly prefix: string | true | undefined;
-  readonly lock: string | undefined;
-  readonly lease: number | undefined;
-  readonly keyEncoding: KeyEncoding;
-}
+type PermissionOptions = RequestOf<"role revoke">;
 
 type Access = Json<"role">["rights"][number]["access"];
 
-export async function add({ name }: { readonly name: string }, context: Context): Promise<void> {
+export async function add({ name }: RequestOf<"role add">, context: Context): Promise<void> {
   const role = await adminOf(context).addRole({ name });
   context.output.confirmation(role, `ok role ${name}`);
 }
 
-export async function grant(
-  { access: given, ...keys }: PermissionOptions & { readonly access: Access | undefined },
-  context: Context,
-): Promise<void> {
+export async function grant({ access: given, ...keys }: RequestOf<"role grant">, context: Context): Promise<void> {
   const access = given ?? (keys.lock === undefined ? undefined : "readwrite");
   if (access === undefined)
     throw usageError("role grant", "the access is missing", "specify read, write or readwrite, or --lock NAME");
@@ -118,12 +108,12 @@ function rangeOf(
 
 const columns = ["ROLE", "ACCESS", "KEYS", "SPACE"];
 
-export async function ls(context: Context): Promise<void> {
+export async function ls(_request: unknown, context: Context): Promise<void> {
   const response = await adminOf(context).roles();
   context.output.result(response, () => table(columns, response.roles.flatMap(rowsOf)));
 }
 
-export async function show({ name }: { readonly name: string }, context: Context): Promise<void> {
+export async function show({ name }: RequestOf<"role show">, context: Context): Promise<void> {
   const role = await adminOf(context).role(name);
   context.output.result(role, () => table(columns, rowsOf(role)));
 }
@@ -133,10 +123,7 @@ function rowsOf(role: Json<"role">): readonly (readonly string[])[] {
   return permissions.length === 0 ? [[role.name, "–", "–", "–"]] : permissions;
 }
 
-export async function remove(
-  { name, yes }: { readonly name: string; readonly yes: boolean },
-  context: Context,
-): Promise<void> {
+export async function remove({ name, yes }: RequestOf<"role rm">, context: Context): Promise<void> {
   await confirmAtTerminal({ yes }, context.output, () => removalQuestion(name, context));
   const response = await adminOf(context).removeRole(name);
   context.output.confirmation(response, `ok deleted role ${name}`);

@@ -34,7 +34,6 @@ const run = command({
       description: "restart on every change",
     },
   ],
-  run: async ({ args, options }, context) => (await import("./run.ts")).runWithKeys({ ...args, ...options }, context),
 });
 
 export const runCommands = [run];

@@ -13,7 +13,6 @@ const shell = command({
   options: {},
   timeLimit: "step",
   examples: [{ command: "proa shell --context prod", description: "exit with quit or Ctrl-D" }],
-  run: async (_input, context) => (await import("./run.ts")).shell(context),
 });
 
 export const shellCommands = [shell];

@@ -14,7 +14,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
 
-export async function shell(context: Context): Promise<void> {
+export async function shell(_request: unknown, context: Context): Promise<void> {
   const { commands, runtime, globals, output } = context;
   const session = {
     self: runtime.self,

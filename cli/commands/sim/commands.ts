@@ -1,7 +1,12 @@
 /** `proa sim`: runs of the simulator, each from a seed. */
 import { command, flag, InvalidValueError, option, optionOr, type Parse } from "../../parser/command.ts";
 import { duration, integer, list, text } from "../../parser/values.ts";
-import type { SeedRange } from "./request.ts";
+
+/** Seeds from `first` to `last`, both included. */
+export interface SeedRange {
+  readonly first: number;
+  readonly last: number;
+}
 
 const seedMax = 0xffff_ffff;
 
@@ -52,7 +57,6 @@ const sim = command({
       description: "five nodes, with only these faults",
     },
   ],
-  run: async ({ options }, context) => (await import("./run.ts")).simulate(options, context),
 });
 
 export const simCommands = [sim];

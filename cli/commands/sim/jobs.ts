@@ -1,7 +1,8 @@
 /** Distributes the seeds of `proa sim` in batches among child processes of this program. */
 import type { Context } from "../../context.ts";
 import { runProa } from "../../process/run_proa.ts";
-import { optionsOf, type SeedRange, type SimBatchResult, type SimSettings, type SimSummary } from "./request.ts";
+import type { SeedRange } from "./commands.ts";
+import { optionsOf, type SimBatchResult, type SimSettings, type SimSummary } from "./request.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 /** The seeds per batch. A process runs its first two hundred seeds at half speed, until the JIT has warmed up. */

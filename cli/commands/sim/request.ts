@@ -1,28 +1,9 @@
 /** The request and result types of `proa sim`, shared with its child processes. */
 import type { StopCondition } from "../../process/stop_condition.ts";
+import type { RequestOf } from "../index.ts";
 import type { PlanOverrides } from "../../../src/sim/mod.ts";
 
-/** Seeds from `first` to `last`, both included. */
-export interface SeedRange {
-  readonly first: number;
-  readonly last: number;
-}
-
-export interface SimRequest {
-  readonly seed: number | undefined;
-  readonly seeds: SeedRange | undefined;
-  readonly jobs: number;
-  readonly whole: boolean;
-  readonly nodes: number | undefined;
-  readonly clients: number | undefined;
-  /** Milliseconds. */
-  readonly duration: number | undefined;
-  readonly faults: readonly string[] | undefined;
-  readonly powerCutAtWrite: number | undefined;
-  readonly first: boolean;
-  readonly trace: boolean;
-  readonly shrink: boolean;
-}
+export type SimRequest = RequestOf<"sim">;
 
 /** What `--json` prints. */
 export interface SimSummary {

@@ -4,9 +4,9 @@ import { out, type OutputMode } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import { runInProcesses } from "./jobs.ts";
+import type { SeedRange } from "./commands.ts";
 import {
   optionsOf,
-  type SeedRange,
   type SimFailure,
   type SimBatchResult,
   type SimRequest,

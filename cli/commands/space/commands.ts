@@ -30,8 +30,6 @@ const create = command({
     { command: "proa space create team-a", description: "then: proa kv put --space team-a greeting hello" },
     { command: "proa space create team-b --quota 1GiB", description: "so that it cannot fill the memory of the nodes" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).create({ ...args, ...options }, context),
 });
 
 const ls = command({
@@ -43,7 +41,6 @@ const ls = command({
     { command: "proa space ls", description: "the space default always exists and is listed first" },
     { command: "proa space ls --json | jq -r '.spaces[].name'", description: "for a script" },
   ],
-  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const show = command({
@@ -53,7 +50,6 @@ const show = command({
   args: { name },
   options: {},
   examples: [{ command: "proa space show team-a", description: "its voters, its leader, its keys and its quota" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).show(args, context),
 });
 
 const set = command({
@@ -69,7 +65,6 @@ const set = command({
     { command: "proa space set team-a --quota 2GiB", description: "let a full space accept puts again" },
     { command: "proa space set team-a --voters 2,3,4", description: "move the space without downtime" },
   ],
-  run: async ({ args, options }, context) => (await import("./subcommands.ts")).set({ ...args, ...options }, context),
 });
 
 const rm = command({
@@ -85,8 +80,6 @@ const rm = command({
     { command: "proa backup save --space team-a team-a.snapshot", description: "back up the space first" },
     { command: "proa space rm team-a --yes", description: "in a script" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).remove({ ...args, ...options }, context),
 });
 
 export const spaceCommands = [create, ls, show, set, rm];

@@ -4,22 +4,19 @@ import { requireConfirmation, failAs, canAsk } from "../../input/confirmation.ts
 import { fieldLines, table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
-import type { MemberReference, Admin } from "../../../src/client/admin.ts";
+import type { Admin } from "../../../src/client/admin.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
+import type { RequestOf } from "../index.ts";
 import { sizeText } from "../../../src/lib/size.ts";
 
-interface SpaceOptions {
-  readonly name: string;
-  readonly voters: readonly MemberReference[] | "all" | undefined;
-  readonly quota: number | "none" | undefined;
-}
+type SpaceOptions = RequestOf<"space set">;
 
 type Space = Json<"space">;
 
-export async function create(options: SpaceOptions, context: Context): Promise<void> {
+export async function create(options: RequestOf<"space create">, context: Context): Promise<void> {
   const { name } = options;
   const space = await adminOf(context).createSpace({ name, ...bodyOf(options) });
   context.output.confirmation(space, `ok space ${name} voters=${votersText(space)}`);
@@ -38,7 +35,7 @@ export async function set(options: SpaceOptions, context: Context): Promise<void
   context.output.confirmation(space, `ok space ${name} voters=${votersText(space)} quota=${quotaText(space)}`);
 }
 
-export async function ls(context: Context): Promise<void> {
+export async function ls(_request: unknown, context: Context): Promise<void> {
   const response = await adminOf(context).spaces();
   const columns = [
     "SPACE",
@@ -63,7 +60,7 @@ export async function ls(context: Context): Promise<void> {
   );
 }
 
-export async function show({ name }: { readonly name: string }, context: Context): Promise<void> {
+export async function show({ name }: RequestOf<"space show">, context: Context): Promise<void> {
   const space = await adminOf(context).space(name);
   context.output.result(space, () => {
     const inheritedText = space.wanted_voters === null ? ", as the cluster" : "";
@@ -79,10 +76,7 @@ export async function show({ name }: { readonly name: string }, context: Context
   });
 }
 
-export async function remove(
-  { name, yes }: { readonly name: string; readonly yes: boolean },
-  context: Context,
-): Promise<void> {
+export async function remove({ name, yes }: RequestOf<"space rm">, context: Context): Promise<void> {
   // The node always rejects the removal of the default space.
   if (!yes && name !== defaultSpace) await confirm(name, context);
   const response = await adminOf(context).removeSpace(name);

@@ -18,7 +18,6 @@ const create = command({
     { command: "proa token create --ttl 1h", description: "for PROA_JOIN_TOKEN=TOKEN proa node start --join HOST" },
     { command: "proa token create --from-file token.txt --ttl 0", description: "register a token of your own" },
   ],
-  run: async ({ options }, context) => (await import("./subcommands.ts")).create(options, context),
 });
 
 const ls = command({
@@ -27,7 +26,6 @@ const ls = command({
   args: {},
   options: {},
   examples: [{ command: "proa token ls", description: "the cluster does not store the tokens themselves" }],
-  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const revoke = command({
@@ -37,8 +35,6 @@ const revoke = command({
   args: { token: required(text, "the token, or its id from proa token ls") },
   options: { yes: yesFlag },
   examples: [{ command: "proa token revoke 3f9a1c07b2e4", description: "by its id" }],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).revoke({ ...args, ...options }, context),
 });
 
 export const tokenCommands = [create, ls, revoke];

@@ -5,20 +5,18 @@ import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { readText } from "../../input/text_file.ts";
 import { table } from "../../output/table.ts";
 import { adminOf } from "../../client/client.ts";
+import type { RequestOf } from "../index.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { readOnce } from "../../../src/lib/pipes.ts";
 
-export async function create(
-  { ttl, fromFile }: { readonly ttl: number; readonly fromFile: string | undefined },
-  context: Context,
-): Promise<void> {
+export async function create({ ttl, fromFile }: RequestOf<"token create">, context: Context): Promise<void> {
   const body = { ttl_ms: ttl, ...(fromFile !== undefined && { token: readTokenFile(fromFile).text }) };
   const created = await adminOf(context).createJoinToken(body);
   if (fromFile === undefined) context.output.result(created, () => `${created.token}\n`);
   else context.output.confirmation(created, `ok registered join token ${created.id}`);
 }
 
-export async function ls(context: Context): Promise<void> {
+export async function ls(_request: unknown, context: Context): Promise<void> {
   const response = await adminOf(context).joinTokens();
   const rows = response.tokens.map(({ id, expires_at, expired }) => [
     id,
@@ -28,10 +26,7 @@ export async function ls(context: Context): Promise<void> {
   context.output.result(response, () => table(["ID", "EXPIRES", "STATE"], rows));
 }
 
-export async function revoke(
-  { token, yes }: { readonly token: string; readonly yes: boolean },
-  context: Context,
-): Promise<void> {
+export async function revoke({ token, yes }: RequestOf<"token revoke">, context: Context): Promise<void> {
   const id = /^\w{1,12}$/.test(token.trim()) ? token.trim().toLowerCase() : parseJoinToken(token).id;
   await confirmAtTerminal({ yes }, context.output, async () => {
     const operation = `revoke the join token ${id}`;

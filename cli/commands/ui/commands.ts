@@ -30,7 +30,6 @@ const ui = command({
       description: "for a browser on another machine, through ssh -L 8080:127.0.0.1:8080",
     },
   ],
-  run: async ({ options }, context) => (await import("./open.ts")).openDashboard(options, context),
 });
 
 export const uiCommands = [ui] as const;

@@ -9,18 +9,13 @@ import { ensureSecret } from "../../../src/demo/fault_files.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { isTypedCommand } from "../../input/typed_command.ts";
 import { openInBrowser } from "./browser.ts";
+import type { RequestOf } from "../index.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
 
-export interface UiOptions {
-  readonly print: boolean;
-  readonly port: number | undefined;
-  readonly dir: string | undefined;
-}
-
-export async function openDashboard({ print, port, dir }: UiOptions, context: Context): Promise<void> {
+export async function openDashboard({ print, port, dir }: RequestOf<"ui">, context: Context): Promise<void> {
   const demo = dir === undefined && demoDirectory(context.env) === null ? null : clusterIn(dir, context);
   const demoServices = demo === null ? [] : servicesOf(demo);
   const endpoints = dir === undefined ? endpointsOf(context) : demoServices;

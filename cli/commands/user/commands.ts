@@ -21,8 +21,6 @@ const add = command({
     { command: "proa user add ada --role app", description: "asks for the password twice" },
     { command: "openssl rand -hex 16 | tee ada.password | proa user add ada", description: "from a script" },
   ],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).add({ ...args, ...options, role: options.role ?? [] }, context),
 });
 
 const passwd = command({
@@ -32,8 +30,6 @@ const passwd = command({
   args: { name },
   options: { noPassword: flag("remove the password; the user authenticates with a client certificate") },
   examples: [{ command: "proa user passwd ada --user ada", description: "asks for the old and the new password" }],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).passwd({ ...args, ...options }, context),
 });
 
 const grant = command({
@@ -42,7 +38,6 @@ const grant = command({
   args: { name, role },
   options: {},
   examples: [{ command: "proa user grant ada app", description: "takes effect at the next request" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).changeRoles("grant", args, context),
 });
 
 const revoke = command({
@@ -52,7 +47,6 @@ const revoke = command({
   args: { name, role },
   options: {},
   examples: [{ command: "proa user revoke ada app", description: "takes effect immediately" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).changeRoles("revoke", args, context),
 });
 
 const ls = command({
@@ -61,7 +55,6 @@ const ls = command({
   args: {},
   options: {},
   examples: [{ command: "proa user ls", description: "needs the role root" }],
-  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const show = command({
@@ -70,7 +63,6 @@ const show = command({
   args: { name },
   options: {},
   examples: [{ command: "proa user show ada --user ada", description: "your own permissions" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).show(args, context),
 });
 
 const rm = command({
@@ -80,8 +72,6 @@ const rm = command({
   args: { name },
   options: { yes: yesFlag },
   examples: [{ command: "proa user rm ada", description: "also invalidates the user's tokens and connections" }],
-  run: async ({ args, options }, context) =>
-    (await import("./subcommands.ts")).remove({ ...args, ...options }, context),
 });
 
 export const userCommands = [add, passwd, grant, revoke, ls, show, rm];

@@ -5,23 +5,17 @@ import { newPassword } from "../../input/password.ts";
 import { table } from "../../output/table.ts";
 import { permissionCells } from "../role/permission_text.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import type { Json } from "../../../src/api/types.ts";
 import { adminOf } from "../../client/client.ts";
+import type { RequestOf } from "../index.ts";
 
-interface PasswordRequest {
-  readonly name: string;
-  readonly noPassword: boolean;
-}
-
-export async function add(
-  request: PasswordRequest & { readonly role: readonly string[] },
-  context: Context,
-): Promise<void> {
+export async function add(request: RequestOf<"user add">, context: Context): Promise<void> {
   const { name, password } = await passwordOf(request);
-  const user = await adminOf(context).addUser({ name, password, roles: request.role });
+  const user = await adminOf(context).addUser({ name, password, roles: request.role ?? [] });
   context.output.confirmation(user, `ok user ${name} roles=${user.roles.join()}`);
 }
 
-export async function passwd(request: PasswordRequest, context: Context): Promise<void> {
+export async function passwd(request: RequestOf<"user passwd">, context: Context): Promise<void> {
   const { name, password } = await passwordOf(request);
   const user = await adminOf(context).changeUser(name, { password });
   context.output.confirmation(user, `ok user ${name} ${password === null ? "has no password" : "has a new password"}`);
@@ -31,7 +25,7 @@ export async function passwd(request: PasswordRequest, context: Context): Promis
 async function passwordOf({
   name: typed,
   noPassword,
-}: PasswordRequest): Promise<{ name: string; password: string | null }> {
+}: RequestOf<"user passwd">): Promise<{ name: string; password: string | null }> {
   const colon = typed.indexOf(":");
   const name = colon === -1 ? typed : typed.slice(0, colon);
   if (noPassword && colon !== -1) throw new ProaError("USAGE", "A password cannot be combined with --no-password");
@@ -39,16 +33,20 @@ async function passwordOf({
   return { name, password: colon === -1 ? await newPassword(name) : typed.slice(colon + 1) };
 }
 
-export async function changeRoles(
-  subcommand: "grant" | "revoke",
-  { name, role }: { readonly name: string; readonly role: string },
-  context: Context,
-): Promise<void> {
-  const user = await adminOf(context).changeUser(name, { [subcommand]: [role] });
+export function grant({ name, role }: RequestOf<"user grant">, context: Context): Promise<void> {
+  return changeRoles(name, { grant: [role] }, context);
+}
+
+export function revoke({ name, role }: RequestOf<"user revoke">, context: Context): Promise<void> {
+  return changeRoles(name, { revoke: [role] }, context);
+}
+
+async function changeRoles(name: string, change: Json<"userChange">, context: Context): Promise<void> {
+  const user = await adminOf(context).changeUser(name, change);
   context.output.confirmation(user, `ok user ${name} roles=${user.roles.join()}`);
 }
 
-export async function ls(context: Context): Promise<void> {
+export async function ls(_request: unknown, context: Context): Promise<void> {
   const response = await adminOf(context).users();
   context.output.result(response, () =>
     table(
@@ -58,7 +56,7 @@ export async function ls(context: Context): Promise<void> {
   );
 }
 
-export async function show({ name }: { readonly name: string }, context: Context): Promise<void> {
+export async function show({ name }: RequestOf<"user show">, context: Context): Promise<void> {
   const admin = adminOf(context);
   const user = await admin.user(name);
   const roles = await Promise.all(user.roles.map((role) => admin.role(role)));
@@ -69,10 +67,7 @@ export async function show({ name }: { readonly name: string }, context: Context
   });
 }
 
-export async function remove(
-  { name, yes }: { readonly name: string; readonly yes: boolean },
-  context: Context,
-): Promise<void> {
+export async function remove({ name, yes }: RequestOf<"user rm">, context: Context): Promise<void> {
   await confirmAtTerminal({ yes }, context.output, () => removalQuestion(name, context));
   const response = await adminOf(context).removeUser(name);
   context.output.confirmation(response, `ok deleted user ${name}`);

@@ -15,7 +15,6 @@ const leader = command({
     { command: "proa wait leader --timeout 30s", description: "after a start" },
     { command: "proa demo kill leader && proa wait leader", description: "until another node has taken over" },
   ],
-  run: async (_input, context) => (await import("./subcommands.ts")).waitForLeader(context),
 });
 
 const ready = command({
@@ -29,7 +28,6 @@ const ready = command({
     { command: "proa wait ready && proa kv put greeting hello", description: "wait for the cluster, then write" },
     { command: "proa wait ready -e 127.0.0.1:5002 --timeout 1m", description: "for one node after its restart" },
   ],
-  run: async (_input, context) => (await import("./subcommands.ts")).waitUntilReady(context),
 });
 
 const members = command({
@@ -40,7 +38,6 @@ const members = command({
   args: { ids: required(memberList, "the voters by id, name or host, such as 1,2,4") },
   options: {},
   examples: [{ command: "proa wait members 1,2,3,4 --timeout 1m", description: "until node 4 votes" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).waitForMembers(args.ids, context),
 });
 
 export const waitCommands = [leader, ready, members];

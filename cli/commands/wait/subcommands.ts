@@ -5,13 +5,13 @@ import { attemptOf } from "../../../src/api/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { survey } from "../../client/survey.ts";
+import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
-import type { MemberReference } from "../../../src/client/admin.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
 
-export async function waitForLeader(context: Context): Promise<void> {
+export async function waitForLeader(_request: unknown, context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, "a leader", async () => {
     const { reports, silent } = await survey(client, endpointsOf(context));
@@ -23,7 +23,7 @@ export async function waitForLeader(context: Context): Promise<void> {
   context.output.confirmation(found, `leader ${found.leader}, term ${found.term}`);
 }
 
-export async function waitUntilReady(context: Context): Promise<void> {
+export async function waitUntilReady(_request: unknown, context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, "a node that is ready", async () => {
     const results = await client.queryEach(endpointsOf(context), requestOf("GET /readyz", {}), readyTimeoutMs);
@@ -40,7 +40,7 @@ export async function waitUntilReady(context: Context): Promise<void> {
   context.output.confirmation(found, `ready ${found.endpoint}`);
 }
 
-export async function waitForMembers(wanted: readonly MemberReference[], context: Context): Promise<void> {
+export async function waitForMembers({ ids: wanted }: RequestOf<"wait members">, context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, `the voters ${wanted.join(",")}`, async () => {
     // A name or host matches only once its node has joined.

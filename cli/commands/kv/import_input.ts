@@ -1,0 +1,25 @@
+/** The entry of `proa kv import`: decides whether the input is a file or a running etcd, and checks the options for it. */
+import { existsSync } from "node:fs";
+import type { Context } from "../../context.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import type { RequestOf } from "../index.ts";
+import { importFile } from "./import.ts";
+
+export async function importKeys(options: RequestOf<"kv import">, context: Context): Promise<void> {
+  const { path, prefix } = options;
+  if (path !== undefined && options.file !== "-") throw usageError("kv import", "give either a path or --file");
+  const isUrl =
+    path !== undefined && path !== "-" && !existsSync(path) && (options.from === "etcd" || /^https?:/.test(path));
+  if (prefix === true && (!isUrl || options.delete)) throw usageError("kv import", "--prefix needs a prefix");
+  const request = { ...options, prefix: prefix === true ? undefined : prefix };
+  if (isUrl ? options.from !== "etcd" : options.follow)
+    throw usageError(
+      "kv import",
+      "a URL and --follow need a running etcd",
+      `proa kv import --from etcd ${isUrl ? path : "URL"}`,
+    );
+  if (!isUrl) return importFile({ ...request, file: path ?? options.file }, context);
+  if (options.flatten || (options.document ?? options.keyColumn ?? options.valueColumn) !== undefined)
+    throw usageError("kv import", "--flatten, --document, --key-column and --value-column apply only to files");
+  return (await import("./import_etcd.ts")).importFromEtcd(path, request, context);
+}
