@@ -6,8 +6,6 @@ import { productVersion } from "../version.ts";
 export const version = command({
   path: ["version"],
   summary: "Print the version of proa and of the runtime inside it",
-  args: {},
-  options: {},
   examples: [
     { command: "proa version", description: "for a bug report" },
     { command: "proa version --json", description: "for a script" },

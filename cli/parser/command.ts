@@ -78,11 +78,15 @@ export interface OptionSpec<T> extends OptionOutline {
   read(texts: readonly string[]): T;
 }
 
-/** Keeps the types of a command's specs, so that its implementation is typed by them. */
-export function command<const A extends ArgumentSpecs, const O extends OptionSpecs, const P extends readonly string[]>(
-  spec: Command<A, O, P>,
-): Command<A, O, P> {
-  return spec;
+type NoSpecs = Record<never, never>;
+
+/** Keeps the types of a command's specs, so that its implementation is typed by them. Omitted specs are empty. */
+export function command<
+  const P extends readonly string[],
+  const A extends ArgumentSpecs = NoSpecs,
+  const O extends OptionSpecs = NoSpecs,
+>(spec: Omit<Command<A, O, P>, "args" | "options"> & { readonly args?: A; readonly options?: O }): Command<A, O, P> {
+  return { args: {} as A, options: {} as O, ...spec };
 }
 
 /** An argument that must be given. */

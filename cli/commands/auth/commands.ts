@@ -8,8 +8,6 @@ const enable = command({
   description:
     "Requires a user with the role root; a user named root is granted that role automatically. Fails if any node " +
     "accepts unauthenticated peer connections from other hosts, because they would bypass access control.",
-  args: {},
-  options: {},
   examples: [
     {
       command: "proa user add root && proa auth enable",
@@ -21,7 +19,6 @@ const enable = command({
 const disable = command({
   path: ["auth", "disable"],
   summary: "Disable authentication; users and roles are kept",
-  args: {},
   options: { yes: yesFlag },
   examples: [{ command: "proa auth disable --user root", description: "needs the role root" }],
 });
@@ -29,8 +26,6 @@ const disable = command({
 const status = command({
   path: ["auth", "status"],
   summary: "Show whether authentication is enabled, and the current user",
-  args: {},
-  options: {},
   examples: [{ command: "proa auth status --json", description: "enabled, user and roles" }],
 });
 
@@ -40,7 +35,6 @@ const token = command({
   description:
     "Pass the token in PROA_TOKEN, or over HTTP as Authorization: Bearer. Changing the password invalidates the " +
     "token.",
-  args: {},
   options: {
     ttl: option("duration", timeToLive, "how long the token is valid, from 1s to 24h", { defaultText: "1h" }),
   },

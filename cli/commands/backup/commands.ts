@@ -162,8 +162,6 @@ const status = command({
   path: ["backup", "status"],
   summary: "Show the backup schedule and the result of its last run",
   description: "Schedule backups with proa cluster set backup_to=ADDRESS. To verify a file, use proa backup info.",
-  args: {},
-  options: {},
   examples: [
     { command: "proa backup status", description: "the last backup and the last error" },
     { command: "proa backup status --json | jq .age_ms", description: "for a script" },
@@ -182,7 +180,6 @@ const ls = command({
       "a directory, or s3://BUCKET/PREFIX with optional ?endpoint=URL&region=NAME; default: the cluster's backup_to",
     ),
   },
-  options: {},
   timeLimit: "step",
   examples: [
     { command: "proa backup ls", description: "the backups of this cluster, oldest first" },

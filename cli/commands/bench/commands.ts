@@ -18,7 +18,6 @@ const bench = command({
     "routes peer traffic through local relays, which drop UDP datagrams and delay TCP streams as a Linux " +
     "retransmission would on a low-latency network (docs/reference/benchmarks.md). --check exits with 7 if the " +
     "history is not linearizable. --timeout limits the whole run.",
-  args: {},
   options: {
     op: optionOr("op", choice("put", "get", "mixed"), "put", "put, get, or mixed (half of each)"),
     consistency: optionOr(

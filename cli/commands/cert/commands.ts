@@ -20,7 +20,6 @@ const ca = command({
   summary: "Create a certificate authority (CA)",
   description:
     "Writes ca.crt, which all nodes and clients need, and ca.key, which can impersonate any node or user. With --renew, the old certificate stays in ca.crt: distribute that file first, then reissue all certificates.",
-  args: {},
   options: {
     dir,
     name: optionOr("name", text, "proa", "the common name of the CA"),
@@ -96,7 +95,6 @@ const rotate = command({
     "All nodes get new keys and certificates while they serve. Then the old CA ends, and with it all client certificates, join tokens and access tokens. " +
     "Passwords stay valid, and the contexts on the nodes' hosts keep working. Other clients need the new ca.crt: use --overlap to have time for that. " +
     "The cluster completes a rotation by itself. If a rotation is in progress, the command resets the overlap and waits for that rotation. Otherwise it starts a new rotation. proa doctor shows the state. --timeout defaults to 1m.",
-  args: {},
   options: {
     overlap: option(
       "duration",

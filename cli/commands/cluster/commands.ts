@@ -11,7 +11,6 @@ const status = command({
     "Queries every node, so it works without a quorum; one reachable endpoint is enough. In piped output, quorum 2/3 means that two " +
     "of three voters are needed. The cluster is healthy if all members replicate, every space has a leader, and no " +
     "alarm is active. docs/operating/doctor.md explains the other results.",
-  args: {},
   options: {
     check: flag("exit with 7 unless the cluster is healthy"),
     watch: optionWithBare("interval", duration, "1s", "refresh at this interval until Ctrl-C; default: every second"),
@@ -35,7 +34,6 @@ const events = command({
     "Merges the events of all nodes in causal order, even if their clocks differ. Each node keeps its last few " +
     "thousand events in memory. KINDS are topics (election, log, members, peers, faults, node) or the individual " +
     "kinds listed in docs/operating/events.md.",
-  args: {},
   options: {
     follow: flag("keep printing new events until Ctrl-C", "f"),
     kinds: option("kinds", list(",", text), "only these topics or kinds, comma-separated"),
@@ -59,8 +57,6 @@ const members = command({
   description:
     "Shows the leader's view, or that of the most up-to-date reachable node. Outgoing voters are being removed by " +
     "a change in progress, during which both the old and the new majority must agree.",
-  args: {},
-  options: {},
   examples: [
     { command: "proa cluster members", description: "a line for each node" },
     { command: "proa cluster members --json | jq .voters", description: "the ids of the voters" },
@@ -175,7 +171,6 @@ const upgrade = command({
   description:
     "Enables the features of the newest level that the nodes support. Every member must respond. Afterwards, no node " +
     "can return to a build of a lower level. New clusters start at the current level.",
-  args: {},
   options: { dryRun, yes: yesFlag },
   examples: [
     { command: "proa cluster upgrade --dry-run", description: "what the level would add" },

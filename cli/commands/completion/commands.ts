@@ -12,7 +12,6 @@ const completion = command({
     shell: required(choice("bash", "zsh", "fish"), "bash, zsh or fish"),
     line: rest(text, "used by the script: the partial command line to complete"),
   },
-  options: {},
   examples: [
     {
       command: 'eval "$(proa completion bash)"',

@@ -8,7 +8,6 @@ const check = command({
   summary: "Validate a configuration file",
   description: "Prints each error with its line number. Exits with 2 if the file is invalid.",
   args: { file: required(text, "a TOML file") },
-  options: {},
   examples: [
     { command: "proa config check node.toml", description: "before a node is started with it" },
     { command: "proa config check node.toml --json", description: "for an editor or a script" },
@@ -21,7 +20,6 @@ const print = command({
   description:
     "Reads the same flags, variables and file as proa node start, without starting a node. The output is a valid " +
     "configuration file.",
-  args: {},
   options: {
     ...nodeSettingFlags,
     config: option("file", text, "a TOML file", { defaultText: "$PROA_CONFIG" }),
@@ -35,16 +33,12 @@ const print = command({
 const schema = command({
   path: ["config", "schema"],
   summary: "Print the JSON Schema of configuration files",
-  args: {},
-  options: {},
   examples: [{ command: "proa config schema > proa.schema.json", description: "for an editor that completes TOML" }],
 });
 
 const example = command({
   path: ["config", "example"],
   summary: "Print a configuration file with every setting",
-  args: {},
-  options: {},
   examples: [{ command: "proa config example > node.toml", description: "a template to edit" }],
 });
 

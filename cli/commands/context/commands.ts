@@ -83,8 +83,6 @@ const ls = command({
   path: ["context", "ls"],
   summary: "List contexts",
   description: "An asterisk marks the current context. Passwords and tokens are never printed.",
-  args: {},
-  options: {},
   examples: [{ command: "proa context ls", description: "all contexts" }],
 });
 

@@ -8,8 +8,6 @@ const doctor = command({
     "Queries every node and prints one line per finding, most severe first, with a suggested command. Needs no " +
     "leader or quorum and changes no data; each node writes a small temporary file to measure its disk. Exits with " +
     "7 if there is a finding other than advice. docs/operating/doctor.md lists the checks.",
-  args: {},
-  options: {},
   examples: [
     { command: "proa doctor", description: "check the default cluster" },
     {

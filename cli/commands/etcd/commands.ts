@@ -11,7 +11,6 @@ const etcd = command({
     "cannot be enforced are refused. The peer port also serves the other commands of proa. " +
     "See docs/guides/migrating_from_etcd.md.",
   args: { flags: rest(text, "etcd's flags, such as --name, --data-dir, --listen-client-urls and --initial-cluster") },
-  options: {},
   hasOwnParser: true,
   timeLimit: "served",
   examples: [

@@ -4,8 +4,7 @@ import { pathText } from "../../parser/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, requestIdText, signedInteger, text, timeToLive } from "../../parser/values.ts";
-import { kvEditCommands } from "./edit_commands.ts";
-import { atOption, revisionNumber } from "./time_options.ts";
+import { atOption, revisionNumber, revisionOrMoment } from "./time_options.ts";
 
 const consistency = optionOr(
   "level",
@@ -15,11 +14,16 @@ const consistency = optionOr(
     "clock drift; stale: the local state of the contacted node",
 );
 
-const requestId = option(
+/** The option `--request-id` of a command that writes. */
+export const requestId = option(
   "id",
   requestIdText,
   "repeat the request with this id, from the message of exit 4; it is applied at most once",
 );
+
+const keyOrRange = optional(text, "one key; omit it for a range");
+const ifRev = option("revision", integer(1), "only if the key was last changed at this revision, else exit 6");
+const file = optionOr("path", pathText, "-", "the input file; - is stdin", "f");
 
 const put = command({
   path: ["kv", "put"],
@@ -37,7 +41,7 @@ const put = command({
   },
   options: {
     ifAbsent: flag("only if the key does not exist, else exit 6"),
-    ifRev: option("revision", integer(1), "only if the key was last changed at this revision, else exit 6"),
+    ifRev,
     ttl: option("duration", timeToLive, "delete the key after this time, such as 30s, 12h or 7d: from 1s to 3650d"),
     lease: option("id", integer(1), "attach the key to this lease; exit 5 if it does not exist"),
     requestId,
@@ -119,9 +123,9 @@ const del = command({
     "A range is deleted atomically, in one revision. At a terminal, proa asks before deleting every key, and " +
     "prints the command that undoes the deletion of a range. Exits with 5 if there is nothing to delete, unless " +
     "--ignore-missing is given.",
-  args: { key: optional(text, "one key; omit it for a range") },
+  args: { key: keyOrRange },
   options: {
-    ifRev: option("revision", integer(1), "only if the key was last changed at this revision, else exit 6"),
+    ifRev,
     prefix: {
       ...prefixOption("all keys with this prefix; without a value, the key argument is the prefix; '' is every key"),
       onRepeat: "reject",
@@ -193,9 +197,8 @@ const batch = command({
     "order, but not atomically. Each prints ok, a value or an error. The exit status is that of the most " +
     "serious failure: unknown outcome, not applied, malformed, failed condition, missing key. --timeout applies " +
     "to each request.",
-  args: {},
   options: {
-    file: optionOr("path", pathText, "-", "the input file; - is stdin", "f"),
+    file,
     stopOnError: flag("run one line at a time, and stop at the first failure"),
   },
   timeLimit: "step",
@@ -248,9 +251,8 @@ const txn = command({
     "KEY, del KEY, del-prefix PREFIX or range PREFIX. Fields are separated and escaped as in kv batch. The " +
     "input may also be the JSON of POST /v1/txn (docs/reference/http.md). Prints then or else, and one line for " +
     "each operation.",
-  args: {},
   options: {
-    file: optionOr("path", pathText, "-", "the input file; - is stdin", "f"),
+    file,
     must: flag("exit with 6 if the else branch ran"),
     requestId,
   },
@@ -267,4 +269,73 @@ const txn = command({
   ],
 });
 
-export const kvCommands = [put, get, del, ls, incr, history, ...kvEditCommands, txn, batch];
+const edit = command({
+  path: ["kv", "edit"],
+  inSpace: true,
+  summary: "Edit a value in a text editor",
+  description:
+    "Opens the value in PROA_EDITOR, VISUAL, EDITOR or vi, and saves it by compare-and-set. A missing key is created. " +
+    "If another client changed the key meanwhile, exits with 6 and keeps the edited text in a file. " +
+    "The key keeps its lease, and a value without a final newline does not gain one. --timeout applies to each request.",
+  args: { key: required(text, "the key") },
+  options: { keyEncoding },
+  timeLimit: "step",
+  examples: [
+    { command: "proa kv edit app/config.yaml", description: "the extension selects the editor's highlighting" },
+  ],
+});
+
+const span = {
+  prefix: { ...prefixOption("all keys with this prefix"), onRepeat: "reject" as const },
+  start: option("key", text, "the first key of a range"),
+  end: option("key", text, "the end of a range, exclusive"),
+  rev: option("revision", revisionNumber, "the older revision", { defaultText: "for one key, its previous version" }),
+  at: atOption("instead of --rev"),
+  until: option("revision", revisionOrMoment, "the newer revision, or a time as for --at", {
+    defaultText: "the current revision",
+  }),
+  keyEncoding,
+};
+
+const diff = command({
+  path: ["kv", "diff"],
+  inSpace: true,
+  summary: "Show what changed since a revision or a time",
+  description:
+    "Marks added keys with +, changed keys with ~ and deleted keys with -. Exits with 5 if the history does not reach back that far.",
+  args: { key: keyOrRange },
+  options: { ...span, keysOnly: flag("omit the values"), exitCode: flag("exit with 7 if there are differences") },
+  examples: [
+    { command: "proa kv diff app/port", description: "the last change of a key" },
+    { command: "proa kv diff --prefix app/ --rev 41", description: "all changes under app/ since revision 41" },
+    { command: "proa kv diff --prefix app/ --at 1h --until 30m", description: "the changes of half an hour" },
+  ],
+});
+
+const revert = command({
+  path: ["kv", "revert"],
+  inSpace: true,
+  summary: "Restore keys to an earlier revision or time",
+  description:
+    "Undoes the changes that kv diff shows, by new writes: restores old values and deletes added keys. " +
+    "Skips keys that were changed after --until, keys whose lease has ended, and the keys of locks; lists them and exits with 6. " +
+    "A large revert is not atomic, and can be repeated with the same revisions. --timeout applies to each request.",
+  args: { key: keyOrRange },
+  options: {
+    ...span,
+    dryRun: flag("show the changes that would be attempted"),
+    yes: flag("do not ask before reverting every key", "y"),
+  },
+  timeLimit: "step",
+  examples: [
+    { command: "proa kv revert app/port", description: "undo the last put or delete of a key" },
+    { command: "proa kv revert --prefix app/ --at 2m", description: "undo the last two minutes under app/" },
+    { command: "proa kv revert --prefix app/ --rev 41", description: "make app/ what it was at revision 41" },
+    {
+      command: "proa kv revert --prefix app/ --rev 41 --until 42",
+      description: "undo revision 42 and keep later changes",
+    },
+  ],
+});
+
+export const kvCommands = [put, get, del, ls, incr, history, edit, diff, revert, txn, batch];

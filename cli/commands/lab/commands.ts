@@ -5,8 +5,6 @@ import { text } from "../../parser/values.ts";
 const ls = command({
   path: ["lab", "ls"],
   summary: "List the experiments",
-  args: {},
-  options: {},
   examples: [{ command: "proa lab ls", description: "their names, and what they show" }],
 });
 

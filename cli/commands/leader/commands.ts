@@ -12,7 +12,6 @@ const show = command({
     "if no local node responds. The local node is the endpoint or member with a loopback address or an address of " +
     "this machine; --node selects another. Leadership can move while a job runs, so use proa lock for mutual " +
     "exclusion.",
-  args: {},
   options: {
     check: flag("exit with 7 unless the node on this machine leads"),
     node: option("node", member, "with --check: this node, wherever it runs"),
@@ -31,7 +30,6 @@ const transfer = command({
   description:
     "Returns when the new leader is known, or immediately if the target is already the leader. Writes wait or are " +
     "rejected during the transfer, which takes a few milliseconds. No acknowledged write is lost.",
-  args: {},
   options: {
     to: option("node", member, "the target: its id, name or host", { defaultText: "the most caught-up node" }),
   },

@@ -1,13 +1,9 @@
 /** `proa lease`: times to live that keys are attached to. */
 import { command, flag, option, required, yesFlag } from "../../parser/command.ts";
-import { integer, requestIdText, timeToLive } from "../../parser/values.ts";
+import { integer, timeToLive } from "../../parser/values.ts";
+import { requestId } from "../kv/commands.ts";
 
 const id = required(integer(1), "the id of the lease");
-const requestId = option(
-  "id",
-  requestIdText,
-  "repeat the request with this id, from the message of exit 4; it is applied at most once",
-);
 
 const grant = command({
   path: ["lease", "grant"],
@@ -63,7 +59,6 @@ const ls = command({
   summary: "List leases, oldest first",
   description:
     "Shows each lease's remaining TTL, as measured by the leader. --output jsonl prints leases as their pages arrive.",
-  args: {},
   options: { limit: option("number", integer(1), "at most this many; a note reports if there are more") },
   examples: [
     { command: "proa lease ls", description: "every lease" },

@@ -40,7 +40,6 @@ const locks = command({
     "Includes semaphores and elections. Each client reports its own host, system user, process and program. AGE is the time " +
     "since the client asked for the lock. A lock that nobody holds is not listed.",
   args: { name: optional(text, "list only this lock") },
-  options: {},
   examples: [
     { command: "proa locks", description: "all locks" },
     { command: "proa locks nightly --json", description: "one lock, for a script" },

@@ -34,7 +34,6 @@ const verify = command({
     "Checks checksums, gaps, terms, the stored term and vote, identity, snapshots and the write-ahead log. Lists " +
     "all problems, and exits with 7 if there are any. Exits with 9 if the node is running.",
   args: { directory },
-  options: {},
   examples: [
     { command: "proa log verify ./n1", description: "before a node is started on a disk that was repaired" },
     { command: "proa log verify ./n1 --json | jq -r '.problems[]'", description: "one problem per line" },
@@ -52,7 +51,6 @@ const diff = command({
     "If neither is, the correct log is probably the log that would win an election. Exits with 7 if the logs diverge, and with 0 " +
     "if one merely extends the other. Changes nothing. Exits with 9 if either node is running.",
   args: { directory, other },
-  options: {},
   examples: [
     { command: "proa log diff ./n1 ./n2", description: "after a failure, before anything is deleted" },
     { command: "proa log diff ./n1 ./n2 --json | jq .parts_at", description: "the first entry that differs, or null" },

@@ -24,7 +24,6 @@ const start = command({
     "Without flags, runs one durable node on loopback. --init creates a cluster with TLS and users, which other hosts join with --join and --token. " +
     "Alternatively, start all nodes with the same --servers. The node logs to stderr, shuts down gracefully on SIGTERM and SIGINT, and reloads on SIGHUP. " +
     "Each setting can also come from a variable, such as PROA_LOG_LEVEL, or from the --config file: a flag overrides a variable, and a variable overrides the file.",
-  args: {},
   options: {
     ...nodeSettingFlags,
     token: option("token", text, "the join token from --init or proa token create", {
@@ -80,7 +79,6 @@ const stop = command({
   path: ["node", "stop"],
   summary: "Stop the node that uses a data directory, and wait for it to exit",
   description: "Exits with 5 when no node runs there.",
-  args: {},
   options: {
     data,
     force: flag("kill the node immediately (SIGKILL)"),
@@ -98,7 +96,6 @@ const status = command({
   summary: "Show the status of one node",
   description:
     "Queries only the first endpoint, or the node that uses a data directory. Needs no leader or quorum. A terminal shows a summary; --json and a pipe get every field.",
-  args: {},
   options: {
     data: option("directory", text, "ask the node that serves this data directory"),
   },
@@ -117,7 +114,6 @@ const recover = command({
     "the printed name. If the log is corrupt, the corruption is reported and everything before it is recovered. " +
     "Without a terminal, or with --json, --yes is required; otherwise the command changes nothing and exits with " +
     "2. Add the other nodes with empty directories and new ids.",
-  args: {},
   options: {
     data,
     config: nodeConfig,
@@ -143,7 +139,6 @@ const resetPassword = command({
   summary: "Set a new root password, using access to the files of a running node",
   description:
     "Prompts for the password, or reads it from stdin. Creates the user root if it was deleted. The cluster needs a quorum and keeps serving.",
-  args: {},
   options: { data },
   timeLimit: "step",
   examples: [
@@ -158,7 +153,6 @@ const repair = command({
     "Stops the node if it is running, and replaces its log and snapshots by current snapshots from the other nodes. " +
     "The node keeps its id and certificates, and the old data is copied to the subdirectory before-repair. " +
     "Every other voter must respond. Start the node afterwards.",
-  args: {},
   options: { data, config: nodeConfig, yes: yesFlag },
   examples: [
     { command: "proa node repair --data ./n3", description: "after a CORRUPT or ROLLBACK alarm" },

@@ -18,7 +18,6 @@ const add = command({
   path: ["role", "add"],
   summary: "Add a role with no permissions",
   args: { name },
-  options: {},
   examples: [{ command: "proa role add app", description: "then: proa role grant app …" }],
 });
 
@@ -52,8 +51,6 @@ const revoke = command({
 const ls = command({
   path: ["role", "ls"],
   summary: "List roles and their permissions",
-  args: {},
-  options: {},
   examples: [{ command: "proa role ls", description: "the role root always exists and has all permissions" }],
 });
 
@@ -61,7 +58,6 @@ const show = command({
   path: ["role", "show"],
   summary: "Show the permissions of a role",
   args: { name },
-  options: {},
   examples: [{ command: "proa role show app", description: "one permission per line" }],
 });
 

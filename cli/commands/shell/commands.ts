@@ -9,8 +9,6 @@ const shell = command({
     "Each line is a proa command without the word proa. Tab completes commands, flags and keys. " +
     "The global options of the shell apply to every command, and a password is asked for only once. " +
     "If stdin is not a terminal, runs its lines in order, and exits with the status of the first command that fails.",
-  args: {},
-  options: {},
   timeLimit: "step",
   examples: [{ command: "proa shell --context prod", description: "exit with quit or Ctrl-D" }],
 });

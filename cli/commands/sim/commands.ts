@@ -18,7 +18,6 @@ const sim = command({
     "injects faults, lets the cluster recover, and checks that no invariant was violated. The same seed always " +
     "gives the same run. Exits with 7 if a run fails, and prints how to reproduce it. No new run starts after " +
     "--timeout. With --whole, it also reports the calls and the marked rare branches of the code that no run reached.",
-  args: {},
   options: {
     seed: option("number", integer(0, seedMax), "run this seed"),
     seeds: option("range", seedRange, "run these seeds, such as 1..1000", { defaultText: "1..100" }),

@@ -35,8 +35,6 @@ const create = command({
 const ls = command({
   path: ["space", "ls"],
   summary: "List spaces with their leaders and sizes",
-  args: {},
-  options: {},
   examples: [
     { command: "proa space ls", description: "the space default always exists and is listed first" },
     { command: "proa space ls --json | jq -r '.spaces[].name'", description: "for a script" },
@@ -48,7 +46,6 @@ const show = command({
   summary: "Show one space",
   description: "Exits with 5 if the space does not exist.",
   args: { name },
-  options: {},
   examples: [{ command: "proa space show team-a", description: "its voters, its leader, its keys and its quota" }],
 });
 

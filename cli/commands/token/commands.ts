@@ -9,7 +9,6 @@ const create = command({
   description:
     "Any number of hosts can join with the token until it expires. A member has access to all data, so protect the token like the root password. " +
     "Requires a cluster that was created with proa node start --init. For the access tokens of users, see proa auth token.",
-  args: {},
   options: {
     ttl: optionOr("duration", timeToLive, "24h", "how long the token is valid; 0 means no expiry"),
     fromFile: option("file", pathText, "register the pre-shared token in this file; - is stdin"),
@@ -23,8 +22,6 @@ const create = command({
 const ls = command({
   path: ["token", "ls"],
   summary: "List the ids and expiry times of join tokens",
-  args: {},
-  options: {},
   examples: [{ command: "proa token ls", description: "the cluster does not store the tokens themselves" }],
 });
 

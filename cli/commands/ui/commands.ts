@@ -11,7 +11,6 @@ const ui = command({
     "the credentials of this command. Otherwise proa ui opens the address of the first node that responds, and exits. " +
     "--timeout limits the search for a node.",
   timeLimit: "step",
-  args: {},
   options: {
     print: flag("print the URL without opening a browser"),
     port: option(

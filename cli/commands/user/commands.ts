@@ -36,7 +36,6 @@ const grant = command({
   path: ["user", "grant"],
   summary: "Grant a role to a user",
   args: { name, role },
-  options: {},
   examples: [{ command: "proa user grant ada app", description: "takes effect at the next request" }],
 });
 
@@ -45,15 +44,12 @@ const revoke = command({
   summary: "Revoke a role from a user",
   description: "Also cancels the user's watches on keys that the user can no longer read.",
   args: { name, role },
-  options: {},
   examples: [{ command: "proa user revoke ada app", description: "takes effect immediately" }],
 });
 
 const ls = command({
   path: ["user", "ls"],
   summary: "List users and their roles",
-  args: {},
-  options: {},
   examples: [{ command: "proa user ls", description: "needs the role root" }],
 });
 
@@ -61,7 +57,6 @@ const show = command({
   path: ["user", "show"],
   summary: "Show a user's roles and permissions",
   args: { name },
-  options: {},
   examples: [{ command: "proa user show ada --user ada", description: "your own permissions" }],
 });
 

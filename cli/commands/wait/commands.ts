@@ -9,8 +9,6 @@ const leader = command({
   description:
     "Returns when a majority of the voters, including the leader, report the same leader and term. Exits with 124 " +
     "if --timeout expires.",
-  args: {},
-  options: {},
   examples: [
     { command: "proa wait leader --timeout 30s", description: "after a start" },
     { command: "proa demo kill leader && proa wait leader", description: "until another node has taken over" },
@@ -22,8 +20,6 @@ const ready = command({
   inSpace: true,
   summary: "Wait until a node can serve reads and writes",
   description: "Returns when one of the endpoints reports that it is ready. Exits with 124 if --timeout expires.",
-  args: {},
-  options: {},
   examples: [
     { command: "proa wait ready && proa kv put greeting hello", description: "wait for the cluster, then write" },
     { command: "proa wait ready -e 127.0.0.1:5002 --timeout 1m", description: "for one node after its restart" },
@@ -36,7 +32,6 @@ const members = command({
   summary: "Wait until exactly these nodes vote, and no change is in progress",
   description: "Returns when the leader reports these voters. Exits with 124 if --timeout expires.",
   args: { ids: required(memberList, "the voters by id, name or host, such as 1,2,4") },
-  options: {},
   examples: [{ command: "proa wait members 1,2,3,4 --timeout 1m", description: "until node 4 votes" }],
 });
 
