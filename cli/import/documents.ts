@@ -1,9 +1,10 @@
 /** Reads the formats that are parsed as a whole: YAML, TOML, INI, Java properties and nested JSON. */
-import { namesIn, parseKeepingDigits, parseStrict, parseWithComments } from "./json_text.ts";
+import { parseKeepingDigits, parseStrict, parseWithComments } from "./json_text.ts";
 import { badDocument, flatten, type FlatDocument } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
 import type { DocumentFormat } from "./formats.ts";
+import { visitNames } from "../input/json_names.ts";
 
 export const documentBytesMax = 32 * 1024 * 1024;
 
@@ -71,7 +72,9 @@ async function readNestedJson(content: string): Promise<FlatDocument> {
   const { text } = parseStrict(content, 1) ?? (await parseWithComments(content, 1));
   const lineOf = (key: string): number => {
     let found = 0;
-    for (const { path, line } of namesIn(text, 1)) if (path.join("/") === key) found = line;
+    visitNames(text, 1, ({ path, line }) => {
+      if (path.join("/") === key) found = line;
+    });
     return found;
   };
   return flatten(parseKeepingDigits(text), { first: text.slice(0, text.search(/\S/)).split("\n").length, lineOf });

@@ -5,6 +5,7 @@
  */
 import { badLine, pairOf, shortList } from "./pair.ts";
 import type { FlatDocument } from "./tree.ts";
+import { stringEnd } from "../../src/lib/json.ts";
 
 export interface IniEntry {
   /** The section and the name, joined by a slash. */
@@ -216,11 +217,8 @@ function quotedEnd(text: string): number {
 }
 
 function closingQuote(text: string, from: number): number {
-  for (let at = from; at < text.length; at++) {
-    if (text[at] === "\\") at++;
-    else if (text[at] === '"') return at;
-  }
-  return -1;
+  const end = stringEnd(text, from - 1);
+  return end === text.length ? -1 : end;
 }
 
 /** A tab counts as eight spaces. */

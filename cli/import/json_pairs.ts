@@ -4,13 +4,14 @@
  */
 import { DumpPages } from "./dump_pages.ts";
 import { ExportFrame } from "./export_frame.ts";
-import { namesIn, readTextOfJson } from "./json_text.ts";
+import { readTextOfJson } from "./json_text.ts";
 import type { JsonPiece } from "./json_splitter.ts";
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, utf8Text } from "../../src/lib/key_text.ts";
 import type { JsonFormat } from "./formats.ts";
+import { visitNames } from "../input/json_names.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -258,10 +259,10 @@ function withText(value: Fields, text: string): Fields {
 function memberPairs(value: Fields, text: string, firstLine: number): readonly Pair[] {
   const members = Object.values(value).every((member) => typeof member === "string") ? value : readTextOfJson(text);
   const pairs: Pair[] = [];
-  for (const { path, line } of namesIn(text, firstLine)) {
+  visitNames(text, firstLine, ({ path, line }) => {
     const [key = ""] = path;
     if (path.length === 1 && members[key] !== null) pairs.push(pairOf({ key, value: members[key] }, line));
-  }
+  });
   return pairs;
 }
 

@@ -75,30 +75,6 @@ function isTooDeep(text: string): boolean {
   return false;
 }
 
-/**
- * A duplicate key of an object in `text`, with its quotes, or null. A parser would keep only the last value. `text`
- * must be valid JSON.
- */
-export function findDuplicateKey(text: string): string | null {
-  const open: (Set<string> | null)[] = []; // the names of each object, null for a list
-  for (let at = 0; at < text.length; at++) {
-    const character = text[at];
-    if (character === "{") open.push(new Set());
-    else if (character === "[") open.push(null);
-    else if (character === "}" || character === "]") open.pop();
-    if (character !== '"') continue;
-    const end = stringEnd(text, at) + 1;
-    const names = open.at(-1);
-    if (names && /^\s*:/.test(text.slice(end, end + 20))) {
-      const name = text.slice(at, end);
-      if (names.has(name)) return name;
-      names.add(name);
-    }
-    at = end - 1;
-  }
-  return null;
-}
-
 /** The offset of the closing quote of the string at `start`; the end of the text if it is unterminated. */
 export function stringEnd(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end !== -1; end = text.indexOf('"', end + 1)) {

@@ -1,5 +1,4 @@
-/** The keys and values that each import type { ImportFormat } from "../../cli/import/formats.ts";
-import format yields, and the errors for invalid input. */
+/** The keys and values that each import format yields, and the errors for invalid input. */
 import { describe, expect, test } from "bun:test";
 import { sourceOf } from "../../cli/import/source.ts";
 import { ProaError } from "../../src/lib/errors.ts";

@@ -59,6 +59,8 @@ test("a value in a .env file may resemble a table header", async () => {
 test("input that could be silently dropped or misread as a key is rejected", async () => {
   for (const [content, reason] of [
     ['{"a":"1",\n"b":"2", "a" : "3"}', 'line 2: it has the name "a" twice'],
+    ['{"a":"1","\\u0061":"2"}', 'the name "a" twice'],
+    [`{"a":"1","a"${" ".repeat(30)}:"2"}`, 'the name "a" twice'],
     ['{"a":{"x":[{"y":1,"y":2}]}}', 'the name "y" twice'],
     ["key;value\na;1\n\nTotal;1\n", 'line 4: "Total" may be the sum of a column (remove the row'],
     ['{"name":"a","value":"1"}\n{"name":"b","value":"2"}', "line 2: it has the same names as the object before it"],

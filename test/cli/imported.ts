@@ -1,5 +1,4 @@
-/** Reads a text as an import type { ImportFormat } from "../../cli/import/formats.ts";
-import does, without a cluster. */
+/** Reads a text as an import does, without a cluster. */
 import { sourceOf, type SourceOptions } from "../../cli/import/source.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { ImportFormat } from "../../cli/import/formats.ts";

@@ -9,10 +9,11 @@ import { lineWords } from "../../input/line_words.ts";
 import { readLines, type Line } from "../../input/line_reader.ts";
 import { jsonLine, out, warn } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
+import { repeatedName } from "../../input/json_names.ts";
 import { batchOperation, resultJson, type BatchResult } from "../../../src/client/keys/batch_operations.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
-import { readJson, findDuplicateKey } from "../../../src/lib/json.ts";
+import { readJson } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { invalidRequest, ProaError } from "../../../src/lib/errors.ts";
@@ -102,9 +103,9 @@ function isJson(bytes: Uint8Array): boolean {
 function jsonOf(bytes: Uint8Array): unknown {
   const parseResult = readJson(bytes);
   if (parseResult.ok) {
-    const repeated = findDuplicateKey(utf8Text(bytes) ?? "");
+    const repeated = repeatedName(utf8Text(bytes) ?? "");
     if (repeated === null) return parseResult.value;
-    throw invalidLineError(`it has the name ${repeated} twice in one object`);
+    throw invalidLineError(repeated.reason);
   }
   if (parseResult.cause === "encoding") throw invalidLineError(`it ${notUtf8}`);
   throw invalidLineError(parseResult.cause === "syntax" ? "it begins with { and is not JSON" : parseResult.reason);

@@ -6,7 +6,8 @@ import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { lineWords, type LineWords } from "../../input/line_words.ts";
 import { readText } from "../../input/text_file.ts";
 import type { RequestOf } from "../index.ts";
-import { readJsonText, findDuplicateKey } from "../../../src/lib/json.ts";
+import { repeatedName } from "../../input/json_names.ts";
+import { readJsonText } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -34,9 +35,9 @@ export async function txn({ file, must, requestId }: RequestOf<"kv txn">, contex
 function jsonOf(text: string): unknown {
   const parsed = readJsonText(text);
   if (parsed.ok) {
-    const repeated = findDuplicateKey(text);
+    const repeated = repeatedName(text);
     if (repeated === null) return parsed.value;
-    throw usage(`it has the name ${repeated} twice in one object`);
+    throw usage(repeated.reason);
   }
   throw usage(parsed.cause === "syntax" ? `it begins with {, and ${parsed.reason}` : parsed.reason);
 }
