@@ -2,8 +2,7 @@
 import { expect, test } from "bun:test";
 import { digestOf, isPassword } from "../../src/auth/passwords.ts";
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
-import { written } from "../../src/protocols/etcd/commands.ts";
+import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { Caller } from "../../src/service/access/caller.ts";
