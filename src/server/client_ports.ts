@@ -120,7 +120,7 @@ function auditOf({ id, auditLog, auditWrites = false }: NodeSettings, logger: Lo
   return wrapWriteErrors(`the audit log ${audit.path}`, () => new AuditLog({ ...audit, node: id, logger }), hint);
 }
 
-const listenOptions = { respondsToPlain: true, protocols: ["h2", "http/1.1"] };
+const etcdProtocols = ["h2", "http/1.1"];
 
 /** Empty for a node without the etcd API. By default the API has the host and the certificates of the service port. */
 async function etcdListenersOf(
@@ -130,7 +130,7 @@ async function etcdListenersOf(
 ): Promise<readonly EtcdListener[]> {
   if (etcdMember === undefined) {
     if (etcdPort === undefined) return [];
-    const tls = secure === null ? null : { ...secure.service, listen: secure.tls.listener(listenOptions) };
+    const tls = secure === null ? null : { ...secure.service, listen: secure.tls.listener(etcdProtocols) };
     return [{ hostname, port: etcdPort, tls }];
   }
   const { listeners: addresses, clientTls: settings } = etcdMember;
@@ -139,7 +139,7 @@ async function etcdListenersOf(
   const needsCertificate = settings?.clientCertificates === "required";
   return addresses.map(({ host: hostname, port, path, serves, http, https }) => {
     assert(!https || tls !== null, "an https listener has no certificate");
-    const listen = https ? tls?.listener(listenOptions) : undefined;
+    const listen = https ? tls?.listener(etcdProtocols) : undefined;
     return {
       ...{ hostname, port, serves },
       ...(listen && { tls: { listen, acceptsPlain: http, needsCertificate } }),

@@ -50,7 +50,7 @@ export function secureNode(
       verifyMember: policy?.checkPeer.bind(policy),
     }),
     service: {
-      listen: tls.listener({ respondsToPlain: true }),
+      listen: tls.listener(),
       security: new PeerSecurity(credentials, acceptsPlain),
       acceptsPlain,
       needsCertificate: settings.clientCertificates === "required",

@@ -20,6 +20,7 @@ import { assertBootstrap, changesDisk, positionAfter, type Position } from "./wr
 import { closeDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
 import { prepareAll, type Statements } from "./sqlite_statements.ts";
 import { ProaError } from "../lib/errors.ts";
+import { closingOnError } from "./files.ts";
 
 /**
  * The size of the write-ahead log that triggers a checkpoint, in pages of 16 KiB. A checkpoint blocks the event loop:
@@ -58,12 +59,10 @@ interface LoadedGroup {
  */
 export function openSqliteStorage(location: DirectoryLocation): SqliteStorage {
   const lock = lockDirectory(location);
-  try {
-    return new SqliteStorage({ lock, database: openDatabase(location), directory: location.directory });
-  } catch (error) {
-    lock.release();
-    throw error;
-  }
+  return closingOnError(
+    { close: () => lock.release() },
+    () => new SqliteStorage(lock, openDatabase(location), location.directory),
+  );
 }
 
 export class SqliteStorage implements Storage {
@@ -71,9 +70,7 @@ export class SqliteStorage implements Storage {
   onSynced: (elapsedMs: number) => void = () => undefined;
   /** Reports how many entries of a group have been verified while the group is loaded. */
   onVerified: Progress = () => undefined;
-  private readonly lock: DirectoryLock;
-  private readonly database: SqliteDatabase;
-  private readonly directory: string;
+
   private readonly path: string;
   private readonly statements: Statements;
   private readonly entries: SqliteEntries;
@@ -92,13 +89,14 @@ export class SqliteStorage implements Storage {
   private failure: { readonly error: unknown } | null = null;
 
   /** Owns the lock and the connection. */
-  constructor(opened: { readonly lock: DirectoryLock; readonly database: SqliteDatabase; readonly directory: string }) {
-    this.lock = opened.lock;
-    this.database = opened.database;
-    this.directory = opened.directory;
-    this.path = join(opened.directory, databaseFile);
+  constructor(
+    private readonly lock: DirectoryLock,
+    private readonly database: SqliteDatabase,
+    private readonly directory: string,
+  ) {
+    this.path = join(directory, databaseFile);
     this.walGauge = new WalGauge(`${this.path}-wal`, { frames: walPagesMax, frameBytes: walFrameBytes });
-    this.statements = prepareAll(opened.database);
+    this.statements = prepareAll(database);
     this.entries = new SqliteEntries(this.statements);
     this.cleaner = new DroppedLogCleaner(this.statements);
     keepWalOnExit(this.database, this.path);

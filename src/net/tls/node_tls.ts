@@ -57,21 +57,9 @@ export class NodeTls {
     this.connections = new OpenConnections(this.credentials);
   }
 
-  /**
-   * Listens with TLS. Plain connections are accepted if the node serves them. With `respondsToPlain` they are always
-   * accepted, so that the protocol can respond with its own error that TLS is required.
-   */
-  listener(options: { readonly respondsToPlain: boolean; readonly protocols?: readonly string[] }): Listen {
-    const { credentials, logger } = this;
-    const acceptsPlain = options.respondsToPlain || this.settings.mode === "both";
-    return listenWithTls({
-      credentials,
-      connections: this.connections,
-      acceptsPlain,
-      protocols: options.protocols,
-      restrictions: this.settings.restrictions,
-      logger,
-    });
+  listener(protocols?: readonly string[]): Listen {
+    const { credentials, connections, logger } = this;
+    return listenWithTls({ credentials, connections, protocols, restrictions: this.settings.restrictions, logger });
   }
 
   /** The certificates in use at the moment. */

@@ -37,7 +37,7 @@ export class PeerTls {
 
   constructor(private readonly options: PeerTlsOptions) {
     this.acceptsPlain = options.acceptsPlain;
-    this.terminator = new TlsTerminator({ ...options, acceptsPlain: true });
+    this.terminator = new TlsTerminator(options);
   }
 
   /** Dials a peer. The socket is connected with the event `secureConnect`, once the peer's certificate was accepted. */

@@ -12,7 +12,6 @@ import { childrenOf } from "./der.ts";
 
 /** The blocks of one file in their order, each as PEM with a trailing newline. */
 export interface PemFile {
-  readonly path: string;
   readonly certificates: readonly string[];
   readonly keys: readonly string[];
 }
@@ -28,7 +27,7 @@ export function readPemFile(path: string): PemFile {
     .filter(({ label }) => certificateLabels.has(label))
     .map((block) => pemOf({ ...block, label: "CERTIFICATE" }));
   const keys = blocks.filter(({ label }) => keyLabels.has(label)).map(pemOf);
-  if (certificates.length + keys.length > 0) return { path, certificates, keys };
+  if (certificates.length + keys.length > 0) return { certificates, keys };
   const [other] = blocks;
   throw tlsError(
     `Cannot use ${path}: ${other === undefined ? "it holds no certificate and no key" : describeLabel(other.label)}`,

@@ -21,8 +21,7 @@ import { SocketStream } from "../http/socket_stream.ts";
 
 export interface TlsServerOptions {
   readonly credentials: TlsCredentials;
-  /** Whether clients without TLS are accepted. Otherwise their connections are closed. */
-  readonly acceptsPlain: boolean;
+
   /** The ALPN protocols in order of preference, such as `h2`. If omitted, no protocol is negotiated. */
   readonly protocols?: readonly string[] | undefined;
   readonly restrictions?: TlsRestrictions | undefined;
@@ -54,8 +53,7 @@ export class TlsTerminator {
         raw.pause();
         raw.unshift(first);
         if (first[0] === handshakeRecord) this.startHandshake(raw, done);
-        else if (this.options.acceptsPlain) done(raw, new PlainClient(() => raw.remoteAddress));
-        else raw.destroy();
+        else done(raw, new PlainClient(() => raw.remoteAddress));
       }),
     );
   }
@@ -159,7 +157,10 @@ function connectionKey({ remoteAddress, remotePort, localAddress, localPort }: S
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
 }
 
-/** Listens like {@link Runtime.listen}, but binds the port asynchronously; see `bound` in the result. */
+/**
+ * Listens like {@link Runtime.listen}, but binds the port asynchronously; see `bound` in the result. Plain connections are
+ * accepted too, so that the protocol can respond with its own error that TLS is required.
+ */
 export function listenWithTls(options: TlsServerOptions): Listen {
   const terminator = new TlsTerminator(options);
   return (address, accept) =>

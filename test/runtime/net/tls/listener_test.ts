@@ -27,13 +27,13 @@ interface Served {
   readonly clients: ClientConnection[];
 }
 
-async function withServer(body: (served: Served) => Promise<void>, acceptsPlain = false): Promise<void> {
+async function withServer(body: (served: Served) => Promise<void>): Promise<void> {
   const credentials = exchangeable(node);
   const clients: ClientConnection[] = [];
   const server = (await currentRuntime()).serve({
     hostname: "127.0.0.1",
     port: 0,
-    listen: listenWithTls({ credentials, acceptsPlain, logger: silentLogger }),
+    listen: listenWithTls({ credentials, logger: silentLogger }),
     fetch: async ({ client, body: sent }) => {
       clients.push(client);
       const parts: Uint8Array[] = [];
@@ -120,7 +120,7 @@ test("a renewed certificate applies to new connections, and existing connections
   });
 });
 
-test("plaintext clients share the TLS port if allowed, and are disconnected otherwise", async () => {
+test("plaintext clients share the TLS port", async () => {
   const ask = ({ port }: HttpServer): Promise<string> =>
     new Promise((resolve) => {
       let text = "";
@@ -133,9 +133,6 @@ test("plaintext clients share the TLS port if allowed, and are disconnected othe
     expect((await ask(server)).startsWith("HTTP/1.1 200")).toBe(true);
     await post(server, {});
     expect(clients.map(({ isEncrypted }) => isEncrypted)).toEqual([false, true]);
-  }, true);
-  await withServer(async ({ server }) => {
-    expect(await ask(server)).toBe("");
   });
 });
 

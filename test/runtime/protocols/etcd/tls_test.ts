@@ -21,7 +21,7 @@ test("a client with a certificate from the CA is served, and other clients are d
     const eve = await (await TestAuthority.make("a stranger")).issue("client", { commonName: "eve", hosts: [] });
     const tls = {
       listen: listenWithTls({
-        ...{ credentials: exchangeable(node), acceptsPlain: true, logger: silentLogger },
+        ...{ credentials: exchangeable(node), logger: silentLogger },
         protocols: ["h2", "http/1.1"],
       }),
       ...{ security: plainHttp, acceptsPlain: false, needsCertificate: true },
