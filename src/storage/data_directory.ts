@@ -65,33 +65,28 @@ export function openDataDirectory(
 }
 
 /** Like `readIdentity`, but the error for a corrupt file includes the copy that `raft.db` holds, and `nextStep`. */
-export function readIdentityOrExplain(location: DirectoryLocation, nextStep?: string): Identity | null {
+export function readIdentityOrExplain(location: DirectoryLocation, nextStep = "start the node again"): Identity | null {
   try {
     return readIdentity(location.directory);
   } catch (error) {
-    throw error instanceof ProaError && error.code === "DATA_CORRUPT"
-      ? addIdentityCopyHint(location, error, nextStep)
-      : error;
+    if (!(error instanceof ProaError) || error.code !== "DATA_CORRUPT") throw error;
+    const copy = identityCopyIn(location);
+    if (copy === null) throw error;
+    const path = join(location.directory, identityFile);
+    throw error.with({ hint: `${databaseFile} has a copy: put this line into ${path}, and ${nextStep}: ${copy}` });
   }
 }
 
-/** Adds the copy in `raft.db`, if it is readable, to the error for a corrupt `identity.json`. */
-function addIdentityCopyHint(
-  location: DirectoryLocation,
-  original: ProaError,
-  nextStep = "start the node again",
-): ProaError {
-  const { directory } = location;
-  if (!existsSync(join(directory, databaseFile))) return original;
+/** The copy of the identity in `raft.db`; null if it is missing or unreadable. */
+function identityCopyIn(location: DirectoryLocation): string | null {
+  if (!existsSync(join(location.directory, databaseFile))) return null;
   try {
     const storage = openSqliteStorage(location);
     const { owner } = storage;
     storage.close();
-    if (owner === null) return original;
-    const hint = `${databaseFile} has a copy: put this line into ${join(directory, identityFile)}, and ${nextStep}: ${owner}`;
-    return new ProaError(original.code, original.message, { hint, cause: original });
+    return owner;
   } catch (error) {
-    if (error instanceof ProaError) return original; // report the first of the two errors
+    if (error instanceof ProaError) return null; // report the first of the two errors
     throw error;
   }
 }
