@@ -3,24 +3,51 @@
  * the saved state. Clients may still hold those.
  */
 import type { Store } from "../store/mod.ts";
-import { defaultRevisionBump } from "../wire/mod.ts";
+import { defaultRevisionBump, type Space } from "../wire/mod.ts";
+import type { Survivor } from "./survivor.ts";
+import { imageSlices } from "./backup_reader.ts";
+import type { RestoredGroup, RestoreOptions } from "../storage/mod.ts";
+import type { GroupId, Membership } from "../raft/mod.ts";
 
 /** The term is the fencing token of `proa/raft`. */
-export const replicaTermBump = 1_000_000;
+const replicaTermBump = 1_000_000;
 /** Renewals use up lease ids too. */
 const leaseIdBumpMin = 10 * defaultRevisionBump;
 
-/** The lease ids also depend on `clusterId`, so that two clusters from one backup use different ids. */
-export function fenceStore(store: Store, clusterId: string, revisionBump: number): void {
-  store.bumpRevision(revisionBump);
-  store.skipLeaseIds(leaseIdBumpMin + Number.parseInt(clusterId.slice(-9), 16));
+/** The state of one space, and the log position at which it was saved. */
+export type SavedState = Pick<Survivor, "store" | "replica" | "last">;
+
+/**
+ * Fences the stores of `default` and of `spaces`, and returns the groups of the new cluster. The lease ids also depend on
+ * `clusterId`, so that two clusters from one backup use different ids.
+ */
+export function fencedGroups(
+  main: SavedState,
+  spaces: readonly { readonly space: Space; readonly survivor: SavedState }[],
+  { clusterId, membership, revisionBump }: { clusterId: string; membership: Membership; revisionBump: number },
+): Omit<RestoreOptions, "owner"> & { readonly notes: readonly string[] } {
+  const stores = main.replica === null ? [main.store, ...spaces.map(({ survivor }) => survivor.store)] : [];
+  for (const store of stores) {
+    store.bumpRevision(revisionBump);
+    store.skipLeaseIds(leaseIdBumpMin + Number.parseInt(clusterId.slice(-9), 16));
+  }
+  const groupOf = (group: GroupId, { store, replica, last }: SavedState): RestoredGroup => {
+    const { base, entries } = replica ?? { base: last, entries: [] };
+    const copyImage: RestoredGroup["copyImage"] = (append) => {
+      for (const slice of replica?.snapshotSlices() ?? imageSlices(store)) append(slice);
+    };
+    const termBump = replica === null ? 0 : replicaTermBump;
+    return { group, index: base.index, term: base.term, termBump, entries, membership, copyImage };
+  };
+  const others = spaces.map(({ space, survivor }) => groupOf(space.id, survivor));
+  return { ...groupOf(0, main), others, notes: fencingNotes(stores, revisionBump) };
 }
 
 export const reusedRevisionsWarning =
   "fencing tokens do not keep rising: the revisions that the old cluster used after this state are issued again";
 
 /** What the operator must know about clients of the old cluster. */
-export function fencingNotes(stores: readonly Store[], revisionBump: number): readonly string[] {
+function fencingNotes(stores: readonly Store[], revisionBump: number): readonly string[] {
   const hasLeases = stores.some((store) => Iterator.from(store.leases()).some(() => true));
   return [
     ...(revisionBump === 0

@@ -17,12 +17,11 @@ import {
   securityFile,
   codecFile,
 } from "../storage/mod.ts";
-import { restoredGroup } from "./restore.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
-import { fenceStore, fencingNotes } from "./fencing.ts";
+import { fencedGroups } from "./fencing.ts";
 import { defaultRevisionBump } from "../wire/mod.ts";
 
 /** The node's settings and certificates, which the old store needs too if it is started again. */
@@ -51,7 +50,7 @@ export interface Recovered {
   readonly survivor: Survivor;
   /** How many revisions each space skips. */
   readonly revisionBump: number;
-  /** See {@link fencingNotes}. */
+  /** What the operator must know about clients of the old cluster. */
   readonly notes: readonly string[];
 }
 
@@ -76,25 +75,16 @@ export async function recoverDirectory(
     await request.confirm(survivor, spaces);
 
     lock ??= lockDirectory({ runtime, directory });
-    const {
-      store,
-      replica,
-      last,
-      identity: { cluster, nodeId },
-    } = survivor;
+    const { store, replica } = survivor;
+    const { cluster, nodeId } = survivor.identity;
     const clusterId = randomBytes(16).toString("hex"); // two recovered nodes must not share a cluster id
     const membership = newMembership({ voters: [nodeId], servers: [self] });
     endSavedRotation(store);
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
     const revisionBump = replica === null ? (request.revisionBump ?? defaultRevisionBump) : 0;
-    const stores = replica === null ? [store, ...kept.map((entry) => entry.survivor.store)] : [];
-    for (const each of stores) fenceStore(each, clusterId, revisionBump);
-    const contents = {
-      ...restoredGroup(0, replica ?? store, last, membership),
-      owner: { cluster, nodeId, clusterId },
-      others: kept.map(({ space, survivor: other }) => restoredGroup(space.id, other.store, other.last, membership)),
-    };
+    const groups = fencedGroups(survivor, kept, { clusterId, membership, revisionBump });
+    const contents = { ...groups, owner: { cluster, nodeId, clusterId } };
     const create = (path: string): void => createRestoredDirectory({ runtime, directory: path }, contents);
     const old = replaceDirectory(directory, create, [...copiedFiles, ...etcdMemberFiles(directory)]);
     resetStartupFiles(directory, self);
@@ -106,7 +96,7 @@ export async function recoverDirectory(
       servers: `${self.id},${self.replicate},${self.service}`,
       survivor,
       revisionBump,
-      notes: fencingNotes(stores, revisionBump),
+      notes: groups.notes,
     };
   } finally {
     lock?.release();

@@ -2,7 +2,7 @@
 import { statSync } from "node:fs";
 import { createHash, randomUUID } from "node:crypto";
 import { type BackupAccess, withLocalBackup } from "./backup_location.ts";
-import type { NodeId, Membership, EntryId, GroupId } from "../raft/mod.ts";
+import type { NodeId, Membership } from "../raft/mod.ts";
 import {
   type RestoreOptions,
   type MissingSpace,
@@ -10,25 +10,16 @@ import {
   type DirectoryLocation,
   rejectEtcdDirectory,
   restoreDirectory,
-  type RestoredGroup,
 } from "../storage/mod.ts";
-import { Store } from "../store/mod.ts";
+import type { Store } from "../store/mod.ts";
 import { defaultRevisionBump, type Space } from "../wire/mod.ts";
-import {
-  missingSpaces,
-  withBackup,
-  imageSlices,
-  type BackupContents,
-  contentsOf,
-  readDirectory,
-} from "./backup_reader.ts";
+import { missingSpaces, withBackup, type BackupContents, contentsOf, readDirectory } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import type { BackupSource } from "./plain_file.ts";
-import type { ReplicaData } from "../raft_app/mod.ts";
 import { ProaError } from "../lib/errors.ts";
-import { fenceStore, fencingNotes, replicaTermBump } from "./fencing.ts";
-import { stateOf, type Survivor } from "./survivor.ts";
+import { fencedGroups, type SavedState } from "./fencing.ts";
+import { stateOf } from "./survivor.ts";
 
 export interface RestoreRequest extends BackupAccess {
   /** A backup of proa, a snapshot of etcd, a directory of backups, or an S3 address. */
@@ -63,7 +54,7 @@ export interface Restored extends RestoreOptions {
   readonly revision: number;
   /** How many revisions each space skips. */
   readonly revisionBump: number;
-  /** See {@link fencingNotes}. */
+  /** What the operator must know about clients of the old cluster. */
   readonly notes: readonly string[];
   /** The other spaces that were restored, as the old cluster listed them. */
   readonly spaces: readonly Space[];
@@ -72,13 +63,8 @@ export interface Restored extends RestoreOptions {
   readonly losses: readonly string[];
 }
 
-/** The state of one space, and the log position at which it was saved. */
-interface SavedStore extends EntryId, Pick<Survivor, "store" | "replica"> {
-  readonly cluster?: string;
-}
-
 /** A backup in memory, after all checks. */
-interface LoadedBackup extends BackupContents<SavedStore> {
+interface LoadedBackup extends BackupContents<SavedState & { readonly cluster?: string }> {
   /** Set for a snapshot of etcd. */
   readonly losses?: readonly string[];
 }
@@ -126,7 +112,10 @@ function newCluster(
     });
   }
   const missing = missingSpaces(store, others, recorded);
-  const spaces = store.spaces.list.filter(({ name }) => others.has(name));
+  const hosted = store.spaces.list.flatMap((space) => {
+    const survivor = others.get(space.name);
+    return survivor === undefined ? [] : { space, survivor };
+  });
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
   const hasEndedRotation = endSavedRotation(store);
   if (withoutAuth) store.disableAuth();
@@ -140,44 +129,27 @@ function newCluster(
     ...(markCompacted ? ["compacted"] : []),
   ];
   const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });
-  const stores = replica === null ? [main, ...others.values()].map((saved) => saved.store) : [];
-  for (const each of stores) {
-    fenceStore(each, clusterId, revisionBump);
-    if (markCompacted) each.compactAll();
-  }
+  const groups = fencedGroups(main, hosted, { clusterId, membership, revisionBump });
+  if (markCompacted) for (const saved of [main, ...others.values()]) saved.store.compactAll();
   return {
-    ...restoredGroup(0, replica ?? store, main, membership),
+    ...groups,
     isReplica: replica !== null,
-    ...{ revision, revisionBump, notes: fencingNotes(stores, revisionBump) },
+    ...{ revision, revisionBump },
     owner: { clusterId, cluster, nodeId: id },
-    others: spaces.flatMap((space) => {
-      const saved = others.get(space.name);
-      return saved === undefined ? [] : restoredGroup(space.id, saved.store, saved, membership);
-    }),
-    ...{ isEtcdMember, store, spaces, missing },
+    spaces: hosted.map(({ space }) => space),
+    ...{ isEtcdMember, store, missing },
     losses: losses ?? [],
     security: request.security,
     file: request.file,
   };
 }
 
-/** A group whose committed log ends at `last`, with the state of `store`. */
-export function restoredGroup(
-  group: GroupId,
-  store: Store | ReplicaData,
-  last: EntryId,
-  membership: Membership,
-): RestoredGroup {
-  const copyImage: RestoredGroup["copyImage"] = (append) => {
-    for (const slice of store instanceof Store ? imageSlices(store) : store.snapshotSlices()) append(slice);
-  };
-  const { base, entries } = store instanceof Store ? { base: last, entries: [] } : store;
-  const termBump = store instanceof Store ? 0 : replicaTermBump;
-  return { group, index: base.index, term: base.term, termBump, entries, membership, copyImage };
-}
-
 function loadBackup(backup: BackupFile, digest: string): LoadedBackup {
-  return contentsOf(backup, digest, (saved) => ({ ...saved.facts, ...stateOf(saved, saved.facts.isReplica === true) }));
+  return contentsOf(backup, digest, (saved) => ({
+    last: saved.meta,
+    cluster: saved.facts.cluster,
+    ...stateOf(saved, saved.facts.isReplica === true),
+  }));
 }
 
 function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
@@ -187,7 +159,7 @@ function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<L
       const { store, digest, losses } = readEtcdSnapshot(bytes, { skipHashCheck });
       return {
         digest,
-        main: { store, replica: null, index: store.appliedIndex, term: 1 },
+        main: { store, replica: null, last: { index: store.appliedIndex, term: 1 } },
         others: new Map(),
         missing: [],
         losses,
