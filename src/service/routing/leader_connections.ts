@@ -37,6 +37,13 @@ export interface LeaderConnectionsOptions {
   readonly security: Security;
 }
 
+interface Diagnosis {
+  readonly startedAt: number;
+  readonly done: Promise<void>;
+  /** The certificate problem. Until the diagnosis is done, that of the diagnosis just before it. */
+  refusal: Interruption | null;
+}
+
 export class LeaderConnections {
   private readonly access: Access;
   private readonly node: NodeService;
@@ -48,8 +55,8 @@ export class LeaderConnections {
   private readonly connections = new Map<string, RpcConnection>();
   /** Connections to nodes that are too distant for {@link promptConnectMs}, by endpoint. Used only while they are open. */
   private readonly slowConnections = new Map<string, RpcConnection>();
-  /** By endpoint: when a failed connection was last diagnosed, and the certificate problem that was found. */
-  private readonly diagnoses = new Map<string, { startedAt: number; refusal: Interruption | null }>();
+  /** The latest diagnosis of each endpoint. */
+  private readonly diagnoses = new Map<string, Diagnosis>();
   private closed = false;
 
   constructor({ node, clock, platform, links, security, access }: LeaderConnectionsOptions) {
@@ -79,7 +86,10 @@ export class LeaderConnections {
         if ("response" in outcome) resolve(outcome.kind === "done" ? null : outcome.error.message);
         // Deferred, because the connection is still ending its other requests.
         else if (outcome.isAbandoned === true) this.clock.defer(() => resolve(this.ping(id, timeoutMs)));
-        else resolve(outcome.reason);
+        else {
+          const diagnosis = outcome.cause === "connection_failed" ? this.diagnoses.get(this.endpointOf(id)) : undefined;
+          resolve(diagnosis?.done.then(() => (diagnosis.refusal ?? outcome).reason) ?? outcome.reason);
+        }
       });
     });
   }
@@ -123,16 +133,17 @@ export class LeaderConnections {
   private certificateRefusal(endpoint: string): Interruption | null {
     const { clock, platform, security } = this;
     if (security === plainHttp || this.closed) return null;
-    const last = this.diagnoses.get(endpoint) ?? { startedAt: -Infinity, refusal: null };
-    this.diagnoses.set(endpoint, last);
-    const ageMs = clock.now() - last.startedAt;
-    if (ageMs < diagnosisMs) return last.refusal;
-    if (ageMs > 2 * diagnosisMs) last.refusal = null;
-    last.startedAt = clock.now();
-    void diagnose(endpoint, { platform, security, authorization: null }, diagnosisMs).then(({ cause, reason }) => {
-      last.refusal = cause === "certificate" ? { cause, reason } : null;
-    });
-    return last.refusal;
+    const { startedAt = -Infinity, refusal = null } = this.diagnoses.get(endpoint) ?? {};
+    const ageMs = clock.now() - startedAt;
+    if (ageMs < diagnosisMs) return refusal;
+    const done = diagnose(endpoint, { platform, security, authorization: null }, diagnosisMs).then(
+      ({ cause, reason }) => {
+        diagnosis.refusal = cause === "certificate" ? { cause, reason } : null;
+      },
+    );
+    const diagnosis: Diagnosis = { startedAt: clock.now(), done, refusal: ageMs < 2 * diagnosisMs ? refusal : null };
+    this.diagnoses.set(endpoint, diagnosis);
+    return diagnosis.refusal;
   }
 
   /** Opens a connection with a status request. The router's retries use the connection once it is open. */
@@ -149,8 +160,11 @@ export class LeaderConnections {
   }
 
   private connectionsTo(id: NodeId): readonly RpcConnection[] {
-    const endpoint = this.node.servers.find((server) => server.id === id)?.service ?? "";
-    return [this.connections, this.slowConnections].flatMap((pool) => pool.get(endpoint) ?? []);
+    return [this.connections, this.slowConnections].flatMap((pool) => pool.get(this.endpointOf(id)) ?? []);
+  }
+
+  private endpointOf(id: NodeId): string {
+    return this.node.servers.find((server) => server.id === id)?.service ?? "";
   }
 
   private connection(pool: Map<string, RpcConnection>, endpoint: string, connectTimeoutMs: number): RpcConnection {

@@ -1,0 +1,84 @@
+/** The facts of errors, and the hints that the commands write from them, outside a terminal. */
+import { expect, test } from "bun:test";
+import { until } from "../helpers/until.ts";
+import { type Host, withHosts } from "./host.ts";
+
+async function errorOf(host: Host, line: string): Promise<Record<string, unknown>> {
+  const { stderr } = await host.run(`${line} --json`);
+  return (JSON.parse(stderr.trim().split("\n").at(-1) ?? "") as { error: Record<string, unknown> }).error;
+}
+
+test(
+  "a suggested command works as printed, and a denial names the missing permission",
+  withHosts(async (a) => {
+    await a.start(`proa node start --id 1 --servers 1,${a.at} --data n1`);
+    const proa = `proa -e ${a.service}`;
+    await a.ok(`${proa} wait ready && ${proa} space create shop && ${proa} put dir/k v --space shop`);
+    const follow = async (line: string, prefix = ""): Promise<string> => {
+      const [, command = "false"] = /^hint: .*: (proa .*)/m.exec((await a.run(line)).stderr) ?? [];
+      return a.ok(prefix + command);
+    };
+    expect(await follow(`${proa} get dir/x --space shop`)).toBe("dir/k");
+    expect(await follow(`${proa} put dir/k w --if-absent --space shop`)).toContain('"value":"v"');
+    await a.ok(`${proa} put --space shop -- -k v`);
+    expect(await follow(`${proa} put --if-absent --space shop -- -k w`)).toContain('"key":"-k"');
+
+    await a.ok(`echo pw | ${proa} user add root && echo pw | ${proa} user add ada && ${proa} auth enable`);
+    const denied = `${proa} kv incr 'a b' --space shop --user ada:pw`;
+    const { permission, hint_parts } = await errorOf(a, denied);
+    expect(permission).toEqual({ user: "ada", access: "read", space: "shop", key: "a%20b" });
+    const flags = ["--space", "shop", "--user", "root", "--endpoints", a.service];
+    expect(hint_parts).toContainEqual({ command: ["proa", "role", "grant", "ada", "readwrite", "a b", ...flags] });
+    await follow(denied, "export PROA_PASSWORD=pw; ");
+    expect(await a.ok(denied)).toBe("1");
+  }),
+);
+
+test(
+  "commands name a changed CA as the cause, also while they run",
+  withHosts(async (a, laptop) => {
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    await a.ok("proa wait ready && proa context export root.json");
+    await laptop.ok(`proa context import ${a.home}/root.json`);
+    const holder = errorOf(
+      laptop,
+      `proa lock --json l --ttl 2s -- sh -c 'HOME=${a.home} proa cert rotate; exec sleep 60' #`,
+    );
+    expect(await holder).toMatchObject({ code: "LOCK_LOST", reason: "certificate_refused" });
+    for (const line of ["wait leader", "wait ready", "leader show --check", "cluster status", "get k"]) {
+      expect([line, await errorOf(laptop, `proa ${line} --timeout 2s`)]).toMatchObject([
+        line,
+        { reason: "certificate_refused", attempts: [{ endpoint: a.service, cause: "certificate" }] },
+      ]);
+    }
+  }),
+);
+
+test(
+  "a forwarding node names the certificate of the leader as the cause",
+  withHosts(async (a, b) => {
+    // The certificate does not cover the address of the client port of node 1.
+    const servers = `'1,${a.peer},${a.service.replace("127.0.0.1", "127.0.0.2")};2,${b.at}'`;
+    await a.ok("proa cert ca && proa cert node 127.0.0.1 --name node && proa cert client root");
+    const tls = (name: string): string => `--ca ${a.home}/tls/ca.crt --cert ${a.home}/tls/${name}.crt`;
+    await Promise.all(
+      [a, b].map((host, at) =>
+        host.start(`proa node start --id ${at + 1} --servers ${servers} --data n ${tls("node")}`),
+      ),
+    );
+    const proa = `proa -e ${b.service} ${tls("root")}`;
+    await until("a leader is elected", () => /leader=\d/.test(b.log));
+    if (b.log.includes("leader=2")) await b.ok(`${proa} leader transfer --to 1`);
+    expect((await errorOf(b, `${proa} put k v --timeout 2s`))["message"]).toContain("certificate refused");
+    await b.logs('cannot forward requests to the leader, node 1 reason="certificate refused');
+    // These go over /rpc, and over HTTP without a readiness check.
+    const overRpc = await errorOf(b, `echo k=v | ${proa} kv import - --from env --timeout 3s`);
+    const curl = `curl -s --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key -H 'x-proa-timeout-ms: 2000'`;
+    const overHttp = await a.ok(`${curl} -X POST -d '{"name":"shop"}' https://${b.service}/v1/spaces`);
+    for (const error of [overRpc, (JSON.parse(overHttp) as { error: unknown }).error])
+      expect(error).toMatchObject({
+        reason: "peer_certificate_refused",
+        message: expect.stringContaining("certificate refused"),
+      });
+  }),
+);
