@@ -10,6 +10,7 @@ import { validateConfig, textOf, type ConfigIssue } from "./schema.ts";
 import { linesOfKeys } from "./toml_lines.ts";
 import { readOnce, isPipe } from "../../src/lib/pipes.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
+import { tomlProblemOf } from "../../src/runtime/library_errors.ts";
 
 /** A setting from the file, in its command-line form. */
 export interface FileValue {
@@ -95,8 +96,7 @@ function parseToml(
     return { ok: true, value: parse(text, { unsafeKeyBehaviour: "throw", maxDepth: 16 }) };
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
-    const [reason = ""] = error.message.replace(/^Invalid TOML document: /, "").split("\n");
-    return { ok: false, mistake: { key: "", line: error.line, message: `not TOML: ${reason}` } };
+    return { ok: false, mistake: { key: "", line: error.line, message: `not TOML: ${tomlProblemOf(error)}` } };
   }
 }
 

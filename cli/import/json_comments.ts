@@ -1,6 +1,7 @@
 /** Parses the JSON that `JSON.parse` rejects: removes comments and trailing commas, or locates the syntax error. */
 import { parse, type Token } from "@humanwhocodes/momoa";
 import { badLine } from "./pair.ts";
+import { jsonProblemOf } from "../../src/runtime/library_errors.ts";
 
 export interface JsonSyntaxError {
   /** Counted from 1 within the text. */
@@ -37,7 +38,7 @@ function tokensOf(text: string): readonly Token[] | JsonSyntaxError {
   } catch (error) {
     if (error instanceof RangeError) return { line: 1, reason: "it is nested too deeply" };
     if (!(error instanceof Error && "line" in error && "column" in error)) throw error;
-    const cause = error.message.replace(/ found\. \(\d+:\d+\)$/, "").replace(/character '[\r\n]'/, "end of line");
+    const cause = jsonProblemOf(error);
     return { line: Number(error.line), reason: `it is not JSON: ${cause} at column ${Number(error.column)}` };
   }
 }

@@ -4,6 +4,7 @@ import { badLine } from "./pair.ts";
 import { flatten, Literal, type FlatDocument } from "./tree.ts";
 import { linesOfKeys } from "../config/toml_lines.ts";
 import { isRecord } from "../../src/lib/json.ts";
+import { summaryOf } from "../../src/runtime/library_errors.ts";
 
 const tomlTime = /(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)?/gi;
 
@@ -34,11 +35,7 @@ export function readToml(text: string): FlatDocument {
     return flatten(withLiterals(parse(text, { integersAsBigInt: true }), timeText), { first: 1, lineOf });
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
-    throw badLine(
-      error.line,
-      error.message.split("\n")[0] ?? "",
-      "if the file is not TOML, name its format with --from",
-    );
+    throw badLine(error.line, summaryOf(error), "if the file is not TOML, name its format with --from");
   }
 }
 

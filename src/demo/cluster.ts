@@ -41,6 +41,8 @@ export interface StartFailure {
   readonly id: number;
   /** A phrase that follows "node N", such as "exited with status 9". */
   readonly reason: string;
+  /** The exit status, if this process has seen the node exit. */
+  readonly exit: number | null;
   readonly log: readonly string[];
 }
 
@@ -217,7 +219,7 @@ export class LocalCluster {
   /** Describes a failure of node `id` with its last log lines, only those of this run if this process started it. */
   failure(id: number, reason: string): StartFailure {
     const lines = this.logs.get(id)?.newLines() ?? new LogFile(this.layout.nodeLog(id)).lastLines(failureLogLines);
-    return { id, reason, log: lines.slice(-failureLogLines) };
+    return { id, reason, exit: this.children.get(id)?.end?.code ?? null, log: lines.slice(-failureLogLines) };
   }
 
   /** Resumes all paused nodes. */

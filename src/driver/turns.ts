@@ -124,7 +124,7 @@ export class Turns {
     this.enqueueDue(now);
     const groups = this.takeQueued();
     for (const { group } of groups) {
-      if (group.raft.isDirectoryRejected) throw directoryRejectedError(this.ports.self, group.raft.view);
+      if (group.raft.isDirectoryRejected) throw new DirectoryRejectedError(this.ports.self, group.raft.view);
       group.onTurnStart(groups.length);
       group.tick(now, lateMs);
       group.submit(now);
@@ -259,19 +259,17 @@ function messagesOf(outputs: readonly GroupReady[]): readonly Message[] {
 }
 
 /** The error is fatal, because none of this node's votes or acknowledgements would count. */
-function directoryRejectedError(id: NodeId, { membership }: Readonly<RaftState>): ProaError {
-  const unusedId = 1 + Math.max(id, ...membersOf(membership), ...membership.retired);
-  return new ProaError(
-    "DATA_FOREIGN",
-    `Cannot run as node ${id}: the cluster has registered another data directory, and this one does not hold ` +
-      `the log and vote of node ${id}`,
-    {
+export class DirectoryRejectedError extends ProaError {
+  /** An id for the node that replaces this one. */
+  readonly unusedId: NodeId;
+
+  constructor(id: NodeId, { membership }: Readonly<RaftState>) {
+    const problem = `the cluster has registered another data directory, and this one does not hold the log and vote of node ${id}`;
+    super("DATA_FOREIGN", `Cannot run as node ${id}: ${problem}`, {
       reason: "member_data_lost",
       subject: id,
-      hint:
-        "start it on its original directory; if that is lost, replace the node by one with an id that was never " +
-        `used: proa cluster remove ${id}, then proa cluster add ${unusedId} HOST:PORT, and on an empty directory ` +
-        `proa node start --id ${unusedId} --join ENDPOINT`,
-    },
-  );
+      hint: "start it on its original directory; if that is lost, replace the node by one with an id that was never used",
+    });
+    this.unusedId = 1 + Math.max(id, ...membersOf(membership), ...membership.retired);
+  }
 }

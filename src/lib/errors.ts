@@ -10,6 +10,13 @@ import { quoteLine } from "./shell_quote.ts";
 /** Corrupt data. Corrupt network messages are dropped and counted; corruption on the node's own disk is fatal. */
 export class CorruptError extends Error {
   override readonly name = "CorruptError";
+  /** The message without its `location`, for callers that name the location themselves. */
+  readonly problem: string;
+
+  constructor(problem: string, options: ErrorOptions & { readonly location?: string } = {}) {
+    super(options.location === undefined ? problem : `${options.location}: ${problem}`, options);
+    this.problem = problem;
+  }
 }
 
 /** Bytes that are not in the expected format at all. `version` is their first byte, if that identifies the format. */
@@ -107,6 +114,7 @@ export const errorReasons = [
   "certificate_revoked",
   "duplicate_key",
   "future_time",
+  "log_conflict",
   "member_data_lost",
   "no_endpoint",
   "open_peer_port",

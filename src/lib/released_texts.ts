@@ -20,11 +20,11 @@ export function releasedReason(message: string): (typeof reasonsOfMessages)[numb
 }
 
 /**
- * Puts the caller's whole waiting time in place of the time for which a node held one attempt.
+ * Puts the caller's whole waiting time in place of the time for which a node held one attempt; null omits the time.
  * Compatibility (0.3.0): released clients rewrite this phrase too, so current nodes must keep it.
  */
 export function withWaitedTime(message: string, waitedMs: number | null): string {
-  return message.replace(/ within \d+ ms/, waitedMs === null ? "" : ` within ${waitedMs} ms`);
+  return message.replace(/ within \d+ ms/g, waitedMs === null ? "" : ` within ${waitedMs} ms`);
 }
 
 /** Formats the UTC times in the message of a node. Compatibility (0.3.0): released commands rewrite them too. */
@@ -61,4 +61,16 @@ const causesOfAlarms = [
 /** The cause of an alarm that arrived without one. */
 export function releasedAlarmCause(message: string): (typeof causesOfAlarms)[number][1] | undefined {
   return causesOfAlarms.find(([text]) => text.test(message))?.[1];
+}
+
+/** Texts of the released etcd API. Its clients have nothing else to tell these errors apart. */
+const codesOfEtcdMessages = [
+  [/^etcdserver: request timed out$/, "OUTCOME_UNKNOWN"],
+  [/permission denied$/, "FORBIDDEN"],
+  [/user name is empty|invalid auth token/, "UNAUTHORIZED"],
+] as const;
+
+/** The code for the message of an etcd error, for the simulator's etcd clients. */
+export function releasedEtcdCode(message: string): (typeof codesOfEtcdMessages)[number][1] | undefined {
+  return codesOfEtcdMessages.find(([text]) => text.test(message))?.[1];
 }

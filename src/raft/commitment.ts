@@ -98,8 +98,9 @@ export function assertAgreesWithCommitted(log: Log, id: EntryId): void {
   if (id.index < log.firstIndex || id.index > log.commitIndex) return;
   if (log.matches(id)) return;
   throw new ProaError("DATA_CORRUPT", `The leader's log contradicts a committed entry at index ${id.index}`, {
+    reason: "log_conflict",
     hint:
       "another node was probably started from an old copy of its disk, and this node holds writes that the cluster lost. " +
-      "Save them with proa backup save FILE --data DIR, then rejoin with proa node repair --data DIR",
+      "Save them in a backup, then repair this node",
   });
 }

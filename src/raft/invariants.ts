@@ -2,7 +2,7 @@
  * Invariants of one node, checked after each step and across steps. Enabled in tests and the simulator; too slow for
  * production.
  */
-import { assert } from "../lib/assert.ts";
+import { assert, AssertionError } from "../lib/assert.ts";
 import { sameMembers } from "./membership.ts";
 import type { RaftState } from "./state.ts";
 import type { Index, NodeId, Role, Term } from "./types.ts";
@@ -45,8 +45,8 @@ export function checkState(state: Readonly<RaftState>): void {
   assert(log.writtenIndex <= log.lastIndex, "written more than the log holds");
   assert(log.last.term <= state.term, "an entry of a future term");
   const snapshotIndex = state.snapshot?.index ?? 0;
-  assert(log.firstIndex <= snapshotIndex + 1, "a compacted entry is in no snapshot (S1)");
-  assert(snapshotIndex <= log.appliedIndex, "a snapshot of what is not applied (S1)");
+  assertRule(log.firstIndex <= snapshotIndex + 1, "S1", "a compacted entry is in no snapshot");
+  assertRule(snapshotIndex <= log.appliedIndex, "S1", "a snapshot of what is not applied");
   if (role.kind === "candidate") assert(state.vote === state.id, "a candidate has not voted for itself");
   if (role.kind !== "leader") return;
   assert(state.vote === state.id, "a leader has not voted for itself");
@@ -54,7 +54,7 @@ export function checkState(state: Readonly<RaftState>): void {
   const hasCommittedInTerm = log.commitIndex > 0 && log.termAt(log.commitIndex) === state.term;
   const memberships = log.memberships.since(log.commitIndex);
   const changes = memberships.filter((members, at) => !sameMembers(members, memberships[at - 1] ?? members));
-  if (hasCommittedInTerm) assert(changes.length <= 1, "two changes at once (I11)");
+  if (hasCommittedInTerm) assertRule(changes.length <= 1, "I11", "two changes at once");
   for (const progress of role.progress.values()) {
     assert(progress.matchIndex < progress.nextIndex, "matchIndex reached nextIndex");
     assert(progress.matchIndex <= log.lastIndex, "a follower matches beyond the leader's log");
@@ -70,15 +70,19 @@ export function checkState(state: Readonly<RaftState>): void {
 /** Asserts the invariants that relate two states of the same incarnation of a node. */
 export function checkStep(before: StateSummary, state: Readonly<RaftState>): void {
   const { log } = state;
-  assert(state.term >= before.term, "the term fell (I6)");
+  assertRule(state.term >= before.term, "I6", "the term fell");
   if (state.term === before.term && before.vote !== null)
-    assert(state.vote === before.vote, "the vote changed within a term (I6)");
+    assertRule(state.vote === before.vote, "I6", "the vote changed within a term");
   assert(log.commitIndex >= before.commitIndex, "the commit index fell");
   assert(log.appliedIndex >= before.appliedIndex, "the applied index fell");
   assert(log.compacted.index >= before.compactedIndex, "the log grew back at its beginning");
   if (before.commitIndex >= log.compacted.index)
-    assert(log.termAt(before.commitIndex) === before.commitTerm, "a committed entry changed (I4)");
+    assertRule(log.termAt(before.commitIndex) === before.commitTerm, "I4", "a committed entry changed");
   if (before.role === "leader" && state.role.kind === "leader" && before.term === state.term) {
-    assert(log.lastIndex >= before.lastIndex, "a leader shortened its log (I2)");
+    assertRule(log.lastIndex >= before.lastIndex, "I2", "a leader shortened its log");
   }
+}
+
+function assertRule(condition: boolean, rule: string, message: string): void {
+  if (!condition) throw Object.assign(new AssertionError(`${message} (${rule})`), { rule });
 }

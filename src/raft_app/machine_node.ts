@@ -229,10 +229,13 @@ export class MachineNode {
   read(call: ReadCall, options: ReadOptions): void {
     const { consistency = "linearizable" } = options;
     if (!["linearizable", "lease", "stale"].includes(consistency))
-      throw new ProaError("USAGE", 'Cannot read: consistency must be "linearizable", "lease" or "stale"');
+      throw new ProaError("USAGE", {
+        action: "read",
+        problem: 'consistency must be "linearizable", "lease" or "stale"',
+      });
     if (this.closeReason !== null) return call.reject(this.readError());
     if (this.reads.size >= this.config.limits.waitingReadsMax)
-      return call.reject(new ProaError("OVERLOADED", "Cannot read: too many reads are waiting"));
+      return call.reject(new ProaError("OVERLOADED", { action: "read", problem: "too many reads are waiting" }));
     const read = { ...call, consistency, deadline: this.deadlineOf(options), needsRetry: false };
     this.reads.add(read);
     this.tryRead(read);
@@ -342,11 +345,13 @@ export class MachineNode {
   }
 
   private readError(): ProaError {
-    if (this.closeReason === "stopped") return new ProaError("STOPPING", "Cannot read: the replica has stopped");
+    if (this.closeReason === "stopped")
+      return new ProaError("STOPPING", { action: "read", problem: "the replica has stopped" });
     if (this.closeReason === "removed")
-      return new ProaError("REMOVED", "Cannot read: the replica was removed from the cluster");
-    if (this.leadership.leader === null) return new ProaError("NO_LEADER", "Cannot read: no leader was found in time");
-    return new ProaError("READ_TIMEOUT", "Cannot read: the read was not confirmed in time");
+      return new ProaError("REMOVED", { action: "read", problem: "the replica was removed from the cluster" });
+    if (this.leadership.leader === null)
+      return new ProaError("NO_LEADER", { action: "read", problem: "no leader was found in time" });
+    return new ProaError("READ_TIMEOUT", { action: "read", problem: "the read was not confirmed in time" });
   }
 
   private onLeadershipChange(): void {

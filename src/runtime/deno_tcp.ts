@@ -35,9 +35,15 @@ const readBytes = 64 * 1024;
 const retryMs = 50;
 
 export const listenDeno: Listen = ({ hostname, port }, accept) => {
-  const listener = Deno.listen({ hostname, port });
-  void acceptAll(listener, accept);
-  return { port: listener.addr.port, close: () => listener.close() };
+  try {
+    const listener = Deno.listen({ hostname, port });
+    void acceptAll(listener, accept);
+    return { port: listener.addr.port, close: () => listener.close() };
+  } catch (error) {
+    // A failed name lookup has no error code.
+    const isLookup = error instanceof Error && error.message.includes("failed to lookup address");
+    throw isLookup ? Object.assign(error, { code: "ENOTFOUND" }) : error;
+  }
 };
 
 async function acceptAll(listener: DenoListener, accept: Parameters<Listen>[1]): Promise<void> {

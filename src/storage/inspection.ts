@@ -218,6 +218,6 @@ function inspect(group: GroupId, index: Index, row: SqliteRow | undefined): Insp
     return { index, entry: decodeEntry(group, index, row) };
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
-    return { index, entry: null, problem: error.message.replace(/^entry \d+ of group \d+: /, "") };
+    return { index, entry: null, problem: error.problem };
   }
 }

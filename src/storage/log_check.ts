@@ -111,7 +111,7 @@ function stateOf(log: StoredLog, group: GroupId, report: (issue: string) => void
     return state;
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
-    report(error.message.replace(/^state of group \d+: /, "its state: "));
+    report(`its state: ${error.problem}`);
     return null;
   }
 }

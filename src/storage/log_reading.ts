@@ -88,5 +88,8 @@ export function takeEntries(entries: Iterable<Entry>, bytesMax: number): readonl
 
 /** The error for a corrupt entry. */
 export function corruptEntryError(group: GroupId, index: number, reason: string, cause?: unknown): CorruptError {
-  return new CorruptError(`entry ${index} of group ${group}: ${reason}`, cause === undefined ? undefined : { cause });
+  return new CorruptError(reason, {
+    location: `entry ${index} of group ${group}`,
+    ...(cause !== undefined && { cause }),
+  });
 }

@@ -62,7 +62,8 @@ export function decodeGroup(group: GroupId, row: SqliteRow): GroupRow {
   const { compacted_index, compacted_term, snapshot_index, snapshot_term, last_index_min } = row;
   const positions = [compacted_index, compacted_term, snapshot_index, snapshot_term, last_index_min];
   const cells = [group, term, vote, boot, membership, ...positions];
-  if (cellsChecksum(cells) !== checksum) throw new CorruptError(`state of group ${group}: checksum mismatch`);
+  if (cellsChecksum(cells) !== checksum)
+    throw new CorruptError("checksum mismatch", { location: `state of group ${group}` });
   return {
     group,
     hardState: { term: integer(term), vote: vote === null ? null : integer(vote) },

@@ -6,6 +6,7 @@ import { checkCode } from "../tidy/code_rules.ts";
 import { checkFiles } from "../tidy/file_rules.ts";
 import { checkCircles } from "../tidy/import_circles.ts";
 import { checkImports } from "../tidy/import_rules.ts";
+import { checkMessages } from "../tidy/message_rules.ts";
 import { checkPages } from "../tidy/page_rules.ts";
 import { parseSources, readProject, type Project, type Violation } from "../tidy/project.ts";
 
@@ -13,6 +14,7 @@ function check(project: Project, sources = parseSources(project)): readonly Viol
   return [
     ...checkImports(project, sources),
     ...sources.flatMap(checkCode),
+    ...sources.flatMap(checkMessages),
     ...checkFiles(project, sources),
     ...checkPages(project),
   ];
@@ -231,6 +233,36 @@ describe("violations of repository rules", () => {
     });
   }
 
+  for (const line of [
+    'const x = error.message.includes("token");',
+    "const x = /^Cannot/.test(error.hint ?? y);",
+    'const x = error.message.toLowerCase().startsWith("cannot");',
+    'const x = error.tried.some((each) => each.endsWith("refused"));',
+    'for (const each of error.tried) use(each.split(": "));',
+    'const x = String(error).replace("a", "b");',
+    "const x = `${error}`.match(/a/);",
+    'const x = error.message === "closed";',
+    'const x = event.reason !== "going away";',
+    'const gone = "going away"; const x = gone === event.reason;',
+    'const { message: text } = error; const x = text.indexOf("a");',
+    'const text = error["message"]; const x = text.includes("a");',
+    'switch (error.message) { case "closed": }',
+  ]) {
+    test(`reports reading a message in ${line}`, () => {
+      expect(withLine("cli/main.ts", line)).toEqual([
+        "cli/main.ts:6: reads the text of a message: use a field of the error",
+      ]);
+      expect(withLine("src/runtime/bun.ts", line)).toEqual([]);
+    });
+  }
+
+  for (const line of ['const x = "run proa node repair";', "const x = `then proa ${y}`;", "const x = proa`doctor`;"]) {
+    test(`reports a command in the core in ${line}`, () => {
+      expect(withLine("src/raft/raft.ts", line)).toEqual(["src/raft/raft.ts:4: the core names no command of the CLI"]);
+      expect(withLine("src/service/server.ts", line)).toEqual([]);
+    });
+  }
+
   test("reports a file that is too long", () => {
     const long = `${tidy["src/raft/raft.ts"]}${"\n".repeat(500)}`;
     expect(violations({ "src/raft/raft.ts": long })).toEqual(["src/raft/raft.ts: 503 lines, the limit is 500"]);
@@ -353,6 +385,8 @@ test("code that only resembles a violation is not reported", () => {
     "export const counts = { Promise: 1, console: 2, setTimeout: 3 };",
     "export const sum = counts.Promise + counts.console;",
     'export const words = "await any enum Bun.serve Date.now()";',
+    'export const isLost = error.reason === "other_history" && error.hint !== "" && error.code.startsWith("NO_");',
+    "export const text = `Cannot use this version of proa here: ${error.message}`;",
     "export interface Clock { now(): number; readonly fetch: number }",
   ];
   expect(withLine("src/raft/raft.ts", innocent.join("\n"))).toEqual([]);

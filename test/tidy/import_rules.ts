@@ -105,7 +105,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   {
     from: /^src\/service\/backup\//,
-    to: /^src\/runtime\/(bundled_require|credential_program|fetch_once)\.ts$/,
+    to: /^src\/runtime\/(bundled_require|credential_program|fetch_once|library_errors)\.ts$/,
     because: "they adapt the AWS SDK",
   },
   {

@@ -3,10 +3,9 @@ import { randomInt } from "node:crypto";
 import type { Context } from "../../context.ts";
 import { readVariable } from "../../parser/global_options.ts";
 import { demoCommand } from "./cluster.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { exitOfCode, ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster, StartFailure } from "../../../src/demo/cluster.ts";
 import { type ClusterFile, type ClusterMode, etcdPorts, type TransportKind } from "../../../src/demo/cluster_file.ts";
-import { portInUse } from "../../../src/lib/listen_errors.ts";
 import { planCluster } from "../../../src/demo/plan.ts";
 import { firstBusyPort, firstPortMax, portIsFree, reserveBlock } from "../../../src/demo/ports.ts";
 import { portMax } from "../../../src/api/server_list.ts";
@@ -85,6 +84,7 @@ export async function startNodes(
   const transport = options.transport ?? cluster.file()?.transport ?? "tcp";
   const secure = options.secure || cluster.file()?.secure === true;
   const firstPort = firstPortOf(context);
+  let retries = 2;
   for (let skipped = 0; ; skipped = randomInt(1, skippedBlocksMax)) {
     const { servers, fresh, portTaken } = await planCluster(cluster.layout, nodes ?? null, skipped, firstPort);
     using reservation = await reserveBlock(servers);
@@ -98,7 +98,9 @@ export async function startNodes(
     await cluster.stopAll();
     if (fresh) for (const { id } of servers) cluster.layout.removeData(id);
     // Another program took a port after it was found free, perhaps only to probe it.
-    const lostPort = failure.log.some((line) => line.includes(portInUse)) || (await firstBusyPort(servers)) !== null;
+    // Other local failures have the same exit status, so they get only a few attempts.
+    const lostPort =
+      (failure.exit === exitOfCode.PORT_BUSY && retries-- > 0) || (await firstBusyPort(servers)) !== null;
     if (!lostPort || performance.now() >= deadline) return { ok: false, failure };
   }
 }

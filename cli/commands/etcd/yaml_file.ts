@@ -5,6 +5,7 @@ import { readText } from "../../input/text_file.ts";
 import { flagNamed } from "./flag_names.ts";
 import { type RawSetting, etcdUsageError } from "./flags.ts";
 import { readOnce } from "../../../src/lib/pipes.ts";
+import { summaryOf } from "../../../src/runtime/library_errors.ts";
 
 /** The prefixes that turn a key of a section into a flag, in the order in which they are tried. */
 const sections = new Map([
@@ -17,7 +18,7 @@ export function settingsInFile(path: string): readonly RawSetting[] {
   const text = readOnce(path, () => readText(path, { what: `the configuration file ${path}`, bytesMax: 1024 * 1024 }));
   const document = parseDocument(text, { merge: true, uniqueKeys: false });
   const [error] = document.errors;
-  if (error !== undefined) throw etcdUsageError(`${path} is not valid YAML: ${error.message.replace(/:?\n.*/s, "")}`);
+  if (error !== undefined) throw etcdUsageError(`${path} is not valid YAML: ${summaryOf(error)}`);
   let root: unknown;
   try {
     root = document.toJS() ?? {};

@@ -1,10 +1,25 @@
 /** Explains why a node cannot apply the contents of its data directory, and how to recover. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { CorruptError, ProaError, wrongFormatIn } from "../../../src/lib/errors.ts";
+import { DirectoryRejectedError } from "../../../src/driver/mod.ts";
+import { CorruptError, proa, ProaError, wrongFormatIn } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { formatVersion } from "../../../src/raft_app/mod.ts";
 import { openSnapshotFiles, snapshotsDirectory } from "../../../src/storage/mod.ts";
+
+/** Adds the commands that recover from an error that has stopped the node. The Raft core and its driver name none. */
+export function explainDataError(error: unknown, data: string): unknown {
+  if (error instanceof CorruptError) return explainCorruption(error, data);
+  if (error instanceof DirectoryRejectedError) {
+    const { hintParts, subject: id = 0, unusedId } = error;
+    const [remove, add] = [proa`cluster remove ${id}`, proa`cluster add ${unusedId} HOST:PORT`];
+    const start = proa`node start --id ${unusedId} --join ENDPOINT`;
+    return error.with({ hint: [...hintParts, ": ", remove, ", then ", add, ", and on an empty directory ", start] });
+  }
+  if (!(error instanceof ProaError) || error.reason !== "log_conflict") return error;
+  const [save, repair] = [proa`backup save FILE --data ${data}`, proa`node repair --data ${data}`];
+  return error.with({ hint: [...error.hintParts, ": ", save, ", then ", repair] });
+}
 
 /** DATA_FOREIGN for the directory of an application's replica, otherwise DATA_CORRUPT. */
 export function explainCorruption(error: CorruptError, data: string): ProaError {

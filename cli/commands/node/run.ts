@@ -2,14 +2,14 @@
 import { resolve } from "node:path";
 import type { NodeValues } from "../../config/node_settings.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
-import { explainCorruption } from "./corrupt_data.ts";
+import { explainDataError } from "./corrupt_data.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err } from "../../output/output.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { productVersion } from "../../version.ts";
 import { serviceManager } from "../../process/service_manager.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
-import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
 import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/store/groups/mod.ts";
 import { hasIdentity } from "../../../src/storage/mod.ts";
@@ -62,7 +62,7 @@ export async function runNode(
   const { data } = values;
   const { etcd, configuration } = flags;
   const marked = journalPrefixer(env);
-  const explain = (error: unknown): unknown => explainIfCorrupt(etcd?.explain(error) ?? error, data);
+  const explain = (error: unknown): unknown => explainDataError(etcd?.explain(error) ?? error, data);
   crashOnUncaughtError(
     (error) => errorReport(explain(error), values.logFormat === "json" || output.mode !== "table"),
     marked,
@@ -226,10 +226,6 @@ function crashOnUncaughtError(
 }
 
 /** A CorruptError that gets this far came from the node's own disk: corrupt network input is dropped on arrival. */
-function explainIfCorrupt(error: unknown, data: string): unknown {
-  return error instanceof CorruptError ? explainCorruption(error, data) : error;
-}
-
 /** Resolves at the end of stdin. The input is discarded. */
 function endOfInput(): Promise<void> {
   return new Promise((resolve) => {

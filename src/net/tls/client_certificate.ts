@@ -50,14 +50,14 @@ function chainOf(leaf: DetailedPeerCertificate): readonly string[] {
   return chain;
 }
 
-/** Describes why the TLS library rejected a certificate for `reason`, with the subject and the relevant date. */
-function describeVerifyError({ raw }: PeerCertificate, reason: string): string {
+/** Describes why the TLS library rejected a certificate with `code`, with the subject and the relevant date. */
+function describeVerifyError({ raw }: PeerCertificate, code: string): string {
   const certificate = parseCertificate(raw, "the client");
   const { name, issuer, usages } = certificateDetails(certificate);
   const invalidity = invalidityOf(certificate);
   if (invalidity !== null) return `the certificate of ${name} ${invalidity.reason}`;
   if (usages?.includes("client") === false) return `the certificate of ${name} is for a server, and not for a client`;
-  if (/ISSUER|VERIFY|SELF_SIGNED|SIGNATURE/i.test(reason))
+  if (/ISSUER|VERIFY|SELF_SIGNED|SIGNATURE/i.test(code))
     return `the certificate of ${name} was signed by ${issuer}, which this node does not trust, even if its own CA has the same name`;
-  return `the certificate of ${name} is refused: ${reason}`;
+  return `the certificate of ${name} is refused: ${code}`;
 }

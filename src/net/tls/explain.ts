@@ -9,6 +9,7 @@ import { certificateDetails, parseCertificate, parseCertificates } from "./inspe
 import { isMemberName } from "./member_certificate.ts";
 import { tlsError } from "./pem.ts";
 import { withSystemTrust } from "./trust.ts";
+import { errorCode } from "../../lib/system_errors.ts";
 
 /** Returns the cause as a TLS_FAILED error, or null if no problem was found within `timeoutMs`. */
 export async function explainFailure(
@@ -102,9 +103,7 @@ function probeServer(
 
 /** Whether the error means that the response was not TLS. */
 function isNonTlsError(error: Error): boolean {
-  return /WRONG_VERSION|wrong version|PROTOCOL|HANDSHAKE_FAILURE|InvalidContentType|corrupt message/i.test(
-    `${"code" in error ? String(error.code) : ""} ${error.message}`,
-  );
+  return /WRONG_VERSION|PROTOCOL|HANDSHAKE_FAILURE/.test(errorCode(error) ?? "");
 }
 
 function verificationError(

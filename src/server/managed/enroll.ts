@@ -31,6 +31,7 @@ import type { PkiDirectory } from "./pki_directory.ts";
 import { wrapFileErrors } from "../../storage/mod.ts";
 import type { Json } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { withWaitedTime } from "../../lib/released_texts.ts";
 
 /** The content of the node's `pki` directory. */
 type Enrollment = Parameters<PkiDirectory["create"]>;
@@ -129,7 +130,7 @@ async function requestGrant(
       if (typeof result !== "string") return { ...result, ca: offer.ca };
       reason = result;
     } else if (rejection !== undefined) throw rejection.error;
-    reason = reason.replace(/ within \d+ ms/g, ""); // differs with each attempt
+    reason = withWaitedTime(reason, null); // differs with each attempt
     if (reason !== reported) logger.log("warn", "waiting to join the cluster", { reason });
     reported = reason;
   }

@@ -27,7 +27,7 @@ export class StateAccess {
       (error: unknown) => {
         if (!(error instanceof ProaError)) throw error;
         const hint = node.closeReason === null ? "without a quorum, use the consistency stale" : undefined;
-        throw error.with({ message: error.message.replace("Cannot read", "Cannot save a backup"), hint });
+        throw error.with({ message: { action: "save a backup", problem: error.problem }, hint });
       },
     );
     const capture = await this.capture(node.captures.nextIndex, "snapshot", Infinity);

@@ -3,6 +3,7 @@ import type { S3ServiceException } from "@aws-sdk/client-s3";
 import type { LastRequest } from "./s3_transport.ts";
 import { type ErrorCode, type ErrorDetail, ProaError } from "../../lib/errors.ts";
 import { classifyFetchFailure } from "../../runtime/fetch_failure.ts";
+import { summaryOf } from "../../runtime/library_errors.ts";
 
 export interface FailedCall {
   /** The address of the target. */
@@ -21,8 +22,8 @@ export function storeError(cause: Error, { where, request, programFailure }: Fai
   const onTheWay = isExplained ? null : connectionError(`reach ${where}`, request);
   if (onTheWay !== null) return onTheWay;
   const action = `use ${where}`;
-  if (status === undefined) return targetError("UNREACHABLE", action, firstLine(cause));
-  const explanation = isExplained ? `${cause.name}: ${firstLine(cause)}` : "without an error in the format of S3";
+  if (status === undefined) return targetError("UNREACHABLE", action, summaryOf(cause));
+  const explanation = isExplained ? `${cause.name}: ${summaryOf(cause)}` : "without an error in the format of S3";
   const region = $response?.headers["x-amz-bucket-region"];
   const moved = region !== undefined && status < 403 ? ` (the bucket is in the region ${region})` : "";
   const text = `${name === undefined ? "" : `${name}: `}status ${status}, ${explanation}${moved}`;
@@ -41,8 +42,8 @@ export function credentialsError(cause: Error, { where, request, programFailure 
   const { server, status = 0, error } = request ?? {};
   if (error !== undefined || status >= 300) {
     const isDenied = status >= 400 && status < 500 && status !== 429;
-    const response = `status ${status}, ${isReduced ? "" : `${cause.name}: `}${firstLine(cause)}`;
-    const text = `the token service ${server} ${isDenied ? "denied the request" : "failed"}: ${error ? firstLine(error) : response}`;
+    const response = `status ${status}, ${isReduced ? "" : `${cause.name}: `}${summaryOf(cause)}`;
+    const text = `the token service ${server} ${isDenied ? "denied the request" : "failed"}: ${error ? summaryOf(error) : response}`;
     return targetError(isReduced ? "USAGE" : codeOf(status), action, text, {
       reason: isDenied ? "token_denied" : "token_service_failed",
       hint: isDenied ? "check the role and its trust policy, or sign in again with aws sso login" : undefined,
@@ -53,7 +54,7 @@ export function credentialsError(cause: Error, { where, request, programFailure 
       reason: "credential_program_failed",
       hint: "run that program as the same user, with the same environment",
     });
-  return targetError(isReduced ? "USAGE" : "UNREACHABLE", action, `no credentials were found (${firstLine(cause)})`, {
+  return targetError(isReduced ? "USAGE" : "UNREACHABLE", action, `no credentials were found (${summaryOf(cause)})`, {
     reason: "no_credentials",
     hint: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or give this host a role",
   });
@@ -73,7 +74,7 @@ function connectionError(action: string, request: LastRequest | null): ProaError
   const isAtProxy = proxy !== undefined && (hasTunnel === false || (hasTunnel === undefined && failure?.sent === "no"));
   if (error !== undefined && failure?.cause === "certificate") {
     const owner = isAtProxy ? `the proxy ${proxy}` : server;
-    return targetError("TLS_FAILED", action, `the certificate of ${owner} was refused: ${firstLine(error)}`, {
+    return targetError("TLS_FAILED", action, `the certificate of ${owner} was refused: ${summaryOf(error)}`, {
       reason: "certificate_refused",
       hint: `if a private CA has issued it, name the CA's file in ${isAtProxy ? "NODE_EXTRA_CA_CERTS" : "AWS_CA_BUNDLE"}`,
     });
@@ -84,13 +85,9 @@ function connectionError(action: string, request: LastRequest | null): ProaError
     return targetError(codeOf(proxyStatus), action, text, detail);
   }
   if (error === undefined || !isAtProxy) return null;
-  return targetError("UNREACHABLE", action, `the proxy ${proxy} does not respond: ${firstLine(error)}`, detail);
+  return targetError("UNREACHABLE", action, `the proxy ${proxy} does not respond: ${summaryOf(error)}`, detail);
 }
 
 function codeOf(status: number): ErrorCode {
   return status === 404 ? "NOT_FOUND" : status === 401 || status === 403 ? "FORBIDDEN" : "UNREACHABLE";
-}
-
-function firstLine({ message }: Error): string {
-  return message.split("\n")[0] ?? "";
 }

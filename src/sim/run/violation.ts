@@ -32,8 +32,7 @@ export function failureOf(thrown: unknown): Failure {
   if (!(thrown instanceof Error)) return { invariant: "thrown", message: String(thrown), stack: "" };
   const { message, stack = "" } = thrown;
   if (thrown instanceof ViolationError) return { invariant: thrown.invariant, message, stack };
-  const named = /\(([A-Z]\d+)\)/.exec(message)?.[1];
-  if (named !== undefined) return { invariant: named, message, stack };
+  if (thrown instanceof AssertionError && thrown.rule !== undefined) return { invariant: thrown.rule, message, stack };
   return {
     invariant: thrown instanceof AssertionError ? `assertion: ${message}` : `${thrown.name}: ${message}`,
     message,

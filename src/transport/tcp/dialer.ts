@@ -101,9 +101,9 @@ export class Dialer {
     socket.on(tls === null ? "connect" : "secureConnect", () => this.onConnect(socket));
     this.isSecure = tls !== null;
     socket.on("error", (error) =>
-      this.disconnect(socket, error.message.includes("getaddrinfo") ? "ENOTFOUND" : errorCode(error)),
+      this.disconnect(socket, "syscall" in error && error.syscall === "getaddrinfo" ? "ENOTFOUND" : errorCode(error)),
     );
-    socket.on("end", () => this.disconnect(socket, "hung up"));
+    socket.on("end", () => this.disconnect(socket, "hung up", { isOrderly: true }));
     socket.on("close", () => this.disconnect(socket, "closed"));
     socket.on("data", () => this.onAck(socket));
   }
@@ -218,14 +218,14 @@ export class Dialer {
   }
 
   /** Closes `socket` and schedules a reconnect. Does nothing if the socket is no longer the current one. */
-  private disconnect(socket: Socket, reason: string): void {
+  private disconnect(socket: Socket, reason: string, { isOrderly = false } = {}): void {
     if (this.socket !== socket) return;
     this.lastFailure = reason;
     const uptimeMs = this.link === null ? 0 : performance.now() - this.link.sinceMs;
     if (this.link === null) this.log("debug", "peer not reached", { reason });
     if (this.link === null && this.isSecure && !isConnectFailure(reason)) this.onTlsFailure(reason);
     // Released versions close idle connections. The reconnect is immediate, so this is not logged.
-    const isIdleClose = this.link !== null && !this.link.isUsed && reason === "hung up";
+    const isIdleClose = this.link !== null && !this.link.isUsed && isOrderly;
     if (!isIdleClose) this.logConnectionState(false, { reason });
     if (this.link?.isUsed === true && !this.link.sendsAcks) this.isSuspect = true;
     this.socket = null;

@@ -1,7 +1,6 @@
 import type { Socket } from "node:net";
 import { describe, expect, test } from "bun:test";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { portInUse } from "../../../src/lib/listen_errors.ts";
 import type { Message } from "../../../src/raft/mod.ts";
 import type { TcpTransport } from "../../../src/transport/mod.ts";
 import { clusterIdBytes, PeerFrameReader } from "../../../src/wire/mod.ts";
@@ -100,7 +99,7 @@ describe("TCP connections", () => {
     );
     expect(error instanceof ProaError && error.code).toBe("PORT_BUSY");
     expect(error instanceof ProaError && error.exit).toBe(9);
-    expect(error instanceof ProaError && error.message).toBe(`Cannot listen on ${host}:${port}: ${portInUse}`);
+    expect(error instanceof ProaError && error.message).toBe(`Cannot listen on ${host}:${port}: the port is in use`);
     expect(error instanceof ProaError && error.hint !== undefined).toBe(true);
     expect(node.connected(2)).toBe(false);
     server.close();

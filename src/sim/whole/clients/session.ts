@@ -27,6 +27,7 @@ import { spaceHeader } from "../../../protocols/etcd/clients.ts";
 import { pathInSpace } from "../../../api/space_path.ts";
 import type { WholeNode } from "../world/whole_node.ts";
 import { AuthenticateRequest, AuthenticateResponse } from "../../../protocols/etcd/proto/auth_messages.ts";
+import { releasedEtcdCode } from "../../../lib/released_texts.ts";
 
 export interface SessionOptions {
   /** The password of a user is its name, or that followed by 2. */
@@ -39,9 +40,6 @@ export interface SessionOptions {
   /** Whether generated HTTP requests go through the client of the commands. */
   readonly triesAllNodes?: boolean;
 }
-
-/** The errors after which an etcd client may assume nothing about its write. */
-const timedOut = "etcdserver: request timed out";
 
 export class Session {
   readonly random: Random;
@@ -252,12 +250,9 @@ export function passwordWith(user: string, digest: Uint8Array = simDigest(user))
 }
 
 export function errorOfStatus(status: GrpcStatus | null): ProaError {
-  if (status === null || status.message === timedOut)
-    return new ProaError("OUTCOME_UNKNOWN", status?.message ?? "connection lost");
-  if (status.code === grpcCodes.internal) return new ProaError("INTERNAL", status.message);
-  if (status.message.endsWith("permission denied")) return new ProaError("FORBIDDEN", status.message);
-  const needsToken = /user name is empty|invalid auth token/.test(status.message);
-  return new ProaError(needsToken ? "UNAUTHORIZED" : "NO_LEADER", status.message);
+  if (status === null) return new ProaError("OUTCOME_UNKNOWN", "connection lost");
+  const code = status.code === grpcCodes.internal ? "INTERNAL" : (releasedEtcdCode(status.message) ?? "NO_LEADER");
+  return new ProaError(code, status.message);
 }
 
 /** Failures are expected while there are faults. Any other exception is a bug. */

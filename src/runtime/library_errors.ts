@@ -1,0 +1,16 @@
+/** Extracts the cause from the errors of libraries that report it only in their message. */
+
+/** The first line, without the excerpt of the input or the advice that follows it. */
+export function summaryOf({ message }: Error): string {
+  return message.replace(/:?\n.*/s, "");
+}
+
+/** Why smol-toml rejected a document. */
+export function tomlProblemOf(error: Error): string {
+  return summaryOf(error).replace(/^Invalid TOML document: /, "");
+}
+
+/** Why momoa rejected a JSON text, without the position. */
+export function jsonProblemOf({ message }: Error): string {
+  return message.replace(/ found\. \(\d+:\d+\)$/, "").replace(/character '[\r\n]'/, "end of line");
+}
