@@ -1,11 +1,21 @@
 /** The events of all nodes of a cluster, in an order that never shows an effect before its cause. */
 import type { Context } from "../context.ts";
-import { type StreamEnd, NodeEvents } from "./node_events.ts";
-import { type ReceivedEvent, CausalTimeline } from "../../src/events/mod.ts";
+import { clientOf } from "./client.ts";
+import { requestOf } from "../../src/api/build_request.ts";
+import { readServerEvents } from "../../src/api/server_events.ts";
+import type { QueryInput } from "../../src/api/types.ts";
+import { parseServerError } from "../../src/client/http/server_error.ts";
+import { type ReceivedEvent, CausalTimeline, readEventJson } from "../../src/events/mod.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
+import { parseJson } from "../../src/lib/json.ts";
+import { sleep } from "../../src/lib/sleep.ts";
 
 /** How long an event is held back for events of other nodes that may have caused it. Milliseconds. */
 const holdMs = 250;
+/** How long a node may take to respond, unless half of --timeout is longer. */
+const timeoutMsMin = 2000;
+/** The delay before reconnecting to a node. Milliseconds. */
+const retryMs = 300;
 
 export interface EventServer {
   readonly id: number;
@@ -13,12 +23,27 @@ export interface EventServer {
   readonly service: string;
 }
 
+/** A node whose events are read: first the retained events, then new ones, across its restarts. */
+interface Source extends EventServer {
+  lastEventId?: string;
+  isFollowed: boolean;
+  /** Whether its failure has been reported. */
+  isLost: boolean;
+}
+
+/** Why a response holds no events, as a phrase that follows "node N". `noSpace`: the space does not exist. */
+interface Failure {
+  readonly text: string;
+  readonly noSpace?: ProaError;
+}
+
 export class ClusterEvents {
   private readonly timeline = new CausalTimeline();
   private readonly arrivals = new WeakMap<ReceivedEvent, number>();
-  private readonly sources = new Map<number, NodeEvents>();
-  /** How each node's first response ended. */
-  private readonly ends = new Map<number, StreamEnd>();
+  private readonly sources = new Map<number, Source>();
+  private isStopped = false;
+  /** How many nodes returned their retained events, and how many could not because they run an older build. */
+  readonly responseCounts = { nodes: 0, unsupported: 0 };
   /** The error that ended the stream; null while more events may arrive. */
   problem: ProaError | null = null;
 
@@ -30,47 +55,24 @@ export class ClusterEvents {
 
   /** Reads the retained events of those `servers` that have not been read yet. */
   async read(servers: readonly EventServer[]): Promise<void> {
-    const newServers = new Map(servers.filter(({ id }) => !this.sources.has(id)).map((server) => [server.id, server]));
-    await Promise.all([...newServers.values()].map((server) => this.readOne(server)));
-  }
-
-  private async readOne({ id, service }: EventServer): Promise<void> {
-    const node = `node ${id}`;
-    const source = new NodeEvents(service, this.context, {
-      event: (event) => {
-        this.arrivals.set(event, performance.now());
-        this.timeline.add(event);
-      },
-      missed: () => this.notify(`${node} has already discarded some events before the next one`),
-      lost: (end) => {
-        if (end.kind === "noSpace") this.problem = end.error;
-        else this.notify(`${node} ${failureText(end)}`);
-      },
-      reconnected: () => this.notify(`${node} is reachable again`),
+    const reads = servers.map(async ({ id, service }) => {
+      if (this.sources.has(id)) return;
+      const source = { id, service, isFollowed: false, isLost: false };
+      this.sources.set(id, source);
+      const failure = await this.request(source, { follow: false });
+      if (failure === null) this.responseCounts.nodes++;
+      else this.reportLoss(source, failure.text);
     });
-    this.sources.set(id, source);
-    const end = await source.readRetained();
-    this.ends.set(id, end);
-    if (end.kind !== "ended") this.notify(`${node} ${failureText(end)}`);
-  }
-
-  /** How many nodes returned their events, and how many could not because they run an older build. */
-  get responseCounts(): { readonly nodes: number; readonly unsupported: number } {
-    const kinds = [...this.ends.values()].map(({ kind }) => kind);
-    const count = (wantedKind: StreamEnd["kind"]): number => kinds.filter((kind) => kind === wantedKind).length;
-    return { nodes: count("ended"), unsupported: count("untold") };
+    await Promise.all(reads);
   }
 
   /** Follows new events on all nodes that were read, until {@link stop} has been called and the nodes disconnect. */
   follow(): void {
-    for (const [id, end] of this.ends) {
-      this.ends.delete(id);
-      void this.sources.get(id)?.follow(end.kind !== "ended");
-    }
+    for (const source of this.sources.values()) if (!source.isFollowed) void this.followSource(source);
   }
 
   stop(): void {
-    for (const source of this.sources.values()) source.stop();
+    this.isStopped = true;
   }
 
   /** All received events that have not been taken yet, in order. */
@@ -88,17 +90,62 @@ export class ClusterEvents {
   timeOf(event: ReceivedEvent): number {
     return this.timeline.timeOf(event);
   }
+
+  private async followSource(source: Source): Promise<void> {
+    for (source.isFollowed = true; !this.isStopped; await sleep(retryMs)) {
+      const failure = await this.request(source, {});
+      if (failure?.noSpace !== undefined) {
+        if (!source.isLost) this.problem = failure.noSpace;
+        return;
+      }
+      this.reportLoss(source, failure?.text ?? "has stopped");
+    }
+  }
+
+  private reportLoss(source: Source, text: string): void {
+    if (!source.isLost) this.notify(`node ${source.id} ${text}`);
+    source.isLost = true;
+  }
+
+  /** Reads one response of a node, from its last event on. */
+  private async request(source: Source, query: QueryInput<"GET /v1/events">): Promise<Failure | null> {
+    const { id, service, lastEventId } = source;
+    const timeoutMs = Math.max(timeoutMsMin, (this.context.globals.timeoutMs ?? 0) / 2);
+    const client = clientOf(this.context, { endpoints: [service], deadline: performance.now() + timeoutMs });
+    const headers = lastEventId === undefined ? {} : { "last-event-id": lastEventId };
+    let lastError: ProaError | null = null;
+    const take = (body: ReadableStream<Uint8Array>): Promise<void> => {
+      if (source.isLost) this.notify(`node ${id} is reachable again`);
+      source.isLost = false;
+      return readServerEvents(body, ({ event, data }) => {
+        if (event === "missed" && isGap(data))
+          this.notify(`node ${id} has already discarded some events before the next one`);
+        else if (event === "message") this.add(source, data);
+        else if (event === "error") lastError = parseServerError(new TextEncoder().encode(data), 200);
+      });
+    };
+    const result = await client.ask(service, { ...requestOf("GET /v1/events", { query, headers }), take }, timeoutMs);
+    if (result.kind === "failed") return { text: `does not respond: ${result.reason}` };
+    const { status, body } = result.response;
+    const error = status === 200 ? (lastError as ProaError | null) : parseServerError(body, status); // `take` has set it
+    if (error?.code === "NO_SPACE") return { text: "does not host the space", noSpace: error };
+    if (status === 200) return null;
+    if (status !== 404) return { text: `does not respond: ${error?.message ?? `HTTP ${status}`}` };
+    this.responseCounts.unsupported++;
+    return { text: "runs an older version of proa that does not report events" };
+  }
+
+  private add(source: Source, data: string): void {
+    const event = readEventJson(parseJson(new TextEncoder().encode(data)));
+    if (event === null) return;
+    source.lastEventId = event.json.id;
+    this.arrivals.set(event, performance.now());
+    this.timeline.add(event);
+  }
 }
 
-function failureText(end: StreamEnd): string {
-  switch (end.kind) {
-    case "ended":
-      return "has stopped";
-    case "untold":
-      return "runs an older version of proa that does not report events";
-    case "noSpace":
-      return "does not host the space";
-    case "failed":
-      return `does not respond: ${end.reason}`;
-  }
+/** Whether events within one boot of the node are missing. A restart is visible without a note. */
+function isGap(data: string): boolean {
+  const [, after, before] = /"after":"(\d+)-\d+","before":"(\d+)-/.exec(data) ?? [];
+  return after === before;
 }
