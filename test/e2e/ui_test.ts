@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import type { Page } from "playwright-core";
+import { connect } from "../../src/mod.ts";
 import { browserIsMissing, withPage } from "./browser.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { spawn } from "../helpers/child_process.ts";
@@ -19,6 +20,7 @@ test.skipIf(browserIsMissing !== null)(
       await withPage(String(url), async (page) => {
         await page.getByRole("heading", { name: "Healthy" }).waitFor();
         await putsAppear(page, demo);
+        await lateLeaseShowsItsTime(page, new URL(String(url)).origin);
         await spacesAreEntered(page, demo);
         await linksAreCutAndHealed(page, demo);
         await leadersFollowEachOther(page, demo);
@@ -116,6 +118,16 @@ async function putsAppear(page: Page, demo: LocalDemo): Promise<void> {
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText("Nothing was changed").waitFor();
   expect((await demo.proa("kv get from/shell")).stdout).toBe("theirs");
+}
+
+/** The first page of leases does not hold the lease of the key. */
+async function lateLeaseShowsItsTime(page: Page, endpoint: string): Promise<void> {
+  using client = connect({ endpoints: [endpoint], timeoutMs: 30_000 });
+  await Promise.all(Array.from({ length: 2000 }, (_, at) => client.put(`filler/${at}`, "", { ttlMs: 3_600_000 })));
+  await client.put("late", "", { ttlMs: 3_600_000 });
+  await page.reload(); // a key that changes on an open page is marked instead
+  await page.locator('[data-key="late"]', { hasText: / left/ }).waitFor();
+  await client.deleteRange({ prefix: "filler/" });
 }
 
 /** The whole page is about the space in its address, whose keys are changed there. */

@@ -146,9 +146,8 @@ export async function getPermissions(): Promise<ApiResponse<readonly Permission[
   if (!auth.ok) return auth;
   const { enabled, roles } = auth.value;
   if (!enabled || roles.includes("root")) return { ok: true, value: null };
-  const responses = await Promise.all(roles.map((name) => call("GET /v1/roles/{name}", { name })));
-  const value = responses.flatMap((response) => (response.ok ? response.value.rights : []));
-  return responses.find((response) => !response.ok) ?? { ok: true, value };
+  const response = await readEach(roles, (name) => call("GET /v1/roles/{name}", { name }));
+  return response.ok ? { ok: true, value: response.value.flatMap(({ rights }) => rights) } : response;
 }
 
 /** The number of keys and ranges that this page has read. The charts subtract them from the load. */
@@ -233,14 +232,22 @@ export async function getValues(
     return { ok: true, value: response.value.results.map((result) => ("version" in result ? result : undefined)) };
   }
   // A batch reads only the present, so each key takes a request.
-  const value: (KeyItem | undefined)[] = [];
-  for (let first = 0; first < keys.length; first += parallelReadsMax) {
-    const ranges = keys
-      .slice(first, first + parallelReadsMax)
-      .map((key) => ({ start: key, end: `${key}\0`, limit: 1 }));
-    for (const response of await Promise.all(ranges.map((range) => listKeys(range, { keys_only: false, at })))) {
+  const response = await readEach(keys, (key) =>
+    listKeys({ start: key, end: `${key}\0`, limit: 1 }, { keys_only: false, at }),
+  );
+  return response.ok ? { ok: true, value: response.value.map(({ kvs }) => kvs[0]) } : response;
+}
+
+/** The result of one request for each item, in order, or the first failure. */
+async function readEach<Item, T>(
+  items: readonly Item[],
+  read: (item: Item) => Promise<ApiResponse<T>>,
+): Promise<ApiResponse<readonly T[]>> {
+  const value: T[] = [];
+  for (let first = 0; first < items.length; first += parallelReadsMax) {
+    for (const response of await Promise.all(items.slice(first, first + parallelReadsMax).map(read))) {
       if (!response.ok) return response;
-      value.push(response.value.kvs[0]);
+      value.push(response.value);
     }
   }
   return { ok: true, value };

@@ -63,7 +63,7 @@ export async function loadHistory(key: Bytes, below: number | null = null): Prom
   readError.value = response.ok ? null : `The value could not be read. ${response.message}`;
   if (!response.ok) return;
   const newest: Version | undefined = response.value.versions[0];
-  if (at === null && (newest?.lease ?? 0) !== 0) void fetchLeases();
+  if (at === null && newest?.lease) void fetchLeases([newest.lease]);
   if (below === null && history.value?.key === key && isShown(newest)) return; // keeps the older pages
   const before = below === null ? [] : (history.value?.versions ?? []);
   history.value = { key, versions: [...before, ...response.value.versions], more: response.value.more };

@@ -1,5 +1,6 @@
 /** The state of the key browser: open folders, changes since the page was opened, and the values of visible rows. */
 import { effect, signal } from "@preact/signals";
+import type { Json } from "../../api/types.ts";
 import * as api from "./api.ts";
 import { prefixEnd, type Bytes, bytesOfText, displayText, valueOf } from "./bytes.ts";
 import { type Entry, type Level, levelBelow, type Source, sourceOf } from "./key_levels.ts";
@@ -129,14 +130,10 @@ export async function refresh(): Promise<void> {
   const prefix = prefixFilter.value;
   const at = pastTime.value;
   let revision = 0;
-  const unlimited: Source = async (range) => {
-    const response = await api.listKeys(range, { at });
-    if (!response.ok) throw new Error(api.failureText(response));
-    revision = Math.max(revision, response.value.at_revision ?? response.value.revision);
-    return response.value;
-  };
-  const granted = await currentPermissions();
-  const source = granted === null ? unlimited : limitedTo(readableRanges(granted, space.value), unlimited);
+  const source = await readableKeys(
+    { at },
+    (page) => (revision = Math.max(revision, page.at_revision ?? page.revision)),
+  );
   try {
     const first = mayFitOneFetch(prefix)
       ? await source({ start: prefix, end: prefixEnd(prefix), limit: singleFetchKeysMax })
@@ -160,8 +157,23 @@ export async function refresh(): Promise<void> {
   }
 }
 
+/** Lists the keys that the user may read. The source throws if a request fails. */
+export async function readableKeys(
+  options: Parameters<typeof api.listKeys>[1],
+  onPage?: (page: Json<"page">) => void,
+): Promise<Source> {
+  const unlimited: Source = async (range) => {
+    const response = await api.listKeys(range, options);
+    if (!response.ok) throw new Error(api.failureText(response));
+    onPage?.(response.value);
+    return response.value;
+  };
+  const granted = await currentPermissions();
+  return granted === null ? unlimited : limitedTo(readableRanges(granted, space.value), unlimited);
+}
+
 /** Keeps the known permissions if they cannot be read, as during an election. */
-export async function currentPermissions(): Promise<readonly Permission[] | null> {
+async function currentPermissions(): Promise<readonly Permission[] | null> {
   if (performance.now() < permissionsAt + slowRefreshMs) return permissions.peek();
   const requested = generation;
   const response = await api.getPermissions();
@@ -237,13 +249,11 @@ export async function fetchPreviews(visibleRows: readonly Row[]): Promise<void> 
   if (isFetching) return;
   const keys = visibleRows.flatMap((row) => (row.kind === "key" ? [row] : []));
   const missing = keys.filter(({ key, item }) => previews.value.get(key)?.revision !== item.mod_revision).slice(0, 50);
-  const leased =
-    pastTime.value === null &&
-    performance.now() > leasesAt + refreshIntervalMs &&
-    keys.some(({ item }) => item.lease !== 0);
+  const leases = keys.map(({ item }) => item.lease).filter((id) => id !== 0);
+  const leased = pastTime.value === null && performance.now() > leasesAt + refreshIntervalMs && leases.length > 0;
   if (missing.length === 0 && !leased) return;
   isFetching = true;
-  await Promise.all([missing.length === 0 ? null : fetchValues(missing), leased ? fetchLeases() : null]);
+  await Promise.all([missing.length === 0 ? null : fetchValues(missing), leased ? fetchLeases(leases) : null]);
   isFetching = false;
   if (queued !== null) await fetchPreviews(queued);
 }
@@ -269,10 +279,19 @@ function preview(item: KeyItem): string {
   return text === null ? `${sizeText(value.length)}, binary` : displayText(bytesOfText(text.slice(0, previewLength)));
 }
 
-export async function fetchLeases(): Promise<void> {
+/** One page usually holds all leases of a space. The other wanted leases are read singly, again once they should end. */
+export async function fetchLeases(wanted: readonly number[]): Promise<void> {
   const requested = generation;
   const response = await api.call("GET /v1/leases", { query: { limit: 2000 } });
+  const page = response.ok ? response.value : { leases: [], more: false };
+  const ends = new Map(page.leases.map(({ id, remaining_ms: left }) => [id, Date.now() + left]));
+  for (const id of page.more ? wanted : []) {
+    if (ends.has(id) || (leaseExpiries.peek().get(id) ?? 0) > Date.now()) continue;
+    const lease = await api.call("GET /v1/leases/{id}", { name: id, query: { limit: 1 } });
+    if (lease.ok) ends.set(id, Date.now() + lease.value.remaining_ms);
+  }
   leasesAt = performance.now();
   if (!response.ok || requested !== generation) return;
-  leaseExpiries.value = new Map(response.value.leases.map(({ id, remaining_ms: left }) => [id, Date.now() + left]));
+  const running = page.more ? [...leaseExpiries.peek()].filter(([, end]) => end > Date.now()) : [];
+  leaseExpiries.value = new Map([...running, ...ends]);
 }

@@ -214,10 +214,10 @@ function RowLine({
     );
   }
   const change = keys.changes.get(row.key);
-  const isTimed = change !== undefined || (row.item.lease ?? 0) !== 0;
+  const isTimed = change !== undefined || row.item.lease !== 0;
   const now = isTimed ? currentSecond.value * 1000 : 0;
-  const ago = change === undefined ? null : Math.max(0, now - change.at);
-  const isNew = ago !== null && ago < 60_000;
+  // The page knows only when it noticed the change, so it shows no time. The history of the key has that.
+  const isNew = change !== undefined && now - change.at < 60_000;
   const preview = keys.previews.value.get(row.key);
   return (
     <div
@@ -231,9 +231,7 @@ function RowLine({
       </span>
       <span class="mono dim">{preview?.revision === row.item.mod_revision ? preview.text : "…"}</span>
       <span class="num revision">{integer(row.item.mod_revision)}</span>
-      <span class="lease small">
-        {isNew ? <b>{duration(1000 * Math.floor(ago / 1000))} ago</b> : leaseText(row.item.lease, now)}
-      </span>
+      <span class="lease small">{isNew ? <b>changed</b> : leaseText(row.item.lease, now)}</span>
     </div>
   );
 }

@@ -9,12 +9,9 @@ import {
   lockPrefix,
   locksOf,
 } from "../../client/leases/lock_entries.ts";
-import * as api from "./api.ts";
 import { prefixEnd } from "./bytes.ts";
 import { CommandLine } from "./command_line.tsx";
-import type { Source } from "./key_levels.ts";
-import { limitedTo, readableRanges } from "./key_ranges.ts";
-import { currentPermissions, permissions } from "./key_state.ts";
+import { permissions, readableKeys } from "./key_state.ts";
 import { space } from "./location.ts";
 import { isBusy, isHidden, latest, staleness } from "./state.ts";
 import * as texts from "./texts.ts";
@@ -113,14 +110,8 @@ function watchLocks(): () => void {
 }
 
 async function readLocks(): Promise<void> {
-  const granted = await currentPermissions();
   const asked = space.value;
-  const unlimited: Source = async (range) => {
-    const response = await api.listKeys(range, { keys_only: false });
-    if (!response.ok) throw new Error(api.failureText(response));
-    return response.value;
-  };
-  const source = granted === null ? unlimited : limitedTo(readableRanges(granted, asked), unlimited);
+  const source = await readableKeys({ keys_only: false });
   try {
     const { kvs, more } = await source({ start: lockPrefix, end: prefixEnd(lockPrefix), limit: keysMax });
     const locks = locksOf(
