@@ -124,7 +124,8 @@ export function pages(listing: Listing, context: Context): AsyncGenerator<ListPa
   const { range, consistency, keysOnly, levels } = listing;
   return pagesOf({ start: range.start, limit: listing.limit, revision: listing.rev }, async (wanted) => {
     const limit = levels === undefined ? wanted.limit : Math.min(wanted.limit ?? Infinity, levelPageKeys);
-    const json = await listKeys(clientOf(context), { ...range, ...wanted, limit, consistency, keys_only: keysOnly });
+    const query = { ...range, start: wanted.start, consistency, limit, keys_only: keysOnly || null };
+    const json = await listKeys(clientOf(context), { ...query, revision: wanted.revision });
     const page = { revision: json.revision, items: json.kvs, next: nextKeyOf(json) };
     return levels === undefined ? page : collapseDirectories(page, levels, range.end);
   });
