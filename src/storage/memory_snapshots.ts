@@ -17,6 +17,8 @@ import {
 import { fileOfBytes } from "./files.ts";
 
 export class MemorySnapshots implements SnapshotStore {
+  /** Called around each step of writing a snapshot. It may throw to simulate a crash at that point. */
+  onStep: () => void = () => undefined;
   /** The committed files. Only {@link corrupt} modifies them. */
   private readonly files = new Map<string, Uint8Array>();
   /** The files removed since the last directory sync. Each commit syncs the directory. */
@@ -25,13 +27,29 @@ export class MemorySnapshots implements SnapshotStore {
 
   create(meta: SnapshotMeta): SnapshotWriter {
     this.assertUsable();
+    this.onStep();
     const file = new ByteWriter();
     const commit = (): void => {
       this.assertUsable();
       this.files.set(snapshotName(meta), file.take());
       this.removed.clear();
     };
-    return encodingWriter(meta, { append: (bytes) => file.bytes(bytes), commit, abort: () => undefined });
+    const writer = encodingWriter(meta, { append: (bytes) => file.bytes(bytes), commit, abort: () => undefined });
+    return {
+      ...writer,
+      get bytes() {
+        return writer.bytes;
+      },
+      append: (slice) => {
+        this.onStep();
+        writer.append(slice);
+      },
+      commit: () => {
+        this.onStep();
+        writer.commit();
+        this.onStep();
+      },
+    };
   }
 
   open(name: string): SnapshotDecoder {

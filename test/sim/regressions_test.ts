@@ -54,7 +54,7 @@ test("a quiescent space of simulated nodes replaces a silent leader", () => {
 });
 
 test("the model counts a lease from the first slice of the entry that grants it", () => {
-  const { reference } = newCluster();
+  const { reference } = newCluster().groups.of(0);
   const apply = (command: wire.LeaseCommand, startedAt: number, endedAt: number): void => {
     const writer = new ByteWriter();
     wire.writePayloadHeader(writer, 0);
@@ -75,7 +75,7 @@ test("the model counts a lease from the first slice of the entry that grants it"
 });
 
 test("a condition on a range is not a read of its first key", () => {
-  const { history, reference } = newCluster();
+  const { history, reference } = newCluster().groups.of(0);
   const onKey = { key: "a", target: "mod_revision", relation: "=", operand: 0 } as const;
   const record = history.beginWrite([
     { kind: "txn", conditions: [onKey, { ...onKey, key: "b", end: "d" }], then: [], else: [] },

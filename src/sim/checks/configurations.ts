@@ -16,6 +16,7 @@ import {
 import { membershipCodec } from "../../wire/mod.ts";
 import { quorumsIntersect } from "./quorums.ts";
 import { check } from "../run/violation.ts";
+import { entryName } from "../world/describe.ts";
 
 /** A configuration and the entry that introduced it; index 0 for the initial configuration. */
 export interface ConfigurationEntry extends EntryId {
@@ -50,9 +51,7 @@ export class Configurations {
 
   /** The latest committed configuration. */
   get current(): ConfigurationEntry {
-    const current = this.committed.at(-1);
-    assert(current !== undefined, "a cluster is founded with a configuration");
-    return current;
+    return this.committedAt(Infinity);
   }
 
   /** How many configuration changes were committed. */
@@ -67,9 +66,7 @@ export class Configurations {
 
   /** The configuration that governs entry `index`, which must be committed. */
   at(index: Index): Membership {
-    const entry = this.committed.findLast((one) => one.index <= index);
-    assert(entry !== undefined, "a cluster is founded with a configuration");
-    return entry.membership;
+    return this.committedAt(index).membership;
   }
 
   /** Whether a configuration with exactly these members was ever committed. */
@@ -86,19 +83,19 @@ export class Configurations {
   onWritten(id: EntryId, payload: Uint8Array, lastTerm: Term): void {
     const membership = membershipCodec.decode(payload);
     const entry = { index: id.index, term: id.term, membership };
-    this.written.set(nameOf(id), membership);
+    this.written.set(entryName(id), membership);
     const before = this.before({ index: id.index - 1, term: lastTerm });
     if (membersText(membership) === membersText(before.membership)) return; // only binds directories; no quorum changes
     check(this.committed.includes(before), "I11", () => {
-      return `${nameOf(id)} changes the members, and so does ${nameOf(before)}, which is not committed (I11)`;
+      return `${entryName(id)} changes the members, and so does ${entryName(before)}, which is not committed (I11)`;
     });
     const readded = membersOf(membership).filter((member) => before.membership.retired.includes(member));
-    check(readded.length === 0, "P13", () => `${nameOf(id)} takes n${readded.join(", n")} back (P13)`);
-    this.known.set(nameOf(id), entry);
+    check(readded.length === 0, "P13", () => `${entryName(id)} takes n${readded.join(", n")} back (P13)`);
+    this.known.set(entryName(id), entry);
     if (before !== this.current) return; // written by a long-deposed leader, which no node will follow
     for (const other of [this.current, ...this.pending]) {
       check(quorumsIntersect(membership, other.membership), "I11", () => {
-        return `${nameOf(id)} and ${nameOf(other)} can be active together, and their quorums do not intersect (I11)`;
+        return `${entryName(id)} and ${entryName(other)} can be active together, and their quorums do not intersect (I11)`;
       });
     }
     this.pending.push(entry);
@@ -110,9 +107,9 @@ export class Configurations {
   }
 
   onCommitted(id: EntryId): void {
-    for (const bound of this.written.get(nameOf(id))?.directories ?? [])
+    for (const bound of this.written.get(entryName(id))?.directories ?? [])
       if (!this.bindings.has(bound.id)) this.bindings.set(bound.id, id);
-    const entry = this.known.get(nameOf(id));
+    const entry = this.known.get(entryName(id));
     if (entry === undefined) return;
     this.committed.push(entry);
     this.pending = [];
@@ -124,7 +121,7 @@ export class Configurations {
     // A joining node knows no members until its log has a configuration, because the initial one is in no entry.
     if (entry.index === 0 && membership.voters.length === 0) return;
     check(membersText(membership) === membersText(entry.membership), "M1", () => {
-      return `n${id} uses other members than ${nameOf(entry)}, the last configuration before ${nameOf(log.last)} in its log (M1)`;
+      return `n${id} uses other members than ${entryName(entry)}, the last configuration before ${entryName(log.last)} in its log (M1)`;
     });
   }
 
@@ -132,11 +129,15 @@ export class Configurations {
   private before(id: EntryId): ConfigurationEntry {
     let at = id;
     while (at.index > 0 && !this.logs.isCommitted(at)) {
-      const entry = this.known.get(nameOf(at));
+      const entry = this.known.get(entryName(at));
       if (entry !== undefined) return entry;
       at = { index: at.index - 1, term: this.logs.termBefore(at) };
     }
-    const entry = this.committed.findLast((one) => one.index <= at.index);
+    return this.committedAt(at.index);
+  }
+
+  private committedAt(index: Index): ConfigurationEntry {
+    const entry = this.committed.findLast((one) => one.index <= index);
     assert(entry !== undefined, "a cluster is founded with a configuration");
     return entry;
   }
@@ -146,8 +147,4 @@ export class Configurations {
 function membersText(membership: Membership): string {
   const { voters, outgoing, learners, learnersNext, retired, servers } = membership;
   return JSON.stringify([voters, outgoing, learners, learnersNext, retired, servers]);
-}
-
-function nameOf({ index, term }: EntryId): string {
-  return `${index}@${term}`;
 }

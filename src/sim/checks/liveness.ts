@@ -55,7 +55,7 @@ export function checkLiveness(cluster: Cluster, runUntil: RunUntil): void {
   const healthy = membersAmong(healedHosts, membership);
   const healed = { cluster, healthy, membership, random, runUntil, writer: new ProbeWriter(cluster) };
   writeOnce(healed, eventually);
-  eventually(() => cluster.reference.leaseCount === 0, "a lease has not ended");
+  eventually(() => cluster.groups.of(0).reference.leaseCount === 0, "a lease has not ended");
   eventually(() => isConverged(healthy), "the states differ");
   const groups = [0, ...checkSpaces(healed, eventually)];
   eventually(() => healedHosts.every((host) => host.hasResponded(groups)), "requests are not answered");

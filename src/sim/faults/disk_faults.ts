@@ -57,9 +57,9 @@ function isWipeDetectable(cluster: Cluster, victim: Host): boolean {
   const lost = (host: Host): boolean => host === victim || host.isLost;
   const founders = cluster.machines.slice(0, cluster.plan.nodes);
   // A machine that joins and has received nothing yet knows no other voter.
-  const isNew = (host: Host): boolean => !founders.includes(host) && host.disk.durable.terms.length === 0;
+  const isNew = (host: Host): boolean => !founders.includes(host) && host.disk.durableOf(0).terms.length === 0;
   return (
-    cluster.hosts.every((host) => lost(host) || isNew(host) || host.disks.everStored(0, binding)) &&
+    cluster.hosts.every((host) => lost(host) || isNew(host) || host.everStored(0, binding)) &&
     2 * founders.filter(lost).length <= founders.length &&
     cluster.survives(lost)
   );

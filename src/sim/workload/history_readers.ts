@@ -74,7 +74,7 @@ class HistoryReader {
     consistency: "stale" | "linearizable",
     onNext: (next: WatchQuery["from"]) => void = () => undefined,
   ): void {
-    const { history, reference } = this.cluster;
+    const { history, reference } = this.cluster.groups.of(0);
     const { floor } = history;
     this.requester.read(query, consistency, {
       host: this.chooseHost(),

@@ -18,20 +18,16 @@ import { type WatchedGroup, WatchedGroups } from "../checks/watched_groups.ts";
 import { Timeline } from "./timeline.ts";
 import { Trace } from "../run/trace.ts";
 import { serverOf } from "./incarnation.ts";
-import type { SimClock } from "./clock.ts";
 import type { Store } from "../../store/mod.ts";
 
-const clusterId = "70726f615f73696d756c61746f720000";
-
-export class Cluster {
+export class Cluster implements HostEnvironment {
+  clusterId = "70726f615f73696d756c61746f720000";
+  readonly clusterIdBytes = clusterIdBytes(this.clusterId);
+  founders: Membership;
   readonly timeline = new Timeline();
   readonly trace: Trace;
   readonly network: SimNetwork;
-  readonly groups: WatchedGroups;
-  /** The checkers of the group of `default`. */
-  safety: Safety;
-  reference: Reference;
-  readonly history: ClientHistory;
+  readonly groups = new WatchedGroups((group, membership) => this.watch(group, membership));
   /** All machines in id order: the initial members, then those that may join. */
   readonly machines: readonly Host[];
   /** The machines in service: initial members from the start and others once they join, until they are retired. */
@@ -44,7 +40,6 @@ export class Cluster {
   isQuiet = false;
   /** The number of machine crashes and stops. */
   crashes = 0;
-  private readonly environment: HostEnvironment;
   private readonly restarts: Random;
   /** The number of writes submitted to disks. */
   private writes = 0;
@@ -52,45 +47,29 @@ export class Cluster {
   constructor(
     readonly plan: Plan,
     write: ((line: string) => void) | null,
-    onEvent: (event: NodeEvent) => void,
+    readonly onEvent: (event: NodeEvent) => void,
   ) {
     const { timeline } = this;
     this.trace = new Trace(() => timeline.now, write);
     this.restarts = streamOf(plan.seed, "restarts");
     const ids = Array.from({ length: plan.nodes + plan.joiners }, (_, position) => position + 1);
     const voters = ids.slice(0, plan.nodes);
-    const founders = newMembership({ voters, servers: plan.isWhole ? voters.map(serverOf) : [] });
-    this.groups = new WatchedGroups((group, membership) => this.watch(group, membership));
-    ({
-      safety: this.safety,
-      reference: this.reference,
-      history: this.history,
-    } = this.groups.getOrBootstrap(0, () => founders));
-    const idBytes = clusterIdBytes(clusterId);
+    this.founders = newMembership({ voters, servers: plan.isWhole ? voters.map(serverOf) : [] });
+    this.groups.getOrBootstrap(0, () => this.founders);
     this.network = new SimNetwork({
       seed: plan.seed,
-      clusterId: idBytes,
+      clusterId: this.clusterIdBytes,
       timeline,
       trace: this.trace,
       conditions: healthyConditions(plan.delayMs),
     });
-    this.environment = {
-      plan,
-      founders,
-      clusterId,
-      clusterIdBytes: idBytes,
-      timeline,
-      trace: this.trace,
-      network: this.network,
-      groups: this.groups,
-      onEvent,
-      newNode: (config, ports) => this.newNode(config, ports),
-      onApplied: (watched, entry, store) => this.onApplied(watched, entry, store),
-      onDown: (host: Host) => this.onDown(host),
-      onWritten: (host: Host) => this.onWritten(host),
-    };
-    this.machines = ids.map((id) => new Host(id, this.environment));
+    this.machines = ids.map((id) => new Host(id, this));
     this.hosts = this.machines.slice(0, plan.nodes);
+  }
+
+  /** The checker of the group of `default`. */
+  get safety(): Safety {
+    return this.groups.of(0).safety;
   }
 
   start(): void {
@@ -99,17 +78,18 @@ export class Cluster {
 
   /** Gives the machines, which must be down, empty disks for another cluster. The checkers begin again. */
   refound(id: string, founders: Membership): void {
-    Object.assign(this.environment, { clusterId: id, founders }).clusterIdBytes.set(clusterIdBytes(id));
+    [this.clusterId, this.founders] = [id, founders];
+    this.clusterIdBytes.set(clusterIdBytes(id));
     this.groups.clear();
-    ({ safety: this.safety, reference: this.reference } = this.groups.getOrBootstrap(0, () => founders));
+    this.groups.getOrBootstrap(0, () => founders);
     for (const host of this.hosts) host.wipe();
   }
 
-  protected newNode(config: NodeConfig, ports: NodePorts & { readonly clock: SimClock }): Node {
+  newNode(config: NodeConfig, ports: NodePorts): Node {
     return new Node(config, ports);
   }
 
-  protected onApplied({ reference }: WatchedGroup, entry: Entry, store: Store): void {
+  onApplied({ reference }: WatchedGroup, entry: Entry, store: Store): void {
     if (entry.index > reference.appliedIndex) reference.apply(entry, this.timeline.now);
     reference.spaces.checkList(entry.index, store.spaces.list);
   }
@@ -119,7 +99,7 @@ export class Cluster {
     const reference = new Reference(plan);
     const safety = new Safety(founders, {
       durableOf: (id) => this.host(id).disk.durableOf(group),
-      everStored: (id, entry) => this.host(id).disks.everStored(group, entry),
+      everStored: (id, entry) => this.host(id).everStored(group, entry),
     });
     return { group, safety, reference, history: new ClientHistory(reference, plan.keys), times: new RecordedTimes() };
   }
@@ -208,7 +188,7 @@ export class Cluster {
     this.lost.add(host.id);
   }
 
-  private onWritten(writer: Host): boolean {
+  onWritten(writer: Host): boolean {
     if (++this.writes !== this.plan.powerCutAtWrite) return false;
     for (const host of this.hosts) if (host !== writer && host.isUp) host.crash();
     return true;
@@ -219,7 +199,7 @@ export class Cluster {
     if (!host.isUp && !this.lost.has(host.id)) host.boot();
   }
 
-  protected onDown(host: Host): void {
+  onDown(host: Host): void {
     this.crashes++;
     const { electionTimeoutMs } = this.plan.limits;
     const quick = happens(this.restarts, 0.5);

@@ -13,7 +13,8 @@ export function describeWrite({ hardState, truncateFrom, compaction, entries }: 
   if (hardState !== null)
     parts.push(`term ${hardState.term} vote ${hardState.vote === null ? "-" : `n${hardState.vote}`}`);
   if (truncateFrom !== null) parts.push(`cut ${truncateFrom}`);
-  if (compaction !== null) parts.push(`compact ${id(compaction.compacted)} snapshot ${id(compaction.snapshot)}`);
+  if (compaction !== null)
+    parts.push(`compact ${entryName(compaction.compacted)} snapshot ${entryName(compaction.snapshot)}`);
   if (entries.length > 0) parts.push(describeEntries(entries));
   return parts.length === 0 ? "barrier" : parts.join(", ");
 }
@@ -21,22 +22,22 @@ export function describeWrite({ hardState, truncateFrom, compaction, entries }: 
 function detail(message: Message): string {
   switch (message.kind) {
     case "RequestPreVote":
-      return ` last ${id(message.lastLog)}`;
+      return ` last ${entryName(message.lastLog)}`;
     case "RequestPreVoteResponse":
       return message.granted ? " granted" : ` refused for ${message.campaignTerm}`;
     case "RequestVote":
-      return ` last ${id(message.lastLog)}${message.transfer ? " transfer" : ""}`;
+      return ` last ${entryName(message.lastLog)}${message.transfer ? " transfer" : ""}`;
     case "RequestVoteResponse":
       return message.granted ? " granted" : " refused";
     case "AppendEntries":
-      return ` ${id(message.previous)} + ${describeEntries(message.entries)}, commit ${message.commitIndex}`;
+      return ` ${entryName(message.previous)} + ${describeEntries(message.entries)}, commit ${message.commitIndex}`;
     case "AppendEntriesResponse":
       return message.outcome.kind === "rejected"
-        ? ` rejected ${message.outcome.previousIndex}, hint ${id(message.outcome.hint)}`
+        ? ` rejected ${message.outcome.previousIndex}, hint ${entryName(message.outcome.hint)}`
         : ` ${message.outcome.kind} ${message.outcome.matchIndex}`;
     case "InstallSnapshot": {
       const { snapshot, offset, chunk, bytes } = message;
-      return ` ${id(snapshot)} ${offset}..${offset + chunk.length} of ${bytes}`;
+      return ` ${entryName(snapshot)} ${offset}..${offset + chunk.length} of ${bytes}`;
     }
     case "InstallSnapshotResponse":
       return message.received === null
@@ -77,6 +78,6 @@ export function describeEntries(entries: readonly EntryId[]): string {
   return texts.length === 0 ? "-" : texts.join(" ");
 }
 
-function id({ index, term }: EntryId): string {
+export function entryName({ index, term }: EntryId): string {
   return `${index}@${term}`;
 }

@@ -27,7 +27,6 @@ import {
   type Storage,
 } from "../../storage/mod.ts";
 import { happens, pick, waitMs } from "../run/random_draws.ts";
-import { SnapshotDisk } from "./snapshot_disk.ts";
 import type { Timeline } from "./timeline.ts";
 import { check } from "../run/violation.ts";
 
@@ -71,6 +70,8 @@ export class SimDisk {
   latencyFactor = 1;
   /** The probability that a write fails, which stops the node. */
   failure = 0;
+  /** Whether a stored bit was ever flipped. The node stops permanently once it reads the corrupt data. */
+  hasBitRot = false;
   /**
    * The durable state of each group. A dropped group keeps its last state, because its acknowledgements stay binding.
    */
@@ -86,16 +87,11 @@ export class SimDisk {
   /** When the newest of the writes in flight will be done. */
   private doneAt = 0;
   private isHung = false;
-  private bitFlipped = false;
   /** Writes that fell due while the disk hung. */
   private overdue = 0;
 
   constructor(private readonly options: DiskOptions) {
     this.directoryNumber = options.random.integer(1, 2 ** 31);
-  }
-
-  get durable(): DurableState {
-    return this.durableOf(0);
   }
 
   durableOf(group: GroupId): DurableState {
@@ -140,10 +136,11 @@ export class SimDisk {
   /** Opens the snapshot store for a new incarnation. Snapshot writes may fail too; a committed snapshot is durable. */
   openSnapshots(): SnapshotStore {
     const { random, watcher } = this.options;
-    return new SnapshotDisk(this.snapshots, () => {
+    this.snapshots.onStep = () => {
       if (happens(random, this.failure)) throw new ProaError("DISK_FAILED", "Cannot write: input/output error");
       watcher.onWritten();
-    });
+    };
+    return this.snapshots;
   }
 
   /** The names of the stored snapshots. */
@@ -190,16 +187,11 @@ export class SimDisk {
     return this.isIdle ? 0 : Math.max(0, this.doneAt - this.options.timeline.now);
   }
 
-  /** Whether a stored bit was ever flipped. The node stops permanently once it reads the corrupt data. */
-  get hasBitRot(): boolean {
-    return this.bitFlipped;
-  }
-
   /** Flips a bit of some entry that is durable, if there is one. */
   rot(random: Random): void {
     const { compacted, count } = this.memory.stored(0);
     if (count === 0) return;
-    this.bitFlipped = true;
+    this.hasBitRot = true;
     this.memory.corrupt(0, { index: compacted.index + random.integer(1, count), bit: random.integer(0, 31) });
   }
 

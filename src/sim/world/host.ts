@@ -11,10 +11,9 @@ import { between, happens, streamOf } from "../run/random_draws.ts";
 import { describeWrite } from "./describe.ts";
 import { parseSnapshotName } from "../../storage/mod.ts";
 import { SimDisk } from "./disk.ts";
-import { Incarnation } from "./incarnation.ts";
-import type { Packet } from "./network.ts";
-import type { SimEnvironment } from "./environment.ts";
+import { Incarnation, type SimEnvironment } from "./incarnation.ts";
 import { check } from "../run/violation.ts";
+import { SimClock } from "./clock.ts";
 
 /** The dependencies of a machine. */
 export interface HostEnvironment extends SimEnvironment {
@@ -39,15 +38,15 @@ class PowerCutError extends Error {
   override readonly name = "PowerCutError";
 }
 
-/** Loading a snapshot is rare and short, so a power cut is this much more likely there than at a write. */
-const loadingFactor = 30;
-
 /** Wall clocks run fast, so that a short run records many seconds. */
 const wallRate = 20;
 const wallStartMs = 1e12;
 
 export class Host {
-  readonly disks: MachineDisks;
+  /** The disk in use. */
+  disk: SimDisk;
+  /** The successive disks of this machine. The contents of lost disks are kept for the checks only. */
+  private readonly disks: SimDisk[] = [];
   /** How fast the clock of this machine runs. */
   clockRate = 1;
   /** The error of its wall clock. */
@@ -58,9 +57,9 @@ export class Host {
   timeoutFactor = 1;
   /** An additional delay of each turn until the node has replayed its log. */
   replayTurnMs = 0;
+  incarnations = 0;
+  isAsleep = false;
   private incarnation: Incarnation | null = null;
-  private incarnations = 0;
-  private asleep = false;
   private readonly held: Record<HostEventKind, (() => void)[]> = { input: [], timer: [], turn: [] };
   private readonly connections = new Set<Connection>();
   private readonly random: Random;
@@ -69,45 +68,52 @@ export class Host {
     readonly id: NodeId,
     private readonly environment: HostEnvironment,
   ) {
-    const { plan, timeline, groups, trace, network } = environment;
-    this.random = streamOf(plan.seed, `machine ${id}`);
-    this.disks = new MachineDisks((number) => {
-      const name = number === 1 ? `disk ${id}` : `disk ${id}, ${number}`;
-      const disk: SimDisk = new SimDisk({
-        random: streamOf(plan.seed, name),
-        cuts: streamOf(plan.seed, `power cuts of ${name}`),
-        timeline,
-        writeMs: plan.writeMs,
-        wake: (notify) => this.deliver("input", notify),
-        watcher: {
-          onWrite: (write, lastTerm) => {
-            this.incarnation?.observe();
-            trace.note(write.seq, () => `n${id} writes #${write.seq}: ${describeWrite(write)}`);
-            groups.of(write.group).safety.onWrite(this.running.node.inspect(write.group), write, lastTerm);
-          },
-          onWritten: () => {
-            if (environment.onWritten(this)) throw new PowerCutError("the power failed");
-            this.maybeCutPower();
-          },
-          onDurable: (group, before, durable) =>
-            groups.of(group).safety.onDurable({ id, directory: disk.directoryNumber }, before, durable),
-          onDropped: (group, entry, before) => groups.of(group).safety.onDropped({ id, term: before }, entry),
-          termAt: (group, index) => groups.of(group).safety.committedTerm(index),
-        },
-      });
-      return disk;
-    });
-    network.attach(id, (packet) => this.receive(packet));
+    this.random = streamOf(environment.plan.seed, `machine ${id}`);
+    this.disk = this.addDisk();
+    environment.network.attach(id, (packet) => this.deliver("input", () => this.running.transport.receive(packet)));
   }
 
-  /** The disk in use. */
-  get disk(): SimDisk {
-    return this.disks.current;
+  private addDisk(): SimDisk {
+    const { id, environment } = this;
+    const { plan, timeline, groups, trace } = environment;
+    const name = this.disks.length === 0 ? `disk ${id}` : `disk ${id}, ${this.disks.length + 1}`;
+    const disk: SimDisk = new SimDisk({
+      random: streamOf(plan.seed, name),
+      cuts: streamOf(plan.seed, `power cuts of ${name}`),
+      timeline,
+      writeMs: plan.writeMs,
+      wake: (notify) => this.deliver("input", notify),
+      watcher: {
+        onWrite: (write, lastTerm) => {
+          this.incarnation?.observe();
+          trace.note(write.seq, () => `n${id} writes #${write.seq}: ${describeWrite(write)}`);
+          groups.of(write.group).safety.onWrite(this.running.node.inspect(write.group), write, lastTerm);
+        },
+        onWritten: () => {
+          if (environment.onWritten(this)) throw new PowerCutError("the power failed");
+          this.maybeCutPower();
+        },
+        onDurable: (group, before, durable) =>
+          groups.of(group).safety.onDurable({ id, directory: disk.directoryNumber }, before, durable),
+        onDropped: (group, entry, before) => groups.of(group).safety.onDropped({ id, term: before }, entry),
+        termAt: (group, index) => groups.of(group).safety.committedTerm(index),
+      },
+    });
+    this.disks.push(disk);
+    return disk;
+  }
+
+  /**
+   * Whether `entry` is durable on any of the disks, lost or not. An acknowledgement counts until another node can know
+   * of the loss.
+   */
+  everStored(group: GroupId, { index, term }: EntryId): boolean {
+    return this.disks.some((disk) => disk.durableOf(group).terms[index - 1] === term);
   }
 
   /** Whether its data directory was lost, after which its votes and acknowledgements no longer count. */
   get isWiped(): boolean {
-    return this.disks.wasReplaced;
+    return this.disks.length > 1;
   }
 
   /** Whether the machine is permanently unusable. */
@@ -124,10 +130,6 @@ export class Host {
     return this.incarnation !== null;
   }
 
-  get isAsleep(): boolean {
-    return this.asleep;
-  }
-
   /** Whether the node has responded to all requests for these groups. */
   hasResponded(groups: readonly GroupId[]): boolean {
     return [...this.connections].every(({ group }) => !groups.includes(group));
@@ -135,14 +137,17 @@ export class Host {
 
   /** The core's state. The machine must be up. */
   get state(): Readonly<RaftState> {
-    return this.running.state;
+    return this.running.node.inspect(0);
   }
 
   /** Starts the node from its disk. The node stays down if the disk is corrupt. */
   boot(): void {
     assert(this.incarnation === null, "a machine that runs was started again");
     try {
-      this.incarnation = this.newIncarnation();
+      const clock = new SimClock(this.environment.timeline, this, { offsetMs: between(this.random, 0, 1e6) });
+      clock.setRate(this.clockRate);
+      this.incarnations++;
+      this.incarnation = new Incarnation(this, clock, this.environment);
       const { snapshotNames } = this.disk;
       check(
         new Set(snapshotNames.map((name) => parseSnapshotName(name)?.group)).size === snapshotNames.length,
@@ -160,23 +165,8 @@ export class Host {
     }
   }
 
-  private newIncarnation(): Incarnation {
-    return new Incarnation(
-      {
-        id: this.id,
-        number: ++this.incarnations,
-        directoryNumber: this.disk.directoryNumber,
-        storage: this.disk.open(),
-        snapshots: this.disk.openSnapshots(),
-        timeoutFactor: this.timeoutFactor,
-        owner: this,
-        clock: { offsetMs: between(this.random, 0, 1e6), rate: this.clockRate },
-        wallTime: () => wallStartMs + wallRate * this.environment.timeline.now + this.wallOffsetMs,
-        onLoading: () => this.maybeCutPower(loadingFactor),
-        onSend: () => this.maybeCutPower(),
-      },
-      this.environment,
-    );
+  wallTime(): number {
+    return wallStartMs + wallRate * this.environment.timeline.now + this.wallOffsetMs;
   }
 
   /** Whether the node stopped correctly, because it read data corrupted by bit rot. */
@@ -192,12 +182,12 @@ export class Host {
   /** Cuts the power and replaces the data directory with an empty one. */
   wipe(): void {
     if (this.isUp) this.goDown("loses its power, and its data directory");
-    this.disks.replace();
+    this.disk = this.addDisk();
   }
 
   /** Stops the node gracefully: it responds to all requests before it ends. */
   stop(): void {
-    assert(!this.asleep, "a machine that is asleep cannot be asked to stop");
+    assert(!this.isAsleep, "a machine that is asleep cannot be asked to stop");
     this.running.node.stop();
     check(
       this.connections.size === 0,
@@ -209,14 +199,14 @@ export class Host {
 
   /** Nothing reaches the node and none of its timers fires until {@link wakeUp}. */
   sleep(): void {
-    if (this.asleep) return;
-    this.asleep = true;
+    if (this.isAsleep) return;
+    this.isAsleep = true;
     this.environment.trace.note(this.id, () => `n${this.id} falls asleep`);
   }
 
   wakeUp(): void {
-    if (!this.asleep) return;
-    this.asleep = false;
+    if (!this.isAsleep) return;
+    this.isAsleep = false;
     this.environment.trace.note(this.id, () => `n${this.id} wakes up`);
     const { incarnations } = this;
     for (const kind of eventKinds) {
@@ -285,16 +275,10 @@ export class Host {
     return this.incarnation;
   }
 
-  private receive(packet: Packet): void {
-    const { incarnation } = this;
-    if (incarnation === null) return;
-    this.deliver("input", () => incarnation.transport.receive(packet));
-  }
-
   /** Delivers an event to the node, immediately or when the machine wakes up. */
   private deliver(kind: HostEventKind, callback: () => void): void {
     if (this.incarnation === null) return;
-    if (this.asleep) this.held[kind].push(callback);
+    if (this.isAsleep) this.held[kind].push(callback);
     else this.dispatch(kind, callback);
   }
 
@@ -317,7 +301,7 @@ export class Host {
     this.environment.trace.note(this.id, () => `n${this.id} ${reason}`);
     this.running.end();
     this.incarnation = null;
-    this.asleep = false;
+    this.isAsleep = false;
     for (const kind of eventKinds) this.held[kind] = [];
     this.disk.crash();
     const lost = [...this.connections];
@@ -326,41 +310,7 @@ export class Host {
     this.environment.onDown(this);
   }
 
-  private maybeCutPower(factor = 1): void {
+  maybeCutPower(factor = 1): void {
     if (happens(this.random, factor * this.powerCutProbability)) throw new PowerCutError("the power failed");
-  }
-}
-
-/** The successive disks of one machine. The contents of lost disks are kept for the checks only. */
-class MachineDisks {
-  /** The last one is in use. */
-  private readonly disks: SimDisk[] = [];
-
-  /** `make` creates an empty disk. Disks are numbered from 1. */
-  constructor(private readonly make: (number: number) => SimDisk) {
-    this.replace();
-  }
-
-  get current(): SimDisk {
-    const disk = this.disks.at(-1);
-    assert(disk !== undefined, "a machine has a disk");
-    return disk;
-  }
-
-  get wasReplaced(): boolean {
-    return this.disks.length > 1;
-  }
-
-  /** Replaces the disk in use with an empty one. The machine must be down. */
-  replace(): void {
-    this.disks.push(this.make(this.disks.length + 1));
-  }
-
-  /**
-   * Whether `entry` is durable on any of the disks, lost or not. An acknowledgement counts until another node can know
-   * of the loss.
-   */
-  everStored(group: GroupId, { index, term }: EntryId): boolean {
-    return this.disks.some((disk) => disk.durableOf(group).terms[index - 1] === term);
   }
 }

@@ -1,10 +1,8 @@
 /** One incarnation of a node, from start to crash: a real node on a simulated machine, checked after each turn. */
 import { checkRestoredStore } from "../checks/restored_store.ts";
-import { textOf } from "../../events/mod.ts";
-import type { Random } from "../../lib/random.ts";
-import type { Node, NodeLimits } from "../../store/groups/mod.ts";
+import { textOf, type NodeEvent } from "../../events/mod.ts";
+import type { Node, NodeLimits, NodePorts, NodeConfig } from "../../store/groups/mod.ts";
 import {
-  type DirectoryNumber,
   type GroupId,
   type Message,
   newMembership,
@@ -18,52 +16,70 @@ import {
   type Membership,
   type StateSummary,
   summarizeState,
+  type Entry,
 } from "../../raft/mod.ts";
-import type { SnapshotStore, Storage } from "../../storage/mod.ts";
 import { streamOf } from "../run/random_draws.ts";
-import { type ClockOwner, SimClock } from "./clock.ts";
+import type { ClockOwner, SimClock } from "./clock.ts";
 import { ObservedStore } from "./observed_store.ts";
 import { SimDatagrams } from "./datagram_transport.ts";
 import { SimFrames, type SimTransport } from "./frame_transport.ts";
-import type { SimEnvironment } from "./environment.ts";
 import type { Safety } from "../checks/safety.ts";
+import type { SimNetwork } from "./network.ts";
+import type { Store } from "../../store/mod.ts";
+import type { Trace } from "../run/trace.ts";
+import type { WatchedGroup, WatchedGroups } from "../checks/watched_groups.ts";
+import type { SimDisk } from "./disk.ts";
+import type { Plan } from "../run/plan.ts";
+import type { Timeline } from "./timeline.ts";
 
-export interface IncarnationOptions {
+/** What all machines of a run share: the plan, virtual time, the network, and the checks that watch them. */
+export interface SimEnvironment {
+  readonly plan: Plan;
+  /** The initial configuration. A machine outside it joins later. */
+  readonly founders: Membership;
+  /** 32 hexadecimal digits. */
+  readonly clusterId: string;
+  readonly clusterIdBytes: Uint8Array;
+  readonly timeline: Timeline;
+  readonly trace: Trace;
+  readonly network: SimNetwork;
+  readonly groups: WatchedGroups;
+  readonly newNode: (config: NodeConfig, ports: NodePorts) => Node;
+  /** A node has applied `entry`, and `store` holds the resulting state. */
+  readonly onApplied: (watched: WatchedGroup, entry: Entry, store: Store) => void;
+  /** Called with every event that a node emits. */
+  readonly onEvent: (event: NodeEvent) => void;
+}
+
+/** What an incarnation needs of its machine. */
+interface Machine extends ClockOwner {
   readonly id: NodeId;
   /** Counts the incarnations on this machine from 1. */
-  readonly number: number;
-  /** The disk's directory number. */
-  readonly directoryNumber: DirectoryNumber;
-  readonly storage: Storage;
-  readonly snapshots: SnapshotStore;
+  readonly incarnations: number;
+  readonly disk: SimDisk;
   /** Multiplies the election timeout of the plan. */
   readonly timeoutFactor: number;
-  /** Runs the timers of the node. */
-  readonly owner: ClockOwner;
-  /** The clock's initial value and rate. */
-  readonly clock: { readonly offsetMs: number; readonly rate: number };
   /** The clock that the node records in the log. */
-  readonly wallTime: () => number;
-  /** Called before each message is sent; may throw to end the incarnation at that point. */
-  readonly onSend: () => void;
-  /** Called before each slice of a snapshot that replaces a released state. */
-  readonly onLoading: () => void;
+  wallTime(): number;
+  /** May throw to end the incarnation at that point. `factor` multiplies the probability. */
+  maybeCutPower(factor?: number): void;
 }
+
+/** Loading a snapshot is rare and short, so a power cut is this much more likely there than at a write. */
+const loadingFactor = 30;
 
 export class Incarnation {
   readonly node: Node;
-  readonly clock: SimClock;
   readonly transport: SimTransport;
   private readonly checkers = new Map<GroupId, GroupChecker>();
 
   constructor(
-    private readonly options: IncarnationOptions,
+    private readonly machine: Machine,
+    readonly clock: SimClock,
     private readonly environment: SimEnvironment,
   ) {
-    const { id, number } = options;
+    const { id, incarnations: number, disk } = machine;
     const { plan, clusterId, clusterIdBytes, network, founders, trace, timeline } = environment;
-    this.clock = new SimClock(timeline, options.owner, { offsetMs: options.clock.offsetMs });
-    this.clock.setRate(options.clock.rate);
     const transportOptions = {
       self: id,
       clusterId: clusterIdBytes,
@@ -73,32 +89,31 @@ export class Incarnation {
     if (plan.datagrams === null) this.transport = new SimFrames(transportOptions);
     else {
       const datagramRandom = streamOf(plan.seed, `datagrams ${id} life ${number}`);
-      const datagrams = { plan: plan.datagrams, clock: this.clock, random: datagramRandom, trace };
+      const datagrams = { plan: plan.datagrams, clock, random: datagramRandom, trace };
       this.transport = new SimDatagrams({ ...transportOptions, ...datagrams });
     }
-    const random: Random = streamOf(plan.seed, `node ${id} life ${number}`);
     this.node = environment.newNode(
       {
         id,
         cluster: "sim",
         clusterId,
-        directoryNumber: options.directoryNumber,
+        directoryNumber: disk.directoryNumber,
         version: "0.0.0",
         pid: number,
         servers: network.ids.map(serverOf), // node heartbeats go only to members that have an address
         bootstrap: founders.voters.includes(id) ? founders : noMembership,
-        limits: scaleTimeouts(plan.limits, options.timeoutFactor),
+        limits: scaleTimeouts(plan.limits, machine.timeoutFactor),
         transportKind: "simulated",
         clusterKey: null,
       },
       {
-        storage: options.storage,
-        snapshots: options.snapshots,
+        storage: disk.open(),
+        snapshots: disk.openSnapshots(),
         transport: this.transport,
-        clock: this.clock,
+        clock,
         timeOfDay: () => timeline.now,
-        wallTime: options.wallTime,
-        random,
+        wallTime: () => machine.wallTime(),
+        random: streamOf(plan.seed, `node ${id} life ${number}`),
         logger: {
           log: (_level, event, fields = {}) => trace.note(number, () => `n${id} ${event} ${JSON.stringify(fields)}`),
         },
@@ -112,20 +127,15 @@ export class Incarnation {
     });
   }
 
-  /** The core's state in the group of `default`. */
-  get state(): Readonly<RaftState> {
-    return this.node.inspect(0);
-  }
-
   /** Checks the invariants of each of the node's groups after a turn. */
   afterTurn(): void {
     for (const [group, checker] of this.checkers)
       if (this.node.hasReplica(group)) checker.afterTurn(this.node.inspect(group));
-    const { state } = this;
+    const state = this.node.inspect(0);
     this.environment.trace.note(
       state.log.lastIndex,
       () =>
-        `n${this.options.id} ${state.role.kind} in term ${state.term}: log to ${state.log.lastIndex}, commit ${state.log.commitIndex}`,
+        `n${this.machine.id} ${state.role.kind} in term ${state.term}: log to ${state.log.lastIndex}, commit ${state.log.commitIndex}`,
     );
   }
 
@@ -157,7 +167,7 @@ export class Incarnation {
         watched.safety.applied.onApplied(entry, store.stateHash());
         watched.times.onApplied(entry, store);
       },
-      onLoading: () => this.options.onLoading(),
+      onLoading: () => this.machine.maybeCutPower(loadingFactor),
       onRestored: (index, stateHash) => {
         watched.safety.applied.onRestored(index, stateHash);
         if (index <= watched.reference.appliedIndex) checkRestoredStore(store, watched.reference);
@@ -167,7 +177,7 @@ export class Incarnation {
   }
 
   private onSend(message: Message): void {
-    this.options.onSend();
+    this.machine.maybeCutPower();
     const { group } = message;
     if (!this.node.hasReplica(group) || message.kind === "Pulse" || message.kind === "HealthReport") return;
     this.observe();

@@ -190,14 +190,14 @@ export class WholeCluster extends Cluster {
     for (const state of this.states.values()) Object.assign(state, { joined: null, joinedAt: null, tokenExpiries: [] });
   }
 
-  protected override newNode(config: NodeConfig, ports: NodePorts): Node {
+  override newNode(config: NodeConfig, ports: NodePorts): Node {
     const host = this.host(config.id);
     const whole = new WholeNode(this, host, config, ports);
     this.nodes.set(host, whole);
     return whole.node;
   }
 
-  protected override onApplied(watched: WatchedGroup, entry: Entry, store: Store): void {
+  override onApplied(watched: WatchedGroup, entry: Entry, store: Store): void {
     const { group, reference } = watched;
     const { leaseTimes, ledger } = this;
     leaseTimes?.onApplied(entry.index, store);
@@ -224,7 +224,7 @@ export class WholeCluster extends Cluster {
     check(ageMs >= 0 && ageMs < 1300, "I13", () => `the time of revision ${revision} is off by ${ageMs} ms (I13)`);
   }
 
-  protected override onDown(host: Host): void {
+  override onDown(host: Host): void {
     const whole = this.nodes.get(host);
     this.nodes.delete(host);
     if (whole !== undefined) this.sockets.end(whole.process, this.isKilling ? "killed" : "powerCut");
