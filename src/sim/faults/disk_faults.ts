@@ -1,21 +1,19 @@
 /** Disk faults on running machines. */
 import { between } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { type Faults, meanIntervalMs } from "./fault.ts";
+import type { Faults } from "./fault.ts";
 import type { Host } from "../world/host.ts";
 
 export const diskFaults = {
-  "slow-disk": (context) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
-    repeat(meanIntervalMs(context), () => {
+  "slow-disk": ({ cluster, random, timeoutMs, intervalMs, repeat, undoAfter }) => {
+    repeat(intervalMs, () => {
       const { disk } = cluster.victim(random);
       disk.latencyFactor = between(random, 5, 100);
       undoAfter(between(random, 0, 4 * timeoutMs), () => (disk.latencyFactor = 1));
     });
   },
-  "hung-disk": (context) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
-    repeat(meanIntervalMs(context), () => {
+  "hung-disk": ({ cluster, random, timeoutMs, intervalMs, repeat, undoAfter }) => {
+    repeat(intervalMs, () => {
       const { disk } = cluster.victim(random);
       disk.hang();
       undoAfter(between(random, 0, 4 * timeoutMs), () => disk.release());
@@ -28,17 +26,15 @@ export const diskFaults = {
     }
   },
   // Only as much as a majority survives, because a node that finds corruption stays down permanently.
-  "bit-rot": (context) => {
-    const { cluster, random, repeat } = context;
-    repeat(2 * meanIntervalMs(context), () => {
+  "bit-rot": ({ cluster, random, intervalMs, repeat }) => {
+    repeat(2 * intervalMs, () => {
       const victim = cluster.victim(random);
       if (cluster.survives((host) => host === victim || host.isLost)) victim.disk.rot(random);
     });
   },
   // A machine returns under its id with an empty disk. No quorum may count it any more, so none may depend on it.
-  wipes: (context) => {
-    const { cluster, random, repeat } = context;
-    repeat(2 * meanIntervalMs(context), () => {
+  wipes: ({ cluster, random, intervalMs, repeat }) => {
+    repeat(2 * intervalMs, () => {
       const victim = cluster.victim(random);
       if (isWipeDetectable(cluster, victim)) victim.wipe();
     });

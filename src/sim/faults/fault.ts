@@ -20,15 +20,12 @@ export interface FaultContext<World = Cluster> {
   readonly strength: number;
   /** The election timeout, which is the time scale of all faults. */
   readonly timeoutMs: Millis;
+  /** The mean interval between strikes of this fault, given its strength. */
+  readonly intervalMs: Millis;
   /** Calls `inject` repeatedly until the faults end. */
   readonly repeat: (meanMs: Millis, inject: () => void) => void;
   /** Schedules an action, which is skipped if the faults have ended. */
   readonly after: (delayMs: Millis, action: () => void) => void;
   /** Schedules `undo`, which runs early if the faults end first. */
   readonly undoAfter: (delayMs: Millis, undo: () => void) => void;
-}
-
-/** The mean interval between strikes of a fault, given its strength. */
-export function meanIntervalMs({ strength, timeoutMs }: FaultContext<unknown>): Millis {
-  return timeoutMs * (6 - 5 * strength);
 }

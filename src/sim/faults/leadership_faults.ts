@@ -1,21 +1,19 @@
 /** Faults around leadership: transfers at bad moments, and leaders that learn late that they were replaced. */
 import type { Millis, NodeId } from "../../raft/mod.ts";
 import { between, happens, pick } from "../run/random_draws.ts";
-import { type Faults, meanIntervalMs } from "./fault.ts";
+import type { Faults } from "./fault.ts";
 import type { Host } from "../world/host.ts";
 import { type Link, linksWhere } from "../world/links.ts";
 
 export const leadershipFaults = {
-  transfers: (context) => {
-    const { cluster, random, repeat } = context;
-    repeat(meanIntervalMs(context) / 2, () => {
+  transfers: ({ cluster, random, intervalMs, repeat }) => {
+    repeat(intervalMs / 2, () => {
       const host = happens(random, 0.9) ? (cluster.leader ?? cluster.victim(random)) : cluster.victim(random);
       transferLeader(host, happens(random, 0.7) ? pick(random, cluster.ids) : null);
     });
   },
-  handovers: (context) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
-    repeat(meanIntervalMs(context), () => {
+  handovers: ({ cluster, random, timeoutMs, intervalMs, repeat, after, undoAfter }) => {
+    repeat(intervalMs, () => {
       const { leader } = cluster;
       if (leader === null) return;
       transferLeader(leader, null);
@@ -29,9 +27,8 @@ export const leadershipFaults = {
     });
   },
   // The responses to a leader's last messages arrive so late that it believes it leads after it was replaced.
-  "late-answers": (context) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
-    repeat(meanIntervalMs(context), () => {
+  "late-answers": ({ cluster, random, timeoutMs, intervalMs, repeat, after, undoAfter }) => {
+    repeat(intervalMs, () => {
       const { leader } = cluster;
       if (leader === null) return;
       const cut = (isCut: (link: Link) => boolean, durationMs: Millis): void =>
@@ -47,8 +44,5 @@ export const leadershipFaults = {
 
 /** Asks `host` to transfer leadership, to the most up-to-date voter or to a given node. */
 export function transferLeader(host: Host, to: NodeId | null): void {
-  host.request(
-    (node, onResponse) => node.transferLeader(0, to, onResponse),
-    () => undefined,
-  );
+  host.request((node, onResponse) => node.transferLeader(0, to, onResponse));
 }

@@ -3,16 +3,15 @@
  * a while.
  */
 import { between, happens, pick } from "../run/random_draws.ts";
-import { type Faults, meanIntervalMs, type FaultContext } from "./fault.ts";
+import type { Faults, FaultContext } from "./fault.ts";
 import type { Host } from "../world/host.ts";
 import { linksBetween } from "../world/links.ts";
 
 export const leaseFaults = {
   // The voters that confirmed the leader all restart at once, while a node that has long been cut off from the leader
   // campaigns (rule R6).
-  revivals: (context) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
-    repeat(meanIntervalMs(context), () => {
+  revivals: ({ cluster, random, timeoutMs, intervalMs, repeat, after, undoAfter }) => {
+    repeat(intervalMs, () => {
       const { leader, network } = cluster;
       const others = cluster.hosts.filter((host) => host !== leader);
       if (leader === null || others.length < 2) return;
@@ -34,7 +33,7 @@ export const leaseFaults = {
   },
   // A process ends and its peers notice the closed connections (rule E9).
   kills: (context) => {
-    context.repeat(meanIntervalMs(context), () => {
+    context.repeat(context.intervalMs, () => {
       const victim = context.cluster.victim(context.random);
       if (victim.isUp) victim.crash();
       reportDown(context, victim);
@@ -42,8 +41,8 @@ export const leaseFaults = {
   },
   // A firewall rejects the leader's peers. The leader looks dead to them, but it still serves lease reads.
   resets: (context) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
-    repeat(meanIntervalMs(context), () => {
+    const { cluster, random, timeoutMs, intervalMs, repeat, undoAfter } = context;
+    repeat(intervalMs, () => {
       const { leader, network, ids } = cluster;
       if (leader === null) return;
       undoAfter(between(random, 0, 2 * timeoutMs), network.cuts.add(linksBetween([leader.id], ids)));
@@ -51,8 +50,7 @@ export const leaseFaults = {
     });
   },
   // Nodes restart with different election timeouts, and leaders are cut off meanwhile.
-  timeouts: (context) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
+  timeouts: ({ cluster, random, timeoutMs, intervalMs, repeat, undoAfter }) => {
     const reconfigure = (host: Host, factor: number): void => {
       if (host.timeoutFactor === factor) return;
       host.timeoutFactor = factor;
@@ -61,7 +59,7 @@ export const leaseFaults = {
       cluster.restart(host);
     };
     for (const host of cluster.machines) undoAfter(Infinity, () => reconfigure(host, 1));
-    repeat(meanIntervalMs(context), () => {
+    repeat(intervalMs, () => {
       const { leader, hosts, network, ids } = cluster;
       const factor = pick(random, [0.25, 0.5, 1, 4]);
       for (const host of hosts) if (host !== leader && happens(random, 0.8)) reconfigure(host, factor);

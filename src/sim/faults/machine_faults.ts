@@ -1,12 +1,11 @@
 /** Machine faults: crashes, stops, pauses and clock errors. */
 import { between, happens } from "../run/random_draws.ts";
-import { type Faults, meanIntervalMs } from "./fault.ts";
+import type { Faults } from "./fault.ts";
 import { driftMax } from "../run/plan.ts";
 
 export const machineFaults = {
-  crashes: (context) => {
-    const { cluster, random, timeoutMs, repeat, after } = context;
-    repeat(meanIntervalMs(context), () => {
+  crashes: ({ cluster, random, timeoutMs, intervalMs, repeat, after }) => {
+    repeat(intervalMs, () => {
       const victims = happens(random, 0.15) ? cluster.hosts : [cluster.victim(random)];
       const crash = (repeatsLeft: number): void => {
         for (const host of victims) if (host.isUp) host.crash();
@@ -22,16 +21,14 @@ export const machineFaults = {
       undoAfter(Infinity, () => (host.powerCutProbability = 0));
     }
   },
-  stops: (context) => {
-    const { cluster, random, repeat } = context;
-    repeat(meanIntervalMs(context), () => {
+  stops: ({ cluster, random, intervalMs, repeat }) => {
+    repeat(intervalMs, () => {
       const host = cluster.victim(random);
       if (host.isUp && !host.isAsleep) host.stop();
     });
   },
-  pauses: (context) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
-    repeat(meanIntervalMs(context) / 2, () => {
+  pauses: ({ cluster, random, timeoutMs, intervalMs, repeat, undoAfter }) => {
+    repeat(intervalMs / 2, () => {
       const victims = happens(random, 0.3)
         ? cluster.hosts.filter(() => happens(random, 0.5))
         : [cluster.victim(random)];
@@ -61,9 +58,8 @@ export const machineFaults = {
     change();
     repeat(8 * timeoutMs, change);
   },
-  leaps: (context) => {
-    const { cluster, random, timeoutMs, repeat } = context;
-    repeat(meanIntervalMs(context), () => {
+  leaps: ({ cluster, random, timeoutMs, intervalMs, repeat }) => {
+    repeat(intervalMs, () => {
       const victims = happens(random, 0.5)
         ? [cluster.victim(random)]
         : cluster.hosts.filter(() => happens(random, 0.5));

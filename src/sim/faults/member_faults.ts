@@ -9,7 +9,7 @@ import { between, happens, pick, sample, streamOf } from "../run/random_draws.ts
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
 import { serverOf } from "../world/incarnation.ts";
-import { type Faults, meanIntervalMs, type FaultContext } from "./fault.ts";
+import type { Faults, FaultContext } from "./fault.ts";
 import { check } from "../run/violation.ts";
 
 export const memberFaults = {
@@ -35,7 +35,7 @@ export const memberFaults = {
 function startOperator(context: FaultContext, number: number): void {
   const { cluster, random, timeoutMs, repeat, after } = context;
   let isPending = false;
-  repeat(meanIntervalMs(context) / 3, () => {
+  repeat(context.intervalMs / 3, () => {
     const request = isPending ? null : drawRequest(context);
     if (request === null || !keepsQuorum(cluster, request)) return;
     if (request.kind === "add") {
@@ -60,9 +60,9 @@ function startMoves(context: FaultContext): void {
       { number: 0, request: { kind: "move", server }, plan: false },
       () => undefined,
     );
-    context.after(between(random, 0, meanIntervalMs(context)), moveOne);
+    context.after(between(random, 0, context.intervalMs), moveOne);
   };
-  if (happens(random, 0.2)) context.after(between(random, 0, meanIntervalMs(context)), moveOne);
+  if (happens(random, 0.2)) context.after(between(random, 0, context.intervalMs), moveOne);
 }
 
 /** Whether a majority of healthy machines remains after the request. */
@@ -147,13 +147,10 @@ function collectSpaceVoters(
 ): void {
   const confirmed = new Map<GroupId, readonly NodeId[]>();
   for (const host of cluster.hosts) {
-    host.request(
-      (node, onResponse) => {
-        onResponse();
-        node.confirmSpaceVoters((voters) => voters.forEach((ids, group) => confirmed.set(group, ids)));
-      },
-      () => undefined,
-    );
+    host.request((node, onResponse) => {
+      onResponse();
+      node.confirmSpaceVoters((voters) => voters.forEach((ids, group) => confirmed.set(group, ids)));
+    });
   }
   const { node } = requester;
   const { timeline, plan } = cluster;

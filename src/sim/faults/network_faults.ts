@@ -3,7 +3,7 @@ import { assert } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { between, happens, pick, sample, shuffled } from "../run/random_draws.ts";
-import { type Faults, meanIntervalMs, type FaultContext } from "./fault.ts";
+import type { Faults, FaultContext } from "./fault.ts";
 import { type Link, linksBetween, linksWhere } from "../world/links.ts";
 import type { NetworkConditions, SimNetwork } from "../world/network.ts";
 
@@ -23,9 +23,8 @@ export const networkFaults = {
   replays: ({ cluster, strength }) => changeNetwork(cluster, { replays: 0.15 * strength }),
   stragglers: ({ cluster, strength }) => changeNetwork(cluster, { stragglers: 0.2 * strength }),
   // The messages from the leader to one peer are repeatedly reordered for a while.
-  shuffles: (context) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
-    repeat(meanIntervalMs(context) / 2, () => {
+  shuffles: ({ cluster, random, timeoutMs, intervalMs, repeat, undoAfter }) => {
+    repeat(intervalMs / 2, () => {
       const { leader } = cluster;
       if (leader === null || cluster.ids.length < 2) return;
       const to = pick(
@@ -68,9 +67,8 @@ export const networkFaults = {
       return linksBetween(others.slice(0, middle), others.slice(middle));
     });
   },
-  flapping: (context) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
-    repeat(meanIntervalMs(context), () => {
+  flapping: ({ cluster, random, timeoutMs, intervalMs, repeat, after, undoAfter }) => {
+    repeat(intervalMs, () => {
       if (cluster.ids.length < 2) return;
       const [left, right] = sample(random, cluster.ids, 2);
       assert(left !== undefined && right !== undefined, "two nodes make a link");
@@ -81,9 +79,8 @@ export const networkFaults = {
       flap(random.integer(2, 8));
     });
   },
-  swizzle: (context) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
-    repeat(meanIntervalMs(context) * 2, () => {
+  swizzle: ({ cluster, random, timeoutMs, intervalMs, repeat, after, undoAfter }) => {
+    repeat(intervalMs * 2, () => {
       const victims = sample(random, cluster.ids, random.integer(1, cluster.ids.length));
       for (const victim of victims) {
         after(between(random, 0, 2 * timeoutMs), () => {
@@ -107,7 +104,7 @@ function repeatCut(
   choose: (context: FaultContext<NetworkedCluster>) => readonly Link[],
 ): void {
   const { cluster, random, timeoutMs, repeat, undoAfter } = context;
-  repeat(meanIntervalMs(context), () => {
+  repeat(context.intervalMs, () => {
     undoAfter(
       between(random, 0, (happens(random, 0.5) ? 1.5 : 5) * timeoutMs),
       cluster.network.cuts.add(choose(context)),

@@ -1,6 +1,6 @@
 /** Replays old traffic: frames of an earlier incarnation or term, at a machine that has lost the data they refer to. */
 import { between, happens, sample } from "../run/random_draws.ts";
-import { type Faults, meanIntervalMs, type FaultContext } from "./fault.ts";
+import type { Faults, FaultContext } from "./fault.ts";
 import type { Host } from "../world/host.ts";
 import { linksBetween } from "../world/links.ts";
 import { transferLeader } from "./leadership_faults.ts";
@@ -10,10 +10,10 @@ const replayTimeouts = 6;
 
 export const replayFaults = {
   echoes: (context) => {
-    const { cluster, random, timeoutMs, repeat, after } = context;
+    const { cluster, random, timeoutMs, intervalMs, repeat, after } = context;
     cluster.network.startSampling();
     let isBusy = false;
-    repeat(meanIntervalMs(context) / 2, () => {
+    repeat(intervalMs / 2, () => {
       const { leader } = cluster;
       if (isBusy) return;
       isBusy = true;

@@ -1,8 +1,7 @@
 /** Changes users and roles while clients write. A request authorized before a change must be authorized again. */
-import { ByteWriter } from "../../lib/byte_writer.ts";
 import { keyBytes, featureLevels, type RulesChange, writeLevel, writeRules } from "../../wire/mod.ts";
 import { happens } from "../run/random_draws.ts";
-import { type Faults, meanIntervalMs } from "./fault.ts";
+import type { Faults } from "./fault.ts";
 
 const secret = keyBytes("x");
 const initialChanges: readonly RulesChange[] = [
@@ -12,25 +11,20 @@ const initialChanges: readonly RulesChange[] = [
 ];
 
 export const ruleFaults = {
-  rules: (context) => {
-    const { cluster, random, repeat } = context;
-    repeat(meanIntervalMs(context), () => {
+  rules: ({ cluster, random, intervalMs, repeat }) => {
+    repeat(intervalMs, () => {
       const togglesAuth = happens(random, 0.3);
-      cluster.leader?.request(
-        (node, onResponse) => {
-          const { users, enabled, stamp } = node.rules(0);
-          const other: RulesChange = togglesAuth
-            ? enabled
-              ? { kind: "disable" }
-              : { kind: "enable", secret }
-            : { kind: "setPassword", name: "root", secret };
-          const writer = new ByteWriter();
-          writeLevel(writer, featureLevels.users);
-          writeRules(writer, users.size === 0 ? initialChanges : [other]);
-          node.write(0, { commands: writer.take(), count: 2, stamp }, onResponse);
-        },
-        () => undefined,
-      );
+      cluster.leader?.propose((writer, node) => {
+        const { users, enabled } = node.rules(0);
+        const other: RulesChange = togglesAuth
+          ? enabled
+            ? { kind: "disable" }
+            : { kind: "enable", secret }
+          : { kind: "setPassword", name: "root", secret };
+        writeLevel(writer, featureLevels.users);
+        writeRules(writer, users.size === 0 ? initialChanges : [other]);
+        return 2;
+      });
     });
   },
 } satisfies Faults;

@@ -1,10 +1,11 @@
 /** Starts the faults of a run. Each strikes independently, with its own random stream, until the faults end. */
+import type { ReplicaLimits } from "../../driver/mod.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { diskFaults } from "./disk_faults.ts";
 import { replayFaults } from "./replay_faults.ts";
-import type { Fault, Faults } from "./fault.ts";
+import type { Fault } from "./fault.ts";
 import { leaseFaults } from "./lease_faults.ts";
 import { ruleFaults } from "./rule_faults.ts";
 import { machineFaults } from "./machine_faults.ts";
@@ -27,31 +28,18 @@ export const coreFaults: Readonly<Record<CoreFaultName, Fault>> = {
   ...spaceFaults,
 };
 
-/** Starts all faults of the plan. Returns a function that ends them and undoes their temporary effects. */
-export function startFaults<World extends Cluster>(cluster: World, faults: Faults<World>): () => void {
-  const { seed, limits } = cluster.plan;
-  const chosen = [...cluster.plan.faults].map(([name, strength]) => {
-    const fault = faults[name];
-    assert(fault !== undefined, `this mode has no fault ${name}`);
-    return { name, strength, fault };
-  });
-  return runFaults(cluster, { seed, timeoutMs: limits.electionTimeoutMs, faults: chosen });
-}
-
-interface FaultPlan<World> {
-  readonly seed: number;
-  readonly timeoutMs: Millis;
-  readonly faults: readonly { readonly name: string; readonly strength: number; readonly fault: Fault<World> }[];
-}
-
-/** Starts faults in any simulated cluster. Returns a function that ends and undoes them. */
-export function runFaults<World extends Pick<Cluster, "timeline" | "trace">>(
+/** Starts the faults of a plan in any simulated cluster. Returns a function that ends them and undoes their effects. */
+export function startFaults<World extends Pick<Cluster, "timeline" | "trace">>(
   cluster: World,
-  plan: FaultPlan<World>,
+  plan: { readonly seed: number; readonly limits: ReplicaLimits; readonly faults: ReadonlyMap<string, number> },
+  faults: Readonly<Record<string, Fault<World> | undefined>>,
 ): () => void {
+  const timeoutMs = plan.limits.electionTimeoutMs;
   const undos = new Set<() => void>();
   let isOver = false;
-  for (const { name, strength, fault } of plan.faults) {
+  for (const [name, strength] of plan.faults) {
+    const fault = faults[name];
+    assert(fault !== undefined, `this mode has no fault ${name}`);
     const random = streamOf(plan.seed, `fault ${name}`);
     const note = (): void => cluster.trace.note(name.length, () => `fault: ${name}`);
     const after = (delayMs: Millis, action: () => void): void => {
@@ -72,16 +60,8 @@ export function runFaults<World extends Pick<Cluster, "timeline" | "trace">>(
         if (undos.delete(undo)) undo();
       });
     };
-    fault({
-      cluster,
-      name,
-      random,
-      strength,
-      timeoutMs: plan.timeoutMs,
-      repeat,
-      after,
-      undoAfter,
-    });
+    const intervalMs = timeoutMs * (6 - 5 * strength);
+    fault({ cluster, name, random, strength, timeoutMs, intervalMs, repeat, after, undoAfter });
   }
   return () => {
     isOver = true;

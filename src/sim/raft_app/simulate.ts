@@ -1,15 +1,15 @@
 /** Runs an application's state machine on a simulated cluster with faults, one seed after another. */
 import { ProaError } from "../../lib/errors.ts";
 import { checkOptionNames, type StateMachine } from "../../raft_app/mod.ts";
-import { type Fault, meanIntervalMs } from "../faults/fault.ts";
+import type { Fault } from "../faults/fault.ts";
 import { networkFaults } from "../faults/network_faults.ts";
-import { runFaults } from "../faults/start_faults.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
 import { withSeededGlobals } from "./ambient.ts";
 import { Checker } from "./checker.ts";
 import type { SimulateOptions, SimulationRandom, SimulationReport } from "./types.ts";
 import { ReplicaWorkload } from "./workload.ts";
 import { healthyNetwork, World } from "./world.ts";
+import { startFaults } from "../faults/start_faults.ts";
 
 /** How long a healed cluster may take to finish. Virtual milliseconds. */
 const healMs = 600_000;
@@ -95,10 +95,11 @@ function runPhases(
       checker.fail("replication", "the cluster did not recover after the faults ended");
   };
   for (const host of hosts) host.start();
-  const faults = Object.entries<Fault<World>>({ ...networkFaults, crashes, transfers, backups })
-    .filter(([name]) => happens(random, name in networkFaults ? 0.15 : 0.6))
-    .map(([name, fault]) => ({ name, fault, strength: between(random, 0.05, 1) }));
-  const endFaults = runFaults(world, { seed, timeoutMs: world.limits.electionTimeoutMs, faults });
+  const faults = { ...networkFaults, crashes, transfers, backups };
+  const strengths = Object.keys(faults)
+    .filter((name) => happens(random, name in networkFaults ? 0.15 : 0.6))
+    .map((name) => [name, between(random, 0.05, 1)] as const);
+  const endFaults = startFaults(world, { seed, limits: world.limits, faults: new Map(strengths) }, faults);
   const lastCommands = Math.floor(commands / 5);
   workload.add(commands - lastCommands);
   world.runUntil(() => workload.unsent === 0, Infinity);
@@ -112,9 +113,8 @@ function runPhases(
   workload.checkCounts();
 }
 
-const crashes: Fault<World> = (context) => {
-  const { cluster, random, timeoutMs, repeat, undoAfter } = context;
-  repeat(meanIntervalMs(context), () => {
+const crashes: Fault<World> = ({ cluster, random, timeoutMs, intervalMs, repeat, undoAfter }) => {
+  repeat(intervalMs, () => {
     const host = cluster.victim(random);
     host.crash();
     undoAfter(between(random, 0, 2 * timeoutMs), () => host.start());
@@ -122,10 +122,10 @@ const crashes: Fault<World> = (context) => {
 };
 
 const transfers: Fault<World> = (context) =>
-  context.repeat(meanIntervalMs(context), () => context.cluster.leader?.node?.transferLeader(null, () => undefined));
+  context.repeat(context.intervalMs, () => context.cluster.leader?.node?.transferLeader(null, () => undefined));
 
 const backups: Fault<World> = (context) =>
-  context.repeat(meanIntervalMs(context), () => context.cluster.victim(context.random).backUp());
+  context.repeat(context.intervalMs, () => context.cluster.victim(context.random).backUp());
 
 function randomOf(seed: number, name: string): SimulationRandom {
   const random = streamOf(seed, name);

@@ -5,97 +5,74 @@ import type { Millis } from "../../raft/mod.ts";
 import type { NodeLimits } from "../../store/groups/mod.ts";
 import type { DatagramLimits, DatagramPath } from "../../transport/mod.ts";
 
-/** The faults of the fast mode, by the names that `proa sim --faults` accepts. */
-export const faultNames = [
-  "loss",
-  "duplicates",
-  "delays",
-  "replays",
-  "stragglers",
-  "shuffles",
-  "corruption",
-  "partitions",
-  "one-way",
-  "rings",
-  "bridges",
-  "flapping",
-  "swizzle",
-  "crashes",
-  "sudden-crashes",
-  "stops",
-  "slow-disk",
-  "hung-disk",
-  "disk-errors",
-  "bit-rot",
-  "wipes",
-  "pauses",
-  "busy",
-  "drift",
-  "leaps",
-  "transfers",
-  "handovers",
-  "late-answers",
-  "echoes",
-  "revivals",
-  "kills",
-  "resets",
-  "timeouts",
-  "members",
-  "rules",
-  "spaces",
-] as const;
+/**
+ * The modes of each fault, by the name that `proa sim --faults` accepts. The faults that whole nodes lack concern only
+ * the core, or would break an assumption of locks.
+ */
+const faultModes = {
+  loss: "both",
+  duplicates: "fast",
+  delays: "both",
+  replays: "fast",
+  stragglers: "fast",
+  shuffles: "fast",
+  corruption: "fast",
+  partitions: "both",
+  "one-way": "both",
+  rings: "fast",
+  bridges: "both",
+  flapping: "both",
+  swizzle: "fast",
+  crashes: "both",
+  "sudden-crashes": "fast",
+  kills: "both",
+  stops: "both",
+  resets: "both",
+  "slow-disk": "both",
+  "hung-disk": "both",
+  "disk-errors": "fast",
+  "bit-rot": "fast",
+  wipes: "fast",
+  pauses: "both",
+  busy: "both",
+  drift: "both",
+  leaps: "fast",
+  transfers: "both",
+  handovers: "both",
+  "late-answers": "fast",
+  echoes: "fast",
+  revivals: "fast",
+  timeouts: "fast",
+  members: "both",
+  rules: "both",
+  spaces: "both",
+  silence: "whole",
+  ports: "whole",
+  moves: "whole",
+  "slow-links": "whole",
+  "slow-replays": "whole",
+  "wall-clocks": "whole",
+  "backup-target": "whole",
+  alarms: "whole",
+  levels: "whole",
+  blackouts: "whole",
+  lags: "whole",
+  "client-pauses": "whole",
+  restores: "whole",
+} as const;
 
-/** The faults that only whole nodes can have. */
-export const serviceFaultNames = [
-  "silence",
-  "ports",
-  "moves",
-  "slow-links",
-  "slow-replays",
-  "wall-clocks",
-  "backup-target",
-  "alarms",
-  "levels",
-  "blackouts",
-  "lags",
-  "client-pauses",
-  "restores",
-] as const;
+export type FaultName = keyof typeof faultModes;
+export type CoreFaultName = {
+  [Name in FaultName]: (typeof faultModes)[Name] extends "whole" ? never : Name;
+}[FaultName];
 
-/** The faults of whole nodes. The others concern only the core, or would break an assumption of locks. */
-export const wholeFaultNames = [
-  ...([
-    "loss",
-    "delays",
-    "partitions",
-    "one-way",
-    "bridges",
-    "flapping",
-    "crashes",
-    "kills",
-    "stops",
-    "resets",
-  ] as const),
-  ...([
-    "slow-disk",
-    "hung-disk",
-    "pauses",
-    "busy",
-    "drift",
-    "transfers",
-    "handovers",
-    "members",
-    "rules",
-    "spaces",
-  ] as const),
-  ...serviceFaultNames,
-] satisfies readonly FaultName[];
+const allFaultNames = Object.keys(faultModes) as readonly FaultName[];
+/** The faults of the fast mode. */
+export const faultNames = allFaultNames.filter((name) => faultModes[name] !== "whole");
+export const wholeFaultNames = allFaultNames.filter((name) => faultModes[name] !== "fast");
 
 /** The maximum relative deviation of a clock's rate under the "drift" fault. */
 export const driftMax = 0.1;
-
-export type CoreFaultName = (typeof faultNames)[number];
-export type FaultName = CoreFaultName | (typeof serviceFaultNames)[number];
 
 /** The parts of a plan that the caller sets. The seed determines the rest. */
 export interface PlanOverrides {

@@ -95,7 +95,7 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
     startClients(cluster, watched, () => isOver || isRemoved(), clientsPerSpace);
   };
   startHistoryReaders(cluster, () => isOver);
-  const endFaults = startFaults(cluster, coreFaults);
+  const endFaults = startFaults(cluster, plan, coreFaults);
   runUntil(cluster, () => false, plan.faultsMs);
   isOver = true;
   endFaults();

@@ -12,13 +12,7 @@ import { type DatagramPlan, driftMax, type FaultName, faultNames, type Plan, typ
 export function drawPlan(seed: number, overrides: PlanOverrides, names: readonly FaultName[] = faultNames): Plan {
   const random = streamOf(seed, "plan");
   const isLate = happens(streamOf(seed, "late"), lateShare);
-  const drawnLimits = drawLimits(random, {
-    snapshots: streamOf(seed, "snapshots"),
-    batching: streamOf(seed, "company"),
-    notifications: streamOf(seed, "news"),
-    rounds: streamOf(seed, "rounds"),
-    slices: streamOf(seed, "slices"),
-  });
+  const drawnLimits = drawLimits(seed, random);
   const limits = isLate ? { ...drawnLimits, ...drawLateLimits(streamOf(seed, "late limits")) } : drawnLimits;
   const { electionTimeoutMs } = limits;
   const drawn = {
@@ -144,35 +138,21 @@ function drawDatagrams(seed: number, electionTimeoutMs: number): DatagramPlan | 
 }
 
 /** Limits small enough that each of them is reached. */
-function drawLimits(
-  random: Random,
-  {
-    snapshots,
-    batching,
-    notifications,
-    rounds,
-    slices,
-  }: {
-    readonly snapshots: Random;
-    readonly batching: Random;
-    readonly notifications: Random;
-    readonly rounds: Random;
-    readonly slices: Random;
-  },
-): NodeLimits {
+function drawLimits(seed: number, random: Random): NodeLimits {
+  const rounds = streamOf(seed, "rounds");
+  const slices = streamOf(seed, "slices");
   const electionTimeoutMs = random.integer(80, 250);
   const chance = pick(random, [0, 0.3, 0.6, 1]);
   const small = (min: number, max: number, fallback: number): number =>
     happens(random, chance) ? random.integer(min, max) : fallback;
   const payloadBytesMax = small(16, 300, defaultLimits.payloadBytesMax);
   return {
+    ...defaultLimits,
     electionTimeoutMs,
     leaderlessTimeoutMs: electionTimeoutMs,
     heartbeatMs: electionTimeoutMs / between(random, 3, 8),
     quiesceAfterMs: electionTimeoutMs,
-    silenceTimeoutsMax: defaultLimits.silenceTimeoutsMax,
-    campaignTimeoutsMax: defaultLimits.campaignTimeoutsMax,
-    commitNotificationMs: pick(notifications, [0, 0, 2, 5, 20]),
+    commitNotificationMs: pick(streamOf(seed, "news"), [0, 0, 2, 5, 20]),
     readRoundMs: pick(rounds, [0, 2, 5, 20]),
     readsDelayedMin: pick(rounds, [1, 2, 8]),
     readDelayMs: pick(rounds, [0, 2, 10]),
@@ -181,24 +161,22 @@ function drawLimits(
     leaseIdleMs: electionTimeoutMs * pick(rounds, [0.2, 2, 100]),
     leaseMarginMs: 1,
     payloadBytesMax,
-    ...drawBatching(batching),
+    ...drawBatching(streamOf(seed, "company")),
     appendBytesMax: small(1, 500, defaultLimits.appendBytesMax),
     inflightMessagesMax: small(1, 4, defaultLimits.inflightMessagesMax),
     inflightBytesMax: small(1, 500, defaultLimits.inflightBytesMax),
     uncommittedBytesMax: payloadBytesMax + small(0, 500, defaultLimits.uncommittedBytesMax),
     tailBytesMax: small(0, 500, defaultLimits.tailBytesMax),
     waitingBytesMax: small(500, 2000, defaultLimits.waitingBytesMax),
-    waitGoalMs: defaultLimits.waitGoalMs,
     waitingWritesMax: small(1, 50, defaultLimits.waitingWritesMax),
     waitingReadBytesMax: small(100, 2000, defaultLimits.waitingReadBytesMax),
     waitingReadsMax: small(1, 8, defaultLimits.waitingReadsMax),
     applyBytesMax: small(1, 300, defaultLimits.applyBytesMax),
-    largeSnapshotBytes: defaultLimits.largeSnapshotBytes,
     pageHoldMs: pick(slices, [0, 0, electionTimeoutMs]),
     firstPageHoldMs: pick(slices, [0, 0, electionTimeoutMs]),
     applyKeysMax: pick(slices, [1, 1, 2, 3, defaultLimits.applyKeysMax]),
     responseBytesMax: small(1, 500, defaultLimits.responseBytesMax),
-    ...drawSnapshots(snapshots),
+    ...drawSnapshots(streamOf(seed, "snapshots")),
   };
 }
 
@@ -214,7 +192,7 @@ function drawBatching(random: Random): Pick<NodeLimits, "uncommittedProposalsMax
 }
 
 /** Snapshots so frequent, and in such small chunks, that every kind of event occurs during one. */
-function drawSnapshots(random: Random): SnapshotLimits {
+function drawSnapshots(random: Random): Partial<NodeLimits> {
   const snapshotEntries = pick(random, [2, 5, 10, 30, 100, defaultLimits.snapshotEntries]);
   return {
     snapshotEntries,
@@ -227,14 +205,3 @@ function drawSnapshots(random: Random): SnapshotLimits {
     inflightChunksMax: random.integer(1, 8),
   };
 }
-
-type SnapshotLimits = Pick<
-  NodeLimits,
-  | "snapshotEntries"
-  | "snapshotSizeBytes"
-  | "trailingEntries"
-  | "trailingBytes"
-  | "snapshotSliceBytes"
-  | "chunkBytesMax"
-  | "inflightChunksMax"
->;

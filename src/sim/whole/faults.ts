@@ -1,6 +1,6 @@
 /** The faults of whole nodes: those of the core that apply, and those that only the service and clients notice. */
 import type { Host } from "../world/host.ts";
-import { type FaultContext, type Faults, meanIntervalMs } from "../faults/fault.ts";
+import type { FaultContext, Faults } from "../faults/fault.ts";
 import type { WholeCluster } from "./world/whole_cluster.ts";
 import { coreFaults } from "../faults/start_faults.ts";
 import { reportDown } from "../faults/lease_faults.ts";
@@ -17,9 +17,9 @@ export function wholeFaults(
 ): Faults<WholeCluster> {
   return {
     ...coreFaults,
-    rules: (context) => operate("rules", meanIntervalMs(context) / 3),
-    spaces: (context) => operate("spaces", 2 * meanIntervalMs(context)),
-    members: (context) => operate("members", meanIntervalMs(context) / 3),
+    rules: (context) => operate("rules", context.intervalMs / 3),
+    spaces: (context) => operate("spaces", 2 * context.intervalMs),
+    members: (context) => operate("members", context.intervalMs / 3),
     // Leases allow for a tenth between two clocks, not between each clock and the true time.
     drift: (context) => coreFaults.drift({ ...context, strength: 0.45 * context.strength }),
     kills: (context) =>
@@ -112,9 +112,8 @@ export function wholeFaults(
       };
       lasting(context, lag, () => pick(random, cluster.hosts));
     },
-    "client-pauses": (context) => {
-      const { cluster, random, repeat, undoAfter } = context;
-      repeat(meanIntervalMs(context) / 2, () => {
+    "client-pauses": ({ cluster, random, intervalMs, repeat, undoAfter }) => {
+      repeat(intervalMs / 2, () => {
         for (const client of cluster.clients.filter(() => happens(random, 0.3)))
           undoAfter(between(random, 0, pick(random, [300, 3000])), client.pause());
       });
@@ -154,7 +153,7 @@ function strike(
     context.after(between(random, 1, 6) * cluster.plan.delayMs, () => cluster.hosts.includes(host) && inject());
   };
   context.after(between(random, 0, cluster.plan.faultsMs / 2), once);
-  context.repeat(1.5 * meanIntervalMs(context), once);
+  context.repeat(1.5 * context.intervalMs, once);
 }
 
 /** `begin` returns the function that ends the fault. */

@@ -68,10 +68,7 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await workload.operator.setUp();
   workload.startKeyClients();
   workload.startOtherClients();
-  const endFaults = startFaults(
-    cluster,
-    wholeFaults((fault, meanMs) => workload.operate(fault, meanMs)),
-  );
+  const endFaults = startFaults(cluster, plan, wholeFaults(workload.operate.bind(workload)));
   await cluster.sleep(plan.faultsMs);
 
   endFaults();

@@ -14,6 +14,7 @@ import { SimDisk } from "./disk.ts";
 import { Incarnation, type SimEnvironment } from "./incarnation.ts";
 import { check } from "../run/violation.ts";
 import { SimClock } from "./clock.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
 
 /** The dependencies of a machine. */
 export interface HostEnvironment extends SimEnvironment {
@@ -232,10 +233,14 @@ export class Host {
   }
 
   /**
-   * Passes a request to the node. Call `answered` when the node responds. `onLost` is called instead if the node goes
+   * Passes a request to the node. Call `onResponse` when the node responds. `onLost` is called instead if the node goes
    * down first. Returns false, and sends nothing, if the machine is down.
    */
-  request(send: (node: Node, onResponse: () => void) => void, onLost: () => void, group: GroupId = 0): boolean {
+  request(
+    send: (node: Node, onResponse: () => void) => void,
+    onLost = (): void => undefined,
+    group: GroupId = 0,
+  ): boolean {
     if (this.incarnation === null) return false;
     const connection = { group, onLost };
     this.connections.add(connection);
@@ -245,6 +250,16 @@ export class Host {
       );
     });
     return true;
+  }
+
+  /** Proposes commands in `default`, and ignores the outcome. `write` encodes them and returns their number. */
+  propose(write: (writer: ByteWriter, node: Node) => number): void {
+    this.request((node, onResponse) => {
+      const writer = new ByteWriter();
+      const count = write(writer, node);
+      if (count === 0) onResponse();
+      else node.write(0, { commands: writer.take(), count, stamp: node.rules(0).stamp }, onResponse);
+    });
   }
 
   input(callback: () => void): void {
