@@ -26,7 +26,7 @@ function withToken(use) {
       );
     const pass = async (minutes) => {
       await world.sleep(1500);
-      for (const host of world.hosts) world.stateOf(host).wallOffsetMs += minutes * 60_000;
+      for (const host of world.hosts) host.wallOffsetMs += minutes * 60_000;
     };
     const workOn = async (host) => {
       for (let round = 0; round < 3; round++) {

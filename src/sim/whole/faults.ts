@@ -191,8 +191,7 @@ export function slowDown({ network }: WholeCluster, id: number): () => void {
 }
 
 export function shiftWallClock(cluster: WholeCluster, host: Host, offsetMs: number): () => void {
-  const state = cluster.stateOf(host);
-  state.wallOffsetMs = Math.round(offsetMs);
-  cluster.trace.note(host.id, () => `the wall clock of n${host.id} is off by ${state.wallOffsetMs} ms`);
-  return () => (state.wallOffsetMs = 0);
+  host.wallOffsetMs = Math.round(offsetMs);
+  cluster.trace.note(host.id, () => `the wall clock of n${host.id} is off by ${host.wallOffsetMs} ms`);
+  return () => (host.wallOffsetMs = 0);
 }

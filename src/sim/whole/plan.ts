@@ -1,6 +1,6 @@
 /** Draws the plan of a seed for whole nodes. Times are near the defaults, because the service has timeouts of its own. */
 import { type FaultName, type Plan, type PlanOverrides, wholeFaultNames } from "../run/plan.ts";
-import { streamOf, pick, happens, between } from "../run/random_draws.ts";
+import { streamOf, pick, happens, between, sample } from "../run/random_draws.ts";
 import { defaultLimits } from "../../store/groups/mod.ts";
 import { drawPlan } from "../run/swarm.ts";
 
@@ -52,4 +52,46 @@ export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
       inflightChunksMax: 4,
     },
   };
+}
+
+/** What the clients of one run have in common. */
+export class Mix {
+  /** Whether some keys and values are not UTF-8. */
+  readonly isBinary: boolean;
+  readonly keys: readonly string[];
+  /** Whether the clients race with few kinds of calls, in dense bursts. */
+  readonly isContended: boolean;
+  readonly leaseShare: number;
+  /** The leases that generated calls have granted, as space and id. The leases of locks are left alone. */
+  readonly leases: { readonly space: string; readonly id: number }[] = [];
+  /** Makes values and names unique. */
+  count = 0;
+
+  constructor({ seed, faults }: Plan) {
+    const random = streamOf(seed, "mix of calls");
+    this.isContended = happens(random, 0.15);
+    this.isBinary = happens(random, 0.3);
+    const keys = [
+      "k",
+      "k/",
+      "k/a",
+      "k/a\0",
+      "k/a/b",
+      "k/b +%2F",
+      "k/c",
+      "k/\xc3\xa9",
+      "k0",
+      ...(this.isBinary ? ["k/\xff"] : []),
+    ];
+    // With users, a lease should often have a key outside the prefix.
+    const outside = faults.has("rules") && happens(random, 0.3) ? ["k0"] : [];
+    this.keys = [
+      ...new Set([
+        "k/ab",
+        ...outside,
+        ...sample(random, keys, pick(random, this.isContended ? [0, 0, 2] : [1, 2, 3, 5, 9])),
+      ]),
+    ];
+    this.leaseShare = pick(random, [0.1, 0.3, 0.7]);
+  }
 }

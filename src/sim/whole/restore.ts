@@ -6,17 +6,17 @@ import { Store } from "../../store/mod.ts";
 import { happens, pick, streamOf } from "../run/random_draws.ts";
 import { check } from "../run/violation.ts";
 import { serverOf } from "../world/incarnation.ts";
-import { type Mix, keyPrefix } from "./calls/draws.ts";
-import { Availability, recoveryMs } from "./checks/availability.ts";
-import { SimCaller, plainCall } from "./clients/caller.ts";
+import { keyPrefix } from "./calls/draws.ts";
+import { Availability } from "./checks/availability.ts";
+import { recoveryMs, type WholeCluster } from "./world/whole_cluster.ts";
+import { plainCall, makeCall } from "./clients/caller.ts";
 import { Follower, prefixView } from "./clients/follower.ts";
 import { Session, errorOfCall } from "./clients/session.ts";
 import { Workload, asRoot } from "./clients/workload.ts";
-import type { WholeCluster } from "./world/whole_cluster.ts";
-import { downloadBackup } from "../../client/backup_download.ts";
 import { fileOfBytes, BackupFile } from "../../storage/mod.ts";
+import { fetchBackup } from "./calls/admin_calls.ts";
 
-export async function checkRestore(cluster: WholeCluster, mix: Mix): Promise<void> {
+export async function checkRestore(cluster: WholeCluster): Promise<void> {
   // The id of a restored single node is random, so its run could not be repeated.
   if (cluster.hosts.length < 2) return;
   // A client moves to another cluster only if that has the majority of its endpoints.
@@ -30,36 +30,35 @@ export async function checkRestore(cluster: WholeCluster, mix: Mix): Promise<voi
   const { library } = survivor;
   const takeLock = () => library.lock("survivor", { ttlMs: 4500, timeoutMs: recoveryMs });
   const savedLock = happens(random, 0.5) ? await takeLock() : null;
-  const chunks: Uint8Array[] = [];
-  const operator = new Session(cluster, "restorer", asRoot);
-  const missing = await downloadBackup(
-    () => operator.httpClient(),
-    (chunk) => chunks.push(chunk.slice()),
-  ).catch(errorOfCall);
-  if (missing instanceof ProaError || missing.length > 0) return;
+  const backup = await fetchBackup(new Session(cluster, "restorer", asRoot)).catch(errorOfCall);
+  if (backup instanceof ProaError || backup.missing.length > 0) return;
 
   // The restore loses these changes.
   const lock = savedLock ?? (await takeLock());
-  await new SimCaller(survivor, mix).call(plainCall("library", "put"));
-  const follower = mix.isBinary ? null : new Follower(survivor, prefixView(survivor));
+  await makeCall(survivor, plainCall("library", "put"));
+  const follower = cluster.mix.isBinary ? null : new Follower(survivor, prefixView(survivor));
   if (follower !== null) cluster.spawn(follower.run());
   const watch = library.watch({ prefix: keyPrefix }, { initial: true });
   await watch.next();
   const watchErrors: ProaError[] = [];
   cluster.spawn(Array.fromAsync(watch).catch((error: unknown) => watchErrors.push(errorOfCall(error))));
 
-  await replaceCluster(cluster, Buffer.concat(chunks));
-  const workload = new Workload(cluster, mix);
+  await replaceCluster(cluster, backup.bytes);
+  const workload = new Workload(cluster);
   workload.startKeyClients();
-  await new Availability(cluster, mix).checkRecovery();
-  const hasNoticed = await cluster.until(() => lock.lost.aborted && watchErrors[0]?.code === "COMPACTED", recoveryMs);
-  check(hasNoticed, "U15", () => `a lock or a watch has outlived its cluster: ${watchErrors[0]?.message} (U15)`);
+  await new Availability(cluster).checkRecovery();
+  const hasNoticed = () => lock.lost.aborted && watchErrors[0]?.code === "COMPACTED";
+  await cluster.eventually(
+    hasNoticed,
+    "U15",
+    () => `a lock or a watch has outlived its cluster: ${watchErrors[0]?.message} (U15)`,
+  );
   await workload.stop();
   await lock.release().catch(errorOfCall);
   const { token } = await takeLock();
   check(token > lock.token, "U15", () => `the restored cluster gave the token ${token} after ${lock.token} (U15)`);
-  check(
-    await cluster.until(() => follower?.isCurrent ?? true, recoveryMs),
+  await cluster.eventually(
+    () => follower?.isCurrent ?? true,
     "U15",
     () => "follow kept the old keys (U15)",
   );

@@ -3,8 +3,8 @@ import { type PlanOverrides, describePlan } from "../run/plan.ts";
 import { type RunResult, resultOf } from "../run/simulation.ts";
 import { drawWholePlan } from "./plan.ts";
 import { WholeCluster } from "./world/whole_cluster.ts";
-import { check, failureOf } from "../run/violation.ts";
-import { recoveryMs, Availability } from "./checks/availability.ts";
+import { failureOf } from "../run/violation.ts";
+import { Availability } from "./checks/availability.ts";
 import { startFaults } from "../faults/start_faults.ts";
 import { wholeFaults } from "./faults.ts";
 import { healthyConditions } from "../world/network.ts";
@@ -13,7 +13,6 @@ import { Workload } from "./clients/workload.ts";
 import { simulation } from "../../lib/simulation.ts";
 import { parseBackupName } from "../../service/backup/listing.ts";
 import { pick, streamOf } from "../run/random_draws.ts";
-import { Mix } from "./calls/draws.ts";
 import { checkBackup, floorsBefore } from "./checks/backups.ts";
 import { LeaseTimes, leasePollMs } from "./checks/lease_times.ts";
 import { Coverage, etcdMethodName } from "./coverage.ts";
@@ -53,15 +52,14 @@ export async function runWholeSeed(
 
 async function runCluster(cluster: WholeCluster): Promise<void> {
   const { plan } = cluster;
-  const mix = new Mix(plan);
-  const workload = new Workload(cluster, mix);
+  const workload = new Workload(cluster);
   cluster.etcdOptions = { watchProgressMs: 300 };
   startChecks(cluster);
   cluster.start();
-  await cluster.until(() => cluster.hosts.every(({ node }) => node?.view(0).ready === true), recoveryMs);
+  await cluster.until(() => cluster.hosts.every(({ node }) => node?.view(0).ready === true));
   const hasLevel = ({ node }: Host): boolean => plan.faults.has("levels") || node?.view(0).level === supportedLevel;
-  check(
-    await cluster.until(() => cluster.hosts.every(hasLevel), recoveryMs),
+  await cluster.eventually(
+    () => cluster.hosts.every(hasLevel),
     "U8",
     () => "a new cluster has not reached its feature level (U8)",
   );
@@ -76,7 +74,7 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   cluster.network.conditions = healthyConditions(plan.delayMs);
   cluster.trace.note(0, () => "the faults end");
   await workload.stopOperating();
-  const availability = new Availability(cluster, mix);
+  const availability = new Availability(cluster);
   await availability.checkRecovery();
   await availability.checkCatchUp();
   await availability.checkLastingFault();
@@ -85,7 +83,7 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await availability.checkCatchUp();
   await workload.checkResults();
   await workload.checkScheduledBackups();
-  if (plan.faults.has("restores")) await checkRestore(cluster, mix);
+  if (plan.faults.has("restores")) await checkRestore(cluster);
 }
 
 /** The checks that no client makes. */

@@ -10,7 +10,7 @@ import type { ReferenceStore } from "../../model/reference_store.ts";
 import { check } from "../../run/violation.ts";
 import { anyUser, rootOnly } from "../checks/access.ts";
 import { checkBackup, floorsBefore } from "../checks/backups.ts";
-import type { Call } from "../checks/calls.ts";
+import { type Call, mapResponse } from "../checks/calls.ts";
 import { matches, oneOf } from "../../checks/matches.ts";
 import type { CallDraw, Draws } from "./draws.ts";
 import { drawMessage, etcdCall, etcdFailure, etcdRangeOf, etcdStreamCall } from "./etcd.ts";
@@ -19,6 +19,7 @@ import { type RouteArguments, routeCall } from "./http.ts";
 import { accesses, drawPolicyChange, policyCall, roleNames, selectedBy, success, userNames } from "./policy_calls.ts";
 import { downloadBackup } from "../../../client/backup_download.ts";
 import { unsimulatedReason } from "../coverage.ts";
+import type { Session } from "../clients/session.ts";
 import * as responses from "../../../api/responses.ts";
 
 /** A space that comes and goes, and has no keys. */
@@ -65,24 +66,17 @@ export const adminRouteCalls = {
       floors: floorsBefore(ledger, startedAt),
     };
     if (draw.chance(0.3)) {
-      const chunks: Uint8Array[] = [];
-      const save = () =>
-        downloadBackup(
-          () => session.httpClient(),
-          (chunk) => chunks.push(chunk.slice()),
-        );
-      const send = () => save().then((missing) => checkBackup(ledger, Buffer.concat(chunks), { ...claim, missing }));
+      const send = () =>
+        fetchBackup(session).then(({ bytes, missing }) => checkBackup(ledger, bytes, { ...claim, missing }));
       return { name: "downloadBackup", needs: rootOnly, send };
     }
     const isSingle = draw.chance(0.1);
     const call = plainRoute(draw, "GET /v1/snapshot", {
       query: isSingle ? { consistency: "linearizable", encryption: "none" } : {},
     });
-    const send = async (): Promise<void> => {
-      const { bytes } = (await call.send()) as { readonly bytes: Uint8Array };
-      checkBackup(ledger, bytes, { ...claim, ...(isSingle && { space: session.space }), missing: null });
-    };
-    return { ...call, send };
+    return mapResponse(call, ({ bytes }: { readonly bytes: Uint8Array }) =>
+      checkBackup(ledger, bytes, { ...claim, ...(isSingle && { space: session.space }), missing: null }),
+    );
   },
   "POST /v1/compact"(draw) {
     const revision = draw.chance(draw.mix.isContended ? 1 : 0.4)
@@ -189,19 +183,26 @@ const etcdAdminCalls: Readonly<Record<string, CallDraw>> = {
   "Maintenance/Snapshot"(draw) {
     const { space, cluster } = draw.session;
     const call = etcdStreamCall(draw, "Maintenance/Snapshot", [{}]);
-    const send = async (): Promise<void> => {
-      const file = Buffer.concat(
-        ((await call.send()) as readonly { readonly blob: Uint8Array }[]).map(({ blob }) => blob),
-      );
-      checkBackup(cluster.ledger, file, {
+    const checkChunks = (chunks: readonly { readonly blob: Uint8Array }[]): void => {
+      checkBackup(cluster.ledger, Buffer.concat(chunks.map(({ blob }) => blob)), {
         space: space === defaultSpace ? null : space,
         floors: new Map([...floorsBefore(cluster.ledger, draw.startedAt)].filter(([name]) => cluster.isCalm(name))),
         missing: null,
       });
     };
-    return { ...call, send, needs: rootOnly, isStale: true };
+    return { ...mapResponse(call, checkChunks), needs: rootOnly, isStale: true };
   },
 };
+
+/** Downloads a backup of all spaces, as `proa backup` does. */
+export async function fetchBackup(session: Session): Promise<{ bytes: Uint8Array; missing: readonly string[] }> {
+  const chunks: Uint8Array[] = [];
+  const missing = await downloadBackup(
+    () => session.httpClient(),
+    (chunk) => chunks.push(chunk.slice()),
+  );
+  return { bytes: Buffer.concat(chunks), missing };
+}
 
 /** Other clients make these calls, or `policyCall` does. */
 const madeElsewhere = /^(Watch|Lock|Election)\/|^Auth\/|^GET \/(rpc|readyz)/;
@@ -236,8 +237,7 @@ function plainRoute(draw: Draws, route: RouteName, input?: RouteArguments): Call
   );
   const call = routeCall(draw, route, input ?? { name: draw.session.space, query });
   const schema = typeof response === "string" ? schemas.get(response) : undefined;
-  const send = async (): Promise<unknown> => {
-    const body = await call.send();
+  const checkSchema = (body: unknown): unknown => {
     const error = schema?.safeParse(body).error;
     check(
       error === undefined,
@@ -247,8 +247,7 @@ function plainRoute(draw: Draws, route: RouteName, input?: RouteArguments): Call
     return body;
   };
   return {
-    ...call,
-    send,
+    ...mapResponse(call, checkSchema),
     isStale: needs !== "root",
     needs: needs === "nothing" ? null : needs === "root" ? rootOnly : anyUser,
   };

@@ -2,8 +2,7 @@
 import type { Random } from "../../../lib/random.ts";
 import { compareRelations, compareTargets, storedLeaseId } from "../../../wire/mod.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
-import type { Plan } from "../../run/plan.ts";
-import { happens, pick, sample, streamOf } from "../../run/random_draws.ts";
+import { happens, pick } from "../../run/random_draws.ts";
 import { type KeySpan, type Operation, type SimpleCommand, conflicts, openEnd } from "../../workload/operations.ts";
 import type { Condition, Transaction } from "../../workload/commands.ts";
 import { type NamedValue, namedValue } from "../../workload/versions.ts";
@@ -13,6 +12,7 @@ import { firstKey } from "../checks/effects.ts";
 import type { Session } from "../clients/session.ts";
 import { wallEpochMs } from "../world/platform.ts";
 import type { Consistency } from "../../../client/operation.ts";
+import type { Mix } from "../plan.ts";
 
 /** The role `team` may read and write these keys. */
 export const keyPrefix = "k/";
@@ -24,50 +24,9 @@ export type Put = SimpleCommand & { readonly kind: "put" };
 export type Range = KeySpan & { readonly isPrefix: boolean };
 export type CallDraw = (draw: Draws) => Call | readonly Call[];
 
-/** What the clients of one run have in common. */
-export class Mix {
-  /** Whether some keys and values are not UTF-8. */
-  readonly isBinary: boolean;
-  readonly keys: readonly string[];
-  /** Whether the clients race with few kinds of calls, in dense bursts. */
-  readonly isContended: boolean;
-  readonly leaseShare: number;
-  /** The leases that generated calls have granted, as space and id. The leases of locks are left alone. */
-  readonly leases: { readonly space: string; readonly id: number }[] = [];
-  /** Makes values and names unique. */
-  count = 0;
-
-  constructor({ seed, faults }: Plan) {
-    const random = streamOf(seed, "mix of calls");
-    this.isContended = happens(random, 0.15);
-    this.isBinary = happens(random, 0.3);
-    const keys = [
-      "k",
-      "k/",
-      "k/a",
-      "k/a\0",
-      "k/a/b",
-      "k/b +%2F",
-      "k/c",
-      "k/\xc3\xa9",
-      "k0",
-      ...(this.isBinary ? ["k/\xff"] : []),
-    ];
-    // With users, a lease should often have a key outside the prefix.
-    const outside = faults.has("rules") && happens(random, 0.3) ? ["k0"] : [];
-    this.keys = [
-      ...new Set([
-        "k/ab",
-        ...outside,
-        ...sample(random, keys, pick(random, this.isContended ? [0, 0, 2] : [1, 2, 3, 5, 9])),
-      ]),
-    ];
-    this.leaseShare = pick(random, [0.1, 0.3, 0.7]);
-  }
-}
-
 export class Draws {
   readonly random: Random;
+  readonly mix: Mix;
   /** The state of the session's space when the call is made. */
   readonly store: ReferenceStore;
   readonly startedAt: number;
@@ -77,11 +36,11 @@ export class Draws {
 
   constructor(
     readonly session: Session,
-    readonly mix: Mix,
     /** The node for a client that does not choose a node itself. */
-    readonly host: Host,
+    readonly host: Host = session.cluster.pickNode(session.random),
   ) {
     this.random = session.random;
+    this.mix = session.cluster.mix;
     const { reference } = session.cluster.ledger.of(session.space);
     this.store = reference.store;
     this.revisionMin = reference.stateAt(0).revision;
@@ -178,9 +137,11 @@ export class Draws {
     return this.of([0, 0, 0, chosenLeaseIds[0], chosenLeaseIds[1]]);
   }
 
-  onGranted(id: number): void {
-    this.mix.leases.push({ space: this.session.space, id });
-  }
+  /** Notes a lease for later calls, and returns the response. */
+  readonly onGranted = (response: { readonly id: number }): unknown => {
+    this.mix.leases.push({ space: this.session.space, id: response.id });
+    return response;
+  };
 
   put(): Put {
     const key = this.key();

@@ -15,7 +15,7 @@ import { type Operation, conflicts, spanOf } from "../../workload/operations.ts"
 import type { Condition } from "../../workload/commands.ts";
 import { type FoundKey, compareValues, namedValue, valueBytes } from "../../workload/versions.ts";
 import { type Requirement, anyUser, mayRun } from "../checks/access.ts";
-import type { Call } from "../checks/calls.ts";
+import { type Call, mapResponse } from "../checks/calls.ts";
 import { oneOf } from "../../checks/matches.ts";
 import { type CallDraw, type Draws, chosenLeaseIds } from "./draws.ts";
 import {
@@ -49,13 +49,9 @@ export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
   "KV/RangeStream"(draw) {
     const filters = { min_mod_revision: 0, max_mod_revision: 0, min_create_revision: 0, max_create_revision: 0 };
     const request = { ...drawRange(draw), ...filters, sort_order: 0, sort_target: 0 };
-    const call = etcdStreamCall(draw, "KV/RangeStream", [request]);
-    const send = async (): Promise<unknown> => {
-      const parts = (await call.send()) as readonly { readonly range_response: RangeResponse }[];
-      return { ...parts.at(-1)?.range_response, kvs: parts.flatMap((part) => part.range_response.kvs) };
-    };
+    const call = mapResponse(etcdStreamCall(draw, "KV/RangeStream", [request]), joinParts);
     // A stream cannot begin again if its revision is compacted.
-    return { ...call, send, ...expectRange(request), tolerates: ["PRECONDITION_FAILED"] };
+    return { ...call, ...expectRange(request), tolerates: ["PRECONDITION_FAILED"] };
   },
   "KV/Put"(draw) {
     const request = drawPut(draw);
@@ -82,7 +78,7 @@ export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
     const request = { ID: draw.chance(0.5) ? 0 : draw.of(chosenLeaseIds), TTL: draw.of([1, 2, 3, 60]) };
     const TTL = Math.max(2, request.TTL);
     return {
-      ...etcdCall(draw, "Lease/LeaseGrant", request, ({ ID }) => draw.onGranted(storedLeaseId(ID as Id).id)),
+      ...etcdCall(draw, "Lease/LeaseGrant", request, ({ ID }) => draw.onGranted(storedLeaseId(ID as Id))),
       needs: anyUser,
       expect(store, next) {
         const granted = [...next.leases.values()].find(({ id }) => !store.leases.has(id));
@@ -118,6 +114,10 @@ export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
     expect: ({ leases }) => ({ leases: Array.from(leases.keys(), (id) => ({ ID: etcdLeaseIdOf(id) })) }),
   }),
 };
+
+function joinParts(parts: readonly { readonly range_response: RangeResponse }[]): object {
+  return { ...parts.at(-1)?.range_response, kvs: parts.flatMap((part) => part.range_response.kvs) };
+}
 
 export function revokeLease(draw: Draws, id: number): Call {
   const command = { kind: "lease", request: { kind: "revoke", id } } as const;

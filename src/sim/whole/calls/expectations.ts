@@ -6,7 +6,7 @@ import type { Command } from "../../workload/commands.ts";
 import { type KeySpan, spanOf } from "../../workload/operations.ts";
 import type { CommandResponse } from "../../workload/responses.ts";
 import type { FoundKey } from "../../workload/versions.ts";
-import { mayRun } from "../checks/access.ts";
+import { mayRun, anyUser } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import type { Draws } from "./draws.ts";
 
@@ -86,5 +86,21 @@ export function expectLease(
   return {
     needs: (user, store) => keysIn(store).page.every((key) => user.may("read", { key })),
     expect: (store) => formOf(store.leases.get(id), keysIn(store), store),
+  };
+}
+
+/** A page of the list of leases. The last page has the cursor `end`. */
+export function expectLeases(
+  { limit, after = 0 }: { readonly limit: number | undefined; readonly after: number | undefined },
+  formOf: (lease: Lease, store: ReferenceStore) => unknown,
+  end: null | undefined,
+): Expectation {
+  return {
+    needs: anyUser,
+    expect(store) {
+      const later = [...store.leases.values()].filter(({ granted }) => granted > after);
+      const { page, last } = pageOf(later, limit);
+      return { count: store.leases.size, leases: page.map((one) => formOf(one, store)), next: last?.granted ?? end };
+    },
   };
 }

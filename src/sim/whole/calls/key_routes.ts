@@ -8,8 +8,8 @@ import type { Operation, SimpleCommand } from "../../workload/operations.ts";
 import type { CommandResponse, OperationResponse } from "../../workload/responses.ts";
 import type { Condition } from "../../workload/commands.ts";
 import { type FoundKey, type KeyVersion, valueBytes } from "../../workload/versions.ts";
-import { anyUser, mayRun } from "../checks/access.ts";
-import type { Call } from "../checks/calls.ts";
+import { mayRun } from "../checks/access.ts";
+import { type Call, mapResponse } from "../checks/calls.ts";
 import type { CallDraw, Draws } from "./draws.ts";
 import {
   type Expectation,
@@ -19,6 +19,7 @@ import {
   expectRead,
   pageOf,
   remainingOf,
+  expectLeases,
 } from "./expectations.ts";
 import { type RouteArguments, keyFields, keyParameters, routeCall } from "./http.ts";
 
@@ -94,12 +95,7 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
       body: { ttl: `${request.ttlMs}ms`, id: request.id || undefined },
     });
     return {
-      ...call,
-      async send() {
-        const granted = (await call.send()) as { readonly id: number };
-        draw.onGranted(granted.id);
-        return granted;
-      },
+      ...mapResponse(call, draw.onGranted),
       ...expectCommand({ kind: "lease", request }, grantJson),
     };
   },
@@ -121,18 +117,7 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
     const query = { limit: draw.limit(), after: draw.store.leases.get(draw.lease())?.granted };
     return {
       ...routeCall(draw, "GET /v1/leases", { query }),
-      needs: anyUser,
-      expect(store) {
-        const { page, last } = pageOf(
-          [...store.leases.values()].filter(({ granted }) => granted > (query.after ?? 0)),
-          query.limit,
-        );
-        return {
-          count: store.leases.size,
-          leases: page.map((one) => leaseJson(draw, store, one)),
-          next: last?.granted,
-        };
-      },
+      ...expectLeases(query, (lease, store) => leaseJson(draw, store, lease), undefined),
     };
   },
   "GET /v1/leases/{id}"(draw) {

@@ -11,7 +11,7 @@ import { type KeySpan, type Operation, openEnd, spanOf } from "../../workload/op
 import type { CommandResponse } from "../../workload/responses.ts";
 import type { Condition } from "../../workload/commands.ts";
 import { type KeyVersion, valueBytes } from "../../workload/versions.ts";
-import { anyUser, mayRun } from "../checks/access.ts";
+import { mayRun } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import type { CallDraw, Draws } from "./draws.ts";
 import {
@@ -22,6 +22,7 @@ import {
   expectRead,
   pageOf,
   remainingOf,
+  expectLeases,
 } from "./expectations.ts";
 import { unreadable } from "../../model/reference_history.ts";
 import { KeyValue } from "../../../client/keys/key_value.ts";
@@ -191,11 +192,8 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     const request = { kind: "grant", id: draw.newLeaseId(), ttlMs: draw.ttlMs() } as const;
     return {
       input: request,
-      async send(client, limits) {
-        const granted = await client.lease.grant({ ...limits, ttlMs: request.ttlMs, id: request.id || undefined });
-        draw.onGranted(granted.id);
-        return granted;
-      },
+      send: (client, limits) =>
+        client.lease.grant({ ...limits, ttlMs: request.ttlMs, id: request.id || undefined }).then(draw.onGranted),
       ...expectCommand({ kind: "lease", request }, ({ lease }) => ({ ...lease, kind: undefined })),
     };
   },
@@ -235,18 +233,7 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     return {
       input,
       send: (client, limits) => client.lease.list({ ...limits, ...input }),
-      needs: anyUser,
-      expect(store) {
-        const { page, last } = pageOf(
-          [...store.leases.values()].filter(({ granted }) => granted > input.after),
-          input.limit,
-        );
-        return {
-          count: store.leases.size,
-          leases: page.map((one) => leaseOf(draw, store, one)),
-          next: last?.granted ?? null,
-        };
-      },
+      ...expectLeases(input, (lease, store) => leaseOf(draw, store, lease), null),
     };
   },
 };

@@ -2,12 +2,10 @@
 import type { Host } from "../../world/host.ts";
 import { Session, errorOfCall } from "../clients/session.ts";
 import type { Random } from "../../../lib/random.ts";
-import type { Mix } from "../calls/draws.ts";
 import { rootOnly } from "./access.ts";
-import type { WholeCluster } from "../world/whole_cluster.ts";
+import { type WholeCluster, recoveryMs } from "../world/whole_cluster.ts";
 import { streamOf, pick, happens } from "../../run/random_draws.ts";
-import { membersOf } from "../../../raft/mod.ts";
-import { SimCaller, type ProtocolName, plainCall, protocolNames, protocols } from "../clients/caller.ts";
+import { type ProtocolName, plainCall, protocolNames, protocols, makeCall } from "../clients/caller.ts";
 import { check } from "../../run/violation.ts";
 import { defaultSpace, supportedLevel } from "../../../wire/mod.ts";
 import type { FaultName } from "../../run/plan.ts";
@@ -15,9 +13,8 @@ import { type CallRecord, nameOf } from "./calls.ts";
 import { linksBetween } from "../../world/links.ts";
 import { shiftWallClock, moveToNewAddress, slowDown } from "../faults.ts";
 import { transferLeader } from "../../faults/leadership_faults.ts";
+import { membersAmong } from "../../checks/healed_cluster.ts";
 
-/** The time to recover from all faults, including one request that runs into a silent connection. Milliseconds. */
-export const recoveryMs = 30_000;
 /** How long a call may still wait once its node knows a working leader. */
 const failoverMs = 2500;
 /** By then, a node knows that it has lost contact. */
@@ -34,19 +31,15 @@ interface LastingFault {
 
 export class Availability {
   private readonly random: Random;
-  private readonly probes = new Map<string, SimCaller>();
+  private readonly probes = new Map<string, Session>();
 
-  constructor(
-    private readonly cluster: WholeCluster,
-    private readonly mix: Mix,
-  ) {
+  constructor(private readonly cluster: WholeCluster) {
     this.random = streamOf(cluster.plan.seed, "availability");
   }
 
   /** The members that are in service. */
   private get members(): readonly Host[] {
-    const members = membersOf(this.cluster.safety.configurations.current.membership);
-    return this.cluster.hosts.filter(({ id }) => members.includes(id));
+    return membersAmong(this.cluster.hosts, this.cluster.safety.configurations.current.membership);
   }
 
   /** Every node completes a write and a read, over some protocol and in some space. */
@@ -58,16 +51,16 @@ export class Availability {
       for (const operation of ["put", "get"] as const) {
         for (
           let error;
-          (error = await probe.call(plainCall(protocol, operation), host)) !== null && this.members.includes(host);
+          (error = await makeCall(probe, plainCall(protocol, operation), host)) !== null && this.members.includes(host);
           await cluster.sleep(200)
         ) {
           const { message } = error;
           check(
             cluster.timeline.now < deadline,
             "U8",
-            () => `a ${operation} by ${probe.session.name} still fails after ${recoveryMs} ms: ${message} (U8)`,
+            () => `a ${operation} by ${probe.name} still fails after ${recoveryMs} ms: ${message} (U8)`,
           );
-          await probe.session.onError(error);
+          await probe.onError(error);
         }
       }
     };
@@ -84,8 +77,11 @@ export class Availability {
     const { cluster } = this;
     const target = cluster.ledger.appliedIndex;
     const lagging = (): Host | undefined => this.members.find(({ node }) => (node?.view(0).appliedIndex ?? 0) < target);
-    const hasCaughtUp = await cluster.until(() => lagging() === undefined, recoveryMs);
-    check(hasCaughtUp, "U8", () => `n${lagging()?.id} has not reached index ${target} after ${recoveryMs} ms (U8)`);
+    await cluster.eventually(
+      () => lagging() === undefined,
+      "U8",
+      () => `n${lagging()?.id} has not reached index ${target} after ${recoveryMs} ms (U8)`,
+    );
   }
 
   /** Lets one fault of the plan last, and checks the nodes that it does not hit. */
@@ -96,7 +92,7 @@ export class Availability {
     // A graceful stop that began during the faults may still be draining.
     const isStopping = (host: Host): boolean => cluster.wholeNodeOf(host)?.isStopping === true;
     const isSettled = (): boolean => this.leaderOf(this.members) !== null && !this.members.some(isStopping);
-    if (!(await cluster.until(isSettled, recoveryMs))) return;
+    if (!(await cluster.until(isSettled))) return;
     const [name, start] = pick(random, candidates);
     const victim = happens(random, 0.7) ? (cluster.leader ?? pick(random, this.members)) : pick(random, this.members);
     const isSpare = cluster.survives((host) => host === victim || !this.members.includes(host));
@@ -105,12 +101,12 @@ export class Availability {
     const startedAt = cluster.timeline.now;
     // These may have run into a connection that an earlier fault has left silent.
     const earlier = new Set(cluster.calls.pending);
-    const fault = await start(cluster, victim, this.mix);
+    const fault = await start(cluster, victim);
     const others = this.members.filter((host) => host !== fault.lost);
     let isOver = false;
     const keepWriting = async (host: Host): Promise<void> => {
       for (; !isOver; await cluster.sleep(name === "slow-links" ? 50 : 500))
-        await this.probe("rest", host, defaultSpace, 10_000).call(plainCall("rest", "put"), host);
+        await makeCall(this.probe("rest", host, defaultSpace, 10_000), plainCall("rest", "put"), host);
     };
     for (const host of others) cluster.spawn(keepWriting(host));
     if (fault.mayDisable === true) await cluster.sleep(detectionMs);
@@ -136,8 +132,11 @@ export class Availability {
   /** The nodes elect a leader, and no call keeps waiting for the old one. */
   private async checkFailover(hosts: readonly Host[], isChecked: (call: CallRecord) => boolean): Promise<void> {
     const { cluster } = this;
-    const hasLeader = await cluster.until(() => this.leaderOf(hosts) !== null, recoveryMs);
-    check(hasLeader, "U8", () => `a majority has no leader after ${recoveryMs} ms (U8)`);
+    await cluster.eventually(
+      () => this.leaderOf(hosts) !== null,
+      "U8",
+      () => `a majority has no leader after ${recoveryMs} ms (U8)`,
+    );
     const waiting = [...cluster.calls.pending]
       .filter(isChecked)
       .filter(
@@ -161,27 +160,26 @@ export class Availability {
   /** A node that says that it is ready completes a write. */
   private async checkReadiness(host: Host, mustBeReady: boolean): Promise<void> {
     const probe = this.probe("rest", host, defaultSpace);
-    const ask = () => probe.session.http(host, { method: "GET", path: "/readyz" }).then(() => null, errorOfCall);
+    const ask = () => probe.http(host, { method: "GET", path: "/readyz" }).then(() => null, errorOfCall);
     const deadline = this.cluster.timeline.now + (this.cluster.plan.faults.has("silence") ? recoveryMs : failoverMs);
     let reason = await ask();
     while (reason !== null && mustBeReady && this.cluster.timeline.now < deadline)
       reason = await this.cluster.sleep(200).then(ask);
     check(reason === null || !mustBeReady, "U8", () => `n${host.id} is not ready: ${reason?.message} (U8)`);
-    const error = reason === null ? await probe.call(plainCall("rest", "put"), host) : null;
+    const error = reason === null ? await makeCall(probe, plainCall("rest", "put"), host) : null;
     check(error === null, "U11", () => `n${host.id} is ready, but a write fails: ${error?.message} (U11)`);
   }
 
-  private probe(protocol: ProtocolName, host: Host, space: string, timeoutMs = 3000): SimCaller {
+  private probe(protocol: ProtocolName, host: Host, space: string, timeoutMs = 3000): Session {
     const name = `the ${protocol} probe of n${host.id} in ${space}`;
     const options = { user: "root", space, timeoutMs, ...protocols[protocol].options } as const;
-    const probe =
-      this.probes.get(`${name} ${timeoutMs}`) ?? new SimCaller(new Session(this.cluster, name, options), this.mix);
+    const probe = this.probes.get(`${name} ${timeoutMs}`) ?? new Session(this.cluster, name, options);
     this.probes.set(`${name} ${timeoutMs}`, probe);
     return probe;
   }
 }
 
-type StartFault = (cluster: WholeCluster, victim: Host, mix: Mix) => LastingFault | Promise<LastingFault>;
+type StartFault = (cluster: WholeCluster, victim: Host) => LastingFault | Promise<LastingFault>;
 
 const lastingFaults: Partial<Record<FaultName, StartFault>> = {
   pauses(_, lost) {
@@ -212,15 +210,12 @@ const lastingFaults: Partial<Record<FaultName, StartFault>> = {
     return { undo: () => undefined };
   },
   // The node misses enough to need a snapshot, and gets it over a slow link.
-  async "slow-links"(cluster, lost, mix) {
+  async "slow-links"(cluster, lost) {
     const heal = cluster.network.cuts.add(linksBetween([lost.id], cluster.ids));
     const needed = lost.state.log.lastIndex + 1;
-    const writer = new SimCaller(
-      new Session(cluster, "writer", { user: "root", space: defaultSpace, timeoutMs: 1000 }),
-      mix,
-    );
+    const writer = new Session(cluster, "writer", { user: "root", space: defaultSpace, timeoutMs: 1000 });
     for (let writes = 0; writes < 100 && (cluster.leader?.state.log.firstIndex ?? 0) <= needed; writes++)
-      await writer.call(plainCall("library", "put"), lost).then(() => cluster.sleep(20));
+      await makeCall(writer, plainCall("library", "put"), lost).then(() => cluster.sleep(20));
     heal();
     return { lost, undo: slowDown(cluster, lost.id) };
   },

@@ -40,6 +40,11 @@ export interface Call {
   readonly hasEffect?: () => boolean;
 }
 
+/** The same call, whose response passes through `map` before it is checked. */
+export function mapResponse<C extends Pick<Call, "send">>(call: C, map: (response: never) => unknown): C {
+  return { ...call, send: () => call.send().then((response) => map(response as never)) };
+}
+
 /** The oldest position and policy revision that a response may reflect. */
 export interface Floors {
   readonly position: number;

@@ -2,7 +2,7 @@
 import type { ProaError } from "../../../lib/errors.ts";
 import { between, happens, pick, waitMs } from "../../run/random_draws.ts";
 import type { Host } from "../../world/host.ts";
-import { type CallDraw, Draws, type Mix } from "../calls/draws.ts";
+import { type CallDraw, Draws } from "../calls/draws.ts";
 import { etcdKeyCalls } from "../calls/etcd_keys.ts";
 import { keyRouteCalls } from "../calls/key_routes.ts";
 import { libraryCalls } from "../calls/library_calls.ts";
@@ -38,49 +38,41 @@ export const protocolNames = Object.keys(protocols) as readonly ProtocolName[];
 const patienceMs = 250;
 const burstsMax = 4;
 
-export class SimCaller {
-  constructor(
-    readonly session: Session,
-    private readonly mix: Mix,
-  ) {}
-
-  /** Makes calls until `isOver`. */
-  async run(choices: readonly CallDraw[], pauseMs: number, isOver: () => boolean): Promise<void> {
-    const { session } = this;
-    const { cluster, random } = session;
-    const pending = new Set<Promise<unknown>>();
-    while (!isOver()) {
-      const host = cluster.pickNode(random);
-      const { isContended } = this.mix;
-      const length = cluster.haveFaultsEnded ? 1 : isContended ? 6 : happens(random, 0.25) ? random.integer(2, 5) : 1;
-      const start = (): Promise<ProaError | null> => this.call(pick(random, choices), host);
-      const startSoon = () => session.sleep(between(random, 0, 4 * cluster.plan.delayMs)).then(start);
-      const burst = Promise.all(Array.from({ length }, isContended ? startSoon : start))
-        .then((errors) => session.onError(errors.find((error) => error !== null) ?? null))
-        .catch((error: unknown) => cluster.fail(error))
-        .finally(() => pending.delete(burst));
-      pending.add(burst);
-      await Promise.race(
-        pending.size < burstsMax && !cluster.haveFaultsEnded ? [burst, cluster.sleep(patienceMs)] : pending,
-      );
-      const resumeAt =
-        cluster.timeline.now + waitMs(random, cluster.haveFaultsEnded ? Math.max(pauseMs, 300) : pauseMs);
-      do await session.sleep(Math.min(100, resumeAt - cluster.timeline.now));
-      while (!isOver() && cluster.timeline.now + 1 < resumeAt);
-    }
-    await Promise.all(pending);
+/** Makes calls until `isOver`. */
+export async function keepCalling(
+  session: Session,
+  choices: readonly CallDraw[],
+  isOver: () => boolean,
+): Promise<void> {
+  const { cluster, random } = session;
+  const { pauseMs } = cluster.plan;
+  const pending = new Set<Promise<unknown>>();
+  while (!isOver()) {
+    const host = cluster.pickNode(random);
+    const { isContended } = cluster.mix;
+    const length = cluster.haveFaultsEnded ? 1 : isContended ? 6 : happens(random, 0.25) ? random.integer(2, 5) : 1;
+    const start = (): Promise<ProaError | null> => makeCall(session, pick(random, choices), host);
+    const startSoon = () => session.sleep(between(random, 0, 4 * cluster.plan.delayMs)).then(start);
+    const burst = Promise.all(Array.from({ length }, isContended ? startSoon : start))
+      .then((errors) => session.onError(errors.find((error) => error !== null) ?? null))
+      .catch((error: unknown) => cluster.fail(error))
+      .finally(() => pending.delete(burst));
+    pending.add(burst);
+    await Promise.race(
+      pending.size < burstsMax && !cluster.haveFaultsEnded ? [burst, cluster.sleep(patienceMs)] : pending,
+    );
+    const resumeAt = cluster.timeline.now + waitMs(random, cluster.haveFaultsEnded ? Math.max(pauseMs, 300) : pauseMs);
+    do await session.sleep(Math.min(100, resumeAt - cluster.timeline.now));
+    while (!isOver() && cluster.timeline.now + 1 < resumeAt);
   }
+  await Promise.all(pending);
+}
 
-  /** Returns the error of the call, or null if it has a result. */
-  async call(
-    drawCall: CallDraw,
-    host: Host = this.session.cluster.pickNode(this.session.random),
-  ): Promise<ProaError | null> {
-    const { session } = this;
-    const calls = [drawCall(new Draws(session, this.mix, host))].flat();
-    const errors = await Promise.all(calls.map((call) => session.cluster.calls.run(session, call)));
-    return errors.find((error) => error !== null) ?? null;
-  }
+/** Returns the error of the call, or null if it has a result. */
+export async function makeCall(session: Session, drawCall: CallDraw, host?: Host): Promise<ProaError | null> {
+  const calls = [drawCall(new Draws(session, host))].flat();
+  const errors = await Promise.all(calls.map((call) => session.cluster.calls.run(session, call)));
+  return errors.find((error) => error !== null) ?? null;
 }
 
 /** A write or a linearizable read of one key, without options. */
@@ -90,10 +82,10 @@ export function plainCall(protocol: ProtocolName, kind: "put" | "get"): CallDraw
 }
 
 /** Half of the calls of a protocol, so that a run makes some of them often. */
-export function drawRepertoire({ random }: Session, protocol: ProtocolName, mix: Mix): readonly CallDraw[] {
+export function drawRepertoire({ random, cluster }: Session, protocol: ProtocolName): readonly CallDraw[] {
   const { calls, usual }: Protocol = protocols[protocol];
   const [put, , txn] = usual;
-  const names = mix.isContended
+  const names = cluster.mix.isContended
     ? [...usual, txn, pick(random, Object.keys(calls))]
     : [put, put, ...[...Object.keys(calls), ...usual, txn].filter(() => happens(random, 0.5))];
   return names.flatMap((name) => calls[name] ?? []);

@@ -12,27 +12,27 @@ import { success } from "../calls/policy_calls.ts";
 import { rootOnly } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import { oneOf } from "../../checks/matches.ts";
-import type { SimCaller } from "./caller.ts";
 import type { View } from "./follower.ts";
 import { checkHandover, queueIn } from "./lock_holders.ts";
 import { type Session, errorOfStatus } from "./session.ts";
+import { makeCall } from "./caller.ts";
 
 const queueName = "e";
 const name = keyBytes(queueName);
 
 /** Takes a lease, and with it one or two turns. */
-export async function contend(caller: SimCaller, draw: Draws): Promise<void> {
+export async function contend(draw: Draws): Promise<void> {
   const { session, random } = draw;
   const { cluster } = session;
   const { ID: lease } = (await etcdCall(draw, "Lease/LeaseGrant", { TTL: 2 }).send()) as { readonly ID: number };
   let renews = draw.chance(0.7);
   const keepAlive = async (): Promise<void> => {
     for (await session.sleep(600); renews; await session.sleep(600))
-      await caller.call((next) => renewLeases(next, [lease]));
+      await makeCall(session, (next) => renewLeases(next, [lease]));
   };
-  const revoke = (): Promise<unknown> => caller.call((next) => revokeLease(next, lease));
+  const revoke = (): Promise<unknown> => makeCall(session, (next) => revokeLease(next, lease));
   const others = [keepAlive(), draw.chance(0.2) ? session.sleep(waitMs(random, 300)).then(revoke) : null];
-  const contender = new Contender(caller, lease);
+  const contender = new Contender(session, lease);
   for (let turns = draw.of([1, 1, 2]); turns > 0 && (await contender.acquire()); turns--) {
     await session.sleep(cluster.haveFaultsEnded ? 0 : waitMs(random, 600));
     await contender.release(draw);
@@ -47,7 +47,7 @@ class Contender {
   private readonly revisions: number[] = [];
 
   constructor(
-    private readonly caller: SimCaller,
+    private readonly session: Session,
     private readonly lease: number,
   ) {
     this.key = `${queueName}/${lease.toString(16)}`;
@@ -57,7 +57,7 @@ class Contender {
     const { key, lease } = this;
     const isTurn = (store: ReferenceStore): boolean => queueIn(store, queueName)[0]?.key === key;
     let isHeld = false;
-    await this.caller.call((draw) => {
+    await makeCall(this.session, (draw) => {
       const isElection = draw.chance(0.5);
       const call = etcdCall(
         draw,
@@ -85,21 +85,21 @@ class Contender {
   }
 
   async release(draw: Draws): Promise<void> {
-    const { caller, key } = this;
-    if (this.revisions.length > 0) await caller.call((next) => this.asLeader(next, "Proclaim"));
-    await caller.call((next) =>
+    const { session, key } = this;
+    if (this.revisions.length > 0) await makeCall(session, (next) => this.asLeader(next, "Proclaim"));
+    await makeCall(session, (next) =>
       rootCall(
         etcdCall(next, "Election/Leader", { name }),
         (store) => leaderIn(store) ?? { message: "election: no leader" },
       ),
     );
-    if (this.revisions.length > 0 && draw.chance(0.7)) await caller.call((next) => this.asLeader(next, "Resign"));
+    if (this.revisions.length > 0 && draw.chance(0.7)) await makeCall(session, (next) => this.asLeader(next, "Resign"));
     else {
       const expect = (store: ReferenceStore): unknown => (
         store.execute({ kind: "delete", key, ifRevision: null }),
         success
       );
-      await caller.call((next) => rootCall(etcdCall(next, "Lock/Unlock", { key: keyBytes(key) }), expect));
+      await makeCall(session, (next) => rootCall(etcdCall(next, "Lock/Unlock", { key: keyBytes(key) }), expect));
     }
   }
 

@@ -6,8 +6,7 @@ import type { Random } from "../../../lib/random.ts";
 import { otherSpace } from "../checks/ledger.ts";
 import { happens, pick, sample } from "../../run/random_draws.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
-import { SimCaller } from "./caller.ts";
-import { Draws, type Mix } from "../calls/draws.ts";
+import { Draws } from "../calls/draws.ts";
 import { drawPolicyChange, missingPolicy, policyCall } from "../calls/policy_calls.ts";
 import { etcdCall } from "../calls/etcd.ts";
 import { serverOf } from "../../world/incarnation.ts";
@@ -19,6 +18,7 @@ import { check } from "../../run/violation.ts";
 import { ownCaller } from "../../../service/access/access.ts";
 import { endAccessTokens } from "../../../service/access/users.ts";
 import { adminRouteCalls } from "../calls/admin_calls.ts";
+import { makeCall } from "./caller.ts";
 
 type Step = readonly [description: string, run: () => Promise<unknown>];
 
@@ -31,17 +31,13 @@ export class Operator {
   private hasLostMachine = false;
   private backupKeep = 0;
 
-  /** Calls with a password, and with a token, which the etcd API needs. */
-  private readonly callers: readonly [SimCaller, SimCaller];
+  /** The etcd API needs a token, while `session` calls with a password. */
+  private readonly withToken: Session;
 
-  constructor(
-    private readonly session: Session,
-    private readonly mix: Mix,
-  ) {
+  constructor(private readonly session: Session) {
     ({ cluster: this.cluster, random: this.random } = session);
     this.admin = session.library.admin;
-    const withToken = new Session(this.cluster, "operator with a token", { ...session.options, usesToken: true });
-    this.callers = [new SimCaller(session, mix), new SimCaller(withToken, mix)];
+    this.withToken = new Session(this.cluster, "operator with a token", { ...session.options, usesToken: true });
   }
 
   /** A step may fail, for example because the feature level is too low. */
@@ -63,7 +59,7 @@ export class Operator {
     for (const kinds of [["addRole", "addUser"], ["giveRole", "allow"], happens(random, 0.7) ? ["enable"] : []]) {
       if (kinds.includes("enable") && !this.cluster.ledger.policy.isRoot("root")) return;
       const next = changes.filter(({ kind }) => kinds.includes(kind));
-      await this.callers[0].call((draw) => next.map((change) => policyCall(draw, change)));
+      await makeCall(this.session, (draw) => next.map((change) => policyCall(draw, change)));
     }
   }
 
@@ -72,7 +68,7 @@ export class Operator {
     const space = pick(this.random, this.cluster.ledger.spaces);
     const { library } = new Session(this.cluster, "owner of a lease", { ...this.session.options, space });
     const { lease: id = 0 } = await library.put("inaccessible", "", { ttlMs: 60_000 });
-    this.mix.leases.push({ space, id });
+    this.cluster.mix.leases.push({ space, id });
   }
 
   /** Turns scheduled backups off and on. */
@@ -90,12 +86,12 @@ export class Operator {
   async changePolicy(): Promise<void> {
     const { random } = this;
     if (happens(random, 0.08)) return this.endAccessTokens();
-    const caller = pick(random, this.callers);
-    const error = await caller.call((draw) => {
+    const session = pick(random, [this.session, this.withToken]);
+    const error = await makeCall(session, (draw) => {
       const [repair] = draw.chance(0.7) || !this.cluster.ledger.policy.isRoot("root") ? missingPolicy(draw) : [];
       return policyCall(draw, repair ?? drawPolicyChange(draw));
     });
-    await caller.session.onError(error);
+    await session.onError(error);
   }
 
   /** The step of a CA rotation that clients notice without TLS. */
@@ -116,7 +112,7 @@ export class Operator {
   async changeSpaces(): Promise<void> {
     if (happens(this.random, 0.15)) {
       for (const route of ["POST /v1/spaces", "DELETE /v1/spaces/{space}"] as const)
-        await this.callers[0].call(adminRouteCalls[route]);
+        await makeCall(this.session, adminRouteCalls[route]);
       return;
     }
     const voters = this.drawVoters();
@@ -179,7 +175,7 @@ export class Operator {
   }
 
   private newDraws(): Draws {
-    return new Draws(this.callers[1].session, this.mix, this.cluster.pickNode(this.random));
+    return new Draws(this.withToken, this.cluster.pickNode(this.random));
   }
 
   private drawVoters(): readonly number[] | null {

@@ -7,7 +7,7 @@ import { keyBytes } from "../../../wire/mod.ts";
 import { between, happens, waitMs } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 import { spanOf } from "../../workload/operations.ts";
-import { Draws, type Mix, type Range } from "../calls/draws.ts";
+import { Draws, type Range } from "../calls/draws.ts";
 import { drawMessage, etcdRangeOf, keyValueOf } from "../calls/etcd.ts";
 import { httpRequestOf, keyFields, keyParameters } from "../calls/http.ts";
 import { versionJson } from "../calls/key_routes.ts";
@@ -56,7 +56,6 @@ export class Watcher {
 
   constructor(
     readonly session: Session,
-    private readonly mix: Mix,
     private readonly kind: WatcherKind,
   ) {}
 
@@ -70,7 +69,7 @@ export class Watcher {
     const { session, kind } = this;
     const { cluster, random } = session;
     while (!this.isStopped) {
-      const draw = new Draws(session, this.mix, cluster.pickNode(random));
+      const draw = new Draws(session);
       const isKept = (watch: Watch): boolean =>
         watch.check.hasPosition &&
         (kind !== "rest" || (watch.lastEventId ?? watch.from) !== undefined) &&
@@ -273,7 +272,7 @@ export class Watcher {
     const act = (): void => {
       const victim = open.size === 0 ? undefined : draw.of([...open]);
       if (happens(random, 0.4) || cluster.haveFaultsEnded) stream.send({ progress_request: {} });
-      else if (this.watches.length < watchesMax) create(this.addWatch(new Draws(session, this.mix, draw.host)));
+      else if (this.watches.length < watchesMax) create(this.addWatch(new Draws(session, draw.host)));
       else if (victim !== undefined) {
         this.watches = this.watches.filter((watch) => watch !== victim[1]);
         stream.send({ cancel_request: { watch_id: Number(victim[0]) } });

@@ -2,14 +2,20 @@
 import type { Random } from "../../../lib/random.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
 import { between, happens, pick, streamOf, waitMs } from "../../run/random_draws.ts";
-import { check } from "../../run/violation.ts";
 import type { Host } from "../../world/host.ts";
 import { adminRouteCalls, drawAdminCall } from "../calls/admin_calls.ts";
-import { type CallDraw, Draws, type Mix } from "../calls/draws.ts";
-import { recoveryMs } from "../checks/availability.ts";
-import { checkEffects } from "../checks/effects.ts";
+import { type CallDraw, Draws } from "../calls/draws.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
-import { SimCaller, type ProtocolName, drawRepertoire, plainCall, protocolNames, protocols } from "./caller.ts";
+import { checkEffects } from "../checks/effects.ts";
+import {
+  type ProtocolName,
+  drawRepertoire,
+  plainCall,
+  protocolNames,
+  protocols,
+  keepCalling,
+  makeCall,
+} from "./caller.ts";
 import { Counter } from "./counter.ts";
 import { contend, etcdLeaderView } from "./etcd_contenders.ts";
 import { Follower, type View, prefixView } from "./follower.ts";
@@ -25,7 +31,7 @@ const backupMsMax = 90_000;
 export class Workload {
   readonly operator: Operator;
   private readonly random: Random;
-  private readonly keyClients: { readonly caller: SimCaller; readonly repertoire: readonly CallDraw[] }[] = [];
+  private readonly keyClients: { readonly session: Session; readonly repertoire: readonly CallDraw[] }[] = [];
   private readonly watchers: (Watcher | Follower)[] = [];
   private readonly operations: Promise<void>[] = [];
   private readonly operationsEnd = Promise.withResolvers<undefined>();
@@ -33,27 +39,24 @@ export class Workload {
   private isOperating = true;
   private isOver = false;
 
-  constructor(
-    private readonly cluster: WholeCluster,
-    private readonly mix: Mix,
-  ) {
+  constructor(private readonly cluster: WholeCluster) {
     this.random = streamOf(cluster.plan.seed, "workload");
-    this.operator = new Operator(new Session(cluster, "operator", asRoot), mix);
+    this.operator = new Operator(new Session(cluster, "operator", asRoot));
   }
 
   startKeyClients(): void {
-    const { cluster, random, mix } = this;
+    const { cluster, random } = this;
     const favorite = pick(random, ["library", "rest", "etcd", "etcd"] as const);
     for (let number = 1; number <= cluster.plan.clients; number++) {
       const protocol = happens(random, 0.4) ? favorite : pick(random, protocolNames);
-      const caller = this.newCaller(`client ${number}`, protocols[protocol].options);
-      const repertoire = drawRepertoire(caller.session, protocol, mix);
-      this.keyClients.push({ caller, repertoire });
-      this.run(caller.run(repertoire, cluster.plan.pauseMs, () => this.isOver));
+      const session = this.newSession(`client ${number}`, protocols[protocol].options);
+      const repertoire = drawRepertoire(session, protocol);
+      this.keyClients.push({ session, repertoire });
+      this.run(keepCalling(session, repertoire, () => this.isOver));
     }
     for (const kind of watcherKinds.filter(() => happens(random, 0.3)))
-      this.watch(new Watcher(this.newSession(`${kind} watcher`, protocols[kind].options), mix, kind));
-    if (!mix.isBinary && happens(random, 0.2)) this.follow(prefixView, { user: "root" });
+      this.watch(new Watcher(this.newSession(`${kind} watcher`, protocols[kind].options), kind));
+    if (!cluster.mix.isBinary && happens(random, 0.2)) this.follow(prefixView, { user: "root" });
   }
 
   startOtherClients(): void {
@@ -71,7 +74,7 @@ export class Workload {
         share: 0.3,
         call: adminRouteCalls["POST /v1/compact"],
         options: { user: "root" },
-        pauseMs: this.mix.isContended ? 30 : 300,
+        pauseMs: cluster.mix.isContended ? 30 : 300,
       },
       { share: 0.15, call: adminRouteCalls["PATCH /v1/settings"], options: { user: "root" }, pauseMs: 2000 },
       {
@@ -85,8 +88,8 @@ export class Workload {
     for (const [at, { call, options, pauseMs }] of administrators
       .filter(({ share }) => happens(random, share))
       .entries()) {
-      const caller = this.newCaller(`administrator ${at + 1}`, options);
-      this.repeat(pauseMs / pick(random, [1, 1, 5]), async () => caller.session.onError(await caller.call(call)));
+      const session = this.newSession(`administrator ${at + 1}`, options);
+      this.repeat(pauseMs / pick(random, [1, 1, 5]), async () => session.onError(await makeCall(session, call)));
     }
     if (cluster.plan.faults.has("backup-target")) this.repeat(8000, () => operator.restartBackups());
     cluster.onListening = (host) => this.isOperating && this.run(this.callAtStart(host));
@@ -99,7 +102,7 @@ export class Workload {
     if (kind === "spaces") return this.repeat(meanMs, () => operator.changeSpaces());
     if (kind === "members") return this.repeat(meanMs, () => operator.changeMembers());
     const protocol = pick(random, ["rest", "etcd", "library"] as const);
-    const probe = this.newCaller("policy probe", {
+    const probe = this.newSession("policy probe", {
       user: "alice",
       space: cluster.ledger.spaces.at(-1) ?? defaultSpace,
       ...protocols[protocol].options,
@@ -108,9 +111,9 @@ export class Workload {
       await operator.changePolicy();
       // The new policy must hold at once, on every node.
       const calls = cluster.hosts.map((host) =>
-        probe.call(plainCall(protocol, pick(random, ["put", "get"] as const)), host),
+        makeCall(probe, plainCall(protocol, pick(random, ["put", "get"] as const)), host),
       );
-      this.run(Promise.all(calls).then(([error = null]) => probe.session.onError(error)));
+      this.run(Promise.all(calls).then(([error = null]) => probe.onError(error)));
     });
   }
 
@@ -122,8 +125,8 @@ export class Workload {
 
   async stop(): Promise<void> {
     this.isOver = true;
-    check(
-      await this.cluster.until(() => this.running === 0, recoveryMs),
+    await this.cluster.eventually(
+      () => this.running === 0,
       "U8",
       () => "a call has outlasted its timeout (U8)",
     );
@@ -135,8 +138,8 @@ export class Workload {
     for (const space of ledger.spaces) checkEffects(cluster.calls, ledger.of(space).reference);
     const permitted = this.watchers.filter(({ session }) => !ledger.policy.enabled || session.options.user === "root");
     const lagging = () => permitted.find(({ isCurrent }) => !isCurrent)?.session.name;
-    check(
-      await cluster.until(() => lagging() === undefined, recoveryMs),
+    await cluster.eventually(
+      () => lagging() === undefined,
       "U7",
       () => `${lagging()} has not caught up (U7)`,
     );
@@ -155,27 +158,28 @@ export class Workload {
         names.some((name) => verifiedBackup === `${target}/${name}` || cluster.plan.faults.has("backup-target"))
       );
     };
-    check(
-      await cluster.until(hasBackup, backupMsMax),
+    await cluster.eventually(
+      hasBackup,
       "U8",
       () => `no backup was verified in ${ledger.backupTarget} (U8)`,
+      backupMsMax,
     );
   }
 
   private startContest(kind: "lock" | "semaphore" | "lease" | "etcd"): void {
-    const { cluster, random, mix } = this;
+    const { cluster, random } = this;
     const options = {
       ...asRoot,
       space: pick(random, cluster.ledger.spaces),
       timeoutMs: 5000,
       usesToken: kind === "etcd",
     };
-    const compete = async (caller: SimCaller): Promise<void> => {
-      for (const { session } = caller; this.isOperating; await session.sleep(waitMs(random, 300))) {
-        const draw = new Draws(session, mix, cluster.pickNode(random));
+    const compete = async (session: Session): Promise<void> => {
+      for (; this.isOperating; await session.sleep(waitMs(random, 300))) {
+        const draw = new Draws(session, cluster.pickNode(random));
         const turn =
           kind === "etcd"
-            ? contend(caller, draw)
+            ? contend(draw)
             : kind === "lease"
               ? keepLease(draw)
               : holdLock(draw, kind === "lock" ? 1 : 2);
@@ -183,25 +187,25 @@ export class Workload {
       }
     };
     for (let number = { lock: 3, semaphore: 4, lease: 2, etcd: 3 }[kind]; number > 0; number--)
-      this.run(compete(this.newCaller(`holder ${number}`, options)));
+      this.run(compete(this.newSession(`holder ${number}`, options)));
     if (kind !== "lease" && happens(random, 0.4)) this.follow(kind === "etcd" ? etcdLeaderView : leaderView, options);
   }
 
   /** A client that was waiting for a node calls it as soon as it listens. */
   private callAtStart(host: Host): Promise<unknown> {
     const { cluster, random } = this;
-    const caller = this.newCaller(`early client ${cluster.clients.length}`, { usesToken: false });
-    const protocol: ProtocolName = caller.session.speaksEtcd && happens(random, 0.5) ? "etcd" : "rest";
+    const session = this.newSession(`early client ${cluster.clients.length}`, { usesToken: false });
+    const protocol: ProtocolName = session.speaksEtcd && happens(random, 0.5) ? "etcd" : "rest";
     const calls = happens(random, 0.3) ? [drawAdminCall] : Object.values(protocols[protocol].calls);
-    return Promise.all([1, 2, 3].map(() => caller.call(pick(random, calls), host)));
+    return Promise.all([1, 2, 3].map(() => makeCall(session, pick(random, calls), host)));
   }
 
   /** These calls are still in progress when a fault hits their node. */
   private callBeforeFault(host: Host): Promise<unknown> {
     const { random } = this;
-    const calls = this.keyClients.map(async ({ caller, repertoire }) => {
-      await caller.session.sleep(between(random, 0, 4 * this.cluster.plan.delayMs));
-      await caller.call(pick(random, repertoire), host);
+    const calls = this.keyClients.map(async ({ session, repertoire }) => {
+      await session.sleep(between(random, 0, 4 * this.cluster.plan.delayMs));
+      await makeCall(session, pick(random, repertoire), host);
     });
     return Promise.all(calls);
   }
@@ -214,10 +218,6 @@ export class Workload {
   private watch(watcher: Watcher | Follower): void {
     this.watchers.push(watcher);
     this.cluster.spawn(watcher.run());
-  }
-
-  private newCaller(name: string, options: Partial<SessionOptions>): SimCaller {
-    return new SimCaller(this.newSession(name, options), this.mix);
   }
 
   private newSession(name: string, options: Partial<SessionOptions>): Session {

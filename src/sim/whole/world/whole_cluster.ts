@@ -23,7 +23,10 @@ import type { TargetFault } from "./backup_target.ts";
 import { LeaseTimes } from "../checks/lease_times.ts";
 import type { EtcdOptions } from "../../../protocols/etcd/mod.ts";
 import type { Rpc } from "../../../protocols/etcd/rpc.ts";
+import { Mix } from "../plan.ts";
 
+/** The time to recover from all faults, including one request that runs into a silent connection. Milliseconds. */
+export const recoveryMs = 30_000;
 /** The ids of client machines begin here, above those of nodes. */
 const firstClientId = 100;
 const harmlessFaults: readonly FaultName[] = ["rules", "spaces", "backup-target"];
@@ -38,6 +41,7 @@ export interface ClientMachine {
 
 export class WholeCluster extends Cluster {
   readonly sockets: Sockets;
+  readonly mix = new Mix(this.plan);
   ledger = new Ledger(this.groups);
   readonly calls: CallChecker = new CallChecker(this);
   /** Set if the reference stores follow the logs. Tests leave them out, because they model only small stores. */
@@ -76,7 +80,6 @@ export class WholeCluster extends Cluster {
       this.states.set(host, {
         address,
         level: host.id > plan.nodes ? supportedLevel : level,
-        wallOffsetMs: 0,
         isDiskFull: false,
         isMemoryFull: false,
         joined: null,
@@ -169,10 +172,20 @@ export class WholeCluster extends Cluster {
   }
 
   /** Resolves to false if the condition does not hold within `timeoutMs`. */
-  async until(condition: () => boolean, timeoutMs: number): Promise<boolean> {
+  async until(condition: () => boolean, timeoutMs = recoveryMs): Promise<boolean> {
     for (const deadline = this.timeline.now + timeoutMs; !condition(); await this.sleep(50))
       if (this.timeline.now >= deadline) return false;
     return true;
+  }
+
+  /** Ends the run unless the condition holds within `timeoutMs`. */
+  async eventually(
+    condition: () => boolean,
+    invariant: string,
+    message: () => string,
+    timeoutMs?: number,
+  ): Promise<void> {
+    check(await this.until(condition, timeoutMs), invariant, message);
   }
 
   spawn(work: Promise<unknown>): void {

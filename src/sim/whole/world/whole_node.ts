@@ -34,7 +34,6 @@ export interface MachineState {
   address: string;
   /** The feature level of the installed build. */
   level: number;
-  wallOffsetMs: number;
   isDiskFull: boolean;
   isMemoryFull: boolean;
   /** Default: 1 GiB. */
@@ -88,7 +87,7 @@ export class WholeNode {
     const servers = machine.joined === null ? config.bootstrap.servers : [serverOf(host.id)];
     const own = { servers, clusterKey: clusterKey.fingerprint, knownLevel: machine.level, etcd: `n${host.id}:3` };
     const base = simPlatform(sockets, this.process, clock, random);
-    const wallTime = (): number => base.wallTime() + machine.wallOffsetMs;
+    const wallTime = (): number => base.wallTime() + host.wallOffsetMs;
     const node = (this.node = new Node({ ...config, ...own }, { ...ports, transport, wallTime }));
     const platform: ServicePlatform = {
       ...base,
@@ -138,7 +137,9 @@ export class WholeNode {
   private async listen(platform: ServicePlatform, discovery: PeerDiscovery, logger: Logger): Promise<void> {
     const listeners = new Map<number, Listener>();
     const runtime = {
-      listen: () => unreachableListen(),
+      listen: (): never => {
+        throw new AssertionError("the simulator opens no real port");
+      },
       serve: (options: ServeOptions): HttpServer => {
         listeners.set(options.port, { options });
         return { port: options.port, bound: Promise.resolve(), connections: 0, stop: () => Promise.resolve() };
@@ -173,10 +174,6 @@ export class WholeNode {
     this.service = service;
     this.cluster.onListening(this.host);
   }
-}
-
-function unreachableListen(): never {
-  throw new AssertionError("the simulator opens no real port");
 }
 
 /** Like the TCP transport with TLS, it exchanges messages only with the peers that the node has been told about. */

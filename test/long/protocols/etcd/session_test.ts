@@ -109,7 +109,7 @@ test("a token stays valid while in use and expires when idle", () =>
     const signIn = await enableUsers(client);
     const [idle, busy] = [await signIn(client), await signIn(client)];
     for (let minutes = 0; minutes <= 120; minutes += 40) {
-      for (const host of world.hosts) world.stateOf(host).wallOffsetMs = minutes * 60_000;
+      for (const host of world.hosts) host.wallOffsetMs = minutes * 60_000;
       await put(busy, "k", String(minutes));
     }
     expect((await rejection(range(idle, "k"))).message).toContain("invalid auth token");
