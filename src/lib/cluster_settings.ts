@@ -5,6 +5,7 @@
 import { ambiguityOf, durationMs, durationText, type Warn } from "./duration.ts";
 import { invalidRequest, type ProaError } from "./errors.ts";
 import { sizeBytes, sizeText } from "./size.ts";
+import { isRecord } from "./json.ts";
 
 export interface ClusterSetting {
   /** The number in log entries and snapshots of each space; it never changes. Backup settings are cluster records instead. */
@@ -163,9 +164,10 @@ export function settingProblem(
 }
 
 /** The stored values for the body of `PATCH /v1/settings`. Throws INVALID_REQUEST. */
-export function parseSettings(body: Readonly<Record<string, unknown>>, warn: Warn): SettingValues {
+export function parseSettings(body: unknown, warn: Warn): SettingValues {
   const invalid = (action: string, reason: string): ProaError =>
     invalidRequest(action, reason, `the settings are ${[...settingRows.keys()].join(", ")}`);
+  if (!isRecord(body)) throw invalid("change settings", "the body is not a JSON object");
   const unknown = Object.keys(body).find((name) => !settingRows.has(name));
   if (unknown !== undefined) throw invalid("change settings", `there is no setting ${JSON.stringify(unknown)}`);
   return mapSettings(body, (given, row, name) => {

@@ -1,6 +1,4 @@
 /** `GET` and `PATCH /v1/settings`: the cluster-wide settings (docs/reference/http.md). */
-import { invalidRequest } from "../../../lib/errors.ts";
-import { isRecord } from "../../../lib/json.ts";
 import { changeBackupSettings, readBackupSettings, checkBackupSettings } from "../../../service/backup/settings.ts";
 import { changeSettings, readSettings } from "../../../service/cluster/settings.ts";
 import { spaceSettings } from "../../../wire/mod.ts";
@@ -20,7 +18,6 @@ async function getSettings(exchange: Exchange): Promise<ServerResponse> {
 
 /** Responds with all settings after the change. */
 async function patchSettings(exchange: Exchange, { body }: { readonly body: unknown }): Promise<ServerResponse> {
-  if (!isRecord(body)) throw invalidRequest("change settings", "the body is not a JSON object");
   const values = parseSettings(body, warnAbout(exchange));
   const settings = spaceSettings(values);
   const backup = mapSettings(values, (value, _, name) => (name in settings ? undefined : value));
