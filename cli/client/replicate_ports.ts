@@ -2,9 +2,9 @@
 import { defaultEndpoints } from "../../src/api/endpoints.ts";
 import { etcdPortError, probe } from "../../src/client/http/exchange.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
-import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";
 import { servicePortOffset } from "../../src/api/server_list.ts";
 import { parseNodeReport } from "../../src/api/node_status.ts";
+import { stallAwareTimeout } from "../../src/lib/sleep.ts";
 
 /**
  * The timeout for probing the service port, as measured by `stallAwareTimeout`, and its upper bound in real time. Milliseconds.

@@ -8,7 +8,7 @@ import { errorReport } from "../output/error_report.ts";
 import { err } from "../output/output.ts";
 import { durationText } from "../../src/lib/duration.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";
+import { stallAwareTimeout } from "../../src/lib/sleep.ts";
 
 /**
  * A grace period in which commands that stop at the deadline by themselves can report their progress. Milliseconds, as

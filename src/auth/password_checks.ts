@@ -14,6 +14,7 @@ import type { User } from "./rules.ts";
 import type { Timers } from "../lib/deadlines.ts";
 import { scryptHasher } from "./passwords.ts";
 import { BoundedMap } from "../lib/bounded_map.ts";
+import { pause } from "../lib/sleep.ts";
 
 export type PasswordCheck =
   | { readonly kind: "right" }
@@ -122,8 +123,7 @@ export class PasswordChecks {
     const at = guessedNames.reserveLookup(guesses, this.mayWait(source, credentials) ? waitMs : 0);
     if (at === null) return false;
     this.count(source, 1);
-    while (this.timers.now() < at)
-      await new Promise<void>((resolve) => this.timers.at(this.timers.now() + tickMs, resolve));
+    while (this.timers.now() < at) await pause(this.timers, tickMs);
     this.count(source, -1);
     return guessedNames.lookUp(guesses, credentials.key);
   }

@@ -4,8 +4,9 @@
  */
 import type { Timers } from "../lib/deadlines.ts";
 import type { Attempt, ProaError } from "../lib/errors.ts";
-import { backoffMs, pause } from "./retry.ts";
+import { backoffMs } from "./retry.ts";
 import { attemptOf, type EndpointFailure } from "../api/endpoints.ts";
+import { pause } from "../lib/sleep.ts";
 
 export interface Search<T> {
   /** The time limit for one endpoint in the first round. It doubles with each round. */

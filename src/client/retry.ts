@@ -3,11 +3,9 @@
  * write whose response was lost is sent again only under its request id (rule C1); otherwise its outcome is unknown
  * (rule C2).
  */
-import type { Timers } from "../lib/deadlines.ts";
 import { attemptOf, type EndpointFailure, failureOfError } from "../api/endpoints.ts";
 import type { Attempt, ProaError } from "../lib/errors.ts";
 import type { Platform } from "../runtime/platform.ts";
-import { isError } from "../lib/system_errors.ts";
 import { otherHistoryText } from "./history_pin.ts";
 
 /** `identified`: a write with a request id, which the store applies at most once. */
@@ -94,31 +92,4 @@ export function conflictPauseMs(conflicts: number, platform: Platform): number {
   return (byte / 256) * Math.min(2 ** conflicts, 64);
 }
 
-interface PauseOptions {
-  readonly signal?: AbortSignal | undefined;
-  readonly until?: Promise<unknown>;
-  readonly closing?: AbortSignal | undefined;
-}
-
-/** Resolves after `delayMs`, or when `until` resolves or `closing` is aborted. Rejects only with the reason of `signal`. */
-export function pause(clock: Timers, delayMs: number, { signal, until, closing }: PauseOptions = {}): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const end = (): void => {
-      cancel();
-      signal?.removeEventListener("abort", end);
-      closing?.removeEventListener("abort", end);
-      if (signal?.aborted === true) reject(abortReason(signal, "call"));
-      else resolve();
-    };
-    const cancel = clock.at(clock.now() + delayMs, end);
-    signal?.addEventListener("abort", end);
-    closing?.addEventListener("abort", end);
-    if (signal?.aborted === true || closing?.aborted === true) end();
-    void until?.then(end);
-  });
-}
-
-/** The rejection value of an aborted call: the signal's reason if it is an `Error`, otherwise an `AbortError`. */
-export function abortReason({ reason }: AbortSignal, what: "call" | "watch"): Error {
-  return isError(reason) ? reason : new DOMException(`the ${what} was aborted`, "AbortError");
-}
+export { abortReason, pause } from "../lib/sleep.ts";

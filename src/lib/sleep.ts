@@ -1,8 +1,71 @@
-/** Sleeping for asynchronous code. Code that must be deterministic under a seed uses its clock's timers instead. */
+/** The ways for asynchronous code to wait. Code that the simulator runs uses those that take a clock. */
+import type { Timers } from "./deadlines.ts";
+import { isError } from "./system_errors.ts";
 
-/** Resolves after `delayMs`. */
+/** Resolves after `delayMs` of real time. */
 export function sleep(delayMs: number): Promise<void> {
   return new Promise((resolve) => {
     setTimeout(resolve, delayMs);
   });
+}
+
+interface PauseOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly until?: Promise<unknown>;
+  readonly closing?: AbortSignal | undefined;
+}
+
+/** Resolves after `delayMs`, or when `until` resolves or `closing` is aborted. Rejects only with the reason of `signal`. */
+export function pause(clock: Timers, delayMs: number, { signal, until, closing }: PauseOptions = {}): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const end = (): void => {
+      cancel();
+      signal?.removeEventListener("abort", end);
+      closing?.removeEventListener("abort", end);
+      if (signal?.aborted === true) reject(abortReason(signal, "call"));
+      else resolve();
+    };
+    const cancel = clock.at(clock.now() + delayMs, end);
+    signal?.addEventListener("abort", end);
+    closing?.addEventListener("abort", end);
+    if (signal?.aborted === true || closing?.aborted === true) end();
+    void until?.then(end);
+  });
+}
+
+/** The rejection value of an aborted call: the signal's reason if it is an `Error`, otherwise an `AbortError`. */
+export function abortReason({ reason }: AbortSignal, what: "call" | "watch"): Error {
+  return isError(reason) ? reason : new DOMException(`the ${what} was aborted`, "AbortError");
+}
+
+/** The value that `start` passes to `done` within `delayMs`; otherwise null. The work itself is not cancelled. */
+export function within<T>(
+  clock: Timers,
+  delayMs: number,
+  start: (done: (value: T) => void) => void,
+): Promise<T | null> {
+  return new Promise((resolve) => {
+    const cancel = clock.at(clock.now() + delayMs, () => resolve(null));
+    start((value) => {
+      cancel();
+      resolve(value);
+    });
+  });
+}
+
+/** The result of `work`; null if it fails, or takes longer than `delayMs`. */
+export function withTimeoutOrNull<T>(work: Promise<T>, clock: Timers, delayMs: number): Promise<T | null> {
+  return within<T | null>(clock, delayMs, (done) => void work.then(done, () => done(null)));
+}
+
+/** Short compared with the timeouts, long compared with the cost of a timer. Milliseconds. */
+const stepMs = 25;
+
+/**
+ * Resolves to null after `ms` of the time in which this process gets to run. On a busy machine, the other party is
+ * delayed just as much.
+ */
+export async function stallAwareTimeout(ms: number): Promise<null> {
+  for (let left = ms; left > 0; left -= stepMs) await sleep(Math.min(left, stepMs));
+  return null;
 }

@@ -3,6 +3,7 @@ import { PlainClient } from "../net/http/client_connection.ts";
 import { serveHttp } from "../net/http/server.ts";
 import type { ByteStream, Listen, StreamReceiver } from "../net/http/stream.ts";
 import type { HttpServer, ServeOptions } from "../net/http/types.ts";
+import { sleep } from "../lib/sleep.ts";
 
 /** The part of Deno that is used here; Deno's own types are not installed. */
 interface DenoListen {
@@ -54,7 +55,7 @@ async function acceptAll(listener: DenoListener, accept: Parameters<Listen>[1]):
       const stream = new DenoStream(connection);
       void stream.read(accept(stream));
     } else if (isClosed(connection)) return;
-    else await new Promise((resolve) => setTimeout(resolve, retryMs)); // out of descriptors, or the client is gone
+    else await sleep(retryMs); // out of descriptors, or the client is gone
   }
 }
 

@@ -19,8 +19,8 @@ import type { PeerApi } from "../service/routing/peer_api.ts";
 import { detach } from "../net/http/failure_boundary.ts";
 import type { Server } from "../raft/mod.ts";
 import { systemClock } from "../runtime/system_clock.ts";
-import { pause } from "../client/retry.ts";
 import { canonicalPath } from "../lib/same_file.ts";
+import { pause } from "../lib/sleep.ts";
 
 /** Records of directories that were deleted long ago are dropped, oldest first. */
 const recordsMax = 256;

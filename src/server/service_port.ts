@@ -43,11 +43,11 @@ import { containedClock } from "./node_boundary.ts";
 import type { Json } from "../api/types.ts";
 import { pathInSpaces } from "../api/space_path.ts";
 import type { ServicePlatform } from "../service/platform.ts";
-import { withTimeoutOrNull } from "../service/metrics/timeout.ts";
 import type { Listen } from "../net/http/stream.ts";
 import type { JwtTokens } from "../auth/jwt.ts";
 import { TokenSharing, type TokenStorage } from "../service/access/token_sharing.ts";
 import type { FaultInjection } from "./fault_injection.ts";
+import { withTimeoutOrNull } from "../lib/sleep.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;

@@ -24,7 +24,6 @@ import { type Caller, anonymousCaller } from "./access/caller.ts";
 import { reusedError } from "./errors.ts";
 import { groupZero, spaceOf } from "./group.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "./limits.ts";
-import { withTimeoutOrNull } from "./metrics/timeout.ts";
 import { failed, type OnOutcome, type ServiceOutcome, type ServiceRequest } from "./request.ts";
 import { bindRequestIds, type BoundRequest, checkReceipts } from "./request_ids.ts";
 import type { Router } from "./routing/router.ts";
@@ -32,6 +31,7 @@ import { Validator } from "./validator.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { mark } from "../lib/simulation.ts";
+import { withTimeoutOrNull } from "../lib/sleep.ts";
 
 export interface PipelineOptions {
   readonly node: NodeService;

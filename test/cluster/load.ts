@@ -1,9 +1,9 @@
 /** Clients that write all the time and remember what they were promised. */
-import { pause } from "../../src/client/retry.ts";
 import { classifyFetchFailure } from "../../src/runtime/fetch_failure.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
 import { until } from "../helpers/until.ts";
 import type { Cluster } from "./cluster.ts";
+import { pause } from "../../src/lib/sleep.ts";
 
 export interface LoadReport {
   /** Keys whose write was acknowledged; each has its own name as value. */

@@ -1,6 +1,6 @@
 /** Waiting for a condition, in real or virtual time. */
-import { pause } from "../../src/client/retry.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
+import { pause } from "../../src/lib/sleep.ts";
 
 type Condition<T> = () => T | false | null | Promise<T | false | null>;
 

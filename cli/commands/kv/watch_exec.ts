@@ -12,6 +12,8 @@ import { displayKey, utf8Text } from "../../../src/lib/key_text.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
+import { pause } from "../../../src/lib/sleep.ts";
+import { systemClock } from "../../../src/runtime/system_clock.ts";
 
 export interface ExecRequest {
   readonly command: string;
@@ -170,13 +172,7 @@ export class EventHandler {
   private pause(delayMs: number): Promise<void> {
     const { timeout } = this.dependencies;
     const signals = [this.stopped, ...(timeout === undefined ? [] : [timeout])];
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, delayMs);
-      AbortSignal.any(signals).addEventListener("abort", () => {
-        clearTimeout(timer);
-        resolve();
-      });
-    });
+    return pause(systemClock, delayMs, { closing: AbortSignal.any(signals) });
   }
 }
 

@@ -7,7 +7,7 @@ import { withWaitedTime } from "../../lib/released_texts.ts";
 import { noEndpointError, unknownOutcome } from "../call_errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { Discovery } from "../discovery.ts";
-import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind, pause } from "../retry.ts";
+import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind } from "../retry.ts";
 import { exchange, endpointFailureOf, type Exchange, type HttpResponse, type HttpRequest } from "./exchange.ts";
 import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
@@ -19,6 +19,7 @@ import { requestOf } from "../../api/build_request.ts";
 import { jsonBody } from "./response_fields.ts";
 import { type Platform, systemPlatform, randomHex } from "../../runtime/platform.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
+import { pause } from "../../lib/sleep.ts";
 
 const noTimeLeft: EndpointFailure = { cause: "timeout", reason: "no time left to send the request" };
 

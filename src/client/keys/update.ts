@@ -4,12 +4,13 @@ import { isLargeValue } from "../../wire/mod.ts";
 import { checkFields, isCondition, shapes } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
 import { NotAppliedError } from "../outcomes.ts";
-import { conflictPauseMs, pause } from "../retry.ts";
+import { conflictPauseMs } from "../retry.ts";
 import type { KeyStore } from "./key_store.ts";
 import { percentEncode, displayKey, utf8Text } from "../../lib/key_text.ts";
 import type { KeyValue } from "./key_value.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { HistoryPin, isOtherHistory } from "../history_pin.ts";
+import { pause } from "../../lib/sleep.ts";
 
 /** Computes the text to store (null: leave the key unchanged) and the result of the update. */
 type Change<T> = (found: KeyValue | null) => Promise<{ readonly text: string | null; readonly value: T }>;

@@ -18,9 +18,10 @@ import { attemptOf, failureOfError } from "../../api/endpoints.ts";
 import { endpointFailureIn, failureOf, type RpcOutcome } from "./connection.ts";
 import { Frame, frameBytesMax, type Call, type Expiry } from "./frame.ts";
 import type { ClientClock, Route, EndpointRouter } from "./router.ts";
-import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax, abortReason } from "../retry.ts";
+import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
+import { abortReason } from "../../lib/sleep.ts";
 
 /** The timeout and abort signal of a call. */
 export interface CallLimits {

@@ -2,9 +2,10 @@
 import type { KeyRange } from "../../wire/mod.ts";
 import type { RangePage } from "../keys/operations.ts";
 import type { ClientClock } from "../rpc/router.ts";
-import { backoffMs, pause } from "../retry.ts";
+import { backoffMs } from "../retry.ts";
 import { isTransient, type WatchedRevision } from "./watch.ts";
 import { pagesOf } from "../../lib/pages.ts";
+import { pause } from "../../lib/sleep.ts";
 
 export interface StateRequest {
   readonly range: KeyRange;

@@ -17,6 +17,7 @@ import type { Member } from "./proto/cluster_messages.ts";
 import type { EtcdSettings } from "./settings.ts";
 import { addressOfUrl } from "../../lib/member_url.ts";
 import { featureLevels } from "../../wire/mod.ts";
+import { pause } from "../../lib/sleep.ts";
 
 /** How long the status of a member without a record is cached. Milliseconds. */
 const statusCacheMs = 10_000;
@@ -139,8 +140,11 @@ export class EtcdMembers {
   /** A member stores its attributes as soon as there is a leader, unless the cluster stays below feature level 4. */
   private async awaitRecord(id: number): Promise<void> {
     const { clock, node } = this.service;
-    const step = (): Promise<void> => new Promise((resolve) => clock.at(clock.now() + publishingMs.step, resolve));
-    for (const deadline = clock.now() + publishingMs.max; clock.now() < deadline; await step()) {
+    for (
+      const deadline = clock.now() + publishingMs.max;
+      clock.now() < deadline;
+      await pause(clock, publishingMs.step)
+    ) {
       const { ready, level, revision } = node.view(groupZero);
       const isFounding = level === 0 && revision === 1;
       if (this.recordOf(id).name !== undefined || !ready || (level < featureLevels.etcd && !isFounding)) return;

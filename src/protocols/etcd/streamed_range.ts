@@ -9,7 +9,7 @@ import { writeMessage } from "./proto/binary.ts";
 import { type RangeRequest, RangeResponse } from "./proto/kv_messages.ts";
 import { itemBytes, writeItem } from "./proto/stored_key_value.ts";
 import { isPlain, readRange, tooLarge } from "./ranges.ts";
-import { eventLoop } from "../../lib/event_loop.ts";
+import { eventLoop, nextTurn } from "../../lib/event_loop.ts";
 
 /** The largest message that gRPC clients accept. */
 const messageBytesMax = 2 ** 31 - 1;
@@ -50,7 +50,7 @@ async function measureRange(
     if (bytes > messageBytesMax) throw tooLarge(messageBytesMax);
     if (progress === "compacted") return null;
     if (progress === "complete") break;
-    await new Promise<void>((resolve) => eventLoop.defer(resolve));
+    await nextTurn(eventLoop);
   }
   let hasStarted = false;
   return {

@@ -1,7 +1,7 @@
 /** Leadership transfers and membership changes of a replica. A follower forwards them to the leader's service port. */
 import type { Security } from "../../client/security.ts";
 import { proa, ProaError } from "../../lib/errors.ts";
-import { sleep } from "../../lib/sleep.ts";
+import { sleep, within } from "../../lib/sleep.ts";
 import type { MachineNode } from "../../raft_app/mod.ts";
 import type { MembershipOutcome, TransferOutcome } from "../../driver/mod.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
@@ -106,14 +106,8 @@ export class ReplicaAdmin {
   }
 }
 
-function before<T>({ deadline }: AdminAttempt, start: (done: (outcome: T) => void) => void): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const cancel = systemClock.at(deadline, () =>
-      reject(new ProaError("OUTCOME_UNKNOWN", "The change was not confirmed in time", { hint: proa`cluster status` })),
-    );
-    start((outcome) => {
-      cancel();
-      resolve(outcome);
-    });
-  });
+async function before<T>({ deadline }: AdminAttempt, start: (done: (outcome: T) => void) => void): Promise<T> {
+  const outcome = await within(systemClock, deadline - systemClock.now(), start);
+  if (outcome !== null) return outcome;
+  throw new ProaError("OUTCOME_UNKNOWN", "The change was not confirmed in time", { hint: proa`cluster status` });
 }

@@ -8,6 +8,7 @@ import { nodeTimeoutMs } from "../limits.ts";
 import { operation } from "../operation.ts";
 import type { Json } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { within } from "../../lib/sleep.ts";
 
 export type TransferResult = Json<"transferResult">;
 
@@ -48,39 +49,30 @@ async function transferAndAwaitLeader(call: Call, to: NodeId | null): Promise<Tr
   return { kind: "transferred", ...next };
 }
 
+type NextLeader = { readonly leader: NodeId; readonly term: number };
+
 /** Waits for the next leader; null if the client's deadline passes first. */
-function nextLeader(call: Call): Promise<{ readonly leader: NodeId; readonly term: number } | null> {
+function nextLeader(call: Call): Promise<NextLeader | null> {
   const { clock, node, group } = call.context;
-  return new Promise((resolve) => {
+  let stopListening = (): void => undefined;
+  return within<NextLeader>(clock, nodeTimeoutMs(remainingMs(call)), (done) => {
     const checkLeader = (): void => {
       const { leader, term } = node.view(group);
-      if (leader !== null) end({ leader, term });
+      if (leader !== null) done({ leader, term });
     };
-    const stopListening = node.onChange(checkLeader);
-    const cancel = clock.at(clock.now() + nodeTimeoutMs(remainingMs(call)), () => end(null));
-    const end = (found: { readonly leader: NodeId; readonly term: number } | null): void => {
-      stopListening();
-      cancel();
-      resolve(found);
-    };
+    stopListening = node.onChange(checkLeader);
     checkLeader();
-  });
+  }).finally(stopListening);
 }
 
-function transfer(call: Call, to: NodeId | null): Promise<TransferOutcome> {
+async function transfer(call: Call, to: NodeId | null): Promise<TransferOutcome> {
   const { clock, node, group } = call.context;
   const timeoutMs = remainingMs(call);
-  return new Promise((resolve, reject) => {
-    const cancel = clock.at(clock.now() + nodeTimeoutMs(timeoutMs), () => {
-      reject(
-        new ProaError("OUTCOME_UNKNOWN", `Cannot confirm the transfer: it was not done within ${timeoutMs} ms`, {
-          hint: showLeaderHint,
-        }),
-      );
-    });
-    node.transferLeader(group, to, (outcome) => {
-      cancel();
-      resolve(outcome);
-    });
+  const outcome = await within<TransferOutcome>(clock, nodeTimeoutMs(timeoutMs), (done) =>
+    node.transferLeader(group, to, done),
+  );
+  if (outcome !== null) return outcome;
+  throw new ProaError("OUTCOME_UNKNOWN", `Cannot confirm the transfer: it was not done within ${timeoutMs} ms`, {
+    hint: showLeaderHint,
   });
 }

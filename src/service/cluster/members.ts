@@ -11,8 +11,8 @@ import { operation } from "../operation.ts";
 import { awaitSpaceVoters, surveyPauseMs, surveySpaceVoters } from "../spaces/space_voters.ts";
 import { blockedError, membershipError, spacesNamed } from "./membership_errors.ts";
 import type { Json } from "../../api/types.ts";
-import { pause } from "../../client/retry.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { pause, within } from "../../lib/sleep.ts";
 
 export interface MemberChange {
   readonly request: MembershipRequest;
@@ -152,29 +152,23 @@ async function changeWithRetries(call: Call, desired: MemberChange): Promise<Gua
   }
 }
 
-function change(call: Call, desired: MemberChange): Promise<GuardedOutcome> {
+async function change(call: Call, desired: MemberChange): Promise<GuardedOutcome> {
   const { clock, node } = call.context;
   const timeoutMs = remainingMs(call);
-  return new Promise((resolve, reject) => {
-    const cancel = clock.at(clock.now() + nodeTimeoutMs(timeoutMs), () => {
-      reject(
-        new ProaError(
-          "OUTCOME_UNKNOWN",
-          `Cannot confirm the change of members: it was not done within ${timeoutMs} ms`,
-          {
-            hint: ["the change continues: see ", proa`cluster members`],
-          },
-        ),
-      );
-    });
-    const survey = (done: (voters: SpaceVoters) => void): void => {
-      surveySpaceVoters(call).then(done).catch(throwUncaught); // the survey never rejects, and `done` is consensus code
-    };
-    node.changeClusterMembers({ ...desired, collectVoters: survey }, (outcome) => {
-      cancel();
-      resolve(outcome);
-    });
-  });
+  const collectVoters = (done: (voters: SpaceVoters) => void): void => {
+    surveySpaceVoters(call).then(done).catch(throwUncaught); // the survey never rejects, and `done` is consensus code
+  };
+  const outcome = await within<GuardedOutcome>(clock, nodeTimeoutMs(timeoutMs), (done) =>
+    node.changeClusterMembers({ ...desired, collectVoters }, done),
+  );
+  if (outcome !== null) return outcome;
+  throw new ProaError(
+    "OUTCOME_UNKNOWN",
+    `Cannot confirm the change of members: it was not done within ${timeoutMs} ms`,
+    {
+      hint: ["the change continues: see ", proa`cluster members`],
+    },
+  );
 }
 
 /** Every node that receives a move follows it, because the moved member may be needed to elect a leader and to commit. */

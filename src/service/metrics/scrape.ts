@@ -3,10 +3,13 @@ import { backupStatus } from "../backup/schedule.ts";
 import { groupZero } from "../group.ts";
 import { type Operation, operation } from "../operation.ts";
 import { exposition, type Format } from "./exposition.ts";
-import { withTimeoutOrNull } from "./timeout.ts";
 import type { Metric } from "./metric.ts";
 import type { AccessRequirement } from "../../api/route_definition.ts";
 import { contentTypes } from "../../api/http.ts";
+import { withTimeoutOrNull } from "../../lib/sleep.ts";
+
+/** Bounds the wait for system measurements, so that a stalled disk does not block the other metrics. Milliseconds. */
+export const measureTimeoutMs = 500;
 
 /** The input is the `Accept` header of the request. */
 export type Scrape = Operation<string | null, { readonly contentType: string; readonly text: string }>;
@@ -23,7 +26,10 @@ export function scraper(extra: readonly Metric[], need: AccessRequirement): Scra
       const [process, data] =
         machine === null
           ? [null, null]
-          : await Promise.all([withTimeoutOrNull(machine.process(), clock), withTimeoutOrNull(machine.data(), clock)]);
+          : await Promise.all([
+              withTimeoutOrNull(machine.process(), clock, measureTimeoutMs),
+              withTimeoutOrNull(machine.data(), clock, measureTimeoutMs),
+            ]);
       const format = acceptedFormat(accept);
       const status = node.status(groupZero);
       const readings = {

@@ -7,7 +7,7 @@ import { type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { lastHop } from "../routing/peer_http.ts";
-import { pause } from "../../client/retry.ts";
+import { pause } from "../../lib/sleep.ts";
 
 /** The pause between two surveys. */
 export const surveyPauseMs = 50;

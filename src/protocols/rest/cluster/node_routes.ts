@@ -7,8 +7,8 @@ import { routeHandlers } from "../request/handlers.ts";
 import { spaceStatus } from "../../../service/cluster/status_json.ts";
 import { reauthorize } from "../../../service/call.ts";
 import type { Json, Query } from "../../../api/types.ts";
-import { scrapeMetrics } from "../../../service/metrics/scrape.ts";
-import { withTimeoutOrNull } from "../../../service/metrics/timeout.ts";
+import { scrapeMetrics, measureTimeoutMs } from "../../../service/metrics/scrape.ts";
+import { withTimeoutOrNull } from "../../../lib/sleep.ts";
 
 const noStore = { status: 200, headers: { "cache-control": "no-store" } };
 
@@ -63,7 +63,7 @@ async function describeMachine(
   const syncTime = async (): Promise<{ readonly ms: number | null }> => {
     return { ms: (await machine?.syncTime().catch(() => null)) ?? null };
   };
-  const withTimeout = async <T>(work: Promise<T> | undefined, msMax?: number): Promise<T | null> =>
+  const withTimeout = async <T>(work: Promise<T> | undefined, msMax = measureTimeoutMs): Promise<T | null> =>
     work === undefined ? null : withTimeoutOrNull(work, clock, msMax);
   const [process, data, sync] = await Promise.all([
     withTimeout(machine?.process()),

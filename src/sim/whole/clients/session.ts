@@ -13,7 +13,6 @@ import { parseJson } from "../../../lib/json.ts";
 import { serverOf } from "../../world/incarnation.ts";
 import { parseServerError } from "../../../client/http/server_error.ts";
 import { simDigest } from "../world/platform.ts";
-import { pause } from "../../../client/retry.ts";
 import { jsonOfMessage, messageOfJson } from "../../../protocols/etcd/proto/json.ts";
 import type { Rpc } from "../../../protocols/etcd/rpc.ts";
 import { HttpClient } from "../../../client/http/client.ts";
@@ -28,6 +27,7 @@ import { pathInSpace } from "../../../api/space_path.ts";
 import type { WholeNode } from "../world/whole_node.ts";
 import { AuthenticateRequest, AuthenticateResponse } from "../../../protocols/etcd/proto/auth_messages.ts";
 import { releasedEtcdCode } from "../../../lib/released_texts.ts";
+import { pause } from "../../../lib/sleep.ts";
 
 export interface SessionOptions {
   /** The password of a user is its name, or that followed by 2. */

@@ -1,10 +1,10 @@
 /** A backup target in memory, which all nodes share, and its faults. */
 import type { Clock } from "../../../driver/mod.ts";
 import type { BackupTarget } from "../../../service/backup/target.ts";
-import { pause } from "../../../client/retry.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import { check } from "../../run/violation.ts";
 import { parseBackupName } from "../../../service/backup/listing.ts";
+import { pause } from "../../../lib/sleep.ts";
 
 /** `lost-response`: a write succeeds, but reports a failure. `corruption`: a write stores other bytes. */
 export const targetFaults = ["write", "lost-response", "corruption", "read", "remove"] as const;

@@ -2,11 +2,11 @@
 import { createHash } from "node:crypto";
 import type { Clock } from "../../../store/groups/mod.ts";
 import type { Platform } from "../../../runtime/platform.ts";
-import { pause } from "../../../client/retry.ts";
 import type { SimProcess, Sockets } from "./sockets.ts";
 import type { Random } from "../../../lib/random.ts";
 import { SimWebSocket, simFetch } from "./http.ts";
 import type { PasswordHasher } from "../../../auth/passwords.ts";
+import { pause } from "../../../lib/sleep.ts";
 
 export const wallEpochMs = Date.UTC(2030, 0, 1);
 
