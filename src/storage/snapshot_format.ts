@@ -12,6 +12,7 @@
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
+import { decodeStart, encode, fields, u32, u53, type ValueOf } from "../lib/codec.ts";
 import { CorruptError, WrongFormatError } from "../lib/errors.ts";
 import { legacyMembershipDefaults } from "./rows.ts";
 import type { SnapshotMeta } from "./snapshots.ts";
@@ -37,11 +38,8 @@ export interface SnapshotHeader {
   readonly checksum: number;
 }
 
-export interface SnapshotTrailer {
-  readonly bytes: number;
-  readonly chunkCount: number;
-  readonly chunksChecksum: number;
-}
+export type SnapshotTrailer = ValueOf<typeof trailer>;
+const trailer = fields({ bytes: u53, chunkCount: u32, chunksChecksum: u32 });
 
 const utf8 = new TextEncoder();
 
@@ -51,11 +49,11 @@ export function encodeHeader(meta: SnapshotMeta, chunkBytes: number): { bytes: U
   return encodeJsonHeader([magic, format, chunkBytes], { group, index, term, membership });
 }
 
-/** A header of snapshots and saved snapshots: u32 `fields`, u32 length of the JSON, the JSON, u32 CRC-32 of all that. */
-export function encodeJsonHeader(fields: readonly number[], json: object): { bytes: Uint8Array; checksum: number } {
+/** A header of snapshots and saved snapshots: u32 `numbers`, u32 length of the JSON, the JSON, u32 CRC-32 of all that. */
+export function encodeJsonHeader(numbers: readonly number[], json: object): { bytes: Uint8Array; checksum: number } {
   const text = utf8.encode(JSON.stringify(json));
   const writer = new ByteWriter();
-  for (const field of [...fields, text.length]) writer.u32(field);
+  for (const field of [...numbers, text.length]) writer.u32(field);
   writer.bytes(text);
   const checksum = crc32(writer.peek());
   writer.u32(checksum);
@@ -98,19 +96,17 @@ export function decodeJsonHeader(
 
 /** The checksum of chunk `number`, from 1, of the file with this header. */
 export function chunkChecksum(header: { readonly checksum: number }, number: number, bytes: Uint8Array): number {
-  return crc32(bytes, crc32(encodeU32(number), header.checksum));
+  return crc32(bytes, crc32(encode(u32, number), header.checksum));
 }
 
 /** Adds one chunk's checksum to the running checksum over all chunks, which starts at 0. */
 export function chainChecksum(chunksChecksum: number, checksum: number): number {
-  return crc32(encodeU32(checksum), chunksChecksum);
+  return crc32(encode(u32, checksum), chunksChecksum);
 }
 
 export function encodeTrailer(header: { readonly checksum: number }, end: SnapshotTrailer): Uint8Array {
   const writer = new ByteWriter(trailerBytes);
-  writer.u53(end.bytes);
-  writer.u32(end.chunkCount);
-  writer.u32(end.chunksChecksum);
+  trailer.write(writer, end);
   writer.u32(crc32(writer.peek(), header.checksum));
   return writer.take();
 }
@@ -121,12 +117,5 @@ export function decodeTrailer(header: SnapshotHeader, bytes: Uint8Array): Snapsh
   const reader = new ByteReader(bytes);
   reader.skip(trailerBytes - 4);
   if (reader.u32() !== checksum) throw new CorruptError("checksum mismatch");
-  const fields = new ByteReader(bytes);
-  return { bytes: fields.u53(), chunkCount: fields.u32(), chunksChecksum: fields.u32() };
-}
-
-function encodeU32(value: number): Uint8Array {
-  const bytes = new Uint8Array(4);
-  new DataView(bytes.buffer).setUint32(0, value);
-  return bytes;
+  return decodeStart(trailer, bytes);
 }

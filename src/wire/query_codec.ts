@@ -27,7 +27,9 @@ import { changesBody } from "./changes_codec.ts";
 import { type KeyRange, noBytes, optionalU53, shortBytes } from "./common_fields.ts";
 import { leasesPageMax } from "./lease_query_codec.ts";
 import {
+  type BatchCheck,
   type ValidationFailure,
+  validationFailure,
   validateBoundLength,
   validateKeyLength,
   validateRange,
@@ -167,7 +169,7 @@ const kindGet = queryTable.get.number;
 const flagKeysOnly = 1;
 const flagRevision = 2;
 /** The size of the header that precedes the body. */
-export const queryHeaderBytes = 5;
+const queryHeaderBytes = 5;
 
 /** The writer of one kind of query. It throws a {@link ProaError} when a key is empty, or a key or bound is too long. */
 function writerOf<T>(definition: QueryDefinition<T>): (writer: ByteWriter, query: Omit<T, "kind">) => void {
@@ -213,9 +215,64 @@ export function isPlainGet(queries: Uint8Array, start: number): boolean {
   return queries[start] === kindGet;
 }
 
-/** Whether the query at `start` needs the remaining time of leases, which only the leader knows. */
-export function needsLeaseClock(queries: Uint8Array, start: number): boolean {
-  return !isPlainGet(queries, start) && byNumber[queries[start] ?? 0]?.needsLeaseClock === true;
+/** Iterates over queries. Identifies a get and its key without allocating an object or a view. */
+export class QueryCursor {
+  /** The offsets of the current query. The end is exclusive. */
+  private start = 0;
+  private end = 0;
+
+  constructor(readonly queries: Uint8Array) {}
+
+  /** Advances to the next query. Returns false at the end. Throws {@link CorruptError} if the query is truncated. */
+  next(): boolean {
+    if (this.end === this.queries.length) return false;
+    this.start = this.end;
+    this.end = queryEnd(this.queries, this.start);
+    return true;
+  }
+
+  /**
+   * Whether the query is a get at the current revision. Its key spans {@link keyStart} to {@link keyEnd}, exclusive.
+   */
+  get isGet(): boolean {
+    return isPlainGet(this.queries, this.start);
+  }
+
+  get keyStart(): number {
+    return this.start + queryHeaderBytes;
+  }
+
+  get keyEnd(): number {
+    return this.end;
+  }
+
+  /** Whether the query needs the remaining time of leases, which only the leader knows. */
+  get needsLeaseClock(): boolean {
+    return !this.isGet && byNumber[this.queries[this.start] ?? 0]?.needsLeaseClock === true;
+  }
+
+  /** Decodes the current query; its bytes are views. Throws {@link CorruptError}. Limits are not checked. */
+  decode(): Query {
+    return decodeQuery(this.queries.subarray(this.start, this.end));
+  }
+}
+
+/** Validates received queries: format, limits, and that there is at least one. */
+export function validateQueries(queries: Uint8Array): BatchCheck {
+  let count = 0;
+  try {
+    for (const cursor = new QueryCursor(queries); cursor.next(); count++) {
+      const failure = cursor.isGet
+        ? validateKeyLength("get", cursor.keyEnd - cursor.keyStart)
+        : validateQuery(cursor.decode());
+      if (failure !== null) return failure;
+    }
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return validationFailure("INVALID_REQUEST", `Cannot read query ${count + 1} of the request: ${error.message}`);
+  }
+  if (count === 0) return validationFailure("INVALID_REQUEST", "Cannot read: the request holds no query");
+  return { ok: true, count };
 }
 
 /** Reads exactly one query; its bytes are views. Throws {@link CorruptError}. Limits are not checked. */
@@ -240,7 +297,7 @@ export function validateQuery(query: Query): ValidationFailure | null {
  * The end offset of the query at `start`. Decodes the length directly, because a reader per query would cost as much as
  * a get. Throws {@link CorruptError}.
  */
-export function queryEnd(queries: Uint8Array, start: number): number {
+function queryEnd(queries: Uint8Array, start: number): number {
   const high = (queries[start + 1] ?? 0) * 0x100_0000 + (queries[start + 2] ?? 0) * 0x1_0000;
   const bodyLength = high + (queries[start + 3] ?? 0) * 0x100 + (queries[start + 4] ?? 0);
   const end = start + queryHeaderBytes + bodyLength;

@@ -3,18 +3,13 @@ import { expect, test } from "bun:test";
 import { commandsIn } from "../../cli/commands/log/entry_text.ts";
 import { missingForCommands } from "../../src/auth/permission_checks.ts";
 import { Rights } from "../../src/auth/rights.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
-import { decode, encode } from "../../src/lib/codec.ts";
+import { type ByteWriter, written } from "../../src/lib/byte_writer.ts";
+import { checkFormat, decode, encode } from "../../src/lib/codec.ts";
+import { seededRandom } from "../../src/lib/random.ts";
 import * as wire from "../../src/wire/mod.ts";
-import { hexOf } from "./damage.ts";
+import { accepts, damaged, hexOf } from "./damage.ts";
 
 const { commandKinds, commandTable, supportedLevel } = wire;
-
-function written(write: (writer: ByteWriter) => void): Uint8Array {
-  const writer = new ByteWriter();
-  write(writer);
-  return writer.take();
-}
 
 const [key, value] = [Uint8Array.of(0x6b), Uint8Array.of(0x76)];
 const right = { access: "write", space: "s", start: key, end: null } as const;
@@ -155,6 +150,17 @@ test("every command has its released bytes, which decode to the same command", (
       const { body } = commandTable[kind] as Partial<wire.CommandDefinition>;
       if (body !== undefined) expect(encode(body, decode(body, cursor.body()))).toEqual(cursor.body());
     }
+});
+
+test("a follower's format check accepts exactly the bodies that can be decoded", () => {
+  const random = seededRandom(1);
+  for (const kind of commandKinds) {
+    const { body } = commandTable[kind] as Partial<wire.CommandDefinition>;
+    if (body === undefined) continue;
+    for (const [write] of samples[kind])
+      for (const bytes of damaged(written(write).subarray(6), random, 30))
+        expect(accepts(() => checkFormat(body, bytes))).toBe(accepts(() => decode(body, bytes)));
+  }
 });
 
 test("a follower rejects a command whose number is not in the table", () => {
