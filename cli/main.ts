@@ -8,6 +8,7 @@ import { globalsInContext, usesContext } from "./client/contexts.ts";
 import { errorReport } from "./output/error_report.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { firstSteps, helpPage } from "./parser/help.ts";
+import { usageError } from "./parser/usage_error.ts";
 import { err, out, warnings } from "./output/output.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
 import { configureTls } from "./client/security.ts";
@@ -68,7 +69,14 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       const { command, input, globals } = invocation;
       const isServer = command.timeLimit === "served";
       const isNode = ["node start", "etcd"].includes(command.path.join(" "));
-      if (command.inSpace !== true && globals.space !== undefined) throw spaceNotSupportedError(command.path);
+      if (command.inSpace !== true && globals.space !== undefined) {
+        const name = `${command.path.join(" ")} with --space`;
+        throw usageError(
+          name,
+          "the command does not apply to a single space",
+          `omit --space; see ${helpCommand(command.path)}`,
+        );
+      }
       const ignoredVariables = {
         ...(isServer && { PROA_TIMEOUT: "" }),
         ...(command.inSpace !== true && { PROA_SPACE: "" }),
@@ -119,16 +127,6 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     default:
       return unreachable(invocation);
   }
-}
-
-function spaceNotSupportedError(path: readonly string[]): ProaError {
-  return new ProaError(
-    "USAGE",
-    `Cannot run proa ${path.join(" ")} with --space: the command does not apply to a single space`,
-    {
-      hint: `omit --space; see ${helpCommand(path)}`,
-    },
-  );
 }
 
 async function requireHelpPage(path: readonly string[], env: Environment): Promise<string> {

@@ -2,13 +2,13 @@
 import { closeSync, openSync } from "node:fs";
 import { readFully } from "../process/descriptors.ts";
 import { readFailure } from "../../src/lib/system_errors.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { type Hint, ProaError } from "../../src/lib/errors.ts";
 
 export interface FileRequest {
   /** What the file holds, for errors: `the value`. */
   readonly what: string;
   readonly bytesMax: number;
-  readonly hint?: string;
+  readonly hint?: Hint;
 }
 
 /** Null if the file is larger than `bytesMax`. Throws USAGE for a file that cannot be read. */

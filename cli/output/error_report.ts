@@ -32,7 +32,7 @@ function fileSystemError(thrown: unknown): ProaError | null {
   const path = thrown instanceof Error && "path" in thrown ? String(thrown.path) : null;
   if (reason === undefined || (path === null && !resourceErrorCodes.has(code))) return null;
   return new ProaError("LOCAL_RESOURCE", `Cannot use ${path ?? "a file"}: ${reason}`, {
-    ...(hint === undefined ? {} : { hint }),
+    hint,
     applied: "unknown",
     cause: thrown,
   });

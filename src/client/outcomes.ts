@@ -3,6 +3,7 @@
  * write condition is a return value, not an error.
  */
 import { ProaError } from "../lib/errors.ts";
+import type { ValidationFailure } from "../wire/mod.ts";
 
 /** The call had no effect and never will. It is safe to retry, unless `code` shows that the call is invalid. */
 export class NotAppliedError extends ProaError {
@@ -20,6 +21,11 @@ export class UnknownOutcomeError extends ProaError {
 /** The error for an invalid call. `message` has the form "Cannot <do>: <reason>". */
 export function invalidCall(message: string): NotAppliedError {
   return new NotAppliedError("INVALID_REQUEST", message);
+}
+
+/** Rejects a call that a node would reject too. */
+export function requireValid(failure: ValidationFailure | null): void {
+  if (failure !== null) throw new NotAppliedError(failure.code, failure.message);
 }
 
 /** Converts `error` to one of the two classes, keeping `cause`. */

@@ -17,7 +17,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { codec, encode, expectEnd, u53 } from "../lib/codec.ts";
 import { durationText } from "../lib/duration.ts";
-import { CorruptError, ProaError } from "../lib/errors.ts";
+import { CorruptError, proa, ProaError } from "../lib/errors.ts";
 import type { CommandDescription } from "./common_fields.ts";
 import { leaseAlias } from "./lease_alias_codec.ts";
 import { type ValidationFailure, validationFailure } from "./limits.ts";
@@ -223,7 +223,7 @@ export function leaseError(action: string, { status, body }: CommandResult): Pro
       });
     case "tooManyLeases":
       return new ProaError("TOO_MANY_LEASES", `Cannot ${action}: the limit of ${leasesMax} leases is reached`, {
-        hint: "let many keys share one lease; proa lease ls lists them",
+        hint: ["let many keys share one lease; ", proa`lease ls`, " lists them"],
       });
     default:
       return null;
@@ -232,6 +232,6 @@ export function leaseError(action: string, { status, body }: CommandResult): Pro
 
 export function leaseNotFound(action: string, id: number): ProaError {
   return new ProaError("LEASE_NOT_FOUND", `Cannot ${action}: there is no lease ${id}`, {
-    hint: "it expired, was revoked, or never existed; to create a new lease: proa lease grant 1m",
+    hint: ["it expired, was revoked, or never existed; to create a new lease: ", proa`lease grant 1m`],
   });
 }

@@ -27,7 +27,7 @@ import {
   u53,
   type ValueOf,
 } from "../lib/codec.ts";
-import { CorruptError, ProaError } from "../lib/errors.ts";
+import { CorruptError, proa, ProaError } from "../lib/errors.ts";
 import { noBytes } from "./common_fields.ts";
 import { type Settings, decodeSettings, defaultSettings, storedSettings, writeSettings } from "./settings_codec.ts";
 
@@ -319,7 +319,7 @@ function unavailableRevisionError({ revision, requested, compactedRevision }: Un
     "COMPACTED",
     `Cannot read at revision ${requested}: the history before ${compactedRevision} is compacted`,
     {
-      hint: `read at revision ${compactedRevision} or later; proa cluster set shows the retention settings`,
+      hint: [`read at revision ${compactedRevision} or later; `, proa`cluster set`, " shows the retention settings"],
       revision: compactedRevision,
     },
   );

@@ -1,7 +1,7 @@
 /** Request and response frames: byte encodings, error responses and corrupt input. */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
-import { CorruptError, ProaError } from "../../src/lib/errors.ts";
+import { CorruptError, proa, ProaError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import {
   type RpcRequestHeader,
@@ -155,10 +155,12 @@ describe("errors in responses", () => {
   test("an error round-trips with all of its fields", () => {
     const errors = [
       new ProaError("NO_LEADER", "Cannot put: no leader is known", {
-        hint: "wait for one: proa wait leader",
+        hint: ["wait for one: ", proa`wait leader`],
+        attempts: [{ endpoint: "127.0.0.1:5001", cause: "no_leader", message: "☠" }],
         tried: ["127.0.0.1:5001: ☠"],
       }),
       new ProaError("PRECONDITION_FAILED", "Cannot put: the key exists", { revision: 42 }),
+      new ProaError("FORBIDDEN", "Cannot put", { permission: { user: "ada", access: "write", space: "s", key: "k" } }),
       new ProaError("OUTCOME_UNKNOWN", "Cannot put: no answer came"),
       new ProaError("INTERNAL", "Cannot put: a bug", { applied: "yes" }),
     ];

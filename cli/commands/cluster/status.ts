@@ -11,7 +11,7 @@ import { table } from "../../output/table.ts";
 import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { noEndpointError } from "../../../src/client/call_errors.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 
 export async function status(request: RequestOf<"cluster status">, context: Context): Promise<void> {
   if (request.watch !== undefined) {
@@ -24,7 +24,7 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
   context.output.result(view, () => statusText(view, context.output));
   if (request.check && view.health !== "healthy") {
     throw new ProaError("CHECK_FAILED", `The cluster is not healthy: ${humanize(view.health)}`, {
-      hint: "run proa doctor for causes and fixes",
+      hint: ["run ", proa`doctor`, " for causes and fixes"],
     });
   }
 }

@@ -1,4 +1,5 @@
 /** The entry of `proa kv import`: decides whether the input is a file or a running etcd, and checks the options for it. */
+import { proa } from "../../../src/lib/errors.ts";
 import { existsSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -16,7 +17,7 @@ export async function importKeys(options: RequestOf<"kv import">, context: Conte
     throw usageError(
       "kv import",
       "a URL and --follow need a running etcd",
-      `proa kv import --from etcd ${isUrl ? path : "URL"}`,
+      proa`kv import --from etcd ${isUrl ? path : "URL"}`,
     );
   if (!isUrl) return importFile({ ...request, file: path ?? options.file }, context);
   if (options.flatten || (options.document ?? options.keyColumn ?? options.valueColumn) !== undefined)

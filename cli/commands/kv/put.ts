@@ -10,7 +10,7 @@ import { fileBytes } from "../../input/file_bytes.ts";
 import { readFully } from "../../process/descriptors.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
 import type { RequestOf } from "../index.ts";
-import { hintText, ProaError } from "../../../src/lib/errors.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import { defaultCommandLimits } from "../../../src/wire/limits.ts";
 
 export async function put(request: RequestOf<"kv put">, context: Context): Promise<void> {
@@ -43,7 +43,7 @@ export function readValueArgument(text: string, keys: TypedKeys): Uint8Array<Arr
     text === "-"
       ? readFully(stdin, valueBytesMax)
       : text.startsWith("@")
-        ? fileBytes(text.slice(1), { what: "the value", bytesMax: valueBytesMax, hint: hintText(unreadableHint) })
+        ? fileBytes(text.slice(1), { what: "the value", bytesMax: valueBytesMax, hint: unreadableHint })
         : argumentBytes(text, notTextMessage);
   if (value !== null && value.length <= valueBytesMax) return value;
   throw new ProaError("TOO_LARGE", `Cannot put: the value has more than ${valueBytesMax} bytes`, {

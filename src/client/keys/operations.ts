@@ -25,10 +25,9 @@ import {
   type KeyRange,
   type PutCommand,
   type RangeRequest,
-  type ValidationFailure,
 } from "../../wire/mod.ts";
 import type { Consistency, Operation } from "../operation.ts";
-import { NotAppliedError } from "../outcomes.ts";
+import { requireValid } from "../outcomes.ts";
 import { KeyValue } from "./key_value.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { displayKey } from "../../lib/key_text.ts";
@@ -47,8 +46,8 @@ export function putOperation(
   const { key, value } = command;
   const limits = options?.large === true ? commandHardLimits : defaultCommandLimits;
   const action = options?.action ?? "put";
-  check(validateKeyLength(action, key.length) ?? validateValueLength(action, value.length, limits));
-  if (command.ttlMs !== undefined) check(validateTtl(action, command.ttlMs));
+  requireValid(validateKeyLength(action, key.length) ?? validateValueLength(action, value.length, limits));
+  if (command.ttlMs !== undefined) requireValid(validateTtl(action, command.ttlMs));
   return new Put(command);
 }
 
@@ -81,12 +80,12 @@ class Put implements Operation<CommandResult> {
 
 export function deleteOperation(command: DeleteCommand): Operation<CommandResult> {
   const { key } = command;
-  check(validateKeyLength("delete", key.length));
+  requireValid(validateKeyLength("delete", key.length));
   return write(`delete ${displayKey(key)}`, key.length, (writer) => writeDelete(writer, command));
 }
 
 export function deleteRangeOperation(range: KeyRange): Operation<CommandResult> {
-  check(validateRange("delete", range));
+  requireValid(validateRange("delete", range));
   return write("delete a range of keys", range.start.length + (range.end?.length ?? 0), (writer) =>
     writeDeleteRange(writer, range),
   );
@@ -97,7 +96,7 @@ export function getOperation(
   key: Uint8Array,
   { consistency, revision }: { readonly consistency: Consistency; readonly revision: number | null },
 ): Operation<KeyValue | null> {
-  check(validateKeyLength("get", key.length));
+  requireValid(validateKeyLength("get", key.length));
   return new Get(key, revision, consistency);
 }
 
@@ -137,7 +136,7 @@ export interface RangePage {
 }
 
 export function rangeOperation(query: RangeRequest, consistency: Consistency): Operation<RangePage> {
-  check(validateRange("list", query));
+  requireValid(validateRange("list", query));
   return {
     kind: "read",
     consistency,
@@ -179,7 +178,7 @@ export interface HistoryPage {
 /** Reads one page of a key's versions. Rejects an invalid key before sending. */
 export function historyOperation(query: Omit<HistoryQuery, "kind">, consistency: Consistency): Operation<HistoryPage> {
   const { key } = query;
-  check(validateKeyLength("read the history", key.length));
+  requireValid(validateKeyLength("read the history", key.length));
   return {
     kind: "read",
     consistency,
@@ -209,6 +208,3 @@ function write(operationName: string, bytes: number, encode: Operation<unknown>[
 }
 
 /** Rejects locally a request that every node would reject. */
-function check(error: ValidationFailure | null): void {
-  if (error !== null) throw new NotAppliedError(error.code, error.message);
-}

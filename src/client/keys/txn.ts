@@ -15,7 +15,7 @@ import {
 } from "../../wire/mod.ts";
 import type { CompareRelation, Comparison } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
-import { invalidCall, NotAppliedError } from "../outcomes.ts";
+import { invalidCall, requireValid } from "../outcomes.ts";
 import { bytesOf, type Bytes, type KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation, rangeOperation } from "./operations.ts";
 import type { RangePage } from "./operations.ts";
@@ -83,8 +83,7 @@ export function txnOperation(txn: Txn): Operation<TxnOutcome> {
   const parts = { compare, then: bytesOfSteps(branches.then), else: bytesOfSteps(branches.else) };
   writeTxn(encoded, parts);
   const command = encoded.take();
-  const failure = validateTxn(parts, (operation) => validateOperation(operation, defaultCommandLimits));
-  if (failure !== null) throw new NotAppliedError(failure.code, failure.message);
+  requireValid(validateTxn(parts, (operation) => validateOperation(operation, defaultCommandLimits)));
   return {
     kind: "write",
     consistency: "linearizable",

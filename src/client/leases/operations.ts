@@ -20,7 +20,7 @@ import type {
   LeasesQuery,
 } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
-import { NotAppliedError } from "../outcomes.ts";
+import { requireValid } from "../outcomes.ts";
 
 const leaseBytes = 64;
 
@@ -29,8 +29,7 @@ const responseBytes = 64 * 1024;
 
 /** Grants a lease with this TTL. With id 0, the store chooses the id. */
 export function grantOperation(ttlMs: number, id = 0): Operation<GrantedLease> {
-  const error = validateTtl("grant a lease", ttlMs);
-  if (error !== null) throw new NotAppliedError(error.code, error.message);
+  requireValid(validateTtl("grant a lease", ttlMs));
   return leaseOperation("grant a lease", { kind: "grant", id, ttlMs }, readGrantedLease);
 }
 

@@ -3,7 +3,7 @@ import { passwordLengthMax, scryptHasher } from "../../auth/passwords.ts";
 import { rootRole, type Rules, type User } from "../../auth/rules.ts";
 import { ByteWriter, written } from "../../lib/byte_writer.ts";
 import { decodeStart } from "../../lib/codec.ts";
-import { invalidRequest, ProaError } from "../../lib/errors.ts";
+import { type Hint, invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
   featureLevels,
@@ -159,41 +159,44 @@ async function rejectOpenPeerPorts(call: Call): Promise<void> {
 
 function noRootError(): ProaError {
   return new ProaError("INVALID_REQUEST", "Cannot enable authentication: no user has the role root", {
-    hint: "proa user add root",
+    hint: proa`user add root`,
   });
 }
 
 function policyChangeError({ reason, name }: RulesRejection): ProaError {
   const quoted = JSON.stringify(name);
-  const reject = (detail: string, hint?: string, code: ProaError["code"] = "INVALID_REQUEST"): ProaError =>
-    new ProaError(code, `Cannot change users and roles: ${detail}`, hint === undefined ? {} : { hint });
+  const reject = (detail: string, hint?: Hint, code: ProaError["code"] = "INVALID_REQUEST"): ProaError =>
+    new ProaError(code, `Cannot change users and roles: ${detail}`, { hint });
   switch (reason) {
     case "noUser":
-      return reject(`there is no user ${quoted}`, "proa user ls", "NOT_FOUND");
+      return reject(`there is no user ${quoted}`, proa`user ls`, "NOT_FOUND");
     case "noRole":
-      return reject(`there is no role ${quoted}`, "proa role ls", "NOT_FOUND");
+      return reject(`there is no role ${quoted}`, proa`role ls`, "NOT_FOUND");
     case "noRight":
-      return reject(`role ${quoted} has no permission on exactly these keys`, `proa role show ${name}`, "NOT_FOUND");
+      return reject(`role ${quoted} has no permission on exactly these keys`, proa`role show ${name}`, "NOT_FOUND");
     case "lacksRole":
-      return reject(`the user does not have the role ${quoted}`, "proa user ls", "NOT_FOUND");
+      return reject(`the user does not have the role ${quoted}`, proa`user ls`, "NOT_FOUND");
     case "userExists":
-      return reject(`user ${quoted} already exists`, `proa user passwd ${name}`, "ALREADY_EXISTS");
+      return reject(`user ${quoted} already exists`, proa`user passwd ${name}`, "ALREADY_EXISTS");
     case "roleExists":
-      return reject(`role ${quoted} already exists`, `proa role show ${name}`, "ALREADY_EXISTS");
+      return reject(`role ${quoted} already exists`, proa`role show ${name}`, "ALREADY_EXISTS");
     case "hasRole":
-      return reject(`the user has the role ${quoted} already`, "proa user ls", "ALREADY_EXISTS");
+      return reject(`the user has the role ${quoted} already`, proa`user ls`, "ALREADY_EXISTS");
     case "lastRoot":
-      return reject(
-        "no user with the role root would be left",
-        "give the role to another user first, or: proa auth disable",
-      );
+      return reject("no user with the role root would be left", [
+        "give the role to another user first, or: ",
+        proa`auth disable`,
+      ]);
     case "rootRole":
-      return reject("the role root has all permissions and cannot be changed", "make another role: proa role add NAME");
+      return reject("the role root has all permissions and cannot be changed", [
+        "make another role: ",
+        proa`role add NAME`,
+      ]);
     case "tooMany":
       return reject(`the limit of ${name} is reached`);
     case "enabled":
       return reject("authentication is already enabled", undefined, "ALREADY_EXISTS");
     case "disabled":
-      return reject("authentication is not enabled", "proa auth enable", "ALREADY_EXISTS");
+      return reject("authentication is not enabled", proa`auth enable`, "ALREADY_EXISTS");
   }
 }

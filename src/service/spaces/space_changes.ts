@@ -1,7 +1,7 @@
 /** Reads and changes the directory of spaces, on any node, for authorized clients. */
 import { written } from "../../lib/byte_writer.ts";
 import { decodeStart } from "../../lib/codec.ts";
-import { invalidRequest, ProaError } from "../../lib/errors.ts";
+import { type Hint, invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { isSpaceName, spaceNameError } from "../../lib/space_name.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import {
@@ -31,7 +31,7 @@ export interface SpaceOptions {
 
 /** Resolves once this node knows the new space. Its members then create the group. */
 export async function createSpace(call: Call, name: string, options: SpaceOptions): Promise<GroupId> {
-  const reject = (reason: string, hint?: string): ProaError =>
+  const reject = (reason: string, hint?: Hint): ProaError =>
     invalidRequest(`create the space ${JSON.stringify(name.slice(0, 64))}`, reason, hint);
   if (!isSpaceName(name)) throw reject(spaceNameError(name));
   await agreeOnLevel(call, featureLevels.spaces);
@@ -50,7 +50,7 @@ export async function createSpace(call: Call, name: string, options: SpaceOption
 /** Waits until the space has committed its new voters. Returns false if it is still moving at the deadline. */
 export async function changeSpace(call: Call, name: string, options: SpaceOptions): Promise<boolean> {
   const { id } = await newestSpace(call, name, "change");
-  const reject = (reason: string, hint?: string): ProaError => invalidRequest(`change the space ${name}`, reason, hint);
+  const reject = (reason: string, hint?: Hint): ProaError => invalidRequest(`change the space ${name}`, reason, hint);
   const { quotaBytes } = options;
   const voters = options.voters === undefined ? undefined : checkedVoters(call, options.voters, reject);
 
@@ -75,7 +75,7 @@ async function newestSpace(call: Call, name: string, action: string): Promise<Sp
     throw invalidRequest(
       `${action} the space ${defaultSpace}`,
       "it stores the list of spaces and the cluster's membership",
-      "its voters are those of the cluster: proa cluster members",
+      ["its voters are those of the cluster: ", proa`cluster members`],
     );
   }
   await catchUp(call);
@@ -89,7 +89,7 @@ export function noSuchSpace(name: string, action: string): ProaError {
     "NOT_FOUND",
     `Cannot ${action} the space ${JSON.stringify(name.slice(0, 64))}: it does not exist`,
     {
-      hint: "proa space ls",
+      hint: proa`space ls`,
     },
   );
 }
@@ -104,7 +104,7 @@ async function votersOfDefault(call: Call): Promise<readonly NodeId[]> {
 function checkedVoters(
   { context }: Call,
   voters: readonly NodeId[] | null,
-  reject: (reason: string, hint?: string) => ProaError,
+  reject: (reason: string, hint?: Hint) => ProaError,
 ): readonly NodeId[] | null {
   if (voters === null) return null;
   const { members } = context.node.status(groupZero);
@@ -112,7 +112,7 @@ function checkedVoters(
   const unknownIds = voters.filter((id) => !known.includes(id));
   if (voters.length === 0) throw reject("the list of voters is empty", "omit voters to follow the cluster's voters");
   if (unknownIds.length > 0)
-    throw reject(`node ${unknownIds.join(", ")} is not a member of the cluster`, "proa cluster members");
+    throw reject(`node ${unknownIds.join(", ")} is not a member of the cluster`, proa`cluster members`);
   return [...new Set(voters)].sort((a, b) => a - b);
 }
 
@@ -142,7 +142,7 @@ function spaceChangeError({ body }: CommandResult, name: string, action: SpaceCh
   switch (violation.reason) {
     case "exists":
       return new ProaError("ALREADY_EXISTS", `Cannot create the space ${name}: it already exists`, {
-        hint: `proa space show ${name}`,
+        hint: proa`space show ${name}`,
       });
     case "noSpace":
       return noSuchSpace(name, action);
@@ -150,7 +150,7 @@ function spaceChangeError({ body }: CommandResult, name: string, action: SpaceCh
       return invalidRequest(
         `create the space ${name}`,
         `the limit of ${violation.name} is reached`,
-        "proa space rm NAME",
+        proa`space rm NAME`,
       );
   }
 }
