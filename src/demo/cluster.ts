@@ -322,10 +322,7 @@ export class LocalCluster {
 /** The leader, as in `proa cluster status`. If the nodes require a user, the node that claims the highest term. */
 export function leaderOf(states: readonly NodeState[]): number | null {
   const reports = states.flatMap(({ view }) => view?.report ?? []);
-  if (reports.length > 0) {
-    const { leader, nodes } = clusterView({ reports, silent: [] });
-    return nodes.some(({ state }) => state === "replicating") ? null : leader; // a demo closes no client port
-  }
+  if (reports.length > 0) return clusterView({ reports, silent: [] }).leader;
   const leaders = states.flatMap(({ view }) => (view?.role === "leader" ? [view] : []));
   return leaders.toSorted((a, b) => b.term - a.term)[0]?.id ?? null;
 }
