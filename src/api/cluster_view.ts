@@ -190,6 +190,13 @@ export function toleratedFailures(
   return Math.max(0, spareVoters(status.members, [status.node_id, ...peers.map(({ id }) => id)]));
 }
 
+/** Why the leader ignores a peer, by its state, as a phrase that follows "node N". Such a peer does not recover by itself. */
+export const exclusionTexts: Readonly<Partial<Record<PeerReport["state"], string>>> = {
+  reverted: "is excluded from the quorum: its disk lost acknowledged entries",
+  refused: "is excluded from the quorum: it was started on the wrong data directory",
+  unreadable: "runs a build that is too old to read the log",
+};
+
 /** For example `space a has no leader` or `spaces a, b, c, d, e and 3 more have no leader`. */
 export function unavailableText(names: readonly string[]): string {
   const nameList = `${names.slice(0, 5).join(", ")}${names.length > 5 ? ` and ${names.length - 5} more` : ""}`;

@@ -212,11 +212,10 @@ function leaderOf(
   return { ...shared, state: "stale", label: "stale leader", note };
 }
 
-function peerWarningOf({ state, active }: Peer): string | null {
+function peerWarningOf({ id, state, active }: Peer): string | null {
+  const exclusion = model.exclusionTexts[state];
+  if (exclusion !== undefined) return `Node ${id} ${exclusion}.`;
   if (state === "snapshot") return "Receiving a snapshot from the leader.";
-  if (state === "reverted") return "Lost entries that it had acknowledged: replace it.";
-  if (state === "refused") return "Its data directory is not the one that joined the cluster: replace the node.";
-  if (state === "unreadable") return "Runs a version that is too old for the next entry: upgrade it.";
   return active ? null : "Responds to clients, but not to the leader.";
 }
 
