@@ -9,7 +9,7 @@ import { windowsPath } from "../input/escaped_field.ts";
 import { escapeBytes, escapeControls } from "../output/escape.ts";
 import { fillDirectory } from "../../src/lib/atomic_file.ts";
 import { writeError } from "../../src/lib/system_errors.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { utf8Text } from "../../src/lib/key_text.ts";
 
 export interface ExportItem {
@@ -84,15 +84,11 @@ async function yamlText(items: readonly ExportItem[]): Promise<string> {
     return text !== null && isText(text) ? text : value;
   });
   const firstChanged = (text: string): ExportItem | undefined => {
-    try {
-      const read = new Map(readYaml(text, true).pairs.map(({ command }) => [utf8Text(command.key), command.value]));
-      return items.find(
-        (item) => !read.has(nameOf(item)) || Buffer.compare(read.get(nameOf(item)) ?? item.value, item.value) !== 0,
-      );
-    } catch (error) {
-      if (!(error instanceof ProaError)) throw error;
-      return items[0];
-    }
+    const pairs = unlessFailed(() => readYaml(text, true).pairs) ?? [];
+    const read = new Map(pairs.map(({ command }) => [utf8Text(command.key), command.value]));
+    return items.find(
+      (item) => !read.has(nameOf(item)) || Buffer.compare(read.get(nameOf(item)) ?? item.value, item.value) !== 0,
+    );
   };
   const options = { compat: "yaml-1.1", customTags: ["binary" as const], lineWidth: 0, directives: true };
   const readable = stringify(tree, options);

@@ -5,7 +5,7 @@ import { shortList } from "./pair.ts";
 import { readToml } from "./toml_pairs.ts";
 import type { FlatDocument } from "./tree.ts";
 import { utf8Text } from "../../src/lib/key_text.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { unlessFailed } from "../../src/lib/errors.ts";
 
 /** An array of tables, a multi-line string or a multi-line array. */
 const tomlSyntax = /^[ \t]*\[\[|^[\w \t."-]+=[ \t]*(?:"""|'''|\[[ \t]*$)/m;
@@ -14,10 +14,10 @@ const tomlValue = /^(?:\[\s*["'{[]|\{\s*[\w.-]+\s*=)/;
 
 /** Reads valid TOML as TOML, unless the file is named as INI. A note says if the other format may be meant. Throws USAGE. */
 export function readTomlOrIni(text: string, file: string): FlatDocument & { readonly form: "toml" | "ini" } {
-  const ini = unlessRejected(() => readIni(text, file));
+  const ini = unlessFailed(() => readIni(text, file));
   if (ini !== null && hasIniName(file)) return { ...ini, form: "ini" };
   if (tomlSyntax.test(text)) return { ...readToml(text), form: "toml" };
-  const toml = unlessRejected(() => readToml(text));
+  const toml = unlessFailed(() => readToml(text));
   if (toml === null) {
     const { notes = [], ...document } = ini ?? readIni(text, file);
     const mayBeToml = document.entries.some(({ value, isQuoted }) => isQuoted || tomlValue.test(value));
@@ -40,13 +40,4 @@ function rewrittenEntries(ini: IniDocument, toml: FlatDocument): readonly IniEnt
     if (/^\[[-+\d]/.test(value)) return stored !== value.replace(/\s+|,(?=\s*\])/g, "");
     return /^[-+\d]/.test(value) && stored !== value;
   });
-}
-
-function unlessRejected<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    return null;
-  }
 }

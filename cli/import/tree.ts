@@ -1,6 +1,6 @@
 /** Turns a nested document into keys: the names on the path to each value, joined by slashes. */
 import { badLine, pairOf, shortList, type Gap, type Pair } from "./pair.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 
 /** The deepest nesting that is imported or exported. */
 export const depthMax = 100;
@@ -56,12 +56,7 @@ function leafFields(key: string, value: unknown): Readonly<Record<string, unknow
 
 /** A pair whose line is looked up only for an error. Throws USAGE. */
 export function locatedPair(fields: Readonly<Record<string, unknown>>, findLine: () => number): Pair {
-  try {
-    return pairOf(fields, 0);
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    return pairOf(fields, findLine()); // fails again, with the line
-  }
+  return unlessFailed(() => pairOf(fields, 0)) ?? pairOf(fields, findLine()); // fails again, with the line
 }
 
 /** The note that lists the keys whose value is null. */

@@ -16,23 +16,22 @@ export const keyEncoding = optionOr(
   "how keys are typed: text (UTF-8), percent (%00 for bytes), hex or base64",
 );
 
-/** Decodes a typed key. Throws USAGE, and INVALID_REQUEST or TOO_LARGE for a key that a node would reject. */
-export function parseKey(input: {
+interface KeyArgument {
   readonly text: string;
   readonly encoding: KeyEncoding;
+  /** The subcommand, for errors. */
   readonly verb: string;
-}): Uint8Array {
+}
+
+/** Decodes a typed key. Throws USAGE, and INVALID_REQUEST or TOO_LARGE for a key that a node would reject. */
+export function parseKey(input: KeyArgument): Uint8Array {
   const key = decode(input);
   throwIfInvalid(validateKeyLength(input.verb, key.length));
   return key;
 }
 
 /** Decodes a typed prefix or range bound, which may be empty. */
-export function parseBound(input: {
-  readonly text: string;
-  readonly encoding: KeyEncoding;
-  readonly verb: string;
-}): Uint8Array {
+export function parseBound(input: KeyArgument): Uint8Array {
   const bound = decode(input);
   throwIfInvalid(validateBoundLength(input.verb, "start", bound.length));
   return bound;
@@ -50,15 +49,7 @@ const decoders: Readonly<Record<KeyEncoding, (text: string) => Uint8Array | null
   base64: base64Decode,
 };
 
-function decode({
-  text,
-  encoding,
-  verb,
-}: {
-  readonly text: string;
-  readonly encoding: KeyEncoding;
-  readonly verb: string;
-}): Uint8Array {
+function decode({ text, encoding, verb }: KeyArgument): Uint8Array {
   const bytes = decoders[encoding](text);
   if (bytes !== null) return bytes;
   throw new ProaError("USAGE", `Cannot ${verb}: ${JSON.stringify(text)} is not in the key encoding ${encoding}`, {

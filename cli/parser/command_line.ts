@@ -13,7 +13,7 @@ import { markBarePrefix } from "./key_prefix.ts";
 import { adviceFor, correctedCommand, correctionsOf, equivalentCommand, translateOptions } from "./synonyms.ts";
 import { usageError } from "./usage_error.ts";
 import { assert } from "../../src/lib/assert.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { similarWords } from "../../src/lib/suggestion.ts";
 
 /** What a command line asks for. */
@@ -71,12 +71,7 @@ function passthroughArgs(
 }
 
 function isAccepted(argv: readonly string[], table: readonly Command[]): boolean {
-  try {
-    return parseCommandLine(argv, table).kind !== "missingVerb";
-  } catch (error) {
-    if (error instanceof ProaError) return false;
-    throw error;
-  }
+  return unlessFailed(() => parseCommandLine(argv, table).kind !== "missingVerb") ?? false;
 }
 
 /** Words that lead to a command. */

@@ -330,6 +330,27 @@ export function invalidRequestTo(action: string, hint: Hint): (reason: string) =
   return (reason) => invalidRequest(action, reason, hint);
 }
 
+/** A rejection handler that returns a {@link ProaError} as a value. Any other exception is a bug, and is rethrown. */
+export function asProaError(thrown: unknown): ProaError {
+  if (thrown instanceof ProaError) return thrown;
+  throw thrown;
+}
+
+/** A rejection handler for optional work: null for a {@link ProaError}. Rethrows any other exception. */
+export function nullIfFailed(thrown: unknown): null {
+  asProaError(thrown);
+  return null;
+}
+
+/** {@link nullIfFailed} for synchronous work. */
+export function unlessFailed<T>(work: () => T): T | null {
+  try {
+    return work();
+  } catch (error) {
+    return nullIfFailed(error);
+  }
+}
+
 /** The inverse of {@link ProaError.toJSON}, for untrusted input; null if `json` is not an error object. */
 export function errorFromJson(
   json: unknown,

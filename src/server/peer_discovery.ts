@@ -13,7 +13,7 @@ import type { PeerApi, Peer } from "../service/routing/peer_api.ts";
 import { detach } from "../net/http/failure_boundary.ts";
 import { isSameAddress, peerHeadersOf, parseAddress } from "./addresses.ts";
 import { assert } from "../lib/assert.ts";
-import { ProaError } from "../lib/errors.ts";
+import { unlessFailed } from "../lib/errors.ts";
 import { isWildcard, parseHost } from "../lib/hosts.ts";
 import type { Clock } from "../driver/mod.ts";
 import { storedAddresses } from "../lib/member_url.ts";
@@ -256,11 +256,5 @@ function isReachable({ replicate, service }: Server): boolean {
 }
 
 function hasValidAddresses(server: Server): boolean {
-  try {
-    parseAddress(server);
-    return true;
-  } catch (error) {
-    if (error instanceof ProaError) return false;
-    throw error;
-  }
+  return unlessFailed(() => parseAddress(server)) !== null;
 }

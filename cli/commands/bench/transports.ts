@@ -10,7 +10,7 @@ import { table } from "../../output/table.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { parseServerError } from "../../../src/client/http/server_error.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, asProaError } from "../../../src/lib/errors.ts";
 import type { TransportKind } from "../../../src/demo/cluster_file.ts";
 import { TemporaryCluster } from "../../process/temporary_cluster.ts";
 import { planOf, type BenchRequest } from "./plan.ts";
@@ -71,6 +71,7 @@ async function runRow(
       `${transport}${lossPercent === null ? "" : `, ${lossPercent} % loss`}: starting ${local} nodes`,
     );
     const lossRate = lossPercent === null ? null : lossPercent / 100;
+    // A failure is returned, so that the rows before it are still printed.
     const failed = await end.before(cluster.startAll(lossRate).catch(asProaError));
     if (failed instanceof ProaError) return { row: null, failure: failed };
     if (end.isReached()) return { row: null, failure: null };
@@ -113,12 +114,6 @@ export function optionsOf(request: BenchRequest): readonly string[] {
     ...(given.rate === undefined ? [] : ["--rate", String(rate)]),
     ...(check ? ["--check"] : []),
   ];
-}
-
-/** A failure as a value, so that the rows before it are still printed. */
-function asProaError(thrown: unknown): ProaError {
-  if (thrown instanceof ProaError) return thrown;
-  throw thrown;
 }
 
 /** The error that the other process printed; null where it printed none. */

@@ -1,6 +1,6 @@
 /** Translates the configuration of an etcd member into node settings, and starts the node. */
 import { createHash } from "node:crypto";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { isLoopbackName } from "../../../src/lib/hosts.ts";
 import { formatHostPort, formatServers } from "../../../src/api/server_list.ts";
 import { hasIdentity, rejectEtcdData } from "../../../src/storage/mod.ts";
@@ -85,12 +85,7 @@ function endpointsOf({ self, servers }: InitialCluster): EtcdMemberOptions["cont
 
 /** As in etcd, a restart does not depend on a valid `--initial-cluster`. */
 function initialClusterIfValid(flags: EtcdFlags, env: Environment): InitialCluster | null {
-  try {
-    return initialClusterOf(flags, env);
-  } catch (error) {
-    if (error instanceof ProaError) return null;
-    throw error;
-  }
+  return unlessFailed(() => initialClusterOf(flags, env));
 }
 
 /** Replaces hints that name `proa node start` or its flags. */

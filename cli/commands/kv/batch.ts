@@ -16,7 +16,7 @@ import type { Operation } from "../../../src/client/operation.ts";
 import { readJson } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
-import { invalidRequest, ProaError } from "../../../src/lib/errors.ts";
+import { asProaError, invalidRequest, type ProaError } from "../../../src/lib/errors.ts";
 import { notUtf8 } from "../../../src/lib/text_encoding.ts";
 
 /** A parsed input line: an operation or an error. */
@@ -75,8 +75,7 @@ async function* runItems(client: Client, items: readonly Item[]): AsyncGenerator
 }
 
 function resultOfError(error: unknown): BatchResult {
-  if (error instanceof ProaError) return { ok: false, error };
-  throw error;
+  return { ok: false, error: asProaError(error) };
 }
 
 /**
@@ -87,17 +86,13 @@ function parseLine({ number, bytes }: Line): Item | Outcome | null {
   const first = bytes.find((byte) => byte !== 0x20 && byte !== 0x09);
   if (first === undefined || first === 0x23) return null;
   try {
-    return { line: number, operation: batchOperation(isJson(bytes) ? jsonOf(bytes) : fieldsOf(bytes), warn) };
+    return { line: number, operation: batchOperation(first === 0x7b ? jsonOf(bytes) : fieldsOf(bytes), warn) };
   } catch (error) {
     return {
       line: number,
       result: resultOfError(error instanceof FieldError ? invalidLineError(error.message) : error),
     };
   }
-}
-
-function isJson(bytes: Uint8Array): boolean {
-  return bytes.find((byte) => byte !== 0x20 && byte !== 0x09) === 0x7b;
 }
 
 function jsonOf(bytes: Uint8Array): unknown {

@@ -11,7 +11,7 @@ import { getKey } from "../../../src/client/http/kv_requests.ts";
 import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
 import { kvCommand } from "./hints.ts";
 import { list } from "./ls.ts";
-import { prefixWithKeys } from "./missing_key.ts";
+import { prefixWithKeys } from "./lookup.ts";
 import { chosenRevision, localMomentText, type RevisionChoice } from "./revision_at.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
@@ -37,12 +37,17 @@ export async function get(typed: RequestOf<"kv get">, context: Context): Promise
   const { key: text, consistency, keyEncoding } = request;
   const readAt = (options: readonly (string | number)[]): SuggestedCommand => kvCommand("get", request, options);
   const { revision } = await chosenRevision(request, { subcommand: "get", readAt }, context);
-  const { value, facts } = await getKey(clientOf(context), { key, consistency, revision })
-    .catch(defaultIfNotFound(request.default))
-    .catch(async (error: unknown) => {
+  const fallback =
+    request.default === undefined
+      ? null
+      : argumentBytes(request.default, { action: "read the --default value", hint: "omit it" });
+  const { value, facts } = await getKey(clientOf(context), { key, consistency, revision }).catch(
+    async (error: unknown) => {
       if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
+      if (fallback !== null) return { value: fallback, facts: { default: true } };
       throw await missingKeyError(error, key, { text, keyEncoding, revision, at: request.at }, context);
-    });
+    },
+  );
   if (context.output.mode !== "table") {
     out(jsonLine({ ...jsonBytes("key", key), ...jsonBytes("value", value), ...facts }));
     return;
@@ -83,14 +88,4 @@ async function missingKeyError(
 function isPrintable(value: Uint8Array): boolean {
   const text = utf8Text(value);
   return text !== null && !/[^\P{Cc}\t\r\n]|\r(?!\n)/u.test(text);
-}
-
-/** An error handler that returns `text`, without revisions, for a missing key. Rethrows if `text` is undefined. */
-function defaultIfNotFound(text: string | undefined) {
-  const value =
-    text === undefined ? null : argumentBytes(text, { action: "read the --default value", hint: "omit it" });
-  return (error: unknown): { readonly value: Uint8Array; readonly facts: { readonly default: true } } => {
-    if (value === null || !(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
-    return { value, facts: { default: true } };
-  };
 }

@@ -32,10 +32,10 @@ export async function incr({ by, requestId, ...typed }: RequestOf<"kv incr">, co
   const client = clientOf(context);
   let counter = await read(client, key);
   for (let attempts = 1; ; attempts++) {
-    const next = sum({ key, counter, by });
+    const next = sum(key, counter, by);
     if (next instanceof ProaError && (requestId === undefined || attempts > 1)) throw next;
     const id = requestId === undefined ? undefined : attemptRequestId(requestId, attempts);
-    const body = txnOf({ key, counter, next });
+    const body = txnOf(key, counter, next);
     // Identifies a retry. It omits the sum, which can differ then.
     const headers = { "Idempotency-Fingerprint": `incr ${Buffer.from(key).toString("hex")} ${String(by)}` };
     const outcome = await callKeyRoute(
@@ -68,15 +68,7 @@ async function read(client: HttpClient, key: Uint8Array): Promise<Counter> {
 }
 
 /** The new value, or the error that prevents the increment. */
-function sum({
-  key,
-  counter,
-  by,
-}: {
-  readonly key: Uint8Array;
-  readonly counter: Counter;
-  readonly by: bigint;
-}): string | ProaError {
+function sum(key: Uint8Array, counter: Counter, by: bigint): string | ProaError {
   const number = counterValue(counter.value);
   const isNumber = number !== null;
   const next = isNumber ? number + by : 0n;
@@ -93,15 +85,7 @@ function sum({
  * Writes the new value if the key is unchanged. If `next` is an error, the transaction writes nothing and only
  * retrieves the outcome of an earlier request with the same id.
  */
-function txnOf({
-  key,
-  counter,
-  next,
-}: {
-  readonly key: Uint8Array;
-  readonly counter: Counter;
-  readonly next: string | ProaError;
-}): Json<"txn"> {
+function txnOf(key: Uint8Array, counter: Counter, next: string | ProaError): Json<"txn"> {
   const name = jsonBytes("key", key);
   const isNoop = next instanceof ProaError;
   const get = { op: "get", ...name };

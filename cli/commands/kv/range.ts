@@ -1,5 +1,5 @@
 /** The key range that the options select: a prefix, or a start and an end. */
-import { parseBound, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseBound, parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
@@ -9,6 +9,17 @@ export interface RangeOptions {
   readonly start: string | undefined;
   readonly end: string | undefined;
   readonly keyEncoding: KeyEncoding;
+}
+
+/** The selected key or range; null if the command line selects none. Rejects both together. */
+export function keyOrRange(
+  request: RangeOptions & { readonly key: string | undefined },
+  subcommand: string,
+): { readonly key: Uint8Array } | KeyRange | null {
+  const range = rangeFromOptions(request, subcommand);
+  if (request.key === undefined) return range;
+  if (range !== null) throw usageError(`kv ${subcommand}`, "a key and a range are mutually exclusive");
+  return { key: parseKey({ text: request.key, encoding: request.keyEncoding, verb: subcommand }) };
 }
 
 /** The selected range; null if the options select none. */

@@ -16,7 +16,7 @@ import type { RequestOf } from "../index.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
-import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
+import { ProaError, type SuggestedCommand, nullIfFailed } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
 /** The options that both commands have. */
@@ -101,7 +101,7 @@ function pointText(revision: number, time: string | undefined): string {
 
 /** A revert to such a time would delete every selected key, which a duration that is too long must not do. */
 async function beforeFirstWriteError(client: Client, time: string, request: SpanRequest): Promise<ProaError> {
-  const timeMs = await firstWriteTimeMs(client);
+  const timeMs = await firstWriteTimeMs(client).catch(nullIfFailed); // the user may not list all keys
   const reason = timeMs === null ? "that is before the first write" : `the first write was at ${localTimeText(timeMs)}`;
   const { until, dryRun = false } = request;
   const options = [
@@ -117,18 +117,13 @@ async function beforeFirstWriteError(client: Client, time: string, request: Span
   });
 }
 
-/** Null if nothing has been written, or if the user may not list all keys. */
+/** Null if nothing has been written. */
 async function firstWriteTimeMs(client: Client): Promise<number | null> {
   const revision = emptyRevision + 1;
-  try {
-    const [first] = (await client.range({ prefix: "" }, { revision, limit: 1, keysOnly: true })).items;
-    if (first === undefined) return null;
-    const { versions } = await client.history(first.key, { below: revision + 1, limit: 1, times: true });
-    return versions[0]?.timeMs ?? null;
-  } catch (error) {
-    if (error instanceof ProaError) return null;
-    throw error;
-  }
+  const [first] = (await client.range({ prefix: "" }, { revision, limit: 1, keysOnly: true })).items;
+  if (first === undefined) return null;
+  const { versions } = await client.history(first.key, { below: revision + 1, limit: 1, times: true });
+  return versions[0]?.timeMs ?? null;
 }
 
 /** The keys and the two revisions. Without --rev and --at, a single key is compared with its previous version. */

@@ -1,11 +1,10 @@
 /** Safeguards for bulk changes at a terminal: a confirmation prompt, and the command that undoes the change. */
-import { clientOf } from "../../client/client.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
+import { lookUp } from "./lookup.ts";
 import { kvCommand, type TypedKeys } from "./hints.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
 import { Admin } from "../../../src/client/admin.ts";
 
 /** Asks at a terminal, and throws USAGE unless the reply is yes. Scripts are not asked. */
@@ -27,14 +26,12 @@ export function printUndo(
 
 /** The approximate size of a version in the history, in addition to its key and value. Bytes. */
 const versionOverheadBytes = 200;
-/** The time limit of a request that only serves the warning. Milliseconds. */
-const lookupTimeoutMs = 1000;
 
 /** The size of the space's keys and values; null if it is unavailable, or if no undo command will be printed. */
 export async function spaceBytes(context: Context): Promise<number | null> {
   const { globals, output } = context;
   if (!stdoutIsTerminal() || globals.quiet || output.mode !== "table") return null;
-  return lookUp(async (admin) => (await admin.space(globals.space ?? "default")).bytes, context);
+  return lookUp(async (client) => (await new Admin(() => client).space(globals.space ?? "default")).bytes, context);
 }
 
 /** Warns if the deleted data does not fit in the history. The size is an estimate, which concurrent writes distort. */
@@ -44,23 +41,10 @@ export async function warnIfUndoExpires(
 ): Promise<void> {
   const [after, limit] = await Promise.all([
     spaceBytes(context),
-    lookUp(async (admin) => (await admin.settings()).history_bytes, context),
+    lookUp(async (client) => (await new Admin(() => client).settings()).history_bytes, context),
   ]);
   if (after === null || limit === null || bytesBefore - after + deleted * versionOverheadBytes <= limit) return;
   context.output.note(
     `proa: warning: the deleted data exceeds history_bytes (${limit}), so the undo command may already have expired`,
   );
-}
-
-/** A numeric field of a response; null if the request fails, because a warning must not fail the command. */
-async function lookUp(read: (admin: Admin) => Promise<number | null>, context: Context): Promise<number | null> {
-  const now = performance.now();
-  const budgetMs = context.globals.timeoutMs === null ? lookupTimeoutMs : (context.deadline - now) / 4;
-  try {
-    const client = clientOf(context, { deadline: now + Math.min(lookupTimeoutMs, budgetMs) });
-    return await read(new Admin(() => client));
-  } catch (error) {
-    if (error instanceof ProaError) return null;
-    throw error;
-  }
 }

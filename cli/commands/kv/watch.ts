@@ -1,14 +1,13 @@
 /** Implements `proa kv watch`: prints each event or passes it to a command, and records where to resume. */
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey } from "../../input/key_encoding.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { libraryClient } from "../../client/library.ts";
 import { limitBlocking } from "../../process/descriptors.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { kvCommand } from "./hints.ts";
-import { rangeFromOptions } from "./range.ts";
+import { keyOrRange } from "./range.ts";
 import type { EventHandler } from "./watch_exec.ts";
 import { Cursor } from "./watch_cursor.ts";
 import type { RequestOf } from "../index.ts";
@@ -116,15 +115,9 @@ async function follow(
 }
 
 function selectionOf(request: WatchRequest): WatchSelection {
-  const range = rangeFromOptions(request, "watch");
-  if (request.key === undefined) {
-    if (range === null) return {};
-    return range.end === null ? { start: range.start } : { start: range.start, end: range.end };
-  }
-  if (range !== null) {
-    throw usageError("kv watch", "a key and a range are mutually exclusive");
-  }
-  return { key: parseKey({ text: request.key, encoding: request.keyEncoding, verb: "watch" }) };
+  const selected = keyOrRange(request, "watch");
+  if (selected === null || "key" in selected) return selected ?? {};
+  return { start: selected.start, ...(selected.end && { end: selected.end }) };
 }
 
 /** An event as it is printed. `initial` marks a key that existed before the watch. */

@@ -1,7 +1,7 @@
 /** Experiments about log replication: §5.3 and §5.4 of the paper. */
 import { electionEvents, replicationEvents, type Experiment, startThreeNodes } from "./experiment.ts";
 import { InconclusiveError, type Lab } from "./lab.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { asProaError } from "../../../src/lib/errors.ts";
 
 const replicate: Experiment = {
   name: "replicate",
@@ -86,9 +86,12 @@ const cutOffLeader: Experiment = {
     const old = await lab.leader();
     const name = `node ${old}`;
     await lab.step(`cut ${name}, the leader, off from the others`, () => lab.isolate(old));
-    const result = await lab.step(`put lonely yes, at ${name}`, () => outcomeOf(lab.put(old, "lonely", "yes")));
-    if (result === "refused") throw new InconclusiveError(`${name} noticed the partition before the put arrived`);
-    lab.check(result === "unknown", `${name} acknowledged a write that no majority has stored`);
+    const failure = await lab.step(`put lonely yes, at ${name}`, () =>
+      lab.put(old, "lonely", "yes").then(() => null, asProaError),
+    );
+    if (failure !== null && failure.applied !== "unknown")
+      throw new InconclusiveError(`${name} noticed the partition before the put arrived`);
+    lab.check(failure !== null, `${name} acknowledged a write that no majority has stored`);
     const next = await lab.event("elected", ({ node }) => node !== old, "the others elected no leader");
     await lab.step(`put shared yes, at node ${next.node}`, () => lab.put(next.node, "shared", "yes"));
     await lab.step("heal the links", () => lab.heal());
@@ -99,16 +102,6 @@ const cutOffLeader: Experiment = {
     return `the client was told "outcome unknown", node ${next.node} leads term ${next.term}, and entry ${cut.facts.first} of the old leader was replaced`;
   },
 };
-
-async function outcomeOf(write: Promise<unknown>): Promise<"done" | "refused" | "unknown"> {
-  try {
-    await write;
-    return "done";
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    return error.applied === "unknown" ? "unknown" : "refused";
-  }
-}
 
 function checkLeaders(lab: Lab): void {
   const leaders = new Map<number, number>();

@@ -7,7 +7,7 @@ import { jsonLine, out } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
 import type { RequestOf } from "../index.ts";
 import type { LockEntry, LockState } from "../../../src/client/leases/lock_entries.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, nullIfFailed } from "../../../src/lib/errors.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 
 export async function listLocks({ name }: RequestOf<"locks">, context: Context): Promise<void> {
@@ -28,12 +28,8 @@ export async function listLocks({ name }: RequestOf<"locks">, context: Context):
 async function hasOtherSpaces(context: Context): Promise<boolean> {
   if (context.globals.space !== null) return true;
   if (context.globals.quiet || context.output.mode !== "table") return false;
-  try {
-    return (await adminOf(context).spaces()).spaces.some(({ name }) => name !== "default");
-  } catch (error) {
-    if (error instanceof ProaError) return false;
-    throw error;
-  }
+  const found = await adminOf(context).spaces().catch(nullIfFailed);
+  return found?.spaces.some(({ name }) => name !== "default") === true;
 }
 
 function lockJson({ name, holdersMax, holders, waiters }: LockState): unknown {

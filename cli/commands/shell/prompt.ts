@@ -13,7 +13,7 @@ import { exitStatusOf } from "../../process/process_group.ts";
 import { promptVariable } from "../../input/typed_command.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { unlessFailed } from "../../../src/lib/errors.ts";
 import { splitLine, splitWords } from "../../input/shell_words.ts";
 
 export interface PromptOptions {
@@ -221,9 +221,5 @@ function withCluster(words: readonly string[], directory: string): readonly stri
 
 /** The shell also works without a history, as on a full disk or with a link to /dev/null. */
 function saveHistory(path: string, lines: readonly string[]): void {
-  try {
-    replaceFile(path, `${lines.join("\n")}\n`, { isSecret: true, isVolatile: true });
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-  }
+  unlessFailed(() => replaceFile(path, `${lines.join("\n")}\n`, { isSecret: true, isVolatile: true }));
 }

@@ -14,7 +14,7 @@ import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 import { readContexts, type SavedContext } from "../../../src/client/contexts.ts";
 import { authorizationOf } from "../../../src/client/credentials.ts";
 import { processSecurity } from "../../../src/client/security.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { type ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 
 export interface ServeOptions {
@@ -77,12 +77,8 @@ function problemText(problem: ProaError | null, { globals: { context } }: Contex
  */
 function followContext(first: Connection, { globals: { context: name, tls }, env }: Context): () => Connection {
   const read = (): SavedContext | undefined => {
-    try {
-      return name === undefined ? undefined : readContexts(env).contexts.get(name);
-    } catch (error) {
-      if (error instanceof ProaError) return undefined; // the file is being edited
-      throw error;
-    }
+    // The file cannot be read while it is being edited.
+    return name === undefined ? undefined : unlessFailed(() => readContexts(env))?.contexts.get(name);
   };
   const initial = read();
   if (initial === undefined) return () => first;

@@ -3,7 +3,7 @@
  * round of discovery asks all known endpoints for their status in parallel.
  */
 import type { Timers } from "../../lib/deadlines.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { ProaError, asProaError } from "../../lib/errors.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
 import { Discovery } from "../discovery.ts";
 import { nodeTimeoutMsMax, pause } from "../retry.ts";
@@ -149,11 +149,7 @@ export class EndpointRouter {
         failures.set(endpoint, { cause: failure.cause, reason: failure.reason, isTimeout: true });
     const found = await this.discovery.search({
       attemptMs: roundTimeoutMs.first,
-      round: (attemptMs) =>
-        this.survey(Math.min(attemptMs, roundTimeoutMs.longest)).catch((error: unknown) => {
-          if (error instanceof ProaError) return error;
-          throw error;
-        }),
+      round: (attemptMs) => this.survey(Math.min(attemptMs, roundTimeoutMs.longest)).catch(asProaError),
       remainingMs: () => (this.current === null && this.hasWaiters() ? Infinity : 0),
     });
     if (found instanceof ProaError) {

@@ -8,7 +8,7 @@ import { fingerprintOf, type JoinToken } from "../../auth/join_token.ts";
 import type { NodeEnvironment, NodeSettings, ManagedOptions } from "../settings.ts";
 import { hasIdentity, checkNewDirectory, wrapFileErrors, createDirectory, lockDirectory } from "../../storage/mod.ts";
 import { selfOf, parseAddress, listenAddresses, isSameAddress } from "../addresses.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { ProaError, unlessFailed } from "../../lib/errors.ts";
 import { assert } from "../../lib/assert.ts";
 import { authorityIn, initializedRecord, requireAuthority } from "../../service/join/join_records.ts";
 import type { BackgroundTask } from "../background_task.ts";
@@ -203,12 +203,7 @@ async function initializeIfNeeded(
 
 /** A restart does not need the token. But a token of another cluster shows that the operator expects to join that one. */
 function rejectForeignToken(pki: PkiDirectory, options: ManagedOptions): void {
-  let pinned: string | null = null;
-  try {
-    pinned = options.token?.().caFingerprint ?? null;
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-  }
+  const pinned = unlessFailed(() => options.token?.().caFingerprint) ?? null;
   if (pinned === null || pki.history().includes(pinned)) return;
   throw new ProaError("DATA_FOREIGN", `The join token is for a cluster with another CA than ${pki.path("ca.crt")}`, {
     hint: "join with an empty --data directory, or omit the token to restart the existing node",
