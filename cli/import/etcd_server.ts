@@ -2,21 +2,21 @@
 import type { Source } from "./formats.ts";
 import { readFileSync } from "node:fs";
 import process from "node:process";
+import { Readable } from "node:stream";
 import type { Pair } from "./pair.ts";
 import {
   AuthenticateRequest,
   AuthenticateResponse,
   decodeMessage,
+  encodeMessage,
   type KeyValue,
   RangeRequest,
   RangeResponse,
   WatchRequest,
   WatchResponse,
-  writeMessage,
 } from "../../src/protocols/etcd/mod.ts";
 import { GrpcClient, type GrpcClientOptions, grpcCodes, GrpcError } from "../../src/net/http2/mod.ts";
 import { trustOnly, withSystemTrust } from "../../src/net/tls/trust.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { prefixEnd, nextStart } from "../../src/lib/key_order.ts";
 import { sleep } from "../../src/lib/sleep.ts";
@@ -77,7 +77,11 @@ export class EtcdSource implements Source {
     let line = 0;
     let limit = pageKeys;
     const pages = pagesOf({ start: this.start }, async ({ start }) => {
-      const { kvs, more, header } = await this.range(start, limit);
+      const request = encodeMessage(RangeRequest, { key: start, range_end: this.end, limit, revision: this.revision });
+      const response = await this.client.call("/etcdserverpb.KV/Range", request).catch((error: unknown) => {
+        throw translateError(error, this.address);
+      });
+      const { kvs, more, header } = decodeMessage(RangeResponse, response);
       this.revision ||= header?.revision ?? 0;
       const bytes = kvs.reduce((sum, { value }) => sum + value.length, 0);
       limit = Math.min(pageKeys, Math.max(1, Math.floor((pageBytesTarget * kvs.length) / (bytes + 1))));
@@ -91,55 +95,29 @@ export class EtcdSource implements Source {
    * failure it calls `onDisconnect`, reconnects until it succeeds, and resumes after the last yielded change.
    */
   async *changes(onDisconnect: (reason: ProaError) => void): AsyncGenerator<readonly EtcdChange[], void, void> {
-    for (;;) {
+    for (let isConnected = true; ; isConnected = false) {
       try {
+        if (!isConnected) this.client = await clientFor(this.address);
         yield* this.watchChanges();
       } catch (error) {
-        if (!isUnreachable(error)) throw error;
+        if (!(error instanceof ProaError) || error.code !== "UNREACHABLE") throw error;
         onDisconnect(error);
-        await this.reconnect();
-      }
-    }
-  }
-
-  private async reconnect(): Promise<void> {
-    this.client.close();
-    for (;;) {
-      await sleep(reconnectDelayMs);
-      try {
-        this.client = await clientFor(this.address);
-        return;
-      } catch (error) {
-        if (!isUnreachable(error)) throw error;
+        this.client.close();
+        await sleep(reconnectDelayMs);
       }
     }
   }
 
   private async *watchChanges(): AsyncGenerator<readonly EtcdChange[], void, void> {
-    const responses: Uint8Array[] = [];
-    const ended: { by: GrpcError | null } = { by: null };
-    let wake: () => void = () => undefined;
+    const responses = new Readable({ objectMode: true, read: () => undefined });
     const call = this.client.open("/etcdserverpb.Watch/Watch", {
-      message: (bytes) => {
-        responses.push(bytes);
-        wake();
-      },
-      ended: (error) => {
-        ended.by = error ?? new GrpcError(grpcCodes.unavailable, "the watch has ended");
-        wake();
-      },
+      message: (bytes) => responses.push(bytes),
+      ended: (error) => responses.push(error ?? new GrpcError(grpcCodes.unavailable, "the watch has ended")),
     });
     const create_request = { key: this.start, range_end: this.end, start_revision: this.revision + 1 };
-    const writer = new ByteWriter();
-    writeMessage(writer, WatchRequest, { create_request: { ...watchDefaults, ...create_request } });
-    call.send(writer.take());
-    for (;;) {
-      const bytes = responses.shift();
-      if (bytes === undefined) {
-        if (ended.by !== null) throw translateError(ended.by, this.address);
-        await new Promise<void>((resolve) => (wake = resolve));
-        continue;
-      }
+    call.send(encodeMessage(WatchRequest, { create_request: { ...watchDefaults, ...create_request } }));
+    for await (const bytes of responses as AsyncIterable<Uint8Array | GrpcError>) {
+      if (bytes instanceof GrpcError) throw translateError(bytes, this.address);
       const { events, canceled, compact_revision } = decodeMessage(WatchResponse, bytes);
       if (canceled) throw watchCanceledError(this.address, compact_revision);
       const last = events.at(-1)?.kv?.mod_revision;
@@ -153,23 +131,9 @@ export class EtcdSource implements Source {
   close(): void {
     this.client.close();
   }
-
-  private async range(key: Uint8Array, limit: number): Promise<ReturnType<typeof decodeRange>> {
-    const writer = new ByteWriter();
-    writeMessage(writer, RangeRequest, { key, range_end: this.end, limit, revision: this.revision });
-    try {
-      return decodeRange(await this.client.call("/etcdserverpb.KV/Range", writer.take()));
-    } catch (error) {
-      throw translateError(error, this.address);
-    }
-  }
 }
 
-const decodeRange = (bytes: Uint8Array) => decodeMessage(RangeResponse, bytes);
-
-const watchDefaults = {
-  ...{ progress_notify: false, filters: [], prev_kv: false, watch_id: 0, fragment: false },
-};
+const watchDefaults = { progress_notify: false, filters: [], prev_kv: false, watch_id: 0, fragment: false };
 
 function pairOf({ key, value, lease }: KeyValue, line: number): Pair {
   return { line, command: { key, value, ifRevision: null }, dropped: lease === 0 ? null : "lease" };
@@ -200,10 +164,11 @@ async function tokenFor(options: GrpcClientOptions): Promise<string | null> {
   if (name === "") return null;
   const client = await GrpcClient.connect(options);
   try {
-    const writer = new ByteWriter();
-    writeMessage(writer, AuthenticateRequest, { name, password: password || (process.env["ETCDCTL_PASSWORD"] ?? "") });
-    return decodeMessage(AuthenticateResponse, await client.call("/etcdserverpb.Auth/Authenticate", writer.take()))
-      .token;
+    const request = encodeMessage(AuthenticateRequest, {
+      name,
+      password: password || (process.env["ETCDCTL_PASSWORD"] ?? ""),
+    });
+    return decodeMessage(AuthenticateResponse, await client.call("/etcdserverpb.Auth/Authenticate", request)).token;
   } finally {
     client.close();
   }
@@ -219,10 +184,6 @@ async function clientFor(address: string): Promise<GrpcClient> {
   } catch (error) {
     throw translateError(error, address);
   }
-}
-
-function isUnreachable(error: unknown): error is ProaError {
-  return error instanceof ProaError && error.code === "UNREACHABLE";
 }
 
 function translateError(error: unknown, address: string): unknown {

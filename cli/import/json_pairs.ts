@@ -12,6 +12,8 @@ import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, utf8Text } from "../../src/lib/key_text.ts";
 import type { JsonFormat } from "./formats.ts";
 import { visitNames } from "../input/json_names.ts";
+import { nullNotes } from "./tree.ts";
+import { keyText } from "../../src/wire/mod.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -30,9 +32,9 @@ const emptyObject: KeyedObject = { names: new Set(), pairs: [] };
 
 /** Parses pieces of JSON in order. */
 export class JsonReader {
-  readonly frame = new ExportFrame();
+  private readonly frame = new ExportFrame();
   /** The keys that were skipped because their value is null. */
-  readonly nulls: string[] = [];
+  private readonly nulls: string[] = [];
   /** Whether a nested object became a single value. */
   hasNested = false;
   private readonly pages = new DumpPages();
@@ -52,18 +54,23 @@ export class JsonReader {
     this.form = from ?? "proa";
   }
 
-  /** Whether the lines so far may be a Consul export without `flags`. */
-  get looksEncoded(): boolean {
-    return this.lineValues.isLikely;
+  get notes(): readonly string[] {
+    // The lines may be a Consul export without `flags`.
+    const encoded = "warning: all values look like base64, and were not decoded; --from consul decodes them";
+    return [...nullNotes(this.nulls), ...(this.lineValues.isLikely ? [encoded] : [])];
+  }
+
+  get exportPrefix(): Uint8Array {
+    return this.frame.prefix;
   }
 
   /** Evidence that the input is incomplete. Known after {@link finish}. */
-  get gap(): Gap | null {
+  get partial(): Gap | null {
     return this.pages.gap ?? this.otherGap;
   }
 
   /** The pairs up to `piece`, in order. The pairs of `piece` itself may be returned by the next call. Throws USAGE. */
-  push(piece: ParsedPiece): readonly Pair[] {
+  protected push(piece: ParsedPiece): readonly Pair[] {
     const { latest } = this;
     const { value } = piece;
     const read = this.read(piece);
@@ -160,7 +167,7 @@ export class JsonReader {
   }
 
   /** The remaining pairs. Throws USAGE if the input is incomplete. */
-  finish(keys: number): readonly Pair[] {
+  protected finish(keys: number): readonly Pair[] {
     const withoutValue = this.withoutValue ?? [];
     const [first] = withoutValue;
     if (first !== undefined) {
@@ -277,12 +284,12 @@ class Base64Evidence {
 
   add({ command }: Pair): void {
     if (!this.isPossible) return;
-    const text = Buffer.from(command.value).toString("latin1");
-    const decoded = Buffer.from(text, "base64");
-    this.isPossible = decoded.toString("base64") === text;
+    const text = keyText(command.value);
+    const decoded = canonicalBase64(text);
+    this.isPossible = decoded !== null;
     // Words such as "true" are valid base64 too, but they have no padding and do not decode to text.
     this.isLikely =
-      this.isPossible && (this.isLikely || text.endsWith("=") || /^[\P{C}\t\r\n]{3,}$/u.test(utf8Text(decoded) ?? ""));
+      decoded !== null && (this.isLikely || text.endsWith("=") || /^[\P{C}\t\r\n]{3,}$/u.test(utf8Text(decoded) ?? ""));
   }
 }
 

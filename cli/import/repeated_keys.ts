@@ -1,5 +1,6 @@
 /** Handles keys that occur more than once in a file: preserves their order, and reports them. */
 import type { Pair } from "./pair.ts";
+import { keyText } from "../../src/wire/mod.ts";
 
 /** How many keys are remembered for the note; the order is kept for all. */
 const keysMax = 250_000;
@@ -9,7 +10,7 @@ export function splitAtDuplicates(pairs: readonly Pair[]): readonly (readonly Pa
   const parts: Pair[][] = [[]];
   const keys = new Set<string>();
   for (const pair of pairs) {
-    const key = nameOf(pair);
+    const key = keyText(pair.command.key);
     if (keys.has(key)) {
       parts.push([]);
       keys.clear();
@@ -28,7 +29,7 @@ export class RepeatedKeys {
 
   add(pairs: readonly Pair[]): void {
     for (const pair of pairs) {
-      const key = nameOf(pair);
+      const key = keyText(pair.command.key);
       const line = this.lines.get(key);
       if (line !== undefined && this.count++ === 0) this.first = `line ${pair.line} has the key of line ${line}`;
       else if (line === undefined && this.lines.size < keysMax) this.lines.set(key, pair.line);
@@ -41,8 +42,4 @@ export class RepeatedKeys {
     const more = this.count === 1 ? "" : `, and ${this.count - 1} more keys are repeated`;
     return `${this.first}${more}: a later value replaces an earlier one`;
   }
-}
-
-function nameOf({ command }: Pair): string {
-  return Buffer.from(command.key).toString("latin1");
 }

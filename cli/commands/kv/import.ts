@@ -21,7 +21,7 @@ import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import type { CommandResult } from "../../../src/wire/mod.ts";
+import { type CommandResult, keyText } from "../../../src/wire/mod.ts";
 import { revert } from "../../../src/client/keys/revert.ts";
 import type { Change } from "./changes.ts";
 import type { RequestOf } from "../index.ts";
@@ -302,32 +302,32 @@ async function planImport(client: Client, pairs: readonly Pair[], deletePrefix: 
   const revision = await client.revision();
   const stored = new Map<string, KeyValue>();
   if (deletePrefix !== null) {
-    for await (const item of client.scan({ prefix: deletePrefix }, { revision })) stored.set(nameOf(item), item);
+    for await (const item of client.scan({ prefix: deletePrefix }, { revision })) stored.set(keyText(item.key), item);
   } else {
     for (let at = 0; at < pairs.length; at += concurrentGetsMax) {
       const gets = pairs.slice(at, at + concurrentGetsMax).map(({ command }) => client.get(command.key, { revision }));
-      for (const item of await Promise.all(gets)) if (item !== null) stored.set(nameOf(item), item);
+      for (const item of await Promise.all(gets)) if (item !== null) stored.set(keyText(item.key), item);
     }
   }
   const winners = new Map<string, Pair>();
   for (const pair of pairs) {
-    const [name, { ifRevision }] = [nameOf(pair.command), pair.command];
+    const [name, { ifRevision }] = [keyText(pair.command.key), pair.command];
     if (ifRevision === null || (!winners.has(name) && ifRevision === (stored.get(name)?.modRevision ?? 0)))
       winners.set(name, pair);
   }
   const writes = [...winners.values()].filter(({ command }) => {
-    const item = stored.get(nameOf(command));
+    const item = stored.get(keyText(command.key));
     return item?.lease !== 0 || command.ttlMs !== undefined || Buffer.compare(item.value, command.value) !== 0;
   });
-  const listed = new Set(pairs.map(({ command }) => nameOf(command)));
-  const extra = [...stored.values()].filter((item) => !listed.has(nameOf(item)) && !isLockKey(item.key));
+  const listed = new Set(pairs.map(({ command }) => keyText(command.key)));
+  const extra = [...stored.values()].filter((item) => !listed.has(keyText(item.key)) && !isLockKey(item.key));
   const changes = [
-    ...writes.map(({ command }) => ({ key: command.key, before: stored.get(nameOf(command)) ?? null, after: command })),
+    ...writes.map(({ command }) => ({
+      key: command.key,
+      before: stored.get(keyText(command.key)) ?? null,
+      after: command,
+    })),
     ...extra.map((item) => ({ key: item.key, before: item, after: null })),
   ];
   return { revision, writes, extra, changes: changes.sort((a, b) => Buffer.compare(a.key, b.key)) };
-}
-
-function nameOf({ key }: { readonly key: Uint8Array }): string {
-  return Buffer.from(key).toString("latin1");
 }

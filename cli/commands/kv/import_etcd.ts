@@ -10,7 +10,7 @@ import { isTransient } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import type { KeyRange } from "../../../src/wire/mod.ts";
+import { type KeyRange, keyText } from "../../../src/wire/mod.ts";
 
 /** The page size of the scan for keys to delete. */
 const pageKeys = 1000;
@@ -52,7 +52,7 @@ async function importAndDelete(source: EtcdSource, request: ImportRequest, conte
         deleted += await deleteExtraKeys(
           client,
           { start, end },
-          new Set(page.map(({ command }) => textOf(command.key))),
+          new Set(page.map(({ command }) => keyText(command.key))),
         );
         start = end;
       }
@@ -70,16 +70,12 @@ async function deleteExtraKeys(client: Client, { start, end }: KeyRange, kept: R
   for (let from = start; ;) {
     const query = { start: from, end, limit: pageKeys, keysOnly: true, revision: null };
     const { items, next } = await client.run(rangeOperation(query, "linearizable"));
-    const others = items.filter(({ key }) => !kept.has(textOf(key)));
+    const others = items.filter(({ key }) => !kept.has(keyText(key)));
     await Promise.all(others.map(({ key }) => runWithRetries(client, deleteOperation({ key, ifRevision: null }))));
     deleted += others.length;
     if (next === null) return deleted;
     from = next;
   }
-}
-
-function textOf(key: Uint8Array): string {
-  return Buffer.from(key).toString("latin1");
 }
 
 async function followChanges(source: EtcdSource, context: Context): Promise<void> {
@@ -92,7 +88,7 @@ async function followChanges(source: EtcdSource, context: Context): Promise<void
   };
   for await (const changes of source.changes(onUnavailable)) {
     // Only the last change of each key is written, so the writes can run concurrently.
-    const last = new Map(changes.map((change) => [textOf(change.key), change]));
+    const last = new Map(changes.map((change) => [keyText(change.key), change]));
     await Promise.all(
       [...last.values()].map((change) => retryUntilApplied(client, operationOf(change), onUnavailable)),
     );

@@ -4,7 +4,7 @@ export { type EtcdListener, type EtcdServer, type EtcdServerOptions, startEtcdSe
 export { AuthenticateRequest, AuthenticateResponse } from "./proto/auth_messages.ts";
 export { rightOf, rootRoleRecord } from "./auth_service.ts";
 export { StoredLease, StoredRole, StoredUser } from "./proto/stored_messages.ts";
-export { decodeMessage, writeMessage } from "./proto/binary.ts";
+export { decodeMessage, encodeMessage, writeMessage } from "./proto/binary.ts";
 export { KeyValue, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "./proto/kv_messages.ts";
 
 export type { EtcdOptions } from "./settings.ts";

@@ -1,5 +1,5 @@
 /** Encodes and decodes protobuf messages. Unknown fields are skipped, because newer clients may send them. */
-import type { ByteWriter } from "../../../lib/byte_writer.ts";
+import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { CorruptError } from "../../../lib/errors.ts";
 import { emptyValue, type Fields, type Id, type MessageOf, type MessageType, type NamedField } from "./schema.ts";
 
@@ -163,6 +163,16 @@ export function writeMessage<F extends Fields>(
   const encoder = new Encoder(writer);
   writer.reserve(encoder.measure(type, value));
   encoder.write(type, value);
+}
+
+/** {@link writeMessage} into a buffer of its own. */
+export function encodeMessage<F extends Fields>(
+  type: MessageType<F>,
+  value: Partial<MessageOf<MessageType<F>>>,
+): Uint8Array {
+  const writer = new ByteWriter();
+  writeMessage(writer, type, value);
+  return writer.take();
 }
 
 type Values = Readonly<Record<string, unknown>>;
