@@ -125,6 +125,11 @@ export class LocalCluster {
     return (this.file()?.servers ?? []).flatMap(({ id }) => this.process(id) ?? []);
   }
 
+  /** The running nodes whose process is paused. */
+  paused(): readonly NodeFile[] {
+    return this.running().filter(({ pid }) => processIsPaused(pid));
+  }
+
   /** Whether any data directory is locked. Unlike {@link running}, this includes nodes that are starting or exiting. */
   isDataLocked(): boolean {
     const { runtime, layout } = this;
@@ -210,6 +215,14 @@ export class LocalCluster {
     return child;
   }
 
+  /** Stops the node if it runs, starts it, and waits until it responds. The caller must hold the lock. */
+  async restart(server: ServerAddress, file: ClusterFile, deadline: number): Promise<StartFailure | null> {
+    const running = this.process(server.id);
+    if (running !== null) await this.stop([running]);
+    await this.startNode(server.id, file);
+    return this.waitUntilServing([server], deadline);
+  }
+
   /** Waits until the nodes respond, with or without a leader. Returns null on success. */
   async waitUntilServing(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
     const late = await this.poll(servers, deadline, (server) => this.isServing(server));
@@ -258,12 +271,12 @@ export class LocalCluster {
   /** Whether link faults are injected or nodes are paused. */
   private hasFaults(): boolean {
     if (!this.allowsFaults) return false;
-    return readFaults(this.layout.faultsDirectory).length > 0 || this.running().some(({ pid }) => processIsPaused(pid));
+    return readFaults(this.layout.faultsDirectory).length > 0 || this.paused().length > 0;
   }
 
   /** Faults may keep nodes from becoming ready. Waits until the unpaused nodes respond, then briefly for a majority. */
   private async waitReadyWithFaults(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
-    const paused = this.running().filter(({ pid }) => processIsPaused(pid));
+    const paused = this.paused();
     const failure = await this.waitUntilServing(
       servers.filter(({ id }) => !paused.some((node) => node.id === id)),
       deadline,

@@ -2,13 +2,12 @@
  * Runs demo commands on behalf of a node. The node spawns `proa demo`, so the command line's locks, owner and limits
  * apply, and a command that kills this node still completes.
  */
-import { spawn } from "node:child_process";
 import { dirname } from "node:path";
 import { readJsonText } from "../lib/json.ts";
 import { readClusterFile } from "./cluster_file.ts";
 import { faultJson, readFaults } from "./fault_files.ts";
 import { Layout } from "./layout.ts";
-import { withoutProaVariables } from "./spawn.ts";
+import { runProa } from "../host/run_proa.ts";
 import { readNodeFile } from "../host/node_file.ts";
 import { processIsPaused, processIsRunning } from "../host/processes.ts";
 import type { Json } from "../api/types.ts";
@@ -44,24 +43,17 @@ export class DemoController {
   }
 
   /** Runs `proa demo` with `words` and waits for it to exit. Rejects if it cannot be started. */
-  run(words: readonly string[]): Promise<DemoCommandResult> {
-    const [program = "", ...first] = this.self;
-    const args = [...first, "demo", ...words, "--json", "--dir", this.layout.directory];
-    return new Promise((resolve, reject) => {
-      const child = spawn(program, args, {
-        detached: true,
-        stdio: ["ignore", "pipe", "pipe"],
-        env: withoutProaVariables(),
-      });
-      let [stdout, stderr] = ["", ""];
-      child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));
-      child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
-      child.once("error", reject);
-      child.once("close", (code) => {
-        const lines = (stdout === "" ? stderr : stdout).trim().split("\n");
-        const result = readJsonText(lines.at(-1) ?? "");
-        resolve({ exit: code ?? 1, output: result.ok ? result.value : { printed: lines.join("\n") } });
-      });
-    });
+  async run(words: readonly string[]): Promise<DemoCommandResult> {
+    const { stdout, stderr, exit } = await runProa([
+      ...this.self,
+      "demo",
+      ...words,
+      "--json",
+      "--dir",
+      this.layout.directory,
+    ]);
+    const lines = (stdout === "" ? stderr : stdout).trim().split("\n");
+    const result = readJsonText(lines.at(-1) ?? "");
+    return { exit: exit ?? 1, output: result.ok ? result.value : { printed: lines.join("\n") } };
   }
 }

@@ -5,6 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Json } from "../api/types.ts";
 import type { LinkFault } from "../faults/link_faults.ts";
 import { ProaError } from "../lib/errors.ts";
 import { isCount, isRecord } from "../lib/json.ts";
@@ -13,15 +14,7 @@ import { wrapWriteErrors } from "../lib/system_errors.ts";
 import { readJsonObject } from "../host/state_file.ts";
 
 /** One direction of a link, as it appears in files, HTTP responses and `--json`. */
-export interface LinkFaultJson {
-  readonly from: number;
-  readonly to: number;
-  readonly cut: boolean;
-  readonly delay_ms: number;
-  readonly jitter_ms: number;
-  /** The loss rate, from 0 to 1. */
-  readonly drop: number;
-}
+type LinkFaultJson = Json<"faults">["links"][number];
 
 /**
  * Creates the directory and its secret if they are missing, and returns the secret. Only this user can read it.

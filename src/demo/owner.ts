@@ -1,17 +1,10 @@
 /** Supervises the nodes of a foreground cluster: carries out the requests of other processes, and reports nodes that end. */
 import { rmSync } from "node:fs";
 import { sleep } from "../lib/sleep.ts";
-import type { LocalCluster, StartFailure } from "./cluster.ts";
+import type { LocalCluster } from "./cluster.ts";
 import type { ClusterFile } from "./cluster_file.ts";
 import { finishRequest, pendingRequests } from "./requests.ts";
 import type { NodeChild } from "./spawn.ts";
-
-export interface OwnerEvents {
-  /** A node's process has ended, for whichever reason. */
-  onNodeEnded(id: number): void;
-  onNodeStarted(id: number): void;
-  onStartFailed(failure: StartFailure): void;
-}
 
 /** The polling interval for requests and children, in milliseconds. Users do not notice this delay. */
 const pollMs = 50;
@@ -19,17 +12,15 @@ const pollMs = 50;
 const restartMs = 30_000;
 
 export class Owner {
-  private readonly cluster: LocalCluster;
-  private readonly file: ClusterFile;
-  private readonly events: OwnerEvents;
   private readonly reported = new Set<NodeChild>();
   private stopping = false;
 
-  /** The cluster was started by this process, in the foreground; its lock is held. */
-  constructor(cluster: LocalCluster, file: ClusterFile, events: OwnerEvents) {
-    this.cluster = cluster;
-    this.file = file;
-    this.events = events;
+  /** The cluster was started by this process, in the foreground; its lock is held. `notify` tells the user about a node. */
+  constructor(
+    private readonly cluster: LocalCluster,
+    private readonly file: ClusterFile,
+    private readonly notify: (text: string) => void,
+  ) {
     rmSync(cluster.layout.requestDirectory, { recursive: true, force: true }); // left over from a previous owner
   }
 
@@ -39,9 +30,9 @@ export class Owner {
     while (!this.stopping) {
       this.reportExits();
       for (const request of pendingRequests(layout)) {
-        if (request.kind === "restart") await this.restart(request.id);
+        if (request !== "stop") await this.restart(Number(request.slice("restart-".length)));
         finishRequest(layout, request);
-        if (request.kind === "stop") return;
+        if (request === "stop") return;
       }
       await sleep(pollMs);
     }
@@ -56,7 +47,7 @@ export class Owner {
       const child = this.cluster.child(id);
       if (child === null || child.end === null || this.reported.has(child)) continue;
       this.reported.add(child);
-      this.events.onNodeEnded(id);
+      this.notify(`node ${id} has exited`);
     }
   }
 
@@ -67,9 +58,7 @@ export class Owner {
     if (child !== null && child.end === null) await this.cluster.stop([child]);
     if (child !== null) this.reported.add(child);
     if (this.stopping) return;
-    await this.cluster.startNode(id, this.file);
-    const failure = await this.cluster.waitUntilServing([server], performance.now() + restartMs);
-    if (failure === null) this.events.onNodeStarted(id);
-    else this.events.onStartFailed(failure);
+    const failure = await this.cluster.restart(server, this.file, performance.now() + restartMs);
+    this.notify(`node ${id} ${failure?.reason ?? "has restarted"}`);
   }
 }

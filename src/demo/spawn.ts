@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
+import { withoutProaVariables } from "../host/run_proa.ts";
 import { assert } from "../lib/assert.ts";
 
 export interface SpawnOptions {
@@ -59,9 +60,4 @@ export async function spawnNode({ command, log, attached, env }: SpawnOptions): 
   } finally {
     closeSync(output);
   }
-}
-
-/** The environment without proa's variables, because the arguments of the child specify everything. */
-export function withoutProaVariables(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_")));
 }

@@ -23,6 +23,16 @@ export interface LinkFault extends Direction, Impairment {}
 
 const noImpairment: Impairment = { cut: false, delayMs: 0, jitterMs: 0, drop: 0 };
 
+/** Both directions of each link between two groups of nodes, or with `oneWay` only those from `left` to `right`. */
+export function directionsBetween(
+  left: readonly NodeId[],
+  right: readonly NodeId[],
+  oneWay: boolean,
+): readonly Direction[] {
+  const forward = left.flatMap((from) => right.map((to) => ({ from, to })));
+  return oneWay ? forward : [...forward, ...forward.map(({ from, to }) => ({ from: to, to: from }))];
+}
+
 /** Applies `change` to each of `directions`, and omits the directions that no longer have a fault. */
 export function withImpairment(
   faults: readonly LinkFault[],

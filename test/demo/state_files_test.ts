@@ -65,14 +65,14 @@ test("a request is pending until it is finished, and unrelated files are ignored
   await inTempDirectory((directory) => {
     const layout = new Layout(directory);
     expect(pendingRequests(layout)).toEqual([]);
-    postRequest(layout, { kind: "restart", id: 2 });
-    postRequest(layout, { kind: "stop" });
+    postRequest(layout, "restart-2");
+    postRequest(layout, "stop");
     for (const name of ["restart-0", "restart-x", "stop-1", ".swp"])
       writeFileSync(join(layout.requestDirectory, name), "");
-    expect(pendingRequests(layout)).toEqual([{ kind: "restart", id: 2 }, { kind: "stop" }]);
-    finishRequest(layout, { kind: "restart", id: 2 });
-    expect(requestIsPending(layout, { kind: "restart", id: 2 })).toBe(false);
-    expect(requestIsPending(layout, { kind: "stop" })).toBe(true);
+    expect(pendingRequests(layout)).toEqual(["restart-2", "stop"]);
+    finishRequest(layout, "restart-2");
+    expect(requestIsPending(layout, "restart-2")).toBe(false);
+    expect(requestIsPending(layout, "stop")).toBe(true);
   });
 });
 
@@ -84,7 +84,7 @@ test("deleting a cluster removes only its own files", async () => {
       writeFileSync(layout.nodeLog(id), "");
     }
     writeClusterFile(layout, { mode: "down", servers, transport: "tcp", startedAt: "x" });
-    postRequest(layout, { kind: "stop" });
+    postRequest(layout, "stop");
     for (const name of ["n01", "n1.log.old", "notes"]) writeFileSync(join(layout.directory, name), "");
     expect([layout.nodeIds(), layout.logIds()]).toEqual([
       [1, 2],

@@ -3,7 +3,7 @@
  * cluster. This process relays the peer traffic, and a child process generates the load.
  */
 import type { Context } from "../../context.ts";
-import { runProa } from "../../process/run_proa.ts";
+import { runProa } from "../../../src/host/run_proa.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import { surveyDirectly } from "../../client/survey.ts";
 import { table } from "../../output/table.ts";
@@ -93,9 +93,8 @@ async function measureInChild(
   request: BenchRequest,
   { context, end }: { readonly context: Context; readonly end: StopCondition },
 ): Promise<{ readonly report: BenchJson | null; readonly failure: ProaError | null }> {
-  const env = Object.fromEntries(Object.entries(context.env).filter(([name]) => !name.startsWith("PROA_")));
   const args = ["bench", "--json", "--endpoints", endpoints.join(","), ...optionsOf(request)];
-  const { stdout, stderr } = await runProa(args, { runtime: context.runtime, end, env });
+  const { stdout, stderr } = await runProa([...context.runtime.self, ...args], end);
   const report = stdout === "" ? null : (JSON.parse(stdout) as BenchJson);
   return { report, failure: end.isReached() ? null : failureOf(stderr) };
 }

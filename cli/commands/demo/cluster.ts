@@ -5,10 +5,10 @@ import { explicitEndpoints } from "../../client/endpoints.ts";
 import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { LocalCluster, leaderOf, type NodeState, type StartFailure } from "../../../src/demo/cluster.ts";
-import type { ClusterFile, ClusterMode, TransportKind } from "../../../src/demo/cluster_file.ts";
+import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { faultRows } from "../../../src/faults/fault_text.ts";
-import { faultJson, type LinkFaultJson, readFaults } from "../../../src/demo/fault_files.ts";
+import { faultJson, readFaults } from "../../../src/demo/fault_files.ts";
 import type { Layout } from "../../../src/demo/layout.ts";
 import { demoDirectory, demoTlsPaths } from "../../../src/demo/paths.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
@@ -74,10 +74,17 @@ function targetsOtherCluster(servers: ClusterFile["servers"], context: Context):
   );
 }
 
-/** The configuration of the cluster's last start. Throws UNREACHABLE if no node is running. */
-export function runningClusterFile(cluster: LocalCluster, context: Context): ClusterFile {
+/** A demo and the configuration of its last start. */
+export interface Demo {
+  readonly cluster: LocalCluster;
+  readonly file: ClusterFile;
+}
+
+/** The demo in `dir`, or this user's own. Throws UNREACHABLE if no node is running. */
+export function runningDemo(dir: string | undefined, context: Context): Demo {
+  const cluster = clusterIn(dir, context);
   const file = cluster.file();
-  if (file !== null && cluster.running().length > 0) return file;
+  if (file !== null && cluster.running().length > 0) return { cluster, file };
   throw notRunningError(cluster, context);
 }
 
@@ -87,40 +94,8 @@ export function notRunningError(cluster: LocalCluster, context: Context): ProaEr
   });
 }
 
-/** The stable output of `--json`. */
-export interface ClusterJson {
-  readonly running: boolean;
-  readonly mode: ClusterMode;
-  /** The peer transport. */
-  readonly transport: TransportKind;
-  /** Whether the nodes use TLS. */
-  readonly secure: boolean;
-  readonly directory: string;
-  /** ISO 8601. */
-  readonly started_at: string;
-  readonly leader: number | null;
-  /** The injected faults, per direction of a link. */
-  readonly faults: readonly LinkFaultJson[];
-  readonly nodes: readonly NodeJson[];
-}
-
-export interface NodeJson {
-  readonly id: number;
-  /** `silent`: the process runs but does not respond. */
-  readonly state: "running" | "silent" | "stopped";
-  /** Whether it is silent because its process was paused. */
-  readonly paused: boolean;
-  readonly pid: number | null;
-  readonly role: string | null;
-  readonly term: number | null;
-  readonly service: string;
-  readonly replicate: string;
-  readonly data: string;
-  readonly log: string;
-}
-
-/** Converts the nodes' states to JSON. */
-export function clusterJson(cluster: LocalCluster, file: ClusterFile, states: readonly NodeState[]): ClusterJson {
+/** The stable output of `--json`. `faults` has one entry per direction of a link. */
+export function clusterJson(cluster: LocalCluster, file: ClusterFile, states: readonly NodeState[]) {
   return {
     running: states.some(({ process }) => process !== null),
     mode: file.mode,
@@ -146,16 +121,16 @@ export function clusterJson(cluster: LocalCluster, file: ClusterFile, states: re
 }
 
 /** The cluster as a table. */
-export function clusterTable(cluster: LocalCluster, file: ClusterFile, states: readonly NodeState[]): string {
-  const leader = leaderOf(states);
-  const title = `DEMO ${cluster.layout.directory}   ${leader === null ? "no leader" : `leader ${leader}`}   ${file.mode}   ${file.transport}${file.secure === true ? " with TLS" : ""}\n`;
-  const rows = states.map(({ server, process, view, isPaused }) => [
-    String(server.id),
-    process === null ? "–" : String(process.pid),
-    view?.role ?? "–",
-    formatHostPort(server.service),
-    formatHostPort(server.replicate),
-    isPaused ? "paused" : stateOf({ process, view }),
+export function clusterTable(cluster: LocalCluster, json: ReturnType<typeof clusterJson>): string {
+  const { directory, leader, mode, transport, secure, nodes } = json;
+  const title = `DEMO ${directory}   ${leader === null ? "no leader" : `leader ${leader}`}   ${mode}   ${transport}${secure ? " with TLS" : ""}\n`;
+  const rows = nodes.map(({ id, pid, role, service, replicate, paused, state }) => [
+    String(id),
+    String(pid ?? "–"),
+    role ?? "–",
+    service,
+    replicate,
+    paused ? "paused" : state,
   ]);
   const columns = ["NODE", "PID", "ROLE", "CLIENT", "PEER", "STATE"];
   const faults = faultRows(readFaults(cluster.layout.faultsDirectory));
@@ -171,7 +146,8 @@ export function startError(cluster: LocalCluster, { id, reason, log }: StartFail
   });
 }
 
-function stateOf({ process, view }: Pick<NodeState, "process" | "view">): NodeJson["state"] {
+/** `silent`: the process runs but does not respond, for example because it is paused. */
+function stateOf({ process, view }: Pick<NodeState, "process" | "view">): "running" | "silent" | "stopped" {
   if (process === null) return "stopped";
   return view === null ? "silent" : "running";
 }

@@ -1,8 +1,7 @@
 /** Changes the faults of a demo: stores them for nodes that start later, and notifies the running nodes. */
 import type { Context } from "../../context.ts";
-import { demoCommand } from "./cluster.ts";
-import type { Demo } from "./node_arguments.ts";
-import { lockedError } from "./start.ts";
+import { type Demo, demoCommand } from "./cluster.ts";
+import { holdLock } from "./start.ts";
 import { exchange } from "../../../src/client/http/exchange.ts";
 import type { Security } from "../../../src/client/security.ts";
 import type { LinkFault } from "../../../src/faults/link_faults.ts";
@@ -28,9 +27,8 @@ export async function changeFaults(
   const { cluster } = demo;
   const directory = cluster.layout.faultsDirectory;
   const secret = ensureSecret(directory);
-  const lock = await waitFor(context.deadline, () => cluster.tryLockFaults());
-  if (lock === null) throw lockedError(cluster, context);
-  try {
+  const locking = waitFor(context.deadline, () => cluster.tryLockFaults());
+  return holdLock(cluster, locking, context, async () => {
     const before = readFaults(directory);
     const after = change(before);
     writeFaults(directory, after);
@@ -39,9 +37,7 @@ export async function changeFaults(
     writeFaults(directory, before);
     await notifyAll(demo, secret, context);
     throw faultsDisabledError(rejectingNode, demo, context);
-  } finally {
-    lock.release();
-  }
+  });
 }
 
 /** Makes all unpaused nodes reload the faults. Returns a node that does not allow fault injection, or null. */

@@ -1,13 +1,19 @@
 /** The subcommands that inject and remove faults: pause, resume, partition, delay, drop, heal. */
 import type { Context } from "../../context.ts";
 import { InvalidValueError, type Parse } from "../../parser/command.ts";
-import { clusterIn, demoCommand, notRunningError, runningClusterFile } from "./cluster.ts";
+import { clusterIn, demoCommand, notRunningError, runningDemo, type Demo } from "./cluster.ts";
 import { changeFaults } from "./fault_updates.ts";
 import { type NodeName, parseGroups, parseLinks } from "./link_arguments.ts";
-import { type Demo, idsOf, processOf, requireNodes } from "./node_arguments.ts";
+import { idsOf, processOf, requireNodes } from "./node_arguments.ts";
 import type { RequestOf } from "../index.ts";
 import { faultLine } from "../../../src/faults/fault_text.ts";
-import { type Direction, type LinkFault, type Impairment, withImpairment } from "../../../src/faults/link_faults.ts";
+import {
+  type Direction,
+  directionsBetween,
+  type LinkFault,
+  type Impairment,
+  withImpairment,
+} from "../../../src/faults/link_faults.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { faultJson } from "../../../src/demo/fault_files.ts";
 import type { NodeFile } from "../../../src/host/node_file.ts";
@@ -29,7 +35,7 @@ export async function resumeNodes({ nodes, dir }: RequestOf<"demo resume">, cont
   const demo = runningDemo(dir, context);
   const ids = await idsOf(nodes, demo, "resume", context);
   for (const id of ids) processOf(demo, id, "resume", context);
-  const processes = pausedIn(demo).filter(({ id }) => nodes.length === 0 || ids.includes(id));
+  const processes = demo.cluster.paused().filter(({ id }) => nodes.length === 0 || ids.includes(id));
   await resumeProcesses(processes, context);
   await changeFaults(demo, (faults) => faults, context); // they missed the changes during their pause
   confirmProcesses("resumed", processes, context);
@@ -99,7 +105,7 @@ export async function heal({ links = "all", dir }: RequestOf<"demo heal">, conte
   if (file === null) throw notRunningError(cluster, context);
   const demo = { cluster, file };
   const named = links === "all" ? null : await directionsOf({ links, oneWay: false }, demo, context);
-  const resumed = named === null ? pausedIn(demo) : [];
+  const resumed = named === null ? demo.cluster.paused() : [];
   await resumeProcesses(resumed, context);
   let healed: readonly LinkFault[] = [];
   await changeFaults(
@@ -185,20 +191,6 @@ function rejectOverlap(sides: readonly (readonly number[])[]): void {
     }
     seen.add(id);
   }
-}
-
-function directionsBetween(left: readonly number[], right: readonly number[], oneWay: boolean): readonly Direction[] {
-  const forward = left.flatMap((from) => right.map((to) => ({ from, to })));
-  return oneWay ? forward : [...forward, ...forward.map(({ from, to }) => ({ from: to, to: from }))];
-}
-
-function runningDemo(dir: string | undefined, context: Context): Demo {
-  const cluster = clusterIn(dir, context);
-  return { cluster, file: runningClusterFile(cluster, context) };
-}
-
-function pausedIn({ cluster }: Demo): readonly NodeFile[] {
-  return cluster.running().filter(({ pid }) => processIsPaused(pid));
 }
 
 async function resumeProcesses(processes: readonly NodeFile[], { deadline }: Context): Promise<void> {

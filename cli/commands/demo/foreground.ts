@@ -55,11 +55,7 @@ async function supervise(
     if (prompt === null) output.note(text);
     else prompt.notify(text);
   };
-  const owner = new Owner(cluster, started.file, {
-    onNodeEnded: (id) => notify(`node ${id} has exited`),
-    onNodeStarted: (id) => notify(`node ${id} has restarted`),
-    onStartFailed: ({ id, reason }) => notify(`node ${id} ${reason}`),
-  });
+  const owner = new Owner(cluster, started.file, notify);
   const exits = [signalled, owner.run().then(() => 0)];
   if (prompt !== null) exits.push(prompt.run().then((exit) => (exit === "end" ? 0 : exitOfSignal.SIGINT)));
   const exit = await Promise.race(exits);

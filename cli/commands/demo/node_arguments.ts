@@ -1,18 +1,11 @@
 /** Resolves the node arguments of a demo command. Errors list the nodes that exist. */
 import type { Context } from "../../context.ts";
-import { demoCommand, clientCommand } from "./cluster.ts";
+import { type Demo, demoCommand, clientCommand } from "./cluster.ts";
 import type { NodeName } from "./link_arguments.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { leaderOf, type LocalCluster } from "../../../src/demo/cluster.ts";
-import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
+import { leaderOf } from "../../../src/demo/cluster.ts";
 import type { NodeFile } from "../../../src/host/node_file.ts";
 import type { ServerAddress } from "../../../src/api/server_list.ts";
-
-/** A demo and the configuration of its last start. */
-export interface Demo {
-  readonly cluster: LocalCluster;
-  readonly file: ClusterFile;
-}
 
 /** The distinct ids for `names`. Throws NOT_FOUND for an unknown node, and NO_LEADER if `leader` matches no node. */
 export async function idsOf(

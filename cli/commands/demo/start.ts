@@ -5,20 +5,16 @@ import { readVariable } from "../../parser/global_options.ts";
 import { demoCommand } from "./cluster.ts";
 import { exitOfCode, ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster, StartFailure } from "../../../src/demo/cluster.ts";
-import { type ClusterFile, type ClusterMode, etcdPorts, type TransportKind } from "../../../src/demo/cluster_file.ts";
+import { type ClusterFile, type ClusterMode, etcdPorts } from "../../../src/demo/cluster_file.ts";
 import { planCluster } from "../../../src/demo/plan.ts";
 import { firstBusyPort, firstPortMax, portIsFree, reserveBlock } from "../../../src/demo/ports.ts";
 import { portMax } from "../../../src/api/server_list.ts";
+import type { DirectoryLock } from "../../../src/storage/mod.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 import { integer } from "../../parser/values.ts";
+import type { RequestOf } from "../index.ts";
 
-export interface StartOptions {
-  readonly nodes: number | undefined;
-  readonly transport: TransportKind | undefined;
-  readonly secure: boolean;
-  readonly etcdPort: number | undefined;
-  readonly dir: string | undefined;
-}
+export type StartOptions = RequestOf<"demo up">;
 
 /** The outcome of a start. A failed start leaves none of its nodes running. */
 export type StartOutcome = StartSuccess | { readonly ok: false; readonly failure: StartFailure };
@@ -34,15 +30,7 @@ export interface StartSuccess {
   readonly portTaken: number | null;
 }
 
-export interface StartParameters {
-  readonly nodes: number | undefined;
-  readonly transport: TransportKind | undefined;
-  /** Whether to enable TLS. Otherwise the previous setting applies. */
-  readonly secure: boolean;
-  /** Where node 1 is to serve the etcd API. */
-  readonly etcdPort: number | undefined;
-  readonly deadline: number;
-}
+export type StartParameters = Omit<StartOptions, "dir"> & { readonly deadline: number };
 
 /** The default number of milliseconds that nodes may take to become ready. */
 const startTimeoutMs = 30_000;
@@ -131,6 +119,18 @@ export async function fileOfRunningCluster(cluster: LocalCluster, deadline: numb
   return cluster.running().length === 0 ? null : file;
 }
 
+/** Runs `work` under the lock that `locking` takes. Throws LOCAL_RESOURCE if another command holds the lock for too long. */
+export async function holdLock<T>(
+  cluster: LocalCluster,
+  locking: Promise<DirectoryLock | null>,
+  context: Context,
+  work: () => Promise<T>,
+): Promise<T> {
+  const lock = await locking;
+  if (lock === null) throw lockedError(cluster, context);
+  return work().finally(() => lock.release());
+}
+
 /** Another command has held the lock for too long. */
 export function lockedError(cluster: LocalCluster, context: Context): ProaError {
   const { directory } = cluster.layout;
@@ -168,25 +168,15 @@ export function rejectConflictingOptions(
       hint: `omit --nodes, or delete the demo first: ${demoCommand(cluster, "down --wipe", context)}`,
     });
   }
-  if (secure && running.secure !== true) {
-    throw new ProaError("USAGE", `Cannot enable TLS: the nodes running in ${directory} use plain HTTP`, {
-      hint: `omit --secure, or stop the demo first: ${demoCommand(cluster, "down", context)}`,
+  const conflict = (option: string, action: string, state: string): ProaError =>
+    new ProaError("USAGE", `Cannot ${action}: the nodes running in ${directory} ${state}`, {
+      hint: `omit ${option}, or stop the demo first: ${demoCommand(cluster, "down", context)}`,
     });
-  }
+  if (secure && running.secure !== true) throw conflict("--secure", "enable TLS", "use plain HTTP");
   if (etcdPort !== undefined && etcdPort !== running.etcdPort) {
-    const currentText = running.etcdPort === undefined ? "do not serve it" : `serve it on port ${running.etcdPort}`;
-    const reason = `the nodes running in ${directory} ${currentText}`;
-    throw new ProaError("USAGE", `Cannot serve the etcd API on port ${etcdPort}: ${reason}`, {
-      hint: `omit --etcd-port, or stop the demo first: ${demoCommand(cluster, "down", context)}`,
-    });
+    const state = running.etcdPort === undefined ? "do not serve it" : `serve it on port ${running.etcdPort}`;
+    throw conflict("--etcd-port", `serve the etcd API on port ${etcdPort}`, state);
   }
-  if (transport !== undefined && transport !== running.transport) {
-    throw new ProaError(
-      "USAGE",
-      `Cannot use ${transport}: the nodes running in ${directory} use ${running.transport}`,
-      {
-        hint: `omit --transport, or stop the demo first: ${demoCommand(cluster, "down", context)}`,
-      },
-    );
-  }
+  if (transport !== undefined && transport !== running.transport)
+    throw conflict("--transport", `use ${transport}`, `use ${running.transport}`);
 }

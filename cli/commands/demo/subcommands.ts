@@ -8,34 +8,32 @@ import {
   clusterTable,
   demoCommand,
   notRunningError,
-  runningClusterFile,
+  runningDemo,
+  type Demo,
   startError,
   warnIfOtherCluster,
 } from "./cluster.ts";
 import { idsOf, processOf, requireNodes, serverOf } from "./node_arguments.ts";
-import { lockedError, startDeadline } from "./start.ts";
+import { holdLock, startDeadline } from "./start.ts";
 import type { RequestOf } from "../index.ts";
 import type { LocalCluster, StartFailure } from "../../../src/demo/cluster.ts";
-import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
 import type { NodeFile } from "../../../src/host/node_file.ts";
 import { postRequest, requestIsPending } from "../../../src/demo/requests.ts";
 import type { ServerAddress } from "../../../src/api/server_list.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 
 export async function showStatus({ dir }: RequestOf<"demo status">, context: Context): Promise<void> {
-  const cluster = clusterIn(dir, context);
-  const file = runningClusterFile(cluster, context);
-  const states = await cluster.states();
-  const json = clusterJson(cluster, file, states);
-  context.output.result(json, () => clusterTable(cluster, file, states));
+  const { cluster, file } = runningDemo(dir, context);
+  const json = clusterJson(cluster, file, await cluster.states());
+  context.output.result(json, () => clusterTable(cluster, json));
   const hasFaults = json.faults.length > 0 || json.nodes.some(({ paused }) => paused);
   if (hasFaults) context.output.note(`heal with: ${demoCommand(cluster, "heal", context)}`);
   warnIfOtherCluster(cluster, file, context);
 }
 
 export function showEnvironment({ shell, dir }: RequestOf<"demo env">, context: Context): void {
-  const cluster = clusterIn(dir, context);
-  const variables = clientEnvironment(cluster.layout, runningClusterFile(cluster, context));
+  const { cluster, file } = runningDemo(dir, context);
+  const variables = clientEnvironment(cluster.layout, file);
   context.output.result(variables, () =>
     Object.entries(variables)
       .map(([name, value]) => `${assignmentFormats[shell](name, value)}\n`)
@@ -52,15 +50,11 @@ const assignmentFormats = {
 
 export async function killNodes({ nodes, dir }: RequestOf<"demo kill">, context: Context): Promise<void> {
   requireNodes(nodes, "proa demo kill leader");
-  const cluster = clusterIn(dir, context);
-  const file = runningClusterFile(cluster, context);
+  const { cluster, file } = runningDemo(dir, context);
   const ids = await idsOf(nodes, { cluster, file }, "kill", context);
   const processes = ids.map((id) => processOf({ cluster, file }, id, "end", context));
   await cluster.kill(processes, context.deadline);
-  context.output.confirmation(
-    { killed: processes.map(({ id, pid }) => ({ id, pid })) },
-    processes.map(({ id, pid }) => `killed node ${id} (pid ${pid})`).join("\n"),
-  );
+  confirmNodes("killed", processes, context);
 }
 
 export async function restartNodes({ nodes, dir }: RequestOf<"demo restart">, context: Context): Promise<void> {
@@ -71,11 +65,13 @@ export async function restartNodes({ nodes, dir }: RequestOf<"demo restart">, co
   if (file === null) throw notRunningError(cluster, context);
   const servers = [...new Set(nodes)].map((id) => serverOf({ cluster, file }, id, context));
   const restarted: NodeFile[] = [];
-  for (const server of servers) restarted.push(await restartNode(cluster, { file, server }, context));
-  context.output.confirmation(
-    { restarted: restarted.map(({ id, pid }) => ({ id, pid })) },
-    restarted.map(({ id, pid }) => `restarted node ${id} (pid ${pid})`).join("\n"),
-  );
+  for (const server of servers) restarted.push(await restartNode({ cluster, file }, server, context));
+  confirmNodes("restarted", restarted, context);
+}
+
+function confirmNodes(done: "killed" | "restarted", nodes: readonly NodeFile[], { output }: Context): void {
+  const lines = nodes.map(({ id, pid }) => `${done} node ${id} (pid ${pid})`);
+  output.confirmation({ [done]: nodes.map(({ id, pid }) => ({ id, pid })) }, lines.join("\n"));
 }
 
 export async function stopCluster({ wipe, yes, dir }: RequestOf<"demo down">, context: Context): Promise<void> {
@@ -87,14 +83,8 @@ export async function stopCluster({ wipe, yes, dir }: RequestOf<"demo down">, co
   }
   if (wipe) await confirmAtTerminal({ yes }, context.output, () => `Delete the demo and all its data in ${directory}?`);
   const stopped = cluster.running().map(({ id }) => id);
-  if (cluster.hasOwner()) postRequest(cluster.layout, { kind: "stop" });
-  const lock = await cluster.lock(startDeadline(context));
-  if (lock === null) throw lockedError(cluster, context);
-  try {
-    await cluster.stopAll();
-  } finally {
-    lock.release();
-  }
+  if (cluster.hasOwner()) postRequest(cluster.layout, "stop");
+  await holdLock(cluster, cluster.lock(startDeadline(context)), context, () => cluster.stopAll());
   if (wipe) cluster.layout.removeAll();
   const nodes =
     stopped.length === 0
@@ -106,49 +96,22 @@ export async function stopCluster({ wipe, yes, dir }: RequestOf<"demo down">, co
   );
 }
 
-async function restartNode(
-  cluster: LocalCluster,
-  { file, server }: RestartTarget,
-  context: Context,
-): Promise<NodeFile> {
+async function restartNode({ cluster, file }: Demo, server: ServerAddress, context: Context): Promise<NodeFile> {
   const deadline = startDeadline(context);
   const before = cluster.process(server.id);
   const failure = cluster.hasOwner()
     ? await requestRestart(cluster, server.id, deadline)
-    : await restartLocked(cluster, { file, server }, deadline, context);
+    : await holdLock(cluster, cluster.lock(deadline), context, () => cluster.restart(server, file, deadline));
   if (failure !== null) throw startError(cluster, failure, context);
   const after = cluster.process(server.id);
   if (after !== null && after.pid !== before?.pid) return after;
   throw startError(cluster, cluster.failure(server.id, "could not be restarted"), context);
 }
 
-interface RestartTarget {
-  readonly file: ClusterFile;
-  readonly server: ServerAddress;
-}
-
 /** Delegates the operation to the process that owns the nodes. */
 async function requestRestart(cluster: LocalCluster, id: number, deadline: number): Promise<StartFailure | null> {
-  const request = { kind: "restart", id } as const;
+  const request = `restart-${id}` as const;
   postRequest(cluster.layout, request);
   const done = (): boolean => !requestIsPending(cluster.layout, request) || !cluster.hasOwner();
   return (await waitUntil(deadline, done)) ? null : cluster.failure(id, "was not started in time");
-}
-
-async function restartLocked(
-  cluster: LocalCluster,
-  { file, server }: RestartTarget,
-  deadline: number,
-  context: Context,
-): Promise<StartFailure | null> {
-  const lock = await cluster.lock(deadline);
-  if (lock === null) throw lockedError(cluster, context);
-  try {
-    const running = cluster.process(server.id);
-    if (running !== null) await cluster.stop([running]);
-    await cluster.startNode(server.id, file);
-    return await cluster.waitUntilServing([server], deadline);
-  } finally {
-    lock.release();
-  }
 }

@@ -11,7 +11,7 @@ import { Client } from "../../../src/client/client.ts";
 import { getKey, putKey } from "../../../src/client/http/kv_requests.ts";
 import { leaderOf } from "../../../src/demo/cluster.ts";
 import { nodeIsReady } from "../../../src/demo/node_view.ts";
-import { withImpairment } from "../../../src/faults/link_faults.ts";
+import { directionsBetween, withImpairment } from "../../../src/faults/link_faults.ts";
 import { waitFor } from "../../../src/host/wait.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
@@ -156,11 +156,7 @@ export class Lab {
   /** Cuts a node off from all others. */
   async isolate(id: number): Promise<void> {
     const others = this.cluster.ids.filter((other) => other !== id);
-    const directions = others.flatMap((other) => [
-      { from: id, to: other },
-      { from: other, to: id },
-    ]);
-    await this.changeLinkFaults(() => withImpairment([], directions, { cut: true }));
+    await this.changeLinkFaults(() => withImpairment([], directionsBetween([id], others, false), { cut: true }));
   }
 
   async heal(): Promise<void> {

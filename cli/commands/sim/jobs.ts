@@ -1,6 +1,6 @@
 /** Distributes the seeds of `proa sim` in batches among child processes of this program. */
 import type { Context } from "../../context.ts";
-import { runProa } from "../../process/run_proa.ts";
+import { runProa } from "../../../src/host/run_proa.ts";
 import type { SeedRange } from "./commands.ts";
 import { optionsOf, type SimBatchResult, type SimSettings, type SimSummary } from "./request.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -48,7 +48,7 @@ async function runBatch(
 ): Promise<SimBatchResult> {
   const options = [...optionsOf(overrides), ...(request.first ? ["--first"] : [])];
   const args = ["sim", "--seeds", `${first}..${last}`, "--json", ...options];
-  const { stdout, stderr } = await runProa(args, { runtime, end });
+  const { stdout, stderr } = await runProa([...runtime.self, ...args], end);
   if (stdout === "" && end.isReached()) return emptyResult; // it had not begun
   return parseBatchResult(stdout, stderr);
 }
