@@ -52,12 +52,6 @@ export class Histogram {
     for (let bucket = 0; bucket <= end; bucket++) count += this.counts[bucket] ?? 0;
     return count;
   }
-
-  reset(): void {
-    this.counts.fill(0);
-    this.total = 0;
-    this.maxMicros = 0;
-  }
 }
 
 function bucketOf(micros: number): number {

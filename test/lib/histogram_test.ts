@@ -31,6 +31,6 @@ test("handles repeat counts, fractions and out-of-range values", () => {
   histogram.record(1e15);
   expect([histogram.count, histogram.percentile(0.5), histogram.percentile(0)]).toEqual([5, 10, 0]);
   expect(histogram.max).toBe(2 ** 31 - 1);
-  histogram.reset();
-  expect([histogram.count, histogram.max, histogram.percentile(0.9)]).toEqual([0, 0, 0]);
+  const empty = new Histogram();
+  expect([empty.count, empty.max, empty.percentile(0.9)]).toEqual([0, 0, 0]);
 });

@@ -1,8 +1,8 @@
 /** One connection of `proa bench`. Follows the leader, pauses while there is none, and never resends a frame. */
+import type { Consistency } from "../../../src/client/operation.ts";
 import { RpcConnection, type RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
 import type { Frame, FrameBuilder } from "./frames.ts";
-import type { Consistency } from "./plan.ts";
 import type { Route } from "./route.ts";
 
 /** The common outcome of the requests of a frame. */

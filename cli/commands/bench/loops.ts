@@ -43,7 +43,7 @@ class RequestBatcher {
 
   constructor(
     private readonly load: Load,
-    private readonly lane: Lane,
+    readonly lane: Lane,
   ) {}
 
   /** Resolves when the request has ended, whatever its outcome. */
@@ -69,17 +69,6 @@ class RequestBatcher {
       });
     }
   }
-
-  /** Whether the lane is backing off. */
-  get isPaused(): boolean {
-    return this.lane.pausedUntil > performance.now();
-  }
-
-  /** Resolves when the connection may be used. */
-  async pause(): Promise<void> {
-    const waitMs = this.lane.pausedUntil - performance.now();
-    if (waitMs > 0) await sleep(waitMs);
-  }
 }
 
 /** One closed-loop caller. In a mixed load, half of the callers begin with a put. */
@@ -87,7 +76,8 @@ async function runCaller(load: Load, batcher: RequestBatcher | undefined, number
   const { op } = load.plan;
   for (let iteration = number; batcher !== undefined && !load.stopped; iteration++) {
     await batcher.submit(op === "mixed" ? (iteration % 2 === 0 ? "put" : "get") : op);
-    if (batcher.isPaused) await batcher.pause();
+    const backoffMs = batcher.lane.pausedUntil - performance.now();
+    if (backoffMs > 0) await sleep(backoffMs);
   }
 }
 

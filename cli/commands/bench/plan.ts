@@ -3,16 +3,12 @@ import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 
 export type Operation = "put" | "get";
-export type Consistency = "linearizable" | "lease" | "stale";
 
 export type BenchRequest = RequestOf<"bench">;
 
-export interface BenchPlan {
-  readonly op: Operation | "mixed";
-  readonly consistency: Consistency;
+export interface BenchPlan extends Pick<BenchRequest, "op" | "consistency" | "connections" | "keyCount" | "check"> {
   /** The maximum number of requests in flight, over all connections. */
   readonly inFlight: number;
-  readonly connections: number;
   /**
    * - `window`: each completed request is replaced by a new one.
    * - `callers`: each of `inFlight` callers waits for a response before its next request.
@@ -20,8 +16,6 @@ export interface BenchPlan {
    */
   readonly loop: { readonly kind: "window" | "callers" } | { readonly kind: "rate"; readonly perSecond: number };
   readonly valueBytes: number;
-  readonly keyCount: number;
-  readonly check: boolean;
 }
 
 const inFlightDefault = 128;

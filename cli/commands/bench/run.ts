@@ -14,7 +14,7 @@ import { fillKeys, startLoop } from "./loops.ts";
 import { type BenchPlan, type BenchRequest, planOf } from "./plan.ts";
 import { benchJson, benchText, progressText } from "./report.ts";
 import { Route } from "./route.ts";
-import { Counters } from "./tally.ts";
+import { Counters, Tally } from "./tally.ts";
 
 /** The default timeout for finding a leader and for the first success, in milliseconds. */
 const leaderTimeoutMs = 5000;
@@ -100,7 +100,7 @@ async function reportProgress(
     await end.before(sleep(Math.max(0, until - from)));
     const spanMs = performance.now() - from;
     context.output.note(progressText(plan, counters.recent, { second, seconds, spanMs }));
-    counters.recent.reset();
+    counters.recent = new Tally();
   }
 }
 

@@ -15,14 +15,6 @@ export class Tally {
   get ok(): number {
     return this.puts + this.gets;
   }
-
-  reset(): void {
-    this.puts = 0;
-    this.gets = 0;
-    this.notApplied = 0;
-    this.unknown = 0;
-    this.latency.reset();
-  }
 }
 
 /** The start times of a batch in milliseconds: the first request at `first`, and the others `step` apart. */
@@ -33,7 +25,8 @@ export interface StartTimes {
 
 export class Counters {
   readonly total = new Tally();
-  readonly recent = new Tally();
+  /** Replaced at the start of each reporting interval. */
+  recent = new Tally();
   /** The measurement period, on `performance.now()`. */
   private from = Infinity;
   private until = Infinity;
@@ -41,7 +34,7 @@ export class Counters {
   /** Starts the measurement. */
   begin(now: number): void {
     this.from = now;
-    this.recent.reset();
+    this.recent = new Tally();
   }
 
   /** Ends the measurement. Later successes are ignored. Later failures count, because their requests began in time. */

@@ -13,7 +13,7 @@ import { assert } from "../../../src/lib/assert.ts";
 import { ProaError, asProaError } from "../../../src/lib/errors.ts";
 import type { TransportKind } from "../../../src/demo/cluster_file.ts";
 import { TemporaryCluster } from "../../process/temporary_cluster.ts";
-import { planOf, type BenchRequest } from "./plan.ts";
+import type { BenchRequest } from "./plan.ts";
 import { groupDigits, timeText, type BenchJson } from "./report.ts";
 
 /** One row of the result. Its JSON form is stable. */
@@ -28,9 +28,8 @@ export interface TransportRow extends BenchJson {
 /** How many milliseconds the nodes may take to report their term. */
 const surveyTimeoutMs = 2000;
 
-/** Throws USAGE before starting anything. The error of a failed row is thrown after the table is printed. */
+/** The error of a failed row is thrown after the table is printed. */
 export async function runTransports(request: BenchRequest, context: Context): Promise<void> {
-  planOf(request);
   const end = new StopCondition(context);
   const rows: TransportRow[] = [];
   const failures: ProaError[] = [];
@@ -103,14 +102,13 @@ async function measureInChild(
 export function optionsOf(request: BenchRequest): readonly string[] {
   const { op, consistency, inFlight, connections, callers, rate, valueSize, keyCount, duration, warmup, check } =
     request;
-  const given = { inFlight, callers, rate };
   return [
     ...["--op", op, "--consistency", consistency, "--connections", String(connections)],
     ...["--value-size", String(valueSize), "--key-count", String(keyCount)],
     ...["--duration", `${duration}ms`, "--warmup", `${warmup}ms`],
-    ...(given.inFlight === undefined ? [] : ["--in-flight", String(inFlight)]),
-    ...(given.callers === undefined ? [] : ["--callers", String(callers)]),
-    ...(given.rate === undefined ? [] : ["--rate", String(rate)]),
+    ...(inFlight === undefined ? [] : ["--in-flight", String(inFlight)]),
+    ...(callers === undefined ? [] : ["--callers", String(callers)]),
+    ...(rate === undefined ? [] : ["--rate", String(rate)]),
     ...(check ? ["--check"] : []),
   ];
 }

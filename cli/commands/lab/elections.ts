@@ -4,7 +4,7 @@ import { InconclusiveError, CheckFailedError } from "./lab.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { Client } from "../../../src/client/client.ts";
 
-const loneNode: Experiment = {
+export const loneNode: Experiment = {
   name: "lone-node",
   title: "A lone node keeps requesting votes and cannot win",
   question:
@@ -22,7 +22,7 @@ const loneNode: Experiment = {
   },
 };
 
-const election: Experiment = {
+export const election: Experiment = {
   name: "election",
   title: "A second node starts: two of three are a majority and elect a leader",
   question: "Why does a new leader append an empty entry before anything else? (§5.4.2, §8)",
@@ -39,7 +39,7 @@ const election: Experiment = {
   },
 };
 
-const join: Experiment = {
+export const join: Experiment = {
   name: "join",
   title: "A third node starts and follows the existing leader",
   question: "How does node 3 know whom to follow, and why does it not ask for votes itself?",
@@ -56,7 +56,7 @@ const join: Experiment = {
   },
 };
 
-const leaderDies: Experiment = {
+export const leaderDies: Experiment = {
   name: "leader-dies",
   title: "The leader dies, and the others elect another",
   question: "How long was there no leader, and what would go wrong with a much shorter election timeout?",
@@ -78,7 +78,7 @@ const leaderDies: Experiment = {
   },
 };
 
-const oldLeader: Experiment = {
+export const oldLeader: Experiment = {
   name: "old-leader",
   title: "The old leader comes back, as a follower",
   question: "The node was the leader when it crashed. How does it learn that it has been replaced?",
@@ -101,7 +101,7 @@ const oldLeader: Experiment = {
 /** The duration of the follower's partition, in election timeouts. A longer one shows nothing new. */
 const cutOffMs = 6000;
 
-const cutOffFollower: Experiment = {
+export const cutOffFollower: Experiment = {
   name: "cut-off-follower",
   title: "A partitioned follower rejoins without causing an election",
   question:
@@ -130,7 +130,7 @@ const cutOffFollower: Experiment = {
   },
 };
 
-const transfer: Experiment = {
+export const transfer: Experiment = {
   name: "transfer",
   title: "Leadership is transferred under load, and no write fails",
   question:
@@ -166,8 +166,6 @@ const transfer: Experiment = {
     }
   },
 };
-
-export const electionExperiments = { loneNode, election, join, leaderDies, oldLeader, cutOffFollower, transfer };
 
 const clientsMax = 16;
 /** The pause between writes in milliseconds, so that per-entry events do not flood the output. */

@@ -1,12 +1,12 @@
 /** All experiments in their order, each by its name or number. */
-import { electionExperiments } from "./elections.ts";
+import { cutOffFollower, election, join, leaderDies, loneNode, oldLeader, transfer } from "./elections.ts";
 import type { Experiment } from "./experiment.ts";
-import { replicationExperiments } from "./replication.ts";
+import { catchUp, cutOffLeader, replicate, restartAll, sameAnswer } from "./replication.ts";
 import { usageError } from "../../parser/usage_error.ts";
+import type { Context } from "../../context.ts";
+import { table } from "../../output/table.ts";
+import { jsonLine, out } from "../../output/output.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
-
-const { loneNode, election, join, leaderDies, oldLeader, cutOffFollower, transfer } = electionExperiments;
-const { replicate, sameAnswer, catchUp, cutOffLeader, restartAll } = replicationExperiments;
 
 export const experiments: readonly Experiment[] = [
   loneNode,
@@ -36,4 +36,17 @@ export function experimentsNamed(names: readonly string[]): readonly Experiment[
     const hint = suggestion === null ? "see proa lab ls" : `did you mean proa lab run ${suggestion}?`;
     throw usageError("lab run", `there is no experiment ${JSON.stringify(typed)}`, hint);
   });
+}
+
+/** `proa lab ls`. */
+export function listExperiments(_request: unknown, { output }: Context): void {
+  const rows = experiments.map(({ name, title, question }, at) => ({ number: at + 1, name, title, question }));
+  if (output.mode === "jsonl") for (const row of rows) out(jsonLine(row));
+  else
+    output.result({ experiments: rows }, () =>
+      table(
+        [{ title: "NR", align: "right" }, "NAME", "WHAT IT SHOWS"],
+        rows.map(({ number, name, title }) => [String(number), name, title]),
+      ),
+    );
 }

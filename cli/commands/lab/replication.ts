@@ -3,7 +3,7 @@ import { electionEvents, replicationEvents, type Experiment, startThreeNodes } f
 import { InconclusiveError, type Lab } from "./lab.ts";
 import { asProaError } from "../../../src/lib/errors.ts";
 
-const replicate: Experiment = {
+export const replicate: Experiment = {
   name: "replicate",
   title: "A put is replicated, committed and applied",
   question: "After which of these events can the put be acknowledged to the client?",
@@ -22,7 +22,7 @@ const replicate: Experiment = {
   },
 };
 
-const sameAnswer: Experiment = {
+export const sameAnswer: Experiment = {
   name: "same-answer",
   title: "All three nodes return the same value",
   question: "A follower may lag. How can it serve a read without returning stale data? (§8, thesis §6.4)",
@@ -42,7 +42,7 @@ const sameAnswer: Experiment = {
 
 const missedPuts = 5;
 
-const catchUp: Experiment = {
+export const catchUp: Experiment = {
   name: "catch-up",
   title: "A restarted node catches up in one message",
   question: "How does the leader know where to begin, and what if the two logs differed there? (§5.3)",
@@ -76,7 +76,7 @@ const catchUp: Experiment = {
   },
 };
 
-const cutOffLeader: Experiment = {
+export const cutOffLeader: Experiment = {
   name: "cut-off-leader",
   title: "A leader that is cut off cannot commit, and its entry is replaced",
   question: "The client is told that the outcome is unknown. Why would both yes and no be wrong?",
@@ -113,7 +113,7 @@ function checkLeaders(lab: Lab): void {
 
 const restartKeyCount = 50;
 
-const restartAll: Experiment = {
+export const restartAll: Experiment = {
   name: "restart-all",
   title: "All nodes are killed and started again, and nothing is lost",
   question: "What has to be on disk before a node responds, besides the entries? (figure 2)",
@@ -132,5 +132,3 @@ const restartAll: Experiment = {
     return `all ${restartKeyCount} keys are present`;
   },
 };
-
-export const replicationExperiments = { replicate, sameAnswer, catchUp, cutOffLeader, restartAll };

@@ -1,11 +1,10 @@
 /** `proa lease keepalive`: renews a lease until the command is interrupted or the lease is lost. */
+import { once as nextEvent } from "node:events";
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
 import { libraryClient } from "../../client/library.ts";
-import { jsonLine, out } from "../../output/output.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import type { RequestOf } from "../index.ts";
-import type { KeptLease } from "../../../src/client/leases/leases.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import type { GrantedLease } from "../../../src/wire/mod.ts";
@@ -29,9 +28,9 @@ async function renew({ id, once }: RequestOf<"lease keepalive">, context: Contex
   const end = new StopCondition(context);
   const kept = await end.before(client.lease.keepAlive(id, { onRenewed }));
   if (kept !== null) {
-    const reason = await end.before(waitForLoss(kept));
+    if (!kept.lost.aborted) await end.before(nextEvent(kept.lost, "abort"));
+    kept.lost.throwIfAborted();
     kept.stop();
-    if (reason !== null) throw reason;
   }
   end.exitIfSignalled();
   if (kept === null) throw renewalTimeoutError(id);
@@ -45,17 +44,5 @@ function renewalTimeoutError(id: number): ProaError {
 }
 
 function report({ id, ttlMs }: GrantedLease, { output }: Context): void {
-  if (output.mode !== "table") out(jsonLine({ id, ttl_ms: ttlMs }));
-  else if (!output.quiet) out(`lease ${id} ttl=${durationText(ttlMs)}\n`);
-}
-
-/** Resolves with the reason once the lease is lost. */
-function waitForLoss({ lost }: KeptLease): Promise<Error> {
-  return new Promise((resolve) => {
-    const report = (): void => {
-      resolve(lost.reason as Error); // the handle aborts with an error
-    };
-    if (lost.aborted) report();
-    else lost.addEventListener("abort", report);
-  });
+  output.confirmation({ id, ttl_ms: ttlMs }, `lease ${id} ttl=${durationText(ttlMs)}`);
 }
