@@ -2,22 +2,22 @@
 import { ByteReader } from "../lib/byte_reader.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
-import type { Entry, Index, EntryId } from "../raft/mod.ts";
-import type { ImageSink, ImageSource, ReplicatedMachine, QueryResult } from "../driver/mod.ts";
-import { type BatchId, type EncodedCommand, machineFormat, readBatch, formatVersion } from "./batch.ts";
-import { messagePack, canonicalMessagePack, encodePlain } from "./codec.ts";
+import type { Entry, EntryId, Index } from "../raft/mod.ts";
+import type { ImageSink, ImageSource, QueryResult, ReplicatedMachine } from "../driver/mod.ts";
+import { type BatchId, type EncodedCommand, formatVersion, machineFormat, readBatch } from "./batch.ts";
+import { canonicalMessagePack, encodePlain, messagePack } from "./codec.ts";
 import { isIterator, RecordSink, RecordSource } from "./records.ts";
-import { ProposerSessions, type StoredRequest } from "./sessions.ts";
+import { ProposerSessions, type SessionsState, type StoredRequest } from "./sessions.ts";
 import {
+  type AppliedCommand,
   type Codec,
   type Outcome,
   RejectedError,
-  type StateMachine,
   type StateListeners,
-  type AppliedCommand,
+  type StateMachine,
 } from "./types.ts";
 import { TimeBudget } from "../lib/time_budget.ts";
-import { encodeHeader, decodeHeader } from "./snapshot_header.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
 
 /** The proposer of this replica, as the adapter sees it. */
 export interface OutcomeListener {
@@ -248,4 +248,32 @@ export class MachineAdapter implements ReplicatedMachine {
     this.listener?.onRestored();
     this.options.onRestored?.({ sequence: header.sequence, isReplay: this.replayEnd === null });
   }
+}
+
+interface SnapshotHeader extends SessionsState {
+  readonly sequence: number;
+  readonly isStream: boolean;
+}
+
+/** MessagePack's type byte for an array with a 32-bit length. */
+const array32 = 0xdd;
+
+/**
+ * Encodes the first record of a snapshot. Yields null between the steps, and the record at the end, because encoding
+ * 100,000 requests at once would stall the program.
+ */
+function* encodeHeader({ requests, ...fields }: SnapshotHeader): Generator<Uint8Array | null, void, void> {
+  const writer = new ByteWriter();
+  writer.bytes(messagePack.encode({ ...fields, requests: [] }).subarray(0, -1)); // the last byte is the empty array
+  writer.u8(array32);
+  writer.u32(requests.length);
+  for (const request of requests) {
+    writer.bytes(messagePack.encode(request));
+    yield null;
+  }
+  yield writer.peek();
+}
+
+function decodeHeader(record: Uint8Array): SnapshotHeader {
+  return messagePack.decode(record) as SnapshotHeader;
 }

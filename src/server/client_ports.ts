@@ -1,9 +1,9 @@
 /** Opens the ports that clients connect to: the service port and the etcd port. */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, lstatSync, rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { AuditLog } from "../auth/audit_log.ts";
 import type { Logger } from "../lib/logger.ts";
-import { wrapWriteErrors } from "../lib/system_errors.ts";
+import { errorCode, wrapWriteErrors } from "../lib/system_errors.ts";
 import { formatHostPort } from "../api/server_list.ts";
 import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
@@ -16,16 +16,18 @@ import type { FaultInjection } from "./fault_injection.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
 import type { NodeSecurity } from "./secure_node.ts";
 import { createService } from "./service_port.ts";
-import type { NodeSettings, NodeEnvironment } from "./settings.ts";
+import type { NodeEnvironment, NodeSettings } from "./settings.ts";
 import { assert } from "../lib/assert.ts";
 import type { EtcdListener } from "../protocols/etcd/mod.ts";
-import type { Ports, NodeParts } from "./startup.ts";
+import type { NodeParts, Ports } from "./startup.ts";
 import { systemServicePlatform } from "../service/platform.ts";
 import { localAddressOf } from "../api/listen_address.ts";
 import { plainHttp } from "../client/security.ts";
 import { PeerApi } from "../service/routing/peer_api.ts";
-import { listenAtPath } from "./unix_socket.ts";
 import { tokenFileIn } from "./token_file.ts";
+import type { Listen } from "../net/http/stream.ts";
+import { listenNode } from "../runtime/node_tcp.ts";
+import { ProaError } from "../lib/errors.ts";
 
 /** The parts of a starting node that its client ports use. */
 interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
@@ -146,4 +148,23 @@ async function etcdListenersOf(
       ...(path !== undefined && { listen: listenAtPath(path, listen) }),
     };
   });
+}
+
+/** Listens on a Unix socket, with a listener on `node:net`. As in etcd, a socket of a killed process is replaced. */
+function listenAtPath(path: string, listen: Listen = listenNode): Listen {
+  const fail = (cause: unknown): never => {
+    throw new ProaError("LOCAL_RESOURCE", `Cannot listen on the socket ${path}: ${errorCode(cause) ?? String(cause)}`, {
+      hint: "use a path of at most 100 bytes in a directory that this user may write",
+      cause,
+    });
+  };
+  return (address, accept) => {
+    try {
+      if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true) rmSync(path);
+    } catch (error) {
+      fail(error);
+    }
+    const listener = listen({ ...address, path }, accept);
+    return { port: 0, bound: Promise.resolve(listener.bound).catch(fail), close: () => listener.close() };
+  };
 }

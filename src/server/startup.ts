@@ -6,49 +6,57 @@
 import { join } from "node:path";
 import { existsSync } from "node:fs";
 import { createHash } from "node:crypto";
-import type { NodeSettings, Addresses, StartOptions, NodeEnvironment } from "./settings.ts";
+import type { Addresses, NodeEnvironment, NodeSettings, StartOptions } from "./settings.ts";
 import type { CertificatePolicy } from "./managed/certificate_policy.ts";
 import type { ReplicaConfig } from "../driver/mod.ts";
 import {
   GroupCommitStorage,
-  type SnapshotStore,
-  rejectIncompleteRecovery,
   hasIdentity,
-  rejectEtcdData,
-  readIdentityOrExplain,
-  openDataDirectory,
   type Identity,
+  openDataDirectory,
+  readIdentityOrExplain,
+  rejectEtcdData,
+  rejectIncompleteRecovery,
+  reservedNameError,
+  type SnapshotStore,
 } from "../storage/mod.ts";
 import {
-  type Transport,
-  TcpTransport,
-  defaultTcpLimits,
-  UdpTransport,
   defaultDatagramLimits,
+  defaultTcpLimits,
   isLoopback,
+  TcpTransport,
+  type Transport,
+  UdpTransport,
 } from "../transport/mod.ts";
 import type { NodeSecurity } from "./secure_node.ts";
 import { Disposals } from "../lib/disposals.ts";
 import type { Member } from "./member.ts";
-import { type ServerAddress, formatHostPort, addressesOf } from "../api/server_list.ts";
+import { addressesOf, formatHostPort, type ServerAddress } from "../api/server_list.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
-import { type Server, type Message, newMembership, noMembership, membersOf } from "../raft/mod.ts";
-import { managedMember, isManaged } from "./managed/pki_directory.ts";
+import {
+  type GroupId,
+  membersOf,
+  type Message,
+  type MessageKind,
+  newMembership,
+  noMembership,
+  type RaftState,
+  type Server,
+} from "../raft/mod.ts";
+import { isManaged, managedMember } from "./managed/pki_directory.ts";
 import { checkEmptyDirectory, memberRecorder } from "./founding.ts";
-import { enforceRecordedSecurity, recordSecurity, keepsServicePort } from "./recorded_security.ts";
-import { joiningPath, serversOf, keepJoinedServers, selfOf } from "./addresses.ts";
+import { enforceRecordedSecurity, keepsServicePort, recordSecurity } from "./recorded_security.ts";
+import { joiningPath, keepJoinedServers, selfOf, serversOf } from "./addresses.ts";
 import { progressLog } from "../lib/progress_log.ts";
-import { admitsFormerPeer } from "./removed_peers.ts";
 import { listenAt } from "../api/listen_address.ts";
 import { PeerDiscovery } from "./peer_discovery.ts";
-import { waitForName, withLoopbackResolved, reportUnreachablePeers } from "./reachability.ts";
+import { reportUnreachablePeers, waitForName, withLoopbackResolved } from "./reachability.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { isWildcard } from "../lib/hosts.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { SharedPeerPort } from "./shared_peer_port.ts";
 import { readNodeFile } from "../host/node_file.ts";
-import { reservedNameError } from "../storage/mod.ts";
 
 /** What differs between a node of the store and a replica of `proa/raft`. */
 export interface Application<T> {
@@ -303,4 +311,24 @@ async function warnOfCertificateHost(
     const hint = "issue a certificate that names this host, or correct the address";
     logger.log("warn", "the certificate is not valid for this node's address", { host, cert: tls.cert, hint });
   }
+}
+
+/** The core answers these messages of a removed node with `Removed`, and changes nothing (rule M11). */
+const allowedKinds: ReadonlySet<MessageKind> = new Set(["RequestPreVote", "RequestVote", "ReadIndex"]);
+
+/**
+ * The connection of a removed node stays open, so that the node learns of its removal.
+ * Returns whether a message from a node outside the newest configuration may reach the core. `stateOf` returns null for a group
+ * that this node does not host.
+ */
+function admitsFormerPeer(message: Message, stateOf: (group: GroupId) => Readonly<RaftState> | null): boolean {
+  const { from, group, kind, term } = message;
+  // A removal that is not committed can still be undone, and the removed node may be needed to commit it.
+  if (stateOf(0)?.hasLeft(from) !== true) return true;
+  const state = stateOf(group);
+  if (state === null) return false;
+  if (state.leader === from && state.term === term) return true; // a removed leader is transferring leadership
+  if (group === 0) return allowedKinds.has(kind);
+  const { voters, outgoing } = state.committedMembership;
+  return voters.includes(from) || outgoing.includes(from); // version 0.1.0 may remove a node that votes in a space
 }

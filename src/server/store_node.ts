@@ -1,29 +1,31 @@
 /** Runs the key-value store on the startup sequence. */
 import { randomBytes, randomInt } from "node:crypto";
-import { Node, type NodeConfig } from "../store/groups/mod.ts";
-import type { StartOptions, NodeEnvironment, NodeSettings } from "./settings.ts";
-import { startServer, type NodeParts, type AttachedApplication, type Ports } from "./startup.ts";
+import { Node, type NodeConfig, type NodeService } from "../store/groups/mod.ts";
+import type { NodeEnvironment, NodeSettings, StartOptions } from "./settings.ts";
+import { type AttachedApplication, type NodeParts, type Ports, startServer } from "./startup.ts";
 import { ManagedNode, StartAgain } from "./managed/managed_node.ts";
 import { GuardedTransport, HealthMonitor } from "./health/mod.ts";
-import { timeOfDay, systemClock } from "../runtime/system_clock.ts";
+import { systemClock, timeOfDay } from "../runtime/system_clock.ts";
 import { seededRandom } from "../lib/random.ts";
 import { Store } from "../store/mod.ts";
 import { foundAtCurrentLevel } from "./founding.ts";
 import { etcdAddressOf } from "./addresses.ts";
-import { rejectOpenPeerPort } from "./open_peer_port.ts";
-import { lockOutEtcd, DiskSpace, readQuarantine, writeQuarantine } from "../storage/mod.ts";
+import { DiskSpace, lockOutEtcd, readQuarantine, writeQuarantine } from "../storage/mod.ts";
 import { openClientPorts } from "./client_ports.ts";
 import { removeNodeFile, writeNodeFile } from "../host/node_file.ts";
 import { rootResetTask } from "./root_reset.ts";
 import { startTask } from "./background_task.ts";
 import type { Logger } from "../lib/logger.ts";
-import { type NodeEvent, textOf, allKinds } from "../events/mod.ts";
-import { formatHostPort, addressesOf } from "../api/server_list.ts";
+import { allKinds, type NodeEvent, textOf } from "../events/mod.ts";
+import { addressesOf, formatHostPort } from "../api/server_list.ts";
 import { localAddressOf } from "../api/listen_address.ts";
 import { memberOf } from "./member.ts";
 import { drain } from "./drain.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
 import { memoryLimit } from "../runtime/memory_limit.ts";
+import { ProaError } from "../lib/errors.ts";
+import { sleep } from "../lib/sleep.ts";
+import type { Disposals } from "../lib/disposals.ts";
 
 export interface StoreNode {
   readonly node: Node;
@@ -163,4 +165,30 @@ function publish({ data, tls }: NodeSettings, { self, bound, sharedPort }: Ports
   const addresses = { replicate: formatHostPort(bound.replicate), service: formatHostPort(bound[port]) };
   if (addresses.replicate !== replicate || addresses.service !== formatHostPort(self[port]))
     logger.log("info", `node ${id} listens at other addresses`, addresses);
+}
+
+/** A node that cannot apply its log, for example after a downgrade, must still open its ports to report that. */
+const replayTimeoutMs = 10_000;
+
+/**
+ * Throws USAGE if the local log enables users, which anyone could bypass through an open peer port. Call it before the
+ * port opens. A node that learns of users later, such as a joining node, ends with the same error as an uncaught exception.
+ */
+async function rejectOpenPeerPort(node: NodeService, running: Disposals): Promise<void> {
+  if (!node.status(0).accepts_strangers) return;
+  const isReplaying = (): boolean => node.view(0).appliedIndex < node.status(0).commit_index;
+  const check = (): void => {
+    if (!node.rules(0).enabled) return;
+    throw new ProaError("USAGE", `The cluster has users, but the peer port of node ${node.id} accepts any sender`, {
+      reason: "open_peer_port",
+      hint: "protect the port with --cluster-key-file or --cert, or accept the risk with --insecure",
+    });
+  };
+  for (const deadline = performance.now() + replayTimeoutMs; isReplaying() && performance.now() < deadline;)
+    await sleep(10);
+  check();
+  const timer = setInterval(() => {
+    if (node.view(0).ready && !isReplaying()) check();
+  }, 1000);
+  running.defer(() => clearInterval(timer));
 }

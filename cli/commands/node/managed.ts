@@ -1,16 +1,18 @@
 /** The command line's part of `--init` and of joining with a token: the token's sources, the output and the context. */
+import { readFileSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
 import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts";
-import { withContext } from "../../../src/client/contexts.ts";
+import { type Contexts, type SavedContext, withContext } from "../../../src/client/contexts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import { followMovedNode } from "../../client/moved_node.ts";
 import { changeContexts, type ContextStore, withSavedContext } from "../../client/context_store.ts";
 import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
 import { readTokenFile } from "../token/subcommands.ts";
-import type { ManagedOptions, AdministratorAccess } from "../../../src/server/settings.ts";
+import type { AdministratorAccess, ManagedOptions } from "../../../src/server/settings.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
+import { hasCode } from "../../../src/lib/system_errors.ts";
 
 export interface ManagedFlags {
   readonly token: string | undefined;
@@ -95,4 +97,42 @@ function saveAdministratorContext(
   });
   if (saved.isNew)
     logger.log("info", "administrator context saved", { context: saved.name, current: current === saved.name });
+}
+
+/** After a move of the data directory, redirects the contexts that use its former `pki` directory to the new one. */
+function followMovedNode(
+  before: Contexts,
+  node: { readonly endpoints: readonly string[]; readonly cert: string },
+): Contexts {
+  const { current, contexts } = before;
+  const cert = resolve(node.cert);
+  const all = [...contexts.values()];
+  // A directory that was copied with hard links shares its files only until they are renewed.
+  if (all.some((saved) => isSameFile(saved.cert && dirname(saved.cert), dirname(cert)) && isSameFile(saved.cert, cert)))
+    return before;
+  const candidates = all.filter(
+    (saved) => saved.endpoints.some((each) => node.endpoints.includes(each)) && isFormerFile(saved.cert, cert),
+  );
+  // Several nodes of one cluster may have moved on this host. Each node lists its own endpoint first.
+  const former = (candidates.find(({ endpoints }) => endpoints[0] === node.endpoints[0]) ?? candidates[0])?.cert;
+  if (former === undefined) return before;
+  const moved = (path: string | undefined): string | undefined =>
+    path !== undefined && isSameFile(dirname(path), dirname(former)) ? join(dirname(cert), basename(path)) : path;
+  const update = (saved: SavedContext): SavedContext => ({
+    ...saved,
+    ca: moved(saved.ca),
+    cert: moved(saved.cert),
+    key: moved(saved.key),
+  });
+  return { current, contexts: new Map([...contexts].map(([name, saved]) => [name, update(saved)])) };
+}
+
+/** Whether `path` is a managed certificate that no longer exists, or of which `cert` is a copy. */
+function isFormerFile(path: string | undefined, cert: string): boolean {
+  if (path === undefined || basename(path) !== basename(cert) || basename(dirname(path)) !== "pki") return false;
+  try {
+    return readFileSync(path).equals(readFileSync(cert));
+  } catch (error) {
+    return hasCode(error, "ENOENT");
+  }
 }

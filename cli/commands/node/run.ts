@@ -1,7 +1,8 @@
 /** Implements `proa node start`: serves until it is stopped, and exits immediately on a fatal error. */
 import { resolve } from "node:path";
-import type { NodeValues } from "../../config/node_settings.ts";
-import { type Context, timeoutMsDefault } from "../../context.ts";
+import { fstatSync } from "node:fs";
+import { type NodeSettingValues, type NodeValues, settingNames, settingOf } from "../../config/node_settings.ts";
+import { type Context, type Environment, timeoutMsDefault } from "../../context.ts";
 import { explainDataError } from "./corrupt_data.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err } from "../../output/output.ts";
@@ -10,17 +11,15 @@ import { productVersion } from "../../version.ts";
 import { serviceManager } from "../../process/service_manager.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import type { Logger } from "../../../src/lib/logger.ts";
+import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
 import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/store/groups/mod.ts";
 import { hasIdentity } from "../../../src/storage/mod.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
 import { NodeLog } from "./node_log.ts";
-import { type Configuration, reloadConfiguration } from "./reload.ts";
 import type { EtcdMemberOptions, StartOptions } from "../../../src/server/settings.ts";
 import { startStoreNode } from "../../../src/server/store_node.ts";
 import { membersDirectory } from "../../../src/demo/paths.ts";
 import { isManaged } from "../../../src/server/managed/pki_directory.ts";
-import { journalPrefixer } from "../../process/journal.ts";
 import { drainMs } from "../../../src/server/drain.ts";
 import type { EtcdOptions } from "../../../src/protocols/etcd/mod.ts";
 
@@ -232,4 +231,43 @@ function endOfInput(): Promise<void> {
     const end = (): void => resolve();
     process.stdin.on("end", end).on("close", end).on("error", end).resume();
   });
+}
+
+/** The settings from flags, variables and the file, without those that the data directory supplies. */
+interface Configuration {
+  readonly atStart: Partial<NodeSettingValues>;
+  readonly read: () => Promise<Partial<NodeSettingValues>>;
+}
+
+/** On SIGHUP, applies the log settings, and names other changed settings. An invalid file changes nothing. */
+async function reloadConfiguration({ atStart, read }: Configuration, log: NodeLog): Promise<void> {
+  try {
+    const values = await read();
+    const { logLevel = "info", logFormat = "text" } = values;
+    log.configure({ logLevel, logFormat });
+    log.log("info", "configuration reloaded");
+    const pending = settingNames
+      .filter((name) => name !== "logLevel" && name !== "logFormat")
+      .filter((name) => JSON.stringify(values[name]) !== JSON.stringify(atStart[name]));
+    if (pending.length > 0)
+      log.log("warn", "changed settings require a restart", {
+        settings: pending.map((name) => settingOf(name).key).join(),
+      });
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    log.log("error", "configuration not reloaded", { reason: error.message });
+  }
+}
+
+const priority: Record<LogLevel, number> = { debug: 7, info: 6, warn: 4, error: 3 };
+const stderr = 2;
+
+/**
+ * Returns a function that prefixes each line with its level if stderr is the systemd journal, as in sd-daemon(3), so that
+ * `journalctl -p warning` finds it.
+ */
+function journalPrefixer({ JOURNAL_STREAM: stream }: Environment): (text: string, level: LogLevel) => string {
+  const { dev, ino } = fstatSync(stderr);
+  if (stream !== `${dev}:${ino}`) return (text) => text; // the variable may be inherited without stderr
+  return (text, level) => text.replaceAll(/^(?=.)/gm, `<${priority[level]}>`);
 }

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { hashReplicas } from "../../../cli/commands/doctor/replica_hashes.ts";
+import { hashReplicas } from "../../../cli/commands/doctor/examination.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { type Platform, systemPlatform } from "../../../src/runtime/platform.ts";
 import { recoverReplica, type Replica, restoreReplica } from "../../../src/raft_library.ts";
