@@ -59,8 +59,7 @@ export interface SaveOptions {
   readonly space: string | null;
   /** Receives the backup instead of the file. */
   readonly stream: { append(bytes: Uint8Array): void } | null;
-  /** Replaces the recipients of the source. */
-  readonly recipients: readonly string[] | null;
+
   readonly note: (text: string) => void;
 }
 
@@ -68,10 +67,10 @@ export interface SaveOptions {
 export async function saveToFile(
   file: string,
   source: SnapshotSource,
-  { space: only, stream, recipients, note }: SaveOptions,
+  { space: only, stream, note }: SaveOptions,
 ): Promise<SavedBackup> {
   const target = stream ?? new AtomicFile(file, { isSecret: true });
-  const output = new EncryptingOutput(target, () => recipients ?? source.recipients());
+  const output = new EncryptingOutput(target, source);
   const encoder = new BackupEncoder();
   const save = async (space: string): Promise<SavedSpace> => {
     const saved = await readSpace(source, space, (bytes) => {
@@ -101,7 +100,7 @@ export async function saveToFile(
 export async function saveToDirectory(
   directory: string,
   source: SnapshotSource,
-  { recipients, note }: Pick<SaveOptions, "recipients" | "note">,
+  note: SaveOptions["note"],
 ): Promise<SavedBackup> {
   mkdirSync(directory, { recursive: true });
   const fileOf = (space: string): string => join(directory, spaceFileName(space));
@@ -109,7 +108,7 @@ export async function saveToDirectory(
   const save = async (space: string): Promise<SavedSpace> => {
     const target = new AtomicFile(fileOf(space), { isSecret: true });
     try {
-      const output = new EncryptingOutput(target, () => recipients ?? source.recipients());
+      const output = new EncryptingOutput(target, source);
       const saved = await readSpace(source, space, (bytes) => output.append(bytes));
       await output.end();
       target.close();
@@ -212,7 +211,7 @@ class EncryptingOutput {
 
   constructor(
     private readonly target: { append(bytes: Uint8Array): void },
-    private readonly recipients: () => readonly string[],
+    private readonly source: SnapshotSource,
   ) {}
 
   async append(bytes: Uint8Array): Promise<void> {
@@ -228,7 +227,7 @@ class EncryptingOutput {
   }
 
   private async open(): Promise<NonNullable<EncryptingOutput["pipe"]> | null> {
-    const recipients = this.recipients();
+    const recipients = this.source.recipients();
     if (recipients.length === 0) return null;
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     const encrypted = await encrypt(readable, recipients);

@@ -24,37 +24,30 @@ export interface BackupAccess {
 type Ambiguity = "reject" | "note";
 
 /**
- * Calls `work` with the file or directory for `address`. For a target of scheduled backups, the newest backup is
+ * The file or directory for `address`. For a target of scheduled backups, the newest backup is
  * chosen. A file in S3 is downloaded when it is read.
  */
-export async function withLocalBackup<T>(
-  address: string,
-  access: BackupAccess & { readonly ambiguity: Ambiguity },
-  work: (source: BackupSource) => Promise<T>,
-): Promise<T> {
+export async function findBackup(address: string, access: BackupAccess, ambiguity: Ambiguity): Promise<BackupSource> {
   const { identities } = access;
   if (!isS3Address(address)) {
     const isDirectory = statSync(address, { throwIfNoEntry: false })?.isDirectory() === true;
     const isTarget = isDirectory && !existsSync(join(address, spaceFileName("default")));
-    const newest = isTarget ? await newestIn(await openTarget(address, access), access) : null;
+    const newest = isTarget ? await newestIn(await openTarget(address, access), access, ambiguity) : null;
     const path = newest === null ? address : join(address, newest);
-    return work({ path, name: path, identities });
+    return { path, name: path, identities };
   }
   const { bucket, path, query } = parseS3Address(address);
   const { dir, base } = posix.parse(path);
   const isFile = /\.(snapshot|db|gz|zst|age)$/.test(base);
   const target = await openTarget(isFile ? `s3://${bucket}/${dir}${query}` : address, access);
-  const file = isFile ? base : await newestIn(target, access);
+  const file = isFile ? base : await newestIn(target, access, ambiguity);
   if (file === null) throw new ProaError("NOT_FOUND", `Cannot read ${address}: it holds no scheduled backup`);
   const name = target.addressOf(file);
   if (file.endsWith(".age")) requireIdentity(identities, name);
-  return work({ path: "-", input: target.read(file), name, identities });
+  return { path: "-", input: target.read(file), name, identities };
 }
 
-async function newestIn(
-  target: BackupTarget,
-  { note, ambiguity }: BackupAccess & { readonly ambiguity: Ambiguity },
-): Promise<string | null> {
+async function newestIn(target: BackupTarget, { note }: BackupAccess, ambiguity: Ambiguity): Promise<string | null> {
   const all = await listBackups(target);
   const newest = all.at(-1);
   if (newest === undefined) return null;

@@ -1,7 +1,7 @@
 /** Creates the data directory of one node of a new cluster from a backup. */
 import { statSync } from "node:fs";
 import { createHash, randomUUID } from "node:crypto";
-import { type BackupAccess, withLocalBackup } from "./backup_location.ts";
+import { type BackupAccess, findBackup } from "./backup_location.ts";
 import type { NodeId, Membership } from "../raft/mod.ts";
 import {
   type RestoreOptions,
@@ -72,13 +72,12 @@ interface LoadedBackup extends BackupContents<SavedState & { readonly cluster?: 
 /** Completes, or leaves a directory on which no node starts and which can be restored again. Throws a `ProaError`. */
 export function restoreBackup(location: DirectoryLocation, request: RestoreRequest): Promise<Restored> {
   for (const path of [request.file, location.directory]) rejectEtcdDirectory(path);
-  return restoreDirectory(location, () =>
-    withLocalBackup(request.file, { ...request, ambiguity: "reject" }, async (source) => {
-      const isDirectory = statSync(source.path, { throwIfNoEntry: false })?.isDirectory() === true;
-      const backup = await (isDirectory ? readDirectory(source, loadFile) : loadFile(source, request));
-      return newCluster(backup, { ...request, file: source.name });
-    }),
-  );
+  return restoreDirectory(location, async () => {
+    const source = await findBackup(request.file, request, "reject");
+    const isDirectory = statSync(source.path, { throwIfNoEntry: false })?.isDirectory() === true;
+    const backup = await (isDirectory ? readDirectory(source, loadFile) : loadFile(source, request));
+    return newCluster(backup, { ...request, file: source.name });
+  });
 }
 
 /** The contents of that directory, for a backup that is already open. */

@@ -6,7 +6,7 @@ import { type BackupName, type StoredBackup, backupName, listBackups } from "../
 import { type Retention, expiredBackups } from "../../src/service/backup/retention.ts";
 import { noMembership } from "../../src/raft/mod.ts";
 import { SavedSnapshotEncoder } from "../../src/storage/mod.ts";
-import { withLocalBackup } from "../../src/recovery/backup_location.ts";
+import { findBackup } from "../../src/recovery/backup_location.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { DirectoryTarget } from "../../src/service/backup/directory_target.ts";
 
@@ -71,8 +71,8 @@ function store(directory: string, backup: StoredBackup, contents: BackupName = b
 }
 
 function chosenIn(directory: string, ambiguity: "reject" | "note" = "reject"): Promise<string> {
-  const access = { env: {}, timeoutMs: 1000, identities: [], note: () => undefined, ambiguity };
-  return withLocalBackup(directory, access, ({ path }) => Promise.resolve(basename(path))).catch(String);
+  const access = { env: {}, timeoutMs: 1000, identities: [], note: () => undefined };
+  return findBackup(directory, access, ambiguity).then(({ path }) => basename(path), String);
 }
 
 test("the newest backup is the one with the highest log index, whatever its name says", () =>

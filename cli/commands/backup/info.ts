@@ -15,7 +15,7 @@ import type { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { BackupFile, RandomAccessFile, SavedSnapshot } from "../../../src/storage/mod.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
-import { withLocalBackup, spaceFileIn, spaceFileName } from "../../../src/recovery/backup_location.ts";
+import { spaceFileIn, spaceFileName, findBackup } from "../../../src/recovery/backup_location.ts";
 import { backupAccessOf } from "./scheduled.ts";
 import type { RequestOf } from "../index.ts";
 import type { BackupSource } from "../../../src/recovery/plain_file.ts";
@@ -35,18 +35,14 @@ interface SpaceContents {
 }
 
 export async function showSnapshot({ file, identity }: RequestOf<"backup info">, context: Context): Promise<void> {
-  const access = { ...backupAccessOf(context, identity), ambiguity: "note" } as const;
-  await withLocalBackup(file, access, (source) => showFile(source, context));
-}
-
-async function showFile(source: BackupSource, { output }: Context): Promise<void> {
+  const source = await findBackup(file, backupAccessOf(context, identity), "note");
   const { info, rows } = existsSync(spaceFileIn(source, defaultSpace).path)
     ? describeBackup(await readDirectory(source, readSpaceFile))
     : await withBackup(source, {
         proa: (backup, digest) => describeBackup(spacesOf(backup, digest)),
         etcd: describeEtcdSnapshot,
       });
-  output.result({ file: source.name, ok: true, ...info }, () => fieldLines(rows, 8));
+  context.output.result({ file: source.name, ok: true, ...info }, () => fieldLines(rows, 8));
 }
 
 function describeEtcdSnapshot(file: RandomAccessFile): Description {

@@ -17,7 +17,6 @@ import {
   saveToFile,
   saveToDirectory,
   type SavedSpace,
-  type SaveOptions,
 } from "../../../src/recovery/backup.ts";
 import { spaceFileName } from "../../../src/recovery/backup_location.ts";
 import { parseRecipients } from "../../../src/service/backup/encryption.ts";
@@ -41,12 +40,13 @@ export async function saveSnapshot(
   }
   const recipients = flags.recipient === undefined ? null : await parseRecipients(flags.recipient.join());
   const only = all ? null : space;
-  const source =
+  const found =
     data === undefined
       ? clusterSource(consistency, clusterAccessOf(context))
       : directorySource(context.runtime, data, only, productVersion);
-  const { saved, missing } = await (all ? saveAll : saveOne)(file, source, recipients, context);
-  const { length } = recipients ?? source.recipients();
+  const source = recipients === null ? found : { ...found, recipients: () => recipients };
+  const { saved, missing } = await (all ? saveAll : saveOne)(file, source, context);
+  const { length } = source.recipients();
   if (length > 0) context.output.note(`encrypted to ${length === 1 ? "1 recipient" : `${length} recipients`}`);
   const corruption = saved.find(({ report }) => report?.corruption)?.report?.corruption;
   if (corruption) throw corruption;
@@ -62,16 +62,13 @@ export async function saveSnapshot(
 async function saveOne(
   file: string,
   source: SnapshotSource,
-  recipients: SaveOptions["recipients"],
+
   { output, globals: { space }, deadline }: Context,
 ): Promise<SavedBackup> {
   const stream = await OutputStream.open(file, deadline);
-  const backup = await saveToFile(file, source, {
-    space,
-    stream,
-    recipients,
-    note: (text) => output.note(text),
-  }).finally(() => stream?.close());
+  const backup = await saveToFile(file, source, { space, stream, note: (text) => output.note(text) }).finally(() =>
+    stream?.close(),
+  );
   const {
     saved,
     missing,
@@ -99,10 +96,10 @@ async function saveOne(
 async function saveAll(
   directory: string,
   source: SnapshotSource,
-  recipients: SaveOptions["recipients"],
+
   { output }: Context,
 ): Promise<SavedBackup> {
-  const backup = await saveToDirectory(directory, source, { recipients, note: (text) => output.note(text) });
+  const backup = await saveToDirectory(directory, source, (text) => output.note(text));
   const { saved, missing, previous } = backup;
   const fileOf = (space: string): string => join(directory, spaceFileName(space));
   const spaces = saved.map((entry) => ({ space: entry.space, file: fileOf(entry.space), ...fieldsOf(entry) }));
