@@ -1,7 +1,7 @@
 /** Asks a running cluster for its identity and its members, for a node that joins it under an id that was added before. */
 import { joinMembers } from "../api/responses.ts";
 import type { Json } from "../api/types.ts";
-import type { NodeSettings, EtcdMemberOptions } from "./settings.ts";
+import type { NodeSettings } from "./settings.ts";
 import { readIdentity, readStateJson } from "../storage/mod.ts";
 import { joiningPath, serversOf, peerHeadersOf } from "./addresses.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -45,7 +45,7 @@ export async function joinCluster(settings: NodeSettings): Promise<NodeSettings>
     ...(etcdMember && { servers: [] }),
   });
   if (known === null && etcdMember !== undefined) {
-    const found = await findEtcdMember(settings, etcdMember);
+    const found = await findEtcdMember(settings);
     return found === null ? settings : joined(found.status, found.id);
   }
   const stored = readStateJson(joiningPath(data), joinMembers.pick({ cluster: true, cluster_id: true, servers: true }));
@@ -90,12 +90,11 @@ function rejectUsedId({ id, data }: NodeSettings, { voters, outgoing, retired }:
 /** A member of `proa etcd` knows its address, but not its id. Null if it founds the cluster. */
 async function findEtcdMember(
   settings: NodeSettings,
-  { name }: EtcdMemberOptions,
 ): Promise<{ readonly status: Status; readonly id: number } | null> {
   const { servers, join: endpoints = [], tls } = settings;
   const own = serversOf(settings).filter(({ id }) => id === settings.id);
   const address = own[0]?.replicate ?? "";
-  const add = `etcdctl member add ${name} --peer-urls ${settings.etcd?.peerUrls?.join() || "URL"}`;
+  const add = `etcdctl member add ${settings.etcd?.name ?? "NAME"} --peer-urls ${settings.etcd?.peerUrls?.join() || "URL"}`;
   const replace = (id: number): string => `run etcdctl member remove ${id.toString(16)}, then ${add}`;
   const idIn = ({ servers: all, members }: Status): number | undefined =>
     all.findLast(({ id, replicate }) => replicate.toLowerCase() === address && !members.retired.includes(id))?.id;

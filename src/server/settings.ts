@@ -106,7 +106,6 @@ export interface AdministratorAccess {
 
 /** What only etcd's flags can express. */
 export interface EtcdMemberOptions {
-  readonly name: string;
   /** The advertised peer addresses. If none is the stored one, the member moves to the first. */
   readonly peerAddresses: readonly HostPort[];
   /** Whether the operator has chosen a service port. Without one, the peer port serves its requests. */

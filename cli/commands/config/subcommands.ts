@@ -36,13 +36,8 @@ export function printConfig(options: RequestOf<"config print">, { env, output }:
   );
   output.result(json, () =>
     tomlText(
-      rows.map(({ key, value, source }) => ({
-        key,
-        value,
-        comments: [],
-        trailingComment: source,
-        isCommentedOut: false,
-      })),
+      rows.map(({ key, value, source }) => ({ key, text: `${assignment(key, value)} # ${source}\n` })),
+      "",
     ),
   );
 }
@@ -64,7 +59,7 @@ const exampleHead = `# The configuration of a node. Flags override variables, an
 /** Prints the file of a cluster's first host, with every other setting commented out. */
 export function printExample(_request: unknown, { output }: Context): void {
   const names = new Set<NodeSettingName>(["init", "advertise", "join", "tokenFile", "data", ...settingNames]);
-  const toml = `${exampleHead}${tomlText([...names].map(exampleOf))}`;
+  const toml = `${exampleHead}${tomlText([...names].map(exampleOf), "\n")}`;
   output.result({ toml }, () => toml);
 }
 
@@ -94,36 +89,25 @@ function errorLine(path: string, { line, key, message }: LocatedConfigIssue): st
 
 function exampleOf(name: NodeSettingName): TomlLine {
   const { key, option, sample } = settingOf(name);
-  const comments = [`${option.description}.`, `--${kebabCase(name)}, ${variableOf(name)}`];
-  return {
-    key,
-    value: typeof sample === "object" ? sample.join(";") : sample,
-    comments,
-    trailingComment: null,
-    isCommentedOut: name !== "init" && name !== "advertise",
-  };
+  const line = assignment(key, typeof sample === "object" ? sample.join(";") : sample);
+  const prefix = name === "init" || name === "advertise" ? "" : "# ";
+  return { key, text: `# ${option.description}.\n# --${kebabCase(name)}, ${variableOf(name)}\n${prefix}${line}\n` };
 }
 
 interface TomlLine {
   /** `heartbeat`, or `timing.heartbeat` for a key of the table `timing`. */
   readonly key: string;
-  readonly value: TomlValue;
-  /** Comment lines above the setting. */
-  readonly comments: readonly string[];
-  /** A comment at the end of the line. */
-  readonly trailingComment: string | null;
-  /** Whether the setting is commented out, as an example. */
-  readonly isCommentedOut: boolean;
+  /** The setting with its comments. */
+  readonly text: string;
 }
 
 /** Writes TOML with comments, which the library cannot: top-level keys first, then each table under its header. */
-function tomlText(lines: readonly TomlLine[]): string {
+function tomlText(lines: readonly TomlLine[], gap: string): string {
   const tables = [...new Set(lines.map(tableOf))].sort((a, b) => Number(a !== "") - Number(b !== ""));
   return tables
     .map((table) => {
-      const tableLines = lines.filter((line) => tableOf(line) === table);
-      const gap = tableLines.some(({ comments }) => comments.length > 0) ? "\n" : "";
-      return `${table === "" ? "" : `[${table}]\n`}${tableLines.map(lineText).join(gap)}`;
+      const texts = lines.filter((line) => tableOf(line) === table).map(({ text }) => text);
+      return `${table === "" ? "" : `[${table}]\n`}${texts.join(gap)}`;
     })
     .join("\n");
 }
@@ -132,10 +116,8 @@ function tableOf({ key }: TomlLine): string {
   return key.split(".").slice(0, -1).join(".");
 }
 
-function lineText({ key, value, comments, trailingComment, isCommentedOut }: TomlLine): string {
-  const setting = `${key.split(".").at(-1) ?? key} = ${valueText(value)}${trailingComment === null ? "" : ` # ${trailingComment}`}`;
-  const shown = isCommentedOut ? setting.replaceAll(/^/gm, "# ") : setting;
-  return `${comments.map((comment) => `# ${comment}\n`).join("")}${shown}\n`;
+function assignment(key: string, value: TomlValue): string {
+  return `${key.split(".").at(-1) ?? key} = ${valueText(value)}`;
 }
 
 function valueText(value: TomlValue): string {

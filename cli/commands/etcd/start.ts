@@ -36,7 +36,8 @@ export async function startAsEtcd({ flags: argv }: RequestOf<"etcd">, context: C
   }
   const data = dataDirectoryOf(flags);
   rejectEtcdData(data);
-  rejectUnsupported(flags);
+  if ((flags.text("proxy") ?? "off") !== "off")
+    throw etcdUsageError("--proxy is not supported, because there is no v2 API");
   const ports = await portsOf(flags, context.env);
   const settings = { ...tuningOf(flags), ...networkOf(flags, ports, context.env), data };
   const { clusterId, ...entry } = hasIdentity(data) ? {} : firstStartOf(flags, context.env);
@@ -105,11 +106,6 @@ function hintFor({ code, reason, subject }: ProaError): string | null {
   }
   if (reason !== "open_peer_port") return null;
   return "use https peer URLs with a CA, set PROA_CLUSTER_KEY_FILE on every member, or accept the risk with PROA_INSECURE=true";
-}
-
-function rejectUnsupported(flags: EtcdFlags): void {
-  if ((flags.text("proxy") ?? "off") !== "off")
-    throw etcdUsageError("--proxy is not supported, because there is no v2 API");
 }
 
 /** The peer port gives access to the data, so it must not admit clients that the client listeners exclude. */
@@ -183,7 +179,6 @@ async function processOf(
   const peerAddresses = flags.list("initial-advertise-peer-urls", peerUrl);
   return {
     member: {
-      name: nameOf(flags),
       peerAddresses,
       wantsServicePort: variableIn(env, "listenClient") !== null || Boolean(env["PROA_SERVERS"]),
       contacts: initial === null ? { peers: [], services: [] } : endpointsOf(initial),

@@ -46,8 +46,8 @@ export function verifiedProcess(data: string, recorded: NodeFile): Pick<NodeFile
 /** Prints the status that one node reports. */
 export async function showNode({ data }: RequestOf<"node status">, context: Context): Promise<void> {
   const { output, deadline } = context;
-  const endpoints =
-    data === undefined ? endpointsOf(context).slice(0, 1) : [localAddressOf(nodeOf(data, context.runtime))];
+  const node = data === undefined ? null : nodeOf(data, context.runtime);
+  const endpoints = node === null ? endpointsOf(context).slice(0, 1) : [node.localService ?? node.service];
   if (data !== undefined) await useAdministratorCertificate(data, context);
   const client = clientOf(context, { endpoints, deadline });
   const status = await new Admin(() => client).status();
@@ -66,11 +66,6 @@ export async function useAdministratorCertificate(data: string, context: Context
   if (!pki.has("member.json") || !pki.has("root.crt")) return;
 
   await configureTls({ ...context, globals: { ...globals, tls: pki.pathsOf("root") } });
-}
-
-/** The service address at which this machine reaches the node. */
-function localAddressOf({ service, localService = service }: NodeFile): string {
-  return localService;
 }
 
 /** The node that runs on a data directory. Throws NOT_FOUND if there is none. */
