@@ -11,7 +11,7 @@ import { dirname, join, resolve } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { lockFile, type DirectoryLocation } from "./directory_lock.ts";
 import { rejectEtcdDirectory } from "./etcd_directory.ts";
-import { createDirectory, wrapFileErrors, namesIn, closingOnError } from "./files.ts";
+import { createDirectory, wrapFileErrors, namesIn, closingOnError, closingAfter } from "./files.ts";
 import {
   decodeIdentity,
   encodeIdentity,
@@ -81,10 +81,7 @@ export function readIdentityOrExplain(location: DirectoryLocation, nextStep = "s
 function identityCopyIn(location: DirectoryLocation): string | null {
   if (!existsSync(join(location.directory, databaseFile))) return null;
   try {
-    const storage = openSqliteStorage(location);
-    const { owner } = storage;
-    storage.close();
-    return owner;
+    return closingAfter(openSqliteStorage(location), ({ owner }) => owner);
   } catch (error) {
     if (error instanceof ProaError) return null; // report the first of the two errors
     throw error;

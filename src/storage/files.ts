@@ -204,3 +204,12 @@ export function copyOwner(reference: string, path: string): void {
   if (status.uid === 0 && uid !== 0) chownSync(path, uid, gid);
   if (status.isDirectory()) for (const name of namesIn(path)) copyOwner(reference, join(path, name));
 }
+
+/** Runs `work`, and then closes `resource`. */
+export function closingAfter<R extends { close(): void }, T>(resource: R, work: (resource: R) => T): T {
+  try {
+    return work(resource);
+  } finally {
+    resource.close();
+  }
+}

@@ -11,11 +11,11 @@ import type { Entry, EntryId, GroupId, Index } from "../raft/mod.ts";
 import { SqliteError, type SqliteDatabase, type SqliteRow, type SqliteParameter } from "../runtime/runtime.ts";
 import { decodeNote, readCommitFile, newestCommitted } from "./commit_note.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
-import { chunksOfFile, openRandomAccessFile, wrapFileErrors } from "./files.ts";
+import { chunksOfFile, openRandomAccessFile, wrapFileErrors, closingAfter } from "./files.ts";
 import { decodeDroppedGroups, droppedGroupsKey } from "./dropped_log_cleaner.ts";
 import { decodeEntry, decodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
 import { databaseFile, upgradeTables } from "./sqlite_database.ts";
-import { committedWalPages, findCorruptWalFrame } from "./wal_scan.ts";
+import { readWal } from "./wal_scan.ts";
 import { wrapTemporaryFileErrors } from "../lib/system_errors.ts";
 import { sql } from "./sqlite_statements.ts";
 
@@ -49,8 +49,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
   const action = `copy the log in ${directory} to ${scratch}`;
   const copy = wrapTemporaryFileErrors(scratch, () => openSync(path, "wx", 0o600));
   try {
-    const database = runtime.openSqlite(path);
-    try {
+    return closingAfter(runtime.openSqlite(path), (database) => {
       // The copy loses its name while it is empty, so that no signal leaves data behind. On macOS and Windows, SQLite
       // needs the name for as long as the file is open.
       if (process.platform === "linux") rmSync(path);
@@ -58,9 +57,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
       database.exec("PRAGMA journal_mode = MEMORY");
       upgradeTables(database);
       return callback(new StoredLog(database, directory, corruptFrame));
-    } finally {
-      database.close();
-    }
+    });
   } catch (error) {
     if (!(error instanceof SqliteError || error instanceof CorruptError)) throw error;
     throw new ProaError("DATA_CORRUPT", `Cannot read the log in ${directory}: ${error.message}`, {
@@ -84,16 +81,14 @@ function copyLog({ runtime, directory, isLocked = false }: InspectionOptions, co
   const lock = isLocked ? null : lockUsedDirectory({ runtime, directory });
   try {
     const path = join(directory, databaseFile);
-    const original = openRandomAccessFile(path);
-    try {
+    closingAfter(openRandomAccessFile(path), (original) => {
       for (const chunk of chunksOfFile(original)) writeFileSync(copy, chunk);
-    } finally {
-      original.close();
-    }
-    for (const { position, bytes } of [...committedWalPages(`${path}-wal`), withoutWal])
+    });
+    const wal = readWal(`${path}-wal`);
+    for (const { position, bytes } of [...wal.committedPages(), withoutWal])
       for (let done = 0; done < bytes.length;)
         done += writeSync(copy, bytes, done, bytes.length - done, position + done);
-    return findCorruptWalFrame(`${path}-wal`);
+    return wal.corruptFrame();
   } finally {
     lock?.release();
   }

@@ -10,7 +10,6 @@ import { encodeIdentity, identityFile, readIdentity } from "./identity.ts";
 import { inspectDirectory, type InspectionOptions, type StoredLog } from "./inspection.ts";
 import { databaseFile } from "./sqlite_database.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
-import { findCorruptWalFrame } from "./wal_scan.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 
 /** The intact data of one group. */
@@ -44,13 +43,12 @@ export function checkDirectory(
 ): LogReport {
   const { directory } = location;
   const issues: string[] = [];
-  const frame = findCorruptWalFrame(join(directory, `${databaseFile}-wal`));
-  if (frame !== null) {
-    issues.push(`${databaseFile}-wal: frame ${frame} is corrupt, and the acknowledged data after it was not checked`);
-  }
   const groups = inspectDirectory(location, (log) => {
+    const frame = log.corruptFrame;
+    if (frame !== null)
+      issues.push(`${databaseFile}-wal: frame ${frame} is corrupt, and the acknowledged data after it was not checked`);
     for (const issue of [...log.integrityErrors(), ...identityIssues(directory, log)]) issues.push(issue);
-    return log.groups.map((group) => checkGroup(log, group, { problems: issues, validatePayload }));
+    return log.groups.map((group) => checkGroup(log, group, issues, validatePayload));
   });
   const snapshots = checkSnapshots(directory, issues);
   const more = issues.length - issuesMax;
@@ -72,10 +70,8 @@ function identityIssues(directory: string, log: StoredLog): readonly string[] {
 function checkGroup(
   log: StoredLog,
   group: GroupId,
-  {
-    problems: issues,
-    validatePayload,
-  }: { readonly problems: string[]; readonly validatePayload: (entry: Entry) => string | null },
+  issues: string[],
+  validatePayload: (entry: Entry) => string | null,
 ): CheckedGroup {
   const report = (issue: string): number => issues.push(`group ${group}: ${issue}`);
   const state = stateOf(log, group, report);

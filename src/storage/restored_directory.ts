@@ -7,7 +7,7 @@ import { ProaError } from "../lib/errors.ts";
 import type { Entry, GroupId, Index, Membership, Persist, Term } from "../raft/mod.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 import { type DirectoryLocation, lockFile, lockDirectory, directoryInUse } from "./directory_lock.ts";
-import { createDirectory, wrapFileErrors, namesIn, copyOwner } from "./files.ts";
+import { createDirectory, wrapFileErrors, namesIn, copyOwner, closingAfter } from "./files.ts";
 import { encodeIdentity, identityFile, newDirectoryNumber, writeIdentity, type Owner } from "./identity.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { openSqliteStorage } from "./sqlite.ts";
@@ -118,8 +118,7 @@ export function createRestoredDirectory(
   createDirectory(directory);
   const identity = { ...owner, directoryNumber: newDirectoryNumber() };
   const groups: readonly RestoredGroup[] = [options, ...others];
-  const storage = openSqliteStorage(location);
-  try {
+  closingAfter(openSqliteStorage(location), (storage) => {
     const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
     for (const group of groups) writeRestoredSnapshot(snapshots, group);
     storage.claim(encodeIdentity(identity));
@@ -129,9 +128,7 @@ export function createRestoredDirectory(
       for (const { index, term } of entries.slice(-1)) storage.noteCommitted(group, { index, term });
     writeIdentity(directory, identity);
     finish?.();
-  } finally {
-    storage.close();
-  }
+  });
 }
 
 export function writeRestoredSnapshot(

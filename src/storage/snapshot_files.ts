@@ -8,7 +8,7 @@ import { assert } from "../lib/assert.ts";
 import type { GroupId } from "../raft/mod.ts";
 import { syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { createDirectory, wrapFileErrors, namesIn, openRandomAccessFile } from "./files.ts";
+import { createDirectory, wrapFileErrors, namesIn, openRandomAccessFile, closingAfter } from "./files.ts";
 import { unlinkLargeFile } from "./large_file_removal.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { encodingWriter } from "./snapshot_encoder.ts";
@@ -59,12 +59,7 @@ class SnapshotFiles implements SnapshotStore {
   }
 
   verify(name: string): void {
-    const decoder = this.open(name);
-    try {
-      decoder.verify();
-    } finally {
-      decoder.close();
-    }
+    closingAfter(this.open(name), (decoder) => decoder.verify());
   }
 
   list(): readonly string[] {

@@ -4,7 +4,7 @@ import { ProaError } from "../lib/errors.ts";
 import { SqliteError, type SqliteDatabase, type SqliteValue } from "../runtime/runtime.ts";
 import type { DirectoryLocation } from "./directory_lock.ts";
 import { rowKeySql } from "./rows.ts";
-import { findCorruptWalFrame } from "./wal_scan.ts";
+import { readWal } from "./wal_scan.ts";
 import { makePrivate } from "./files.ts";
 
 export const databaseFile = "raft.db";
@@ -72,7 +72,7 @@ const schema = `
 /** Opens the database of a directory whose lock is held, creating its tables if there are none. */
 export function openDatabase({ runtime, directory }: DirectoryLocation): SqliteDatabase {
   const path = join(directory, databaseFile);
-  const corruptFrame = findCorruptWalFrame(`${path}-wal`);
+  const corruptFrame = readWal(`${path}-wal`).corruptFrame();
   if (corruptFrame !== null) {
     throw new ProaError(
       "DATA_CORRUPT",

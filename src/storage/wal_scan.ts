@@ -21,31 +21,19 @@ const magic = 0x377f0682;
 /** SQLite's running checksum: each frame continues the one before. */
 type Checksum = readonly [first: number, second: number];
 
-/** The number of the first corrupt (not merely torn) frame, from 1; 0 for the header; null if there is none. */
-export function findCorruptWalFrame(path: string): number | null {
-  const wal = readWal(path);
-  if (wal === null) return null;
-  if (!wal.hasValidHeader()) return 0; // it was synced before the first frame was written
-  return wal.corruptFrame();
-}
-
 /** A page of the database, and its position there in bytes. */
 export interface WalPage {
   readonly position: number;
   readonly bytes: Uint8Array;
 }
 
-/** The writes of a checkpoint, in order: the pages of all transactions that are complete before the first bad frame. */
-export function committedWalPages(path: string): readonly WalPage[] {
-  const wal = readWal(path);
-  return wal?.hasValidHeader() === true ? wal.committedPages() : [];
-}
-
-/** Null if no transaction was ever written. */
-function readWal(path: string): Wal | null {
-  if (!existsSync(path)) return null;
-  const bytes = readFileSync(path);
-  return bytes.length <= headerBytes ? null : new Wal(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength));
+/** A log that is missing or empty has neither corruption nor pages. */
+export function readWal(path: string): Pick<Wal, "corruptFrame" | "committedPages"> {
+  const bytes = existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
+  if (bytes.length <= headerBytes) return { corruptFrame: () => null, committedPages: () => [] };
+  const wal = new Wal(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength));
+  // The header was synced before the first frame was written. If it is corrupt, it counts as frame 0.
+  return wal.hasValidHeader() ? wal : { corruptFrame: () => 0, committedPages: () => [] };
 }
 
 class Wal {
@@ -63,6 +51,7 @@ class Wal {
     return this.view.getUint32(0) >>> 1 === magic >>> 1 && equal(this.headerChecksum(), this.checksumAt(24));
   }
 
+  /** The writes of a checkpoint, in order: the pages of all transactions that are complete before the first bad frame. */
   committedPages(): readonly WalPage[] {
     let length = 0;
     for (let frame = 0, checksum = this.headerChecksum(); this.continues(frame, checksum); frame++) {
@@ -77,7 +66,7 @@ class Wal {
     }));
   }
 
-  /** The first frame that is bad although a later transaction was begun, from 1; null if there is none. */
+  /** The first frame that is corrupt, not merely torn: it is bad although a later transaction was begun. From 1, or null. */
   corruptFrame(): number | null {
     let checksum = this.headerChecksum();
     for (let frame = 0; frame < this.frameCount; frame++) {

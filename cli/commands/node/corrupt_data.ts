@@ -5,7 +5,7 @@ import { DirectoryRejectedError } from "../../../src/driver/mod.ts";
 import { CorruptError, proa, ProaError, wrongFormatIn } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { formatVersion } from "../../../src/raft_app/mod.ts";
-import { openSnapshotFiles, snapshotsDirectory } from "../../../src/storage/mod.ts";
+import { openSnapshotFiles, snapshotsDirectory, closingAfter } from "../../../src/storage/mod.ts";
 
 /** Adds the commands that recover from an error that has stopped the node. The Raft core and its driver name none. */
 export function explainDataError(error: unknown, data: string): unknown {
@@ -58,12 +58,7 @@ function snapshotVersion(directory: string): number | undefined {
     const snapshots = openSnapshotFiles(directory);
     const name = snapshots.list().at(-1);
     if (name === undefined) return undefined;
-    const reader = snapshots.open(name);
-    try {
-      return reader.read({ offset: 0, bytesMax: 1 })[0];
-    } finally {
-      reader.close();
-    }
+    return closingAfter(snapshots.open(name), (reader) => reader.read({ offset: 0, bytesMax: 1 })[0]);
   } catch (error) {
     if (error instanceof CorruptError || error instanceof ProaError) return undefined;
     throw error;
