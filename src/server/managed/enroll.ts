@@ -8,7 +8,6 @@ import type { JoinToken } from "../../auth/join_token.ts";
 import { exchange } from "../../client/http/exchange.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
 import { assert } from "../../lib/assert.ts";
-import { Disposals } from "../../lib/disposals.ts";
 import { joinGrant } from "../../api/responses.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { parseJson } from "../../lib/json.ts";
@@ -40,16 +39,7 @@ const retryMs = 500;
 const joinTimeoutMs = 30_000;
 
 /** Writes nothing. Waits for as long as the cluster is unavailable, and throws if the cluster rejects the host. */
-export function enroll(settings: NodeSettings, options: ManagedOptions, logger: Logger): Promise<Enrollment> {
-  return Disposals.during((waiting) => joinOrCreate(settings, options, logger, waiting));
-}
-
-async function joinOrCreate(
-  settings: NodeSettings,
-  options: ManagedOptions,
-  logger: Logger,
-  waiting: Disposals,
-): Promise<Enrollment> {
+export async function enroll(settings: NodeSettings, options: ManagedOptions, logger: Logger): Promise<Enrollment> {
   const { join = [], advertise = null, joinTimeoutMs: timeoutMs = 5000, transport, clusterKey, auditLog } = settings;
   const { init } = options;
   const token = options.token?.() ?? null;
@@ -76,7 +66,7 @@ async function joinOrCreate(
   if (token === null || join.length === 0) return newCluster(settings);
 
   const self = advertise === null ? "" : formatHostPort(advertise.service).toLowerCase();
-  if (init) waiting.defer(await announceEmpty(serviceHere, self, token));
+
   const key = newPrivateKey();
   const request = {
     ...addresses,
@@ -89,8 +79,9 @@ async function joinOrCreate(
   const others = join.filter((endpoint) => endpoint !== self);
   const mayCreate = init && join[0] === self && settings.existing !== true;
   if (others.length === 0 && !mayCreate) throw usage("--join lists only this host", "list another member");
-  const grant = await requestGrant({ others, mayCreate, token, request, timeoutMs }, logger);
-  if (grant === null) return await newCluster(settings);
+  const stopAnnouncing = init ? await announceEmpty(serviceHere, self, token) : undefined;
+  const grant = await requestGrant({ others, mayCreate, token, request, timeoutMs }, logger).finally(stopAnnouncing);
+  if (grant === null) return newCluster(settings);
 
   const { id, cluster, cluster_id: clusterId, servers, certificate, replaces, ca } = grant;
   const own = servers.find((server) => server.id === id);

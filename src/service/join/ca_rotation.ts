@@ -22,6 +22,7 @@ import {
   tokenRecordPrefix,
   caRecord,
   replacedKeyIds,
+  type Records,
 } from "./join_records.ts";
 import { groupZero } from "../group.ts";
 import { endAccessTokens } from "../access/users.ts";
@@ -94,8 +95,6 @@ export async function recordAdoption(call: Call, records: Records): Promise<void
   if (!hasAdopted(records, id))
     await changeRecords(call, [{ name: `${adoptedRecordPrefix}${id}`, value: revisionOfCa(records) }]);
 }
-
-type Records = NodeService["records"];
 
 function caStatus(node: NodeService): Json<"caStatus"> {
   const { cert, previous, unknownTo = [], missedBy = [] } = authorityToRotate(node);

@@ -6,7 +6,7 @@ import type { NodeService } from "../../store/groups/mod.ts";
 import type { RecordChange } from "../../wire/mod.ts";
 import { keyIdOf } from "../../net/tls/inspect.ts";
 
-type Records = NodeService["records"];
+export type Records = NodeService["records"];
 
 export const caRecord = "join/ca";
 /** Holds the id of the cluster that `--init` has set up. A restored cluster has a different id. */
