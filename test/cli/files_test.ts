@@ -59,6 +59,15 @@ test("concurrent commands create one CA, and certificates that match their keys"
     expect(readdirSync(directory).sort()).toEqual(["ada.crt", "ada.key", "ca.crt", "ca.key"]);
   }));
 
+test("an empty certificate name is refused for its length", () =>
+  inTempDirectory(async (directory) => {
+    const { status, stderr } = await proa(["cert", "ca", "--name", "", "--dir", directory]);
+    expect([status, stderr.split("\n")[0]]).toEqual([
+      2,
+      'proa: error: Cannot use the name "": it must have 1 to 64 characters',
+    ]);
+  }));
+
 test("certificates are written all or none, and never over the files of their CA", () =>
   inTempDirectory(async (HOME) => {
     const script = `p cert ca --dir .; mkdir node-2.crt; p cert node --dir . --servers '1,a:1;2,b:1' 2>&1 | head -1

@@ -114,11 +114,11 @@ function validateName(name: string): void {
       : /[/\\\p{Cc}]|^\.|^-/u.test(name)
         ? "it must be a valid file name"
         : null;
-  if (violation !== null && name !== "")
+  if (violation !== null)
     throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(name)}: ${violation}`, {
       hint: "choose letters, digits, dots, dashes and @",
     });
-  if (name === "ca" || name === "")
+  if (name === "ca")
     throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(name)}`, {
       hint: "ca is reserved for the CA; choose another name",
     });
