@@ -42,7 +42,7 @@ export class ClusterEvents {
   private readonly arrivals = new WeakMap<ReceivedEvent, number>();
   private readonly sources = new Map<number, Source>();
   private isStopped = false;
-  /** How many nodes returned their retained events, and how many could not because they run an older build. */
+  /** How many nodes returned their retained events. Compatibility (0.1.0): the other nodes have no events. */
   readonly responseCounts = { nodes: 0, unsupported: 0 };
   /** The error that ended the stream; null while more events may arrive. */
   problem: ProaError | null = null;

@@ -6,7 +6,10 @@ import type { CommandOutline, OptionOutline } from "../context.ts";
 import { kebabCase } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 
-/** The former names of options by their current names. They also apply to variables and to configuration keys. */
+/**
+ * Compatibility (0.2.0): the former names of options by their current names. They also apply to variables and to
+ * configuration keys.
+ */
 const formerOptionNames: Readonly<Record<string, string>> = {
   dryRun: "plan",
   learners: "observers",
@@ -14,12 +17,15 @@ const formerOptionNames: Readonly<Record<string, string>> = {
   salt: "token",
 };
 
-/** The name that the option `name` had in earlier releases; null if it was never renamed. */
+/** The former name of the option `name`; null if it was never renamed. */
 export function formerNameOf(name: string): string | null {
   return formerOptionNames[name] ?? null;
 }
 
-/** Former commands. A function receives the first argument, and returns null if the command keeps its name. */
+/**
+ * Compatibility (0.2.0): former commands. A function receives the first argument, and returns null if the command keeps
+ * its name.
+ */
 const formerCommands: Readonly<Record<string, string | ((argument: string) => string | null)>> = {
   snapshot: "backup",
   "snapshot status": (file) => (file === "" ? "backup status" : "backup info"),

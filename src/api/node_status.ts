@@ -2,7 +2,7 @@
 import { isRecord, parseJson } from "../lib/json.ts";
 import type { Json } from "./types.ts";
 
-/** Older builds and replicas of `proa/raft` omit these fields. */
+/** Replicas of `proa/raft` omit these fields. Compatibility (0.1.0): so do nodes. */
 type OptionalField =
   | "group"
   | "terms"

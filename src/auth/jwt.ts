@@ -15,7 +15,9 @@ export interface JwtOptions {
 export interface JwtClaims {
   readonly name: string;
   readonly revision: number;
-  /** The cluster that issued the token. Tokens of other programs, and of proa up to 0.3.0, name none. */
+  /**
+   * The cluster that issued the token. Tokens of other programs name none. Compatibility (0.3.0): nor do those of proa.
+   */
   readonly clusterId: string | undefined;
   /** Milliseconds since 1970. */
   readonly expiresAt: number;

@@ -135,7 +135,10 @@ export class DigestCheck {
   }
 }
 
-/** Both ends of a backup from a node up to 0.3.0, which appends no digest. See src/storage/backup_file.ts for the format. */
+/**
+ * Both ends of a backup. Compatibility (0.3.0): a node appends no digest. See src/storage/backup_file.ts for the
+ * format.
+ */
 class OlderBackup {
   private head = "";
   private tail = "";

@@ -2,7 +2,7 @@
 import { proa, ProaError } from "../lib/errors.ts";
 import type { EndpointFailure } from "../api/endpoints.ts";
 
-/** Identifies the cluster in every HTTP response. Nodes up to 0.2.0 omit it. */
+/** Identifies the cluster in every HTTP response. Compatibility (0.2.0): nodes omit it. */
 export const clusterHeader = "x-proa-cluster";
 
 export const otherCluster: EndpointFailure = { cause: "other_cluster", reason: "it belongs to another cluster" };

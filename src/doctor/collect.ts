@@ -117,7 +117,7 @@ async function readMachine(ask: AskMachine): Promise<MachineReport | null> {
   const clockErrorMs = (Date.now() - sentAt) / 2;
   return (
     machine && {
-      // Older builds omit these fields.
+      // Compatibility (0.2.0): nodes omit these fields.
       certificates: [],
       memory: null,
       ...(machine as Omit<typeof machine, "certificates" | "memory">),

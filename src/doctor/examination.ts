@@ -5,7 +5,7 @@ import type { Json } from "../api/types.ts";
 
 export interface Examination extends Survey, Assessment {
   readonly endpoints: readonly string[];
-  /** By node id. Older builds provide no report. */
+  /** By node id. Compatibility (0.1.0): a node may provide no report. */
   readonly machines: ReadonlyMap<number, MachineReport>;
   /** Peers that are still missing entries that the leader had at the first survey. */
   readonly lagging: readonly PeerReport[];
@@ -19,7 +19,7 @@ export interface Examination extends Survey, Assessment {
   readonly user: string | null;
   /** Whether that user may see the hosts and the backups. */
   readonly isRoot: boolean;
-  /** Undefined without the role root, and for older builds. */
+  /** Undefined without the role root. Compatibility (0.1.0): nodes lack the route. */
   readonly backup?: Json<"backupStatus"> | undefined;
   /** Undefined as `backup` is, without a leader, and for a cluster without its own CA. */
   readonly ca?: Json<"caStatus"> | undefined;

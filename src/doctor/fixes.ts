@@ -18,7 +18,7 @@ export function restartCommandWith(examination: Examination, id: number, change:
     return `restart the program of replica ${id} with the version and options of the others`;
   const data = `--data ${quoteLine([examination.machines.get(id)?.start?.directory ?? "DIRECTORY"])}`;
   if (change.includes("&&")) return `proa node stop ${data}; ${change}`;
-  // Versions before 0.3.0 have no --existing.
+  // Compatibility (0.2.0): there is no --existing.
   const isOld = /^0\.[12]\./.test(examination.reports.find(({ node_id }) => node_id === id)?.version ?? "");
   const start = ["proa node start", isOld ? "" : "--existing", change, data].filter((words) => words !== "");
   return `proa node stop ${data}; ${start.join(" ")}`;

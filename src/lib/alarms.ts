@@ -21,7 +21,7 @@ export interface Alarm {
   /** The affected node, which need not be the node that raised the alarm; 0 for all nodes. */
   readonly node: number;
   readonly message: string;
-  /** Released nodes omit it, so read it with {@link causeOfAlarm}. */
+  /** Compatibility (0.3.0): nodes omit it, so read it with {@link causeOfAlarm}. */
   readonly cause?: AlarmCause | undefined;
 }
 

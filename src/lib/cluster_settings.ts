@@ -18,7 +18,10 @@ export interface ClusterSetting {
   /** The bounds of the stored value, or of its length. */
   readonly min: number;
   readonly max: number;
-  /** The feature level that another value than the default needs. The default is then omitted, for older builds. */
+  /**
+   * The feature level that another value than the default needs. The default is then omitted, so that nodes below that
+   * level read the same bytes.
+   */
   readonly level?: number;
   /** The data that a lower value discards. */
   readonly retains?: "history" | "backups";

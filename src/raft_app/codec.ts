@@ -7,8 +7,8 @@ import type { Codec } from "./types.ts";
 const depthMax = { command: 100, any: 1000 };
 const escapedStringType = 4;
 /**
- * Wraps an array with escaped items, a `Buffer`, or `undefined`. Version 0.2.0 only unwraps it, and so reads the last two
- * as `Uint8Array` and null. Its clusters must therefore be written to with {@link encodePlain}.
+ * Wraps an array with escaped items, a `Buffer`, or `undefined`. Compatibility (0.2.0): a replica only unwraps it, and
+ * so reads the last two as `Uint8Array` and null. Its clusters must therefore be written to with {@link encodePlain}.
  */
 const wrapperType = 5;
 

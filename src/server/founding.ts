@@ -103,8 +103,8 @@ export function memberRecorder(
 
 /**
  * Starts a new cluster at this build's feature level. Only a founding member that started with an empty log does so, and
- * only if it leads before any command was written. If a peer may run an older build, the level is that of version 0.2.0.
- * Returns a stop function.
+ * only if it leads before any command was written. Compatibility (0.2.0): if a peer may run that release, the cluster
+ * starts at its level. Returns a stop function.
  */
 export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => void {
   const { log, isVoter } = node.inspect(groupZero);

@@ -199,7 +199,8 @@ type SecurityRecord = Readonly<Record<string, unknown>>;
 
 function protectionsIn({ [protectionsKey]: text, "tls.ca": ca }: SecurityRecord): Protection[] {
   const names = String(text).split(",");
-  if (names.includes("peer TLS") && ca !== undefined) names.push("peer certificates"); // 0.2.0 did not list it
+  // Compatibility (0.2.0): it was not listed.
+  if (names.includes("peer TLS") && ca !== undefined) names.push("peer certificates");
   return (Object.keys(flagsByProtection) as Protection[]).filter((name) => names.includes(name));
 }
 

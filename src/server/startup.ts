@@ -330,5 +330,6 @@ function admitsFormerPeer(message: Message, stateOf: (group: GroupId) => Readonl
   if (state.leader === from && state.term === term) return true; // a removed leader is transferring leadership
   if (group === 0) return allowedKinds.has(kind);
   const { voters, outgoing } = state.committedMembership;
-  return voters.includes(from) || outgoing.includes(from); // version 0.1.0 may remove a node that votes in a space
+  // Compatibility (0.1.0): a leader may remove a node that votes in a space.
+  return voters.includes(from) || outgoing.includes(from);
 }

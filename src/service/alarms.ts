@@ -1,4 +1,6 @@
-/** The errors with which alarms reject requests. They use existing codes, so that released clients handle them. */
+/**
+ * The errors with which alarms reject requests. Compatibility (0.1.0): they use the codes that those clients handle.
+ */
 import { type Alarm, causeOfAlarm } from "../lib/alarms.ts";
 import { proa, ProaError } from "../lib/errors.ts";
 

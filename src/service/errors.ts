@@ -238,7 +238,7 @@ export function transferError(
   }
 }
 
-/** The code is OVERLOADED because released clients split a batch of reads when they receive that code. */
+/** Compatibility (0.3.0): the code is OVERLOADED because clients split a batch of reads when they receive that code. */
 export function responseTooLargeError(): ProaError {
   return new ProaError("OVERLOADED", "Cannot read: the response exceeds the size limit", {
     hint: "read fewer keys in one request",

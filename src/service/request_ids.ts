@@ -29,7 +29,10 @@ export interface BoundRequest {
   readonly commands: Uint8Array;
   /** For each command; null for a command without an id. */
   readonly origins: readonly (RequestOrigin | null)[];
-  /** Set below feature level 4 if a matching fingerprint means the same commands, which the caller may run. */
+  /**
+   * Compatibility (0.1.0): set below feature level 4 if a matching fingerprint means the same commands, which the
+   * caller may run.
+   */
   readonly matchesByContent: boolean;
 }
 

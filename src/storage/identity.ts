@@ -23,7 +23,10 @@ export interface Owner {
 }
 
 export interface Identity extends Owner {
-  /** Chosen at random when the directory is created. 0 in a directory from an older build, until it is opened. */
+  /**
+   * Chosen at random when the directory is created. Compatibility (0.1.0): 0 in a directory that lacks the number, until
+   * it is opened.
+   */
   readonly directoryNumber: DirectoryNumber;
 }
 

@@ -28,7 +28,7 @@ export interface SavedSnapshotMetadata extends SnapshotId {
   readonly savedAt: string;
   /** The version of proa that wrote it. */
   readonly version: string;
-  /** The name of the space. Files of older builds lack this field and the following ones. */
+  /** The name of the space. Compatibility (0.1.0): files lack this field and the following ones. */
   readonly space?: string;
   /** How many further spaces the store lists. Only `default` lists any. */
   readonly otherSpaces?: number;

@@ -81,7 +81,10 @@ export class Records {
     return new Records(revision, byName, bytes);
   }
 
-  /** The contribution to the state hash. Empty until the first record, so that older builds compute the same hash. */
+  /**
+   * The contribution to the state hash. Compatibility (0.1.0): empty until the first record, so that all nodes compute
+   * the same hash.
+   */
   hashNumbers(): readonly number[] {
     return this.revision === 0 ? [] : [this.revision, (this.checksum ??= crc32(this.encode()))];
   }

@@ -135,7 +135,10 @@ export class RevisionTimes {
     return isValid;
   }
 
-  /** The contribution to the state hash. Empty without marks, so that older builds compute the same hash. */
+  /**
+   * The contribution to the state hash. Compatibility (0.2.0): empty without marks, so that all nodes compute the same
+   * hash.
+   */
   hashNumbers(): readonly number[] {
     return this.length === 0 ? [] : [this.length, ...this.hash.numbers()];
   }

@@ -48,7 +48,8 @@ export class StoreState {
     const first = [...stored, ...this.sessions.hashNumbers(), ...leases];
     const etcd = [...this.keys.leases.aliases.hashNumbers(), ...this.keys.compactedKeys.hashNumbers()];
     return () => {
-      // State unknown to older builds is omitted while it is empty, so that they compute the same hash.
+      // Compatibility (0.1.0): state of later levels is omitted while it is empty, so that all nodes compute the same
+      // hash.
       const agreed =
         level === 0 ? [] : [level, ...rules.hashNumbers(), ...spaces.hashNumbers(), ...records.hashNumbers()];
       return keys.with([...first, ...agreed, ...etcd, ...times]).digest();

@@ -82,8 +82,8 @@ const outcome: Part<AppendEntriesResponse["outcome"]> = {
 };
 
 /**
- * A heartbeat carries its session in the low 32 bits of a field, and `leaseMs + 1` in the high bits. Older builds drop
- * the connection on an additional field, but they echo this field without interpreting it.
+ * A heartbeat carries its session in the low 32 bits of a field, and `leaseMs + 1` in the high bits.
+ * Compatibility (0.1.0): nodes drop the connection on an additional field, but they echo this field unchanged.
  */
 const sessionRange = 2 ** 32;
 const echoedSession: Part<number> = { ...integer, read: (fields) => fields.integer() % sessionRange };

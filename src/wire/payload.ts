@@ -132,7 +132,7 @@ function validateTxnBody(body: Uint8Array, limits: CommandLimits): ValidationFai
     );
   const failure = validateTxn(txn, (operation) => validateOperation(operation, limits), limits.txnOperationsMax);
   if (failure !== null || level >= featureLevels.etcd || limits.txnOperationsMax === undefined) return failure;
-  // Older builds know only the default limit.
+  // Compatibility (0.1.0): nodes know only the default limit.
   return validateTxn(txn, () => null) === null ? null : validateLevel("write", featureLevels.etcd, limits);
 }
 

@@ -37,7 +37,7 @@ export interface RpcRequestHeader {
   readonly count: number;
   /** A delegation token that identifies the user of a forwarded request, if the cluster has users. */
   readonly proof?: string;
-  /** Allows values as large as the etcd API can store. Nodes up to 0.3.0 reject such a frame. */
+  /** Allows values as large as the etcd API can store. Compatibility (0.3.0): nodes reject such a frame. */
   readonly hasLargeValue?: boolean | undefined;
 }
 
@@ -90,7 +90,7 @@ export function writeRequestHeader(
   assert(header.hops >= 0 && header.hops <= 0xff, "hops out of range");
   writer.u8(rpcVersion);
   const { proof } = header;
-  // A forwarded request has the higher limit without the flag, also on an older leader.
+  // Compatibility (0.3.0): a forwarded request has the higher limit without the flag, which a leader may reject.
   const large = header.hasLargeValue === true && header.hops === 0 ? flagLargeValue : 0;
   writer.u8(requestKinds.indexOf(header.kind) | large | (proof === undefined ? 0 : flagDelegationToken));
   writer.u8(consistencies.indexOf(header.consistency));

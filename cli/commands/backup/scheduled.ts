@@ -18,7 +18,8 @@ import { sizeText } from "../../../src/lib/size.ts";
 export async function showStatus(_request: unknown, context: Context): Promise<void> {
   const status = await adminOf(context).backupStatus();
   const { state, to, interval_ms: intervalMs, keep, keep_daily: daily, keep_weekly: weekly, last, error } = status;
-  const { recipients = [], last_run: run = null, warning = null } = status as Partial<typeof status>; // older nodes omit them
+  // Compatibility (0.2.0): these fields are absent.
+  const { recipients = [], last_run: run = null, warning = null } = status as Partial<typeof status>;
   const kept = [String(keep), ...(daily ? [`${daily} daily`] : []), ...(weekly ? [`${weekly} weekly`] : [])];
   const steps = (["written", "verified", "pruned"] as const).flatMap((step) =>
     run?.[step] === true ? [step] : run?.[step] === false ? [`not ${step}`] : [],

@@ -11,7 +11,7 @@ import { HistoryPin } from "../../../src/client/history_pin.ts";
 const saveIntervalMs = 100;
 
 export class Cursor {
-  /** The history to which the revision belongs. A cursor of 0.3.0 or earlier names none. */
+  /** The history to which the revision belongs. Compatibility (0.3.0): a cursor names none. */
   readonly pin: HistoryPin;
   private revision: number | null;
   private isDirty = false;

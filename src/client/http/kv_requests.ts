@@ -85,8 +85,8 @@ export function keyHistory(
 }
 
 /**
- * The revision that the store had at `moment`, and the instant that the node resolved, which 0.3.0 does not report.
- * Throws TIME_UNKNOWN, or UPGRADE_NEEDED if the node is too old.
+ * The revision that the store had at `moment`, and the instant that the node resolved. Compatibility (0.3.0): nodes do
+ * not report the instant. Throws TIME_UNKNOWN, or UPGRADE_NEEDED if the node is too old.
  */
 export async function revisionAt(
   client: HttpClient,

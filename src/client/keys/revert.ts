@@ -129,7 +129,7 @@ async function tryLarge(store: KeyStore, before: KeyValue, after: KeyValue | nul
     const options = { ...condition, lease: before.lease || undefined, large: true };
     return (await store.put(before.key, before.value, options)).ok ? null : "conflict";
   } catch (error) {
-    // An older node finds the request invalid, and a snapshot of etcd can hold a value above every limit.
+    // A snapshot of etcd can hold a value above every limit. Compatibility (0.3.0): a node finds the request invalid.
     if (error instanceof NotAppliedError && ["TOO_LARGE", "INVALID_REQUEST"].includes(error.code)) return "too_large";
     throw error;
   }

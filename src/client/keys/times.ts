@@ -1,4 +1,7 @@
-/** The calls of the library that involve times. They use HTTP, where an older node rejects only the one request. */
+/**
+ * The calls of the library that involve times. Compatibility (0.2.0): they use HTTP, where a node rejects only the one
+ * request.
+ */
 import { ProaError } from "../../lib/errors.ts";
 import { type Moment, momentForms, parseMoment } from "../../lib/moment.ts";
 import { typeName, wrongType } from "../arguments.ts";

@@ -37,7 +37,7 @@ export interface LockEntry extends LockOwner {
 /** A lock, semaphore or election that has at least one holder. */
 export interface LockState {
   readonly name: string;
-  /** The maximum number of holders. 1 if no client has recorded it: clients up to 0.2.0 do not. */
+  /** The maximum number of holders. 1 if no client has recorded it. Compatibility (0.2.0): clients do not. */
   readonly holdersMax: number;
   /** In arrival order. */
   readonly holders: readonly LockEntry[];
@@ -81,7 +81,9 @@ export function lockNameOf(key: string): string | null {
   }
 }
 
-/** The value that describes a client in a queue. Clients up to 0.2.0 wrote only `host` and `pid`, or nothing. */
+/**
+ * The value that describes a client in a queue. Compatibility (0.2.0): clients write only `host` and `pid`, or nothing.
+ */
 export function ownerValue({ host, pid, user, command, since }: LockOwner, holders: number): string {
   return JSON.stringify({ host, pid, user, command, since, holders });
 }

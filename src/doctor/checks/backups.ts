@@ -7,7 +7,8 @@ import { durationText } from "../../lib/duration.ts";
 export function backupFindings({ backup, isManaged }: Examination): readonly Finding[] {
   if (!backup) return [];
   const { state, last, error, to } = backup;
-  const { recipients = [], warning = null } = backup as Partial<typeof backup>; // older nodes omit them
+  // Compatibility (0.2.0): these fields are absent.
+  const { recipients = [], warning = null } = backup as Partial<typeof backup>;
   const span = durationText(backup.age_ms ?? 0, "words");
   const age = last === null ? "no verified backup is recorded" : `the last verified backup is ${span} old`;
   const setAgain = `proa cluster set ${quoteWord(`backup_to=${to ?? ""}`)}`;

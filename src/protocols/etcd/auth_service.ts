@@ -245,7 +245,7 @@ async function digestOf(
   return new Uint8Array(Buffer.from(hashedPassword, "base64"));
 }
 
-/** Returns false if that changes nothing. Below feature level 4 the role is always listed. */
+/** Returns false if that changes nothing. Compatibility (0.1.0): below feature level 4 the role is always listed. */
 async function setRootListed(context: EtcdContext, isListed: boolean): Promise<boolean> {
   if (!context.level.isAgreed) return true;
   const change = isListed ? { value: "true", ifRevision: 0 } : { value: null };

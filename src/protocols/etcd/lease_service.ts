@@ -107,7 +107,8 @@ export async function grant(
   for (;;) {
     const etcdId = ID === 0 ? randomId(context.service.platform) : ID;
     const { id, alias } = storedLeaseId(etcdId);
-    // Below level 4, the lease is an ordinary one. Only an ID that needs an alias raises the level.
+    // Compatibility (0.1.0): below level 4, the lease is an ordinary one. Only an ID that needs an alias raises the
+    // level.
     const command = { kind: "grant", id, ttlMs, ...((level.isAgreed || alias !== 0n) && { etcd: { alias } }) } as const;
     const result = await store.run((writer) => writeLease(writer, command));
     if (result.status !== "leaseExists" || ID !== 0)

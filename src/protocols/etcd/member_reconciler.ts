@@ -98,8 +98,8 @@ export class MemberReconciler {
   }
 
   /**
-   * Follows a member to its updated URL. Members of 0.2.0 do not announce their moves. Returns whether the address in use
-   * is current.
+   * Follows a member to its updated URL. Compatibility (0.2.0): members do not announce their moves. Returns whether
+   * the address in use is current.
    */
   private async follow({ id, replicate: old, service: oldService }: Server): Promise<boolean> {
     const { node, followMember } = this.service;

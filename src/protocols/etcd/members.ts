@@ -26,7 +26,10 @@ const statusTimeoutMs = 1000;
 const publishingMs = { max: 1000, step: 10 };
 
 export class EtcdMembers {
-  /** The etcd addresses of members without a record. They run an older build or have no etcd port. */
+  /**
+   * The etcd addresses of members without a record. A member without an etcd port has none. Compatibility (0.1.0): nor
+   * has any member.
+   */
   private readonly addressCache = new Map<number, { readonly address: string | null; readonly at: number }>();
   private role: (Pick<NodeService, "records" | "servers"> & { readonly isLearner: boolean }) | null = null;
 

@@ -37,7 +37,10 @@ const reportIntervalMs = 1000;
 const changeDelayMs = 50;
 /** A report expires after this much running time: a node that is down must not block writes. */
 const reportTtlMs = 5000;
-/** Older builds log each report as an unknown message, so a peer that has never reported gets few of them. */
+/**
+ * Compatibility (0.1.0): nodes log each report as an unknown message, so a peer that has never reported gets few of
+ * them.
+ */
 const probeIntervalMs = 300_000;
 /** Busy replicas are rarely at the same index, so all of them also sample the hash at multiples of this index. */
 const sampleEveryEntries = 128;

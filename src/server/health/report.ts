@@ -26,10 +26,10 @@ export interface Report extends Incarnation {
   readonly leads: readonly GroupId[];
   /**
    * The revision of the access policy that the sender has applied, or 0 while authentication is disabled. Omitted by a
-   * sender that serves no requests, and by older builds.
+   * sender that serves no requests. Compatibility (0.2.0): nodes never send it.
    */
   readonly policy?: number;
-  /** The most history of one group that fits into the sender's memory. Bytes. Omitted by older builds. */
+  /** The most history of one group that fits into the sender's memory. Bytes. Compatibility (0.2.0): nodes omit it. */
   readonly historyBytesMax?: number;
   /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
   readonly rolledBack: readonly (readonly [process: number, boot: number])[];

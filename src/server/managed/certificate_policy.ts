@@ -68,7 +68,7 @@ export class CertificatePolicy {
   private checkMember(member: MemberName): string | null {
     const { id, clusterId } = member;
     if (clusterId !== this.clusterId) return `the certificate of node ${id} belongs to another cluster`;
-    // Nodes up to 0.2.0 recognize their removal by this text.
+    // Compatibility (0.2.0): nodes recognize their removal by this text.
     return this.isRevoked(member) ? `node ${id} was removed from the cluster, so its certificate is revoked` : null;
   }
 

@@ -93,8 +93,8 @@ export class PkiMaintenance {
   }
 
   /**
-   * Version 0.2.0 dated a CA by the clock of its host. Each node signs such a CA again with the same key, which needs no
-   * other node and keeps all certificates valid.
+   * Compatibility (0.2.0): a CA was dated by the clock of its host. Each node signs such a CA again with the same key,
+   * which needs no other node and keeps all certificates valid.
    */
   private async repairAuthority(): Promise<void> {
     const { pki, logger } = this;

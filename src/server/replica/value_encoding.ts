@@ -1,7 +1,8 @@
 /**
- * Decides whether a replica encodes `Buffer` and `undefined` exactly. Version 0.2.0 decodes those bytes as other values,
- * so its clusters keep the plain encoding. They keep it after the upgrade too: their programs may rely on it, a request id
- * identifies its command by the bytes, and a replica that is rolled back replays the log. Decoding never depends on this.
+ * Decides whether a replica encodes `Buffer` and `undefined` exactly. Compatibility (0.2.0): replicas decode those
+ * bytes as other values, so its clusters keep the plain encoding. They keep it after the upgrade too: their programs
+ * may rely on it, a request id identifies its command by the bytes, and a replica that is rolled back replays the log.
+ * Decoding never depends on this.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -60,8 +61,8 @@ export class ValueEncoding {
   private recorded(): boolean | null {
     const stored = readCodecRecord(this.data);
     if (stored !== null) return stored.exact_values;
-    // Since 0.3.0, every start of a replica writes the security file. A new or restored directory lacks it too, but no
-    // leader has recorded the directories of its members.
+    // Compatibility (0.2.0): only later releases write the security file at every start. A new or restored directory
+    // lacks it too, but no leader has recorded the directories of its members.
     const { membership } = this.node.group.raft.view;
     return membership.directories.length > 0 && !existsSync(join(this.data, securityFile)) ? false : null;
   }

@@ -106,7 +106,9 @@ export class TokenSharing implements TokenPeers {
     lifetime.isUnconfirmed = !hasMajority && lifetime.expiresAt <= platform.wallTime();
   }
 
-  /** Returns whether the peer said what it knows. Up to 0.3.0, a node lacks the route and has nothing to say. */
+  /**
+   * Returns whether the peer said what it knows. Compatibility (0.3.0): a node lacks the route and has nothing to say.
+   */
   private async exchange(peer: Server, tokens: TokenExpiry[]): Promise<boolean> {
     const { router, access } = this.context;
     const options = { timeoutMs: peerTimeoutMs };

@@ -84,7 +84,8 @@ async function openSpace(call: Call, consistency: Consistency): Promise<Readable
   const { node, router, group } = context;
   if (node.hosts(group)) return (await openSnapshot(call, consistency)).stream();
   mark("backup: space fetched from its host");
-  const mayEncrypt = node.view(groupZero).level >= featureLevels.encryption; // older nodes reject the parameter
+  // Compatibility (0.2.0): nodes reject the parameter.
+  const mayEncrypt = node.view(groupZero).level >= featureLevels.encryption;
   const request = requestOf("GET /v1/snapshot", { query: { consistency, encryption: mayEncrypt ? "none" : null } });
   const { body, error } = await router.forward({
     ...request,

@@ -25,14 +25,14 @@ export const scheduleShape = z.object({
   keepsUpTo: z.object({ index: z.number(), at: z.number() }).nullable().default(null),
 });
 
-/** The record while backups are off. Older builds find no schedule in it. */
+/** The record while backups are off. Compatibility (0.3.0): nodes find no schedule in it. */
 const stoppedShape = z.object({ stopped: scheduleShape });
 
 const resultShape = z.object({
   /** The `since` of the schedule that this run belongs to. */
   since: z.number(),
   startedAt: z.number(),
-  /** The revision of the cluster records at the start. Version 0.3.0 did not store it. */
+  /** The revision of the cluster records at the start. Compatibility (0.3.0): it was not stored. */
   recordsRevision: z.number().optional(),
   /** Whether the run has left a file, complete or not. The next file is then due only after the interval. */
   wrote: z.boolean(),

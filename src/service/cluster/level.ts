@@ -33,7 +33,7 @@ export async function agreeOnLevel(call: Call, level: number): Promise<void> {
   try {
     await raiseLevel(raiseCall, level);
   } catch (error) {
-    // An older leader rejects the route or the level. Name the members that need the upgrade instead.
+    // Compatibility (0.2.0): a leader rejects the route or the level. Name the members that need the upgrade instead.
     if (error instanceof ProaError && error.code === "INVALID_REQUEST") await rejectOldMembers(raiseCall, level);
     throw error;
   }

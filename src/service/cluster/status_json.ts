@@ -6,7 +6,10 @@ import type { Router } from "../routing/router.ts";
 import type { Json } from "../../api/types.ts";
 import { snakeCase } from "../../events/mod.ts";
 
-/** Transport counters appear under two names: `messages_sent`, and `messagesSent` for backward compatibility. */
+/**
+ * Transport counters appear under two names, such as `messages_sent`. Compatibility (0.3.0): programs also read
+ * `messagesSent`.
+ */
 export function statusJson<S extends ReplicaStatus>(status: S): S & Pick<Json<"status">, "transport"> {
   const snakeCaseEntries = Object.entries(status.transport).map(([name, value]) => [snakeCase(name), value] as const);
   return { ...status, transport: { ...status.transport, ...Object.fromEntries(snakeCaseEntries) } };

@@ -36,7 +36,7 @@ interface Link {
   readonly sinceMs: number;
   /** Whether a message was sent on it. */
   isUsed: boolean;
-  /** Whether the peer has sent an acknowledgement. Older versions send none. */
+  /** Whether the peer has sent an acknowledgement. Compatibility (0.2.0): peers send none. */
   sendsAcks: boolean;
   /** When the oldest unacknowledged message was sent; null if there is none. */
   unackedSinceMs: number | null;
@@ -224,7 +224,7 @@ export class Dialer {
     const uptimeMs = this.link === null ? 0 : performance.now() - this.link.sinceMs;
     if (this.link === null) this.log("debug", "peer not reached", { reason });
     if (this.link === null && this.isSecure && !isConnectFailure(reason)) this.onTlsFailure(reason);
-    // Released versions close idle connections. The reconnect is immediate, so this is not logged.
+    // Compatibility (0.1.0): peers close idle connections. The reconnect is immediate, so this is not logged.
     const isIdleClose = this.link !== null && !this.link.isUsed && isOrderly;
     if (!isIdleClose) this.logConnectionState(false, { reason });
     if (this.link?.isUsed === true && !this.link.sendsAcks) this.isSuspect = true;
