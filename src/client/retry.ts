@@ -91,5 +91,3 @@ export function conflictPauseMs(conflicts: number, platform: Platform): number {
   const [byte = 0] = platform.randomBytes(1);
   return (byte / 256) * Math.min(2 ** conflicts, 64);
 }
-
-export { abortReason, pause } from "../lib/sleep.ts";

@@ -5,14 +5,13 @@ import type { NodeSettings } from "./settings.ts";
 import { readIdentity, readStateJson } from "../storage/mod.ts";
 import { joiningPath, serversOf, peerHeadersOf } from "./addresses.ts";
 import { ProaError } from "../lib/errors.ts";
-import { sleep } from "../lib/sleep.ts";
+import { sleep, pause } from "../lib/sleep.ts";
 import { requestOf } from "../api/build_request.ts";
 import { parseJson } from "../lib/json.ts";
 import { HttpClient, type HttpClientOptions } from "../client/http/client.ts";
 import { plainHttp } from "../client/security.ts";
 import { silentLogger } from "../lib/logger.ts";
 import { systemPlatform } from "../runtime/platform.ts";
-import { pause } from "../client/retry.ts";
 import { storedAddresses } from "../lib/member_url.ts";
 
 type Status = Json<"joinMembers">;

@@ -4,9 +4,9 @@ import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
 import { lockPrefix, type LockState, ownerValue } from "./lock_entries.ts";
 import { LockWaiter, type LockDependencies, isTransient } from "./lock_queue.ts";
-import { pause } from "../retry.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { WaitLimit } from "./wait_limit.ts";
+import { pause } from "../../lib/sleep.ts";
 
 export interface LockOptions {
   /** How long the lock outlives a holder that vanishes, in milliseconds: at least 1000. Default: 15,000. */

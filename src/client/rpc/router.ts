@@ -6,7 +6,7 @@ import type { Timers } from "../../lib/deadlines.ts";
 import { ProaError, asProaError } from "../../lib/errors.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
 import { Discovery } from "../discovery.ts";
-import { nodeTimeoutMsMax, pause } from "../retry.ts";
+import { nodeTimeoutMsMax } from "../retry.ts";
 import { diagnose } from "../http/diagnose.ts";
 import { parseNodeReport, type NodeReport } from "../../api/node_status.ts";
 import type { Security } from "../security.ts";
@@ -16,6 +16,7 @@ import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { historyOf } from "../history_pin.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
+import { pause } from "../../lib/sleep.ts";
 
 /** The timers that a client needs. */
 export interface ClientClock extends Timers {

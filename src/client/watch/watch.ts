@@ -12,12 +12,13 @@ import {
 import { futureRevisionError, transientCodes } from "../call_errors.ts";
 import { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
-import { Attempts, backoffMs, nodeTimeoutMsMax, pause, abortReason } from "../retry.ts";
+import { Attempts, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
 import { endpointFailureIn, failureOf, type RpcOutcome } from "../rpc/connection.ts";
 import type { ClientClock, Route, EndpointRouter } from "../rpc/router.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 import { TimeBudget } from "../../lib/time_budget.ts";
+import { pause, abortReason } from "../../lib/sleep.ts";
 
 /** One key that was changed. */
 export type WatchEvent =
