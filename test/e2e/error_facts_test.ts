@@ -45,6 +45,7 @@ test(
       `proa lock --json l --ttl 2s -- sh -c 'HOME=${a.home} proa cert rotate; exec sleep 60' #`,
     );
     expect(await holder).toMatchObject({ code: "LOCK_LOST", reason: "certificate_refused" });
+    expect((await laptop.run("proa cluster status --watch --timeout 3s")).stdout).toContain("! Cannot trust");
     for (const line of ["wait leader", "wait ready", "leader show --check", "cluster status", "get k"]) {
       expect([line, await errorOf(laptop, `proa ${line} --timeout 2s`)]).toMatchObject([
         line,

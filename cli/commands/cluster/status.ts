@@ -64,7 +64,11 @@ async function watch(intervalMs: number, context: Context): Promise<never> {
   const redraws = context.output.mode === "table" && stdoutIsTerminal();
   for (;;) {
     const startedAt = performance.now();
-    const view = clusterView(await surveyCluster(context), context.globals.space ?? undefined);
+    const surveyResult = await surveyCluster(context);
+    const seen = clusterView(surveyResult, context.globals.space ?? undefined);
+    // Without a response there is no node to which a refused certificate could be attributed.
+    const refusals = surveyResult.silent.flatMap(({ rejection }) => rejection?.message ?? []);
+    const view = seen.health === "unreachable" ? { ...seen, problems: [...seen.problems, ...refusals] } : seen;
     if (context.output.mode !== "table") out(jsonLine(view));
     else out(`${redraws ? clearScreen : ""}${statusText(view, context.output)}${redraws ? "" : "\n"}`);
     await sleep(Math.max(0, intervalMs - (performance.now() - startedAt)));
