@@ -154,7 +154,7 @@ export async function queryCluster(
   const deadline = clock.now() + timeoutMs;
   const client = await clientFor(settings, { endpoints, deadline, platform });
   const operationName = "join the cluster";
-  // Older builds have only the status route, which requires a user once users are enabled.
+  // Compatibility (0.1.0): nodes have only the status route, which requires a user once users are enabled.
   const { body, endpoint } = await client
     .read({ ...requestOf("GET /api/status", {}), operationName })
     .catch(async (error: unknown) => {

@@ -100,7 +100,7 @@ function isEntryKind(value: SqliteValue | undefined): value is EntryKind {
   return value === "commands" || value === "noop" || value === "membership";
 }
 
-/** Defaults for configurations that were written before directories had numbers. */
+/** Compatibility (0.1.0): defaults for configurations that were written before directories had numbers. */
 export const legacyMembershipDefaults: Pick<Membership, "directories"> = { directories: [] };
 
 const utf8 = new TextEncoder();

@@ -163,7 +163,10 @@ function migrateToRowKeys(database: SqliteDatabase): void {
     COMMIT;`);
 }
 
-/** Adds the column for commit notes. Older builds leave it empty, so the format number does not change. */
+/**
+ * Adds the column for commit notes. Compatibility (0.1.0): nodes may leave it empty, so the format number does not
+ * change.
+ */
 function addCommitNoteColumn(database: SqliteDatabase): void {
   const table = database.prepare("SELECT sql FROM sqlite_schema WHERE name = 'entries'").get()?.["sql"];
   if (!String(table).includes("committed TEXT")) database.exec("ALTER TABLE entries ADD COLUMN committed TEXT");

@@ -219,6 +219,7 @@ const forbiddenLines: readonly (readonly [name: string, path: string, line: stri
   ["reports an export renamed to default", "cli/main.ts", "export { run as default };", "default export"],
   ["reports a ts-ignore comment", "cli/main.ts", "// @ts-ignore", "@ts-ignore"],
   ["reports a comment that disables ESLint", "cli/main.ts", "/* eslint-disable */", "eslint-disable"],
+  ["reports a compatibility note without a release", "cli/main.ts", "// Older nodes omit it.", "name the release"],
   ["reports a to-do comment", "cli/main.ts", "// TO" + "DO later", "not for product code"],
   ["reports a machine-specific path", "cli/main.ts", 'const x = "/' + 'home/me/proa";', "names a machine"],
 ];

@@ -48,7 +48,22 @@ export function checkCode(source: Source): readonly Violation[] {
       /@ts-(ignore|nocheck|expect-error)|(es|ox)lint-disable|(prettier|oxfmt)-ignore|\b(TODO|FIXME|XXX)\b/.exec(line);
     if (escape !== null) found.push(`${source.path}:${index + 1}: ${escape[0]} is not for product code`);
   });
-  return found;
+  return [...found, ...untaggedNotes(source)];
+}
+
+/** These files describe feature levels and runtimes in general. */
+const describesVersions =
+  /^src\/(sim\/|runtime\/|lib\/released_texts|.*\/level\.ts|store\/(state_machine|groups\/config)\.ts)/;
+
+/** A comment about earlier releases must name the newest release that it applies to. */
+function untaggedNotes({ path, text }: Source): readonly Violation[] {
+  if (describesVersions.test(path)) return [];
+  return [...text.matchAll(/\/\*\*[^]*?\*\/|(?:(?<=^|\s)\/\/ .*\n *)+/g)]
+    .filter(([comment]) => /\b(older|released) (build|node|leader|client|release)s?\b/i.test(comment))
+    .filter(([comment]) => !/Compatibility \(\d+\.\d+\.\d+\)/.test(comment))
+    .map(
+      ({ index }) => `${path}:${text.slice(0, index).split("\n").length}: name the release: "Compatibility (0.2.0):"`,
+    );
 }
 
 /** Tests start children through one helper, and do not copy their own environment. */

@@ -34,7 +34,7 @@ export interface Authority extends KeyPair {
   readonly unknownTo?: readonly number[];
   /** The members that a forced rotation has left out. */
   readonly missedBy?: readonly number[];
-  /** The key ids of the CAs that have ended, newest first. Version 0.3.0 did not record them. */
+  /** The key ids of the CAs that have ended, newest first. Compatibility (0.3.0): they were not recorded. */
   readonly ended?: readonly string[];
   /** The CA that is being replaced, and the new CA as signed by it, for clients and nodes that know only the old one. */
   readonly previous?: { readonly cert: string; readonly crossCert: string };
