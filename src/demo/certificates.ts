@@ -6,6 +6,7 @@ import { certificateDetails, parseCertificate } from "../net/tls/inspect.ts";
 import { readPemFile } from "../net/tls/pem.ts";
 import type { Layout } from "./layout.ts";
 import type { ServerAddress } from "../api/server_list.ts";
+import { withLoopback } from "../net/tls/member_certificate.ts";
 
 const caDays = 3650;
 const certificateDays = 365;
@@ -23,7 +24,7 @@ export async function makeCertificates(
   const nodes = servers.map(({ id, replicate, service }) => ({
     kind: "node" as const,
     file: `node-${id}`,
-    hosts: [...new Set([replicate.host, service.host, "localhost", "127.0.0.1", "::1"])],
+    hosts: withLoopback([replicate.host, service.host]),
   }));
   const requests = [...nodes, { kind: "client" as const, file: "admin", hosts: [] }]
     .filter(({ file }) => !isStillValid(join(directory, `${file}.crt`)))

@@ -12,6 +12,7 @@ import {
   readQuarantine,
   SavedSnapshot,
   createUnnamedFile,
+  whileHolding,
 } from "../storage/mod.ts";
 import { type ClusterAccess, clusterSource } from "./cluster_source.ts";
 import type { NodeReport } from "../api/node_status.ts";
@@ -60,17 +61,14 @@ export async function repairDirectory(request: RepairRequest): Promise<Repaired>
   checkStartupFiles(directory, "repair");
   const { servers } = await checkCluster(job);
   await request.stopNode();
-  const lock = lockDirectory(request);
-  try {
+  return whileHolding(lockDirectory(request), async () => {
     const repaired = await replaceData(job);
     resetStartupFiles(
       directory,
       servers.find(({ id }) => id === identity.nodeId),
     );
     return repaired;
-  } finally {
-    lock.release();
-  }
+  });
 }
 
 /** Runs before the node is stopped. Returns the status of the best informed node. */

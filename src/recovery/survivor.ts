@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Store } from "../store/mod.ts";
 import type { Alarm } from "../lib/alarms.ts";
-import { CorruptError, ProaError } from "../lib/errors.ts";
+import { CorruptError, ProaError, unlessFailed } from "../lib/errors.ts";
 import type { Entry, EntryId, GroupId, Index, Membership } from "../raft/mod.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import {
@@ -122,12 +122,7 @@ function readGroup(log: StoredLog, directory: string, group: GroupId): Survivor 
 /** Works even if one of the two copies, in `identity.json` and `raft.db`, is corrupt or missing. */
 function identityOf(directory: string, log: StoredLog): Identity {
   const { owner } = log;
-  let identity: Identity | null = null;
-  try {
-    identity = readIdentity(directory);
-  } catch (error) {
-    if (!(error instanceof ProaError) || owner === null) throw error;
-  }
+  const identity = owner === null ? readIdentity(directory) : unlessFailed(() => readIdentity(directory));
   if (owner !== null && (identity === null || (encodeIdentity(identity) !== owner && log.wasWrittenBy(owner, 0))))
     return decodeIdentity(directory, owner);
   if (identity !== null) return identity;

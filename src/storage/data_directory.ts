@@ -8,7 +8,7 @@
  */
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { ProaError } from "../lib/errors.ts";
+import { ProaError, unlessFailed } from "../lib/errors.ts";
 import { lockFile, type DirectoryLocation } from "./directory_lock.ts";
 import { rejectEtcdDirectory } from "./etcd_directory.ts";
 import { createDirectory, wrapFileErrors, namesIn, closingOnError, closingAfter } from "./files.ts";
@@ -80,12 +80,8 @@ export function readIdentityOrExplain(location: DirectoryLocation, nextStep = "s
 /** The copy of the identity in `raft.db`; null if it is missing or unreadable. */
 function identityCopyIn(location: DirectoryLocation): string | null {
   if (!existsSync(join(location.directory, databaseFile))) return null;
-  try {
-    return closingAfter(openSqliteStorage(location), ({ owner }) => owner);
-  } catch (error) {
-    if (error instanceof ProaError) return null; // report the first of the two errors
-    throw error;
-  }
+  // The caller reports the first of the two errors.
+  return unlessFailed(() => closingAfter(openSqliteStorage(location), ({ owner }) => owner));
 }
 
 /** The identity of a directory that may be opened; null if it is to be created. Changes nothing. */

@@ -41,6 +41,15 @@ export function lockDirectory(location: DirectoryLocation): DirectoryLock {
   });
 }
 
+/** Runs `work`, and then releases `lock`. */
+export async function whileHolding<T>(lock: DirectoryLock, work: () => T | Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } finally {
+    lock.release();
+  }
+}
+
 /** Like {@link lockDirectory}, but returns null if the lock is held. */
 export function tryLockDirectory(location: DirectoryLocation): DirectoryLock | null {
   const lock = tryLock(location);

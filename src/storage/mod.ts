@@ -16,6 +16,7 @@ export {
   type DirectoryLocation,
   type DirectoryLock,
   reservedNameError,
+  whileHolding,
 } from "./directory_lock.ts";
 export { decodeIdentity, encodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";

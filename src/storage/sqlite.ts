@@ -12,7 +12,7 @@ import { lockDirectory, type DirectoryLocation, type DirectoryLock } from "./dir
 import { DroppedLogCleaner } from "./dropped_log_cleaner.ts";
 import { checkLog, releasePayloads, loadedState, newGroupState } from "./log_reading.ts";
 import { decodeGroup, encodeEntry, encodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
-import { databaseFile, diskError, openDatabase, walFrameBytes } from "./sqlite_database.ts";
+import { databaseFile, diskError, openDatabase } from "./sqlite_database.ts";
 import { SqliteEntries } from "./sqlite_entries.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalGauge } from "./wal_gauge.ts";
@@ -21,12 +21,6 @@ import { closeDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
 import { prepareAll, type Statements } from "./sqlite_statements.ts";
 import { ProaError } from "../lib/errors.ts";
 import { closingOnError } from "./files.ts";
-
-/**
- * The size of the write-ahead log that triggers a checkpoint, in pages of 16 KiB. A checkpoint blocks the event loop:
- * about 7 ms for 4 MiB, 25 ms for 16 MiB. The throughput is the same.
- */
-const walPagesMax = 256;
 
 /**
  * How many compacted entries a write deletes: a number per appended entry, plus a constant. The ratio is above 1, so
@@ -95,7 +89,7 @@ export class SqliteStorage implements Storage {
     private readonly directory: string,
   ) {
     this.path = join(directory, databaseFile);
-    this.walGauge = new WalGauge(`${this.path}-wal`, { frames: walPagesMax, frameBytes: walFrameBytes });
+    this.walGauge = new WalGauge(`${this.path}-wal`);
     this.statements = prepareAll(database);
     this.entries = new SqliteEntries(this.statements);
     this.cleaner = new DroppedLogCleaner(this.statements);

@@ -14,7 +14,8 @@ import {
   type Signer,
   type CertificateFiles,
 } from "../../../src/net/tls/ca_files.ts";
-import { type DirectoryLocation, lockFilesIn } from "../../../src/storage/mod.ts";
+import { type DirectoryLocation, lockFilesIn, whileHolding } from "../../../src/storage/mod.ts";
+import { withLoopback } from "../../../src/net/tls/member_certificate.ts";
 
 export async function makeCaFiles(
   { dir, name, days, renew }: RequestOf<"cert ca">,
@@ -60,9 +61,6 @@ export function makeClientFiles({ name, ...options }: RequestOf<"cert client">, 
   return issue([{ name, hosts: [] }], "client", options, context);
 }
 
-/** The loopback names and addresses. */
-const loopbackHosts = ["localhost", "127.0.0.1", "::1"];
-
 async function issue(
   subjects: readonly { readonly name: string; readonly hosts: readonly string[] }[],
   kind: IssueOptions["kind"],
@@ -73,7 +71,7 @@ async function issue(
   if (!existsSync(directory)) signer(); // without a CA, no directory is created
   const requests = subjects.map(({ name, hosts: given }) => {
     validateName(name);
-    const hosts = kind === "node" ? [...new Set([...given, ...loopbackHosts])] : [];
+    const hosts = kind === "node" ? withLoopback(given) : [];
     return { name, hosts, kind, file: name, subject: { commonName: name, hosts }, days };
   });
   const issued = await whileLocked({ runtime, directory }, () => writeCertificates(signer(), directory, requests));
@@ -90,12 +88,7 @@ async function issue(
 /** Concurrent commands could otherwise leave the key of one with the certificate of the other. */
 async function whileLocked<T>(location: DirectoryLocation, work: () => Promise<T>): Promise<T> {
   createCertificateDirectory(location.directory);
-  const lock = lockFilesIn(location);
-  try {
-    return await work();
-  } finally {
-    lock.release();
-  }
+  return whileHolding(lockFilesIn(location), work);
 }
 
 function jsonOf({ cert, key, until }: CertificateFiles): Readonly<Record<string, string>> {

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts";
 import { type Contexts, type SavedContext, withContext } from "../../../src/client/contexts.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { changeContexts, type ContextStore, withSavedContext } from "../../client/context_store.ts";
@@ -57,14 +57,11 @@ export function managedOptions(
 
 /** Warns if commands without flags would not reach the node at `endpoint`, such as after a trial of `--init`. */
 export function warnIfOtherContext(endpoint: string, env: Environment, logger: Logger): void {
-  try {
-    const { context, endpoints = [] } = withContext({}, { env, name: undefined });
-    if (context === undefined || endpoints.includes(endpoint)) return;
-    const hint = "to reach this node, run proa context use --none";
-    logger.log("warn", "commands use the current context", { context, hint });
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error; // the commands themselves report a malformed contexts file
-  }
+  // The commands themselves report a malformed contexts file.
+  const { context, endpoints = [] } = unlessFailed(() => withContext({}, { env, name: undefined })) ?? {};
+  if (context === undefined || endpoints.includes(endpoint)) return;
+  const hint = "to reach this node, run proa context use --none";
+  logger.log("warn", "commands use the current context", { context, hint });
 }
 
 function tokenSource({ tokenFile }: NodeValues, flags: ManagedFlags, env: Environment): ManagedOptions["token"] {

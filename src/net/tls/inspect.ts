@@ -6,7 +6,7 @@ import { readJsonText } from "../../lib/json.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { tlsError, splitPem } from "./pem.ts";
 import { childrenOf } from "./der.ts";
-import { namesIn } from "./names.ts";
+import { namesIn, certificateHost } from "./names.ts";
 
 export interface CertificateDetails {
   /** The common name, else the first alternative name, else the whole subject. */
@@ -84,13 +84,8 @@ export function alternativeNamesOf(text: string): readonly string[] {
   return [...text.matchAll(/([A-Za-z ]{1,32}):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/g)].map(([, kind = "", value = ""]) => {
     const quoted = value.startsWith('"') ? readJsonText(value) : null;
     const name = quoted?.ok === true ? String(quoted.value) : value;
-    return kind === "IP Address" ? `IP:${shortAddress(name)}` : `${kind}:${name}`;
+    return kind === "IP Address" ? `IP:${certificateHost(name)}` : `${kind}:${name}`;
   });
-}
-
-/** `::1` for `0:0:0:0:0:0:0:1`. */
-function shortAddress(address: string): string {
-  return URL.canParse(`http://[${address}]`) ? new URL(`http://[${address}]`).hostname.slice(1, -1) : address;
 }
 
 /** The DER content of object identifiers, in hexadecimal. */

@@ -15,11 +15,12 @@ export interface MemberName {
 
 /** The cluster id is included because a restored cluster keeps the CA and reuses node ids. */
 export function memberSubject({ id, clusterId }: MemberName, hosts: readonly string[]): Subject {
-  return {
-    commonName: `${namePrefix}${id}`,
-    organizations: [clusterId],
-    hosts: [...new Set([...hosts, "localhost", "127.0.0.1", "::1"])],
-  };
+  return { commonName: `${namePrefix}${id}`, organizations: [clusterId], hosts: withLoopback(hosts) };
+}
+
+/** The certificate of a node also has the loopback names and addresses. */
+export function withLoopback(hosts: readonly string[]): readonly string[] {
+  return [...new Set([...hosts, "localhost", "127.0.0.1", "::1"])];
 }
 
 export function isMemberName(commonName: string): boolean {

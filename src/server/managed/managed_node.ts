@@ -6,7 +6,14 @@ import { PkiMaintenance } from "./pki_maintenance.ts";
 import type { Node } from "../../store/groups/mod.ts";
 import { fingerprintOf, type JoinToken } from "../../auth/join_token.ts";
 import type { NodeEnvironment, NodeSettings, ManagedOptions } from "../settings.ts";
-import { hasIdentity, checkNewDirectory, wrapFileErrors, createDirectory, lockDirectory } from "../../storage/mod.ts";
+import {
+  hasIdentity,
+  checkNewDirectory,
+  wrapFileErrors,
+  createDirectory,
+  lockDirectory,
+  whileHolding,
+} from "../../storage/mod.ts";
 import { selfOf, parseAddress, listenAddresses, isSameAddress } from "../addresses.ts";
 import { ProaError, unlessFailed } from "../../lib/errors.ts";
 import { assert } from "../../lib/assert.ts";
@@ -216,12 +223,7 @@ async function whileLocked(
   work: () => void | Promise<void>,
 ): Promise<void> {
   wrapFileErrors(`create ${directory}`, () => createDirectory(directory));
-  const lock = lockDirectory({ runtime, directory });
-  try {
-    await work();
-  } finally {
-    lock.release();
-  }
+  await whileHolding(lockDirectory({ runtime, directory }), work);
 }
 
 function isSoleMember(node: Node): boolean {
