@@ -36,37 +36,38 @@ export type ConfigResult =
 /** Reads and checks `path`. Throws USAGE when it cannot be read at all. */
 export function readConfig(path: string): ConfigResult {
   const text = contentOf(path);
-  const document = parseToml(text);
-  if (!document.ok) return { ok: false, mistakes: [document.mistake] };
+  let document: unknown;
+  try {
+    document = parse(text, { unsafeKeyBehaviour: "throw", maxDepth: 16 });
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error;
+    return { ok: false, mistakes: [{ key: "", line: error.line, message: `not TOML: ${tomlProblemOf(error)}` }] };
+  }
   const lines = linesOfKeys(text);
-  const issues = validateConfig(document.value).map((issue) => ({ ...issue, line: lineOf(lines, issue.key) }));
+  const issues = validateConfig(document).map((issue) => ({ ...issue, line: lineOf(lines, issue.key) }));
   if (issues.length > 0) return { ok: false, mistakes: issues.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0)) };
   const base = isPipe(path) ? "." : dirname(path);
   const values = new Map<NodeSettingName, FileValue>();
   for (const name of settingNames) {
     const { shape } = settingOf(name).type;
-    const key = keysOf(name).find((each) => valueAt(document.value, each.split(".")) !== undefined);
+    const key = keysOf(name).find((each) => valueAt(document, each.split(".")) !== undefined);
     if (key === undefined) continue;
-    const valueText = textOf(valueAt(document.value, key.split(".")));
+    const valueText = textOf(valueAt(document, key.split(".")));
     const line = lineOf(lines, key) ?? 0;
     values.set(name, { text: shape === "path" ? resolve(base, homePath(valueText)) : valueText, line });
   }
   return { ok: true, file: { path, values } };
 }
 
-/** Reads `path` for a node start. Throws USAGE with all errors. */
-function loadConfig(path: string): ConfigFile {
+/** The file from `--config`, else from PROA_CONFIG; null if neither is set. Throws USAGE with all errors. */
+export function configFileOf({ config }: { readonly config: string | undefined }, env: Environment): ConfigFile | null {
+  const path = config ?? env["PROA_CONFIG"] ?? "";
+  if (path === "") return null;
   const result = readConfig(path);
   if (result.ok) return result.file;
   throw new ProaError("USAGE", `Cannot use ${path}: ${result.mistakes.map(issueText).join("; ")}`, {
     hint: "proa config example prints a template, and proa config check validates a file",
   });
-}
-
-/** The file from `--config`, else from PROA_CONFIG; null if neither is set. */
-export function configFileOf({ config }: { readonly config: string | undefined }, env: Environment): ConfigFile | null {
-  const path = config ?? env["PROA_CONFIG"] ?? "";
-  return path === "" ? null : loadConfig(path);
 }
 
 /** `line 7: timing.heartbeat: expected …`. */
@@ -86,17 +87,6 @@ function contentOf(path: string): string {
       hint: "specify a file, such as one made with: proa config example > node.toml",
       cause: error,
     });
-  }
-}
-
-function parseToml(
-  text: string,
-): { readonly ok: true; readonly value: unknown } | { readonly ok: false; readonly mistake: LocatedConfigIssue } {
-  try {
-    return { ok: true, value: parse(text, { unsafeKeyBehaviour: "throw", maxDepth: 16 }) };
-  } catch (error) {
-    if (!(error instanceof TomlError)) throw error;
-    return { ok: false, mistake: { key: "", line: error.line, message: `not TOML: ${tomlProblemOf(error)}` } };
   }
 }
 

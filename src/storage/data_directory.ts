@@ -70,18 +70,13 @@ export function readIdentityOrExplain(location: DirectoryLocation, nextStep = "s
     return readIdentity(location.directory);
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "DATA_CORRUPT") throw error;
-    const copy = identityCopyIn(location);
+    if (!existsSync(join(location.directory, databaseFile))) throw error;
+    // If the copy is unreadable too, the first of the two errors is reported.
+    const copy = unlessFailed(() => closingAfter(openSqliteStorage(location), ({ owner }) => owner));
     if (copy === null) throw error;
     const path = join(location.directory, identityFile);
     throw error.with({ hint: `${databaseFile} has a copy: put this line into ${path}, and ${nextStep}: ${copy}` });
   }
-}
-
-/** The copy of the identity in `raft.db`; null if it is missing or unreadable. */
-function identityCopyIn(location: DirectoryLocation): string | null {
-  if (!existsSync(join(location.directory, databaseFile))) return null;
-  // The caller reports the first of the two errors.
-  return unlessFailed(() => closingAfter(openSqliteStorage(location), ({ owner }) => owner));
 }
 
 /** The identity of a directory that may be opened; null if it is to be created. Changes nothing. */

@@ -84,11 +84,6 @@ function endpointsOf({ self, servers }: InitialCluster): EtcdMemberOptions["cont
   return { peers: others.map(({ replicate }) => formatHostPort(replicate)), services };
 }
 
-/** As in etcd, a restart does not depend on a valid `--initial-cluster`. */
-function initialClusterIfValid(flags: EtcdFlags, env: Environment): InitialCluster | null {
-  return unlessFailed(() => initialClusterOf(flags, env));
-}
-
 /** Replaces hints that name `proa node start` or its flags. */
 function withEtcdHint(error: unknown): unknown {
   if (!(error instanceof ProaError)) return error;
@@ -174,7 +169,8 @@ async function processOf(
   const peerSigner = peerTls?.isUnverified === true ? selfSignerOf(flags, "peer") : null;
   if (clientSigner !== null && peerTls === clientTls)
     throw etcdUsageError("--auto-tls with --trusted-ca-file requires https peer URLs with a CA");
-  const initial = initialClusterIfValid(flags, env);
+  // As in etcd, a restart does not depend on a valid `--initial-cluster`.
+  const initial = unlessFailed(() => initialClusterOf(flags, env));
   const forcesNewCluster = flags.isOn("force-new-cluster");
   const peerAddresses = flags.list("initial-advertise-peer-urls", peerUrl);
   return {
