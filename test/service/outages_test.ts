@@ -1,11 +1,5 @@
 /** What clients see when a node freezes, vanishes or is partly unreachable. All times are virtual. */
 import { expect, test } from "bun:test";
-import {
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-} from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { errorOfCall } from "../../src/sim/whole/clients/session.ts";
 import { moveToNewAddress } from "../../src/sim/whole/faults.ts";
 import { transferLeader } from "../../src/sim/faults/leadership_faults.ts";
@@ -25,16 +19,12 @@ function outcomeOf(call: Promise<unknown>): Promise<string> {
 test("requests that were forwarded to a frozen leader end soon after it is replaced", () =>
   inVirtualTime(async ({ world, leader, follower, newSession }) => {
     const session = newSession();
-    const { ID } = await session.etcd(
-      follower,
-      ["/etcdserverpb.Lease/LeaseGrant", LeaseGrantRequest, LeaseGrantResponse],
-      { TTL: 30 },
-    );
+    const { ID } = await session.etcd(follower, "Lease/LeaseGrant", { TTL: 30 });
     leader.sleep();
     const calls = [
       session.http(follower, put),
       session.http(follower, { method: "POST", path: "/v1/compact", body: '{"revision":1}' }),
-      session.etcd(follower, ["/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest, LeaseKeepAliveResponse], {
+      session.etcd(follower, "Lease/LeaseKeepAlive", {
         ID,
       }),
     ].map(outcomeOf);

@@ -169,10 +169,7 @@ test("all pages of the initial state of an HTTP watch have one revision", () =>
 test("etcd reads in several steps survive compactions and the end of a lease", () =>
   inVirtualTime(async ({ world, client, follower, newSession }) => {
     const session = newSession();
-    const call = (name: string, message: object) => {
-      const { path, request, response } = world.etcdMethod(name);
-      return session.etcd(follower, [path, request, response], message);
-    };
+    const call = (name: string, message: object) => session.etcd(follower, name, message);
     const range = { key: Buffer.from("k"), range_end: Buffer.from("l"), limit: 1, sort_order: 2 };
     for (let delayMs = 0; delayMs < 20; delayMs++) {
       await call("Lease/LeaseGrant", { ID: -7, TTL: 60 });

@@ -1,7 +1,5 @@
 /** An etcd token that is in use stays valid on every member. Its idle timeout is an hour. All times are virtual. */
 import { expect, test } from "bun:test";
-import { AuthenticateRequest, AuthenticateResponse } from "../../src/protocols/etcd/proto/auth_messages.ts";
-import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { linksBetween } from "../../src/sim/world/links.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
@@ -16,9 +14,9 @@ function withToken(use) {
     await admin("POST", "/v1/auth", { enabled: true });
     await root.library.lease.grant({ id: 7, ttlMs: 600_000 });
     const session = newSession();
-    const signIn = ["/etcdserverpb.Auth/Authenticate", AuthenticateRequest, AuthenticateResponse];
+    const signIn = "Auth/Authenticate";
     session.token = (await session.etcd(leader, signIn, { name: "alice", password: "alice" })).token;
-    const keepAlive = ["/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest, LeaseKeepAliveResponse];
+    const keepAlive = "Lease/LeaseKeepAlive";
     const renew = (host) =>
       session.etcd(host, keepAlive, { ID: 7 }).then(
         ({ TTL }) => TTL,

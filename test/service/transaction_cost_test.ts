@@ -1,6 +1,5 @@
 /** The leader keeps transactions that would visit too many keys out of the log. All times are virtual. */
 import { expect, test } from "bun:test";
-import { TxnRequest, TxnResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 const times = (count, item) => Array.from({ length: count }, () => item);
@@ -31,7 +30,7 @@ test("every protocol rejects an expensive transaction, and no other call of its 
     expect(await outcomeOf(session.http(follower, { method: "POST", path: "/v1/txn", body }))).toBe(tooLarge);
 
     const all = { key: Buffer.from("k"), range_end: Buffer.from("l") };
-    const etcd = (request) => session.etcd(follower, ["/etcdserverpb.KV/Txn", TxnRequest, TxnResponse], request);
+    const etcd = (request) => session.etcd(follower, "KV/Txn", request);
     const put = (key) => ({ request_put: { key: Buffer.from(key) } });
     const compare = times(2, { ...all, target: 3, result: 3, value: Buffer.alloc(6400) });
     const firstKeys = times(125, { request_range: { ...all, limit: 1 } });

@@ -1,7 +1,5 @@
 /** The etcd API of whole nodes, in virtual time. */
 import { expect, test } from "bun:test";
-import { MemberRemoveRequest, MemberRemoveResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
-import { PutRequest, PutResponse, TxnRequest, TxnResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { healthyConditions } from "../../src/sim/world/network.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
@@ -16,7 +14,7 @@ test("a nested transaction whose key keeps changing fails after the request time
     const compare = [{ target: 2, result: 1, key: Buffer.from("busy"), mod_revision: 0 }];
     const nested = { compare, success: [{ request_put: { key: Buffer.from("result"), value: Buffer.from("v") } }] };
     await library.put("busy", "v");
-    const call = ["/etcdserverpb.KV/Txn", TxnRequest, TxnResponse] as const;
+    const call = "KV/Txn";
     const outcome = await newSession()
       .etcd(follower, call, { success: [{ request_txn: nested }] })
       .catch(String);
@@ -30,7 +28,7 @@ test("a removal that would lose the quorum fails with unhealthy cluster", () =>
   inVirtualTime(async ({ leader, follower, other, newSession }) => {
     other.sleep();
     for (const host of [leader, follower]) {
-      const call = ["/etcdserverpb.Cluster/MemberRemove", MemberRemoveRequest, MemberRemoveResponse] as const;
+      const call = "Cluster/MemberRemove";
       expect(await newSession().etcd(host, call, { ID: follower.id }).catch(String)).toContain("unhealthy cluster");
     }
     expect(leader.node.status(0).members.voters).toEqual([1, 2, 3]);
@@ -38,10 +36,10 @@ test("a removal that would lose the quorum fails with unhealthy cluster", () =>
 
 test("after a crash, the only voter serves no stale read without the writes that it has acknowledged", () =>
   inVirtualTime(async ({ world, leader, follower, other, newSession }) => {
-    const remove = ["/etcdserverpb.Cluster/MemberRemove", MemberRemoveRequest, MemberRemoveResponse] as const;
+    const remove = "Cluster/MemberRemove";
     for (const { id } of [follower, other]) await newSession().etcd(leader, remove, { ID: id });
     const key = Buffer.from("k");
-    await newSession().etcd(leader, ["/etcdserverpb.KV/Put", PutRequest, PutResponse], { key });
+    await newSession().etcd(leader, "KV/Put", { key });
     leader.crash();
     await world.until(() => leader.node?.catchUpOf(0) === "current", 10_000); // it restarts by itself
     expect(leader.node.view(0).revision).toBe(2);

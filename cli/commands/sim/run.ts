@@ -63,7 +63,9 @@ export async function simulate(request: SimRequest, context: Context): Promise<v
   const smaller =
     request.shrink && failingRun !== null ? { smaller: replayCommand(failingRun.seed, failingRun.overrides) } : {};
   const summary: SimSummary = { ...total, ...smaller, unreached, wall_s: (performance.now() - startedAt) / 1000 };
-  if (output.mode === "table" && !end.isSignalled) await maybePrintTrace(failingRun, request, overrides);
+  const traced = failingRun ?? (request.trace && request.seed !== undefined ? { seed: request.seed, overrides } : null);
+  if (output.mode === "table" && !end.isSignalled && traced !== null)
+    await printTrace(traced.seed, traced.overrides, request.trace ? Infinity : traceLinesMax);
   if (output.mode === "table" && unreached !== undefined && first === undefined) output.note(unreachedText(unreached));
   output.result(summary, () => summaryText(summary));
   end.exitIfSignalled();
@@ -103,16 +105,6 @@ async function failingRunOf(
   context.output.note(`shrinking the run of seed ${seed}`);
   const small = await shrink(await runInMode(seed, overrides));
   return { seed: small.result.plan.seed, overrides: small.overrides };
-}
-
-/** Prints the trace of a run that failed, or that was to be traced. */
-async function maybePrintTrace(
-  failingRun: FailingRun | null,
-  { trace, seed }: SimRequest,
-  overrides: PlanOverrides,
-): Promise<void> {
-  if (failingRun !== null) await printTrace(failingRun.seed, failingRun.overrides, trace ? Infinity : traceLinesMax);
-  else if (trace && seed !== undefined) await printTrace(seed, overrides, Infinity);
 }
 
 /** Repeats a run and prints its events, or the last of them. */

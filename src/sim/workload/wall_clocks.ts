@@ -1,5 +1,4 @@
 /** Makes the leaders of a run record times, from wall clocks that are skewed and jump in both directions. */
-import { written } from "../../lib/byte_writer.ts";
 import { featureLevels, writeLevel } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
@@ -13,14 +12,11 @@ export function startWallClocks(cluster: Cluster, isOver: () => boolean): void {
     if (isOver()) return;
     const host = happens(random, 0.5) ? cluster.leader : pick(random, cluster.hosts);
     if (host !== null) host.wallOffsetMs = pick(random, errorsMs) * between(random, -1, 1);
-    cluster.leader?.request(
-      (node, onResponse) => {
-        if (node.view(0).level >= featureLevels.time) return onResponse();
-        const commands = written(writeLevel, featureLevels.time);
-        node.write(0, { commands, count: 1, stamp: node.rules(0).stamp }, onResponse);
-      },
-      () => undefined,
-    );
+    cluster.leader?.propose((writer, node) => {
+      if (node.view(0).level >= featureLevels.time) return 0;
+      writeLevel(writer, featureLevels.time);
+      return 1;
+    });
     cluster.timeline.after(waitMs(random, cluster.plan.limits.electionTimeoutMs), step);
   };
   step();

@@ -1,7 +1,6 @@
 /** Draws requests from the field tables of the etcd API, and sends them over gRPC or the JSON gateway. */
 import { ProaError } from "../../../lib/errors.ts";
 import { type EtcdErrorName, etcdError } from "../../../protocols/etcd/errors.ts";
-import { decodeMessage } from "../../../protocols/etcd/mod.ts";
 import {
   type Fields,
   type Id,
@@ -13,7 +12,6 @@ import { keyBytes, keyText, storedLeaseId } from "../../../wire/mod.ts";
 import { type KeySpan, openEnd, spanOf } from "../../workload/operations.ts";
 import { type KeyVersion, valueBytes } from "../../workload/versions.ts";
 import type { Call } from "../checks/calls.ts";
-import { errorOfStatus } from "../clients/session.ts";
 import { type Draws, chosenLeaseIds } from "./draws.ts";
 
 export interface EtcdRange {
@@ -22,29 +20,24 @@ export interface EtcdRange {
 }
 
 /** The errors that the reference predicts, or that a valid request never gets. */
+const resultErrors: readonly EtcdErrorName[] = [
+  "keyNotFound",
+  "compacted",
+  "futureRevision",
+  "leaseNotFound",
+  "leaseExists",
+  "duplicateKey",
+  "tooManyOps",
+  "userExists",
+  "userNotFound",
+  "roleExists",
+  "roleNotFound",
+  "roleNotGranted",
+  "permissionNotGranted",
+  "memberNotFound",
+];
 const resultMessages = new Set([
-  ...(
-    [
-      ...([
-        "keyNotFound",
-        "compacted",
-        "futureRevision",
-        "leaseNotFound",
-        "leaseExists",
-        "duplicateKey",
-        "tooManyOps",
-      ] as const),
-      ...([
-        "userExists",
-        "userNotFound",
-        "roleExists",
-        "roleNotFound",
-        "roleNotGranted",
-        "permissionNotGranted",
-      ] as const),
-      "memberNotFound",
-    ] as const
-  ).map((name) => etcdError(name).message),
+  ...resultErrors.map((name) => etcdError(name).message),
   ...["election: not leader", "election: no leader", "mutex: session is expired"],
 ]);
 
@@ -79,9 +72,7 @@ export function etcdCall(
   const rpc = session.cluster.etcdMethod(method);
   const usesGateway = rpc.kind === "unary" && rpc.http.length > 0 && draw.chance(0.15);
   const send = async (): Promise<unknown> => {
-    const sent = usesGateway
-      ? session.gateway(host, rpc, input)
-      : session.etcd(host, [rpc.path, rpc.request, rpc.response], input);
+    const sent = usesGateway ? session.gateway(host, rpc, input) : session.etcd(host, method, input);
     const response = await sent.catch(asResult);
     onResponse(response);
     return response;
@@ -96,21 +87,8 @@ export function etcdStreamCall(
   input: readonly object[],
   count = Infinity,
 ): Omit<Call, "needs"> {
-  const { path, request, response } = session.cluster.etcdMethod(method);
-  const receive = (): Promise<unknown> =>
-    new Promise((resolve, reject) => {
-      const messages: unknown[] = [];
-      const stream = session.open(host, [path, request], session.options.timeoutMs, {
-        onMessage(message) {
-          if (messages.push(decodeMessage(response, message)) < count) return;
-          stream.cancel();
-          resolve(messages);
-        },
-        onEnd: (status) => (status?.code === 0 ? resolve(messages) : reject(errorOfStatus(status))),
-      });
-      for (const message of input) stream.send(message);
-    });
-  return { name: `gRPC ${method}`, input, host, send: () => receive().catch(asResult) };
+  const send = (): Promise<unknown> => session.etcdStream(host, method, input, count).catch(asResult);
+  return { name: `gRPC ${method}`, input, host, send };
 }
 
 /** Clients of etcd tell errors apart by their text. */

@@ -1,6 +1,4 @@
 /** Clients that compete through the Lock and Election services of etcd. Some stop renewing their lease (U6). */
-import { decodeMessage } from "../../../protocols/etcd/mod.ts";
-import { LeaderRequest, LeaderResponse } from "../../../protocols/etcd/proto/cluster_messages.ts";
 import { keyBytes } from "../../../wire/mod.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { between, waitMs } from "../../run/random_draws.ts";
@@ -131,15 +129,10 @@ export function etcdLeaderView(session: Session): View {
     omitsNull: true,
     follow: (signal, onView) =>
       new Promise((_, reject) => {
-        const stream = session.open(
-          cluster.pickNode(random),
-          ["/v3electionpb.Election/Observe", LeaderRequest],
-          between(random, 500, 3000),
-          {
-            onMessage: (message) => signal.aborted || onView(decodeMessage(LeaderResponse, message)),
-            onEnd: (status) => reject(errorOfStatus(status)),
-          },
-        );
+        const stream = session.open(cluster.pickNode(random), "Election/Observe", between(random, 500, 3000), {
+          onMessage: (message) => signal.aborted || onView(message),
+          onEnd: (status) => reject(errorOfStatus(status)),
+        });
         stream.send({ name });
       }),
   };

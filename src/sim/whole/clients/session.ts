@@ -1,9 +1,9 @@
 /** One client with its user and space, and its ways to reach the cluster: the library, HTTP and the etcd API. */
+import { requestOf } from "../../../api/build_request.ts";
 import { Client } from "../../../client/client.ts";
 import type { Identity } from "../checks/access.ts";
 import type { Host } from "../../world/host.ts";
 import { type HttpRequest, type HttpResponse, exchange } from "../../../client/http/exchange.ts";
-import type { Fields, MessageOf, MessageType } from "../../../protocols/etcd/proto/schema.ts";
 import { type ClientStream, type StreamListener, SimChannel } from "../world/grpc.ts";
 import type { Random } from "../../../lib/random.ts";
 import type { ClientMachine, WholeCluster } from "../world/whole_cluster.ts";
@@ -25,9 +25,9 @@ import { type GrpcStatus, grpcCodes } from "../../../net/http2/mod.ts";
 import { spaceHeader } from "../../../protocols/etcd/clients.ts";
 import { pathInSpace } from "../../../api/space_path.ts";
 import type { WholeNode } from "../world/whole_node.ts";
-import { AuthenticateRequest, AuthenticateResponse } from "../../../protocols/etcd/proto/auth_messages.ts";
 import { releasedEtcdCode } from "../../../lib/released_texts.ts";
 import { pause } from "../../../lib/sleep.ts";
+import { assert } from "../../../lib/assert.ts";
 
 export interface SessionOptions {
   /** The password of a user is its name, or that followed by 2. */
@@ -40,6 +40,8 @@ export interface SessionOptions {
   /** Whether generated HTTP requests go through the client of the commands. */
   readonly triesAllNodes?: boolean;
 }
+
+type EtcdMessage = Record<string, unknown>;
 
 export class Session {
   readonly random: Random;
@@ -114,16 +116,12 @@ export class Session {
     { user, password }: { user: string; password: string },
   ): Promise<{ token: string; ttlMs: number }> {
     if (happens(this.random, 0.5)) {
-      const method = ["/etcdserverpb.Auth/Authenticate", AuthenticateRequest, AuthenticateResponse] as const;
-      return { ...(await this.etcd(host, method, { name: user, password })), ttlMs: Infinity };
+      const { token } = await this.etcd(host, "Auth/Authenticate", { name: user, password });
+      return { token: token as string, ttlMs: Infinity };
     }
     const ttlMs =
       user !== "root" && this.cluster.plan.faults.has("rules") && happens(this.random, 0.4) ? 1000 : 3_600_000;
-    const request = {
-      method: "POST",
-      path: "/v1/auth/token",
-      body: JSON.stringify({ user, password, ttl: `${ttlMs}ms` }),
-    } as const;
+    const request = requestOf("POST /v1/auth/token", { body: { user, password, ttl: `${ttlMs}ms` } });
     return { ...(parseJson((await this.http(host, request)).body) as { token: string }), ttlMs };
   }
 
@@ -159,26 +157,31 @@ export class Session {
     });
   }
 
-  /** Resolves to the first response of an etcd call. Rejects with a `ProaError`. */
-  etcd<Request extends Fields, Response extends Fields>(
-    host: Host,
-    [path, requestType, responseType]: readonly [string, MessageType<Request>, MessageType<Response>],
-    request: Partial<MessageOf<MessageType<Request>>>,
-  ): Promise<MessageOf<MessageType<Response>>> {
+  /** Calls the etcd method `Service/Method`, and resolves to the first response. Rejects with a `ProaError`. */
+  async etcd(host: Host, method: string, request: object): Promise<EtcdMessage> {
+    const [response] = await this.etcdStream(host, method, [request], 1);
+    assert(response !== undefined, `${method} has ended without a response`);
+    return response;
+  }
+
+  /** Resolves to all messages of a stream, or to the first `count`. */
+  etcdStream(host: Host, method: string, requests: readonly object[], count: number): Promise<EtcdMessage[]> {
     return new Promise((resolve, reject) => {
-      const stream = this.open(host, [path, requestType], this.options.timeoutMs, {
+      const messages: EtcdMessage[] = [];
+      const stream = this.open(host, method, this.options.timeoutMs, {
         onMessage(message) {
+          if (messages.push(message) < count) return;
           stream.cancel();
-          resolve(decodeMessage(responseType, message));
+          resolve(messages);
         },
-        onEnd: (status) => reject(errorOfStatus(status)),
+        onEnd: (status) => (status?.code === 0 ? resolve(messages) : reject(errorOfStatus(status))),
       });
-      stream.send(request);
+      for (const request of requests) stream.send(request);
     });
   }
 
-  /** The same through the JSON gateway. */
-  async gateway(host: Host, rpc: Rpc, request: object): Promise<Record<string, unknown>> {
+  /** A unary call through the JSON gateway. */
+  async gateway(host: Host, rpc: Rpc, request: object): Promise<EtcdMessage> {
     const abort = new AbortController();
     const timer = this.cluster.timeline.after(this.options.timeoutMs, () => abort.abort());
     const headers = { [spaceHeader]: this.space, ...(this.token !== null && { authorization: this.token }) };
@@ -193,12 +196,8 @@ export class Session {
   }
 
   /** Starts a gRPC call. Closes the channel if the call is still open after `timeoutMs`. */
-  open<Request extends Fields>(
-    host: Host,
-    [path, type]: readonly [string, MessageType<Request>],
-    timeoutMs: number,
-    listener: StreamListener,
-  ): ClientStream<Partial<MessageOf<MessageType<Request>>>> {
+  open(host: Host, method: string, timeoutMs: number, listener: StreamListener<EtcdMessage>): ClientStream<object> {
+    const { path, request: requestType, response } = this.cluster.etcdMethod(method);
     let channel = this.channels.get(this.targetOf(host));
     if (channel === undefined || channel.isClosed)
       this.channels.set(
@@ -206,12 +205,15 @@ export class Session {
         (channel = new SimChannel(this.cluster.sockets, this.machine.process, `n${host.id}:3`)),
       );
     const metadata = { [spaceHeader]: this.space, ...(this.token !== null && { token: this.token }) };
-    const stream = channel.open(path, metadata, timeoutMs, listener);
+    const stream = channel.open(path, metadata, timeoutMs, {
+      ...listener,
+      onMessage: (bytes) => listener.onMessage(decodeMessage(response, bytes)),
+    });
     return {
       ...stream,
       send(request) {
         const writer = new ByteWriter(64);
-        writeMessage(writer, type, request);
+        writeMessage(writer, requestType, request);
         stream.send(writer.take());
       },
     };

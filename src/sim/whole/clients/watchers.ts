@@ -1,8 +1,7 @@
 /** Clients that watch keys through the library, server-sent events or the etcd API. */
 import { ProaError, errorFromJson } from "../../../lib/errors.ts";
 import { grpcCodes } from "../../../net/http2/mod.ts";
-import { decodeMessage } from "../../../protocols/etcd/mod.ts";
-import { WatchCreateRequest, WatchRequest, WatchResponse } from "../../../protocols/etcd/proto/kv_messages.ts";
+import { WatchCreateRequest, type WatchResponse } from "../../../protocols/etcd/proto/kv_messages.ts";
 import { keyBytes } from "../../../wire/mod.ts";
 import { between, happens, waitMs } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
@@ -249,8 +248,8 @@ export class Watcher {
       for (const [each, group] of Map.groupBy(events, ({ kv }) => kv?.mod_revision ?? 0))
         this.onRevision(watch, each, group);
     };
-    const stream = session.open(draw.host, ["/etcdserverpb.Watch/Watch", WatchRequest], Infinity, {
-      onMessage: (message) => onResponse(decodeMessage(WatchResponse, message)),
+    const stream = session.open(draw.host, "Watch/Watch", Infinity, {
+      onMessage: (message) => onResponse(message as WatchResponse),
       onEnd: (status) => reject(errorOfStatus(status)),
     });
     const create = (watch: Watch): void => {

@@ -12,8 +12,8 @@ import { assert } from "../../../lib/assert.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import type { ScheduledEvent } from "../../world/timeline.ts";
 
-export interface StreamListener {
-  onMessage(message: Uint8Array): void;
+export interface StreamListener<Message = Uint8Array> {
+  onMessage(message: Message): void;
   /** Called once, unless the client cancels first. Null: the connection failed after the request may have been sent. */
   onEnd(status: GrpcStatus | null): void;
 }
