@@ -1,12 +1,11 @@
 /** Shared by the liveness checks: the healed machines, their leader, and a dedicated client. */
 import type { Random } from "../../lib/random.ts";
-import type { Node } from "../../store/groups/mod.ts";
 import { type GroupId, type Membership, membersOf, type Millis } from "../../raft/mod.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { type Command, encodeCommands } from "../workload/commands.ts";
 import type { Host } from "../world/host.ts";
 import { noLease } from "../workload/operations.ts";
 import { valueIdBytes } from "../workload/versions.ts";
+import { Requester } from "../workload/requests.ts";
 
 /** Advances time until a condition holds. Returns false if the deadline passes first. */
 export type RunUntil = (condition: () => boolean, deadline: Millis) => boolean;
@@ -20,6 +19,8 @@ export interface HealedCluster {
   readonly random: Random;
   readonly runUntil: RunUntil;
   readonly writer: ProbeWriter;
+  /** Advances time until the condition holds, and fails at the bound of the recovery. */
+  readonly eventually: (condition: () => boolean, message: string) => void;
 }
 
 /**
@@ -49,30 +50,19 @@ const probeValue = 0xffff_0000;
 
 /** Puts values that no client uses, and records the outcomes in the history like any client. */
 export class ProbeWriter {
+  /** Whether any of its writes was applied. */
+  hasSucceeded = false;
   private value = probeValue;
+  private readonly requester: Requester;
 
-  constructor(
-    private readonly cluster: Cluster,
-    private readonly group: GroupId = 0,
-  ) {}
+  constructor(cluster: Cluster, group: GroupId) {
+    this.requester = new Requester(cluster, cluster.groups.of(group), 0);
+  }
 
-  /** Puts the next value through `host` and tells `onEnd` whether it was applied. False if the machine is down. */
-  put(host: Host | null, onEnd: (applied: boolean) => void): boolean {
-    const { history } = this.cluster.groups.of(this.group);
-    const commands: readonly Command[] = [
-      { kind: "put", key: "a", value: this.value++, length: valueIdBytes, ifRevision: null, ...noLease },
-    ];
-    const record = history.beginWrite(commands);
-    const request = { commands: encodeCommands(commands), count: 1 };
-    const send = (node: Node, onResponse: () => void): void => {
-      node.write(this.group, request, (outcome) => {
-        onResponse();
-        if (outcome.kind === "notApplied") history.rejectWrite(record);
-        onEnd(outcome.kind === "applied");
-      });
-    };
-    const wasSent = host?.request(send, () => onEnd(false), this.group) ?? false;
-    if (!wasSent) history.rejectWrite(record);
-    return wasSent;
+  /** Puts the next value through `host`. */
+  put(host: Host): void {
+    const value = this.value++;
+    const put = { kind: "put", key: "a", value, length: valueIdBytes, ifRevision: null, ...noLease } as const;
+    this.requester.write([put], { host, onEnd: () => undefined }, () => (this.hasSucceeded = true));
   }
 }

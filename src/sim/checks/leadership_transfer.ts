@@ -54,7 +54,7 @@ function keepWriting({ cluster, writer }: HealedCluster, host: Host): () => void
   let isOver = false;
   const write = (): void => {
     if (isOver) return;
-    writer.put(host, () => undefined);
+    writer.put(host);
     timeline.after(plan.delayMs + plan.writeMs, write);
   };
   write();

@@ -3,7 +3,7 @@
  * agree on a leader, accept a write, converge, and keep their leader (I12).
  */
 import type { Random } from "../../lib/random.ts";
-import type { EntryId, Millis, NodeId, Term } from "../../raft/mod.ts";
+import type { EntryId, Millis, NodeId, Term, GroupId } from "../../raft/mod.ts";
 import { happens, pick, shuffled, streamOf } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { type HealedCluster, leaderOf, membersAmong, ProbeWriter, type RunUntil } from "./healed_cluster.ts";
@@ -11,7 +11,6 @@ import type { Host } from "../world/host.ts";
 import { type Link, linksWhere } from "../world/links.ts";
 import { healthyConditions } from "../world/network.ts";
 import { isQuorum, halvesOf } from "./quorums.ts";
-import { checkSpaces } from "./spaces.ts";
 import { checkTransfer } from "./leadership_transfer.ts";
 import { check } from "../run/violation.ts";
 
@@ -53,11 +52,11 @@ export function checkLiveness(cluster: Cluster, runUntil: RunUntil): void {
   );
   const { membership } = safety.configurations.current;
   const healthy = membersAmong(healedHosts, membership);
-  const healed = { cluster, healthy, membership, random, runUntil, writer: new ProbeWriter(cluster) };
-  writeOnce(healed, eventually);
+  const healed = { cluster, healthy, membership, random, runUntil, eventually, writer: new ProbeWriter(cluster, 0) };
+  checkWrite(healed, 0, healed.writer);
   eventually(() => cluster.groups.of(0).reference.leaseCount === 0, "a lease has not ended");
-  eventually(() => isConverged(healthy), "the states differ");
-  const groups = [0, ...checkSpaces(healed, eventually)];
+  checkConvergence(healed, 0);
+  const groups = [0, ...checkSpaces(healed)];
   eventually(() => healedHosts.every((host) => host.hasResponded(groups)), "requests are not answered");
   eventually(() => healthy.every((host) => host.disk.isIdle), "a disk has writes in flight");
   dropStaleMessages(cluster, runUntil);
@@ -199,38 +198,58 @@ function heal(cluster: Cluster, healthy: readonly Host[], random: Random): () =>
   };
 }
 
-/** The current leader must accept a write. The write is retried, as a client would retry it. */
-function writeOnce(
-  { cluster, healthy, writer }: HealedCluster,
-  eventually: (condition: () => boolean, message: string) => void,
-): void {
-  const { timeline, plan } = cluster;
-  let applied = false;
-  let isPending = false;
-  let retryAt = timeline.now;
-  eventually(() => {
-    if (applied || isPending || timeline.now < retryAt) return applied;
-    retryAt = timeline.now + plan.limits.electionTimeoutMs / 2;
-    isPending = true; // until the write ends, which may be synchronous
-    const wasSent = writer.put(leaderOf(healthy), (wasApplied) => {
-      isPending = false;
-      applied ||= wasApplied;
-    });
-    if (!wasSent) isPending = false;
-    return false;
-  }, "no write was accepted");
+/** Each space that still has a majority elects a leader, accepts a write and converges. Returns their groups. */
+function checkSpaces(healed: HealedCluster): readonly GroupId[] {
+  const { cluster, healthy, eventually } = healed;
+  const newest = healthy.toSorted((a, b) => b.state.log.commitIndex - a.state.log.commitIndex)[0];
+  const spaces = newest?.node?.spaces;
+  eventually(
+    () => healthy.every(({ node }) => node?.spaces.revision === spaces?.revision),
+    "the directories of spaces differ",
+  );
+  const available = (spaces?.list ?? []).map(({ id }) => id).filter((id) => hasMajority(cluster, id, healthy));
+  for (const id of available) {
+    checkWrite(healed, id, new ProbeWriter(cluster, id));
+    checkConvergence(healed, id);
+  }
+  return available;
 }
 
-/** Whether all of `healthy` have applied the same entries, and nothing is left to apply. */
-function isConverged(healthy: readonly Host[]): boolean {
-  const statuses = healthy.map((host) => host.node?.status(0));
-  const [first] = statuses;
-  if (first === undefined) return false;
-  return statuses.every(
-    (status) =>
-      status !== undefined &&
-      status.applied_index === first.applied_index &&
-      status.last_index === first.applied_index &&
-      status.state_hash === first.state_hash,
-  );
+/** Whether `healthy` alone is a quorum of the group, in every configuration that may be in force. */
+function hasMajority({ groups }: Cluster, group: GroupId, healthy: readonly Host[]): boolean {
+  const watched = [...groups.all].find((one) => one.group === group);
+  if (watched === undefined) return false; // no founder is left
+  const isIn = (id: number): boolean => healthy.some((host) => host.id === id);
+  return watched.safety.configurations.inEffect.every((membership) => isQuorum(membership, isIn));
+}
+
+/** The current leader must accept a write. The write is retried, as a client would retry it. */
+function checkWrite({ cluster, healthy, eventually }: HealedCluster, group: GroupId, writer: ProbeWriter): void {
+  const { timeline, plan } = cluster;
+  let retryAt = timeline.now;
+  eventually(() => {
+    if (writer.hasSucceeded || timeline.now < retryAt) return writer.hasSucceeded;
+    retryAt = timeline.now + plan.limits.electionTimeoutMs / 2;
+    const leader = cluster.leadersOf(group).find((host) => healthy.includes(host));
+    if (leader !== undefined) writer.put(leader);
+    return false;
+  }, `no write was accepted in group ${group}`);
+}
+
+/** All healthy replicas apply the same entries, until nothing is left to apply. */
+function checkConvergence({ healthy, eventually }: HealedCluster, group: GroupId): void {
+  eventually(() => {
+    const replicas = healthy.filter(({ node }) => group === 0 || node?.hosts(group) === true);
+    const statuses = replicas.map(({ node }) => node?.status(group));
+    const [first] = statuses;
+    return (
+      first !== undefined &&
+      statuses.every(
+        (status) =>
+          status?.applied_index === first.applied_index &&
+          status.last_index === first.applied_index &&
+          status.state_hash === first.state_hash,
+      )
+    );
+  }, `the states of group ${group} differ`);
 }

@@ -4,13 +4,13 @@
  */
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../store/groups/mod.ts";
 import { type GroupId, type NodeId, membersOf } from "../../raft/mod.ts";
-import { checkSpacesKeepQuorum } from "../checks/spaces.ts";
 import { between, happens, pick, sample, streamOf } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
 import { serverOf } from "../world/incarnation.ts";
 import type { Faults, FaultContext } from "./fault.ts";
 import { check } from "../run/violation.ts";
+import { isQuorum } from "../checks/quorums.ts";
 
 export const memberFaults = {
   members: (context) => {
@@ -178,4 +178,16 @@ function checkOutcome(cluster: Cluster, request: MembershipRequest, outcome: Gua
 function describeRequest(request: MembershipRequest): string {
   if ("server" in request) return `${request.kind} n${request.server.id}`;
   return request.kind === "set" ? `set n${request.voters.join(", n")}` : `${request.kind} n${request.id}`;
+}
+
+/** Rule G5: every space that holds data keeps a quorum if all removed nodes are wiped now. */
+function checkSpacesKeepQuorum({ groups, safety, up }: Cluster): void {
+  const { index, membership } = safety.configurations.current;
+  const { retired } = membership;
+  const directory = up.find(({ node }) => node !== null && node.view(0).appliedIndex >= index)?.node?.spaces;
+  for (const { group, safety: space } of groups.all) {
+    if (directory === undefined || directory.wasRemoved(group) || group === 0 || space.commitIndex === 0) continue;
+    const survives = isQuorum(space.configurations.current.membership, (id) => !retired.includes(id));
+    check(survives, "G5", () => `group ${group} has no quorum without the removed n${retired.join(", n")} (G5)`);
+  }
 }
