@@ -22,13 +22,13 @@ export class AppliedEntries {
    */
   onApplied(entry: Pick<Entry, "index" | "term" | "checksum">, stateHash: string): void {
     const { index, term, checksum } = entry;
-    check(index <= this.commitIndex(), "I5", () => `${index}@${term} was applied before it was committed (I5)`);
+    check(index <= this.commitIndex(), "I5", () => `${index}@${term} was applied before it was committed`);
     const known = this.applied[index - 1];
     if (known === undefined) {
       check(
         index === this.applied.length + 1,
         "I5",
-        () => `${index}@${term} was applied and no node applied the one before (I5)`,
+        () => `${index}@${term} was applied and no node applied the one before`,
       );
       this.applied.push({ term, checksum, stateHash });
       return;
@@ -36,19 +36,19 @@ export class AppliedEntries {
     check(
       known.term === term && known.checksum === checksum,
       "I5",
-      () => `two nodes applied different entries ${index} (I5)`,
+      () => `two nodes applied different entries ${index}`,
     );
-    check(known.stateHash === stateHash, "C5", () => `the states after entry ${index} differ (C5)`);
+    check(known.stateHash === stateHash, "C5", () => `the states after entry ${index} differ`);
   }
 
   /** S7: a state restored from an image equals the state that the entries produce. */
   onRestored(index: Index, stateHash: string): void {
     const known = this.applied[index - 1];
-    check(known !== undefined, "S1", () => `a snapshot of ${index}, which no node has applied (S1)`);
+    check(known !== undefined, "S1", () => `a snapshot of ${index}, which no node has applied`);
     check(
       known.stateHash === stateHash,
       "S7",
-      () => `the snapshot of ${index} differs from the state that its entries produce (S7)`,
+      () => `the snapshot of ${index} differs from the state that its entries produce`,
     );
   }
 }

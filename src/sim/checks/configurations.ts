@@ -87,15 +87,15 @@ export class Configurations {
     const before = this.before({ index: id.index - 1, term: lastTerm });
     if (membersText(membership) === membersText(before.membership)) return; // only binds directories; no quorum changes
     check(this.committed.includes(before), "I11", () => {
-      return `${entryName(id)} changes the members, and so does ${entryName(before)}, which is not committed (I11)`;
+      return `${entryName(id)} changes the members, and so does ${entryName(before)}, which is not committed`;
     });
     const readded = membersOf(membership).filter((member) => before.membership.retired.includes(member));
-    check(readded.length === 0, "P13", () => `${entryName(id)} takes n${readded.join(", n")} back (P13)`);
+    check(readded.length === 0, "P13", () => `${entryName(id)} takes n${readded.join(", n")} back`);
     this.known.set(entryName(id), entry);
     if (before !== this.current) return; // written by a long-deposed leader, which no node will follow
     for (const other of [this.current, ...this.pending]) {
       check(quorumsIntersect(membership, other.membership), "I11", () => {
-        return `${entryName(id)} and ${entryName(other)} can be active together, and their quorums do not intersect (I11)`;
+        return `${entryName(id)} and ${entryName(other)} can be active together, and their quorums do not intersect`;
       });
     }
     this.pending.push(entry);
@@ -121,7 +121,7 @@ export class Configurations {
     // A joining node knows no members until its log has a configuration, because the initial one is in no entry.
     if (entry.index === 0 && membership.voters.length === 0) return;
     check(membersText(membership) === membersText(entry.membership), "M1", () => {
-      return `n${id} uses other members than ${entryName(entry)}, the last configuration before ${entryName(log.last)} in its log (M1)`;
+      return `n${id} uses other members than ${entryName(entry)}, the last configuration before ${entryName(log.last)} in its log`;
     });
   }
 

@@ -71,7 +71,7 @@ export class ClientHistory {
     check(
       response.index > record.floor,
       "I9",
-      () => `a write got entry ${response.index}, and an earlier response reflected ${record.floor} (I9)`,
+      () => `a write got entry ${response.index}, and an earlier response reflected ${record.floor}`,
     );
     this.reference.checkWrite(record.commands, response);
     record.returned = ++this.time;
@@ -100,11 +100,7 @@ export class ClientHistory {
 
   /** Checks a response that reflects `index` against the `floor` at the time of its request. */
   checkFloor(floor: Index, index: Index): void {
-    check(
-      index >= floor,
-      "I9",
-      () => `a read was answered at ${index}, and an earlier response reflected ${floor} (I9)`,
-    );
+    check(index >= floor, "I9", () => `a read was answered at ${index}, and an earlier response reflected ${floor}`);
     this.maxIndex = Math.max(this.maxIndex, index);
   }
 

@@ -22,7 +22,7 @@ export function checkTransfer(healed: HealedCluster): void {
     const others = voters.filter((host) => host !== leader);
     if (leader !== null && tryTransfer(healed, { leader, target: pick(random, others), deadline })) return;
   }
-  check(false, "T1", () => `${attemptsMax} transfers failed although nothing was wrong in the core (T1)`);
+  check(false, "T1", () => `${attemptsMax} transfers failed although nothing was wrong in the core`);
 }
 
 /** Returns whether the target became leader in the very next term. */

@@ -39,7 +39,7 @@ export function checkLiveness(cluster: Cluster, runUntil: RunUntil): void {
     check(
       runUntil(condition, deadline),
       "I12",
-      () => `${message} ${Math.round(boundMs)} ms after ${names} were healed (I12)`,
+      () => `${message} ${Math.round(boundMs)} ms after ${names} were healed`,
     );
   };
   const hasLeader = runUntil(() => leaderOf(healedHosts) !== null, deadline);
@@ -143,11 +143,7 @@ function checkLeaderStability(
   runUntil(() => false, timeline.now + stabilityTimeouts * plan.limits.electionTimeoutMs);
   const others = healthy.filter((host) => host !== disconnected);
   const isStable = leader !== null && leaderOf(others) === leader && leader.state.term === term;
-  check(
-    isStable || isAhead,
-    "I12",
-    () => `n${leader?.id} lost term ${term} although a majority heard it all the time (I12)`,
-  );
+  check(isStable || isAhead, "I12", () => `n${leader?.id} lost term ${term} although a majority heard it all the time`);
 }
 
 /** Cuts the leader off from one node of `healthy`, if a majority remains. No node has a longer log than that one. */

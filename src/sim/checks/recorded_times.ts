@@ -53,7 +53,7 @@ export class RecordedTimes {
     for (let offset = 0; offset < checkedRevisions && first + offset <= revision; offset++) {
       for (const each of [first + offset, revision - offset]) {
         const [now, before] = [store.times.secondOf(each), this.seconds[each]];
-        check(now === before, "I13", () => `the time of revision ${each} changed from ${before} to ${now} (I13)`);
+        check(now === before, "I13", () => `the time of revision ${each} changed from ${before} to ${now}`);
       }
     }
     if (first > revision) return;
@@ -84,7 +84,7 @@ export class RecordedTimes {
       this.readings.push(readings.includes(null) ? null : Math.max(...readings.map(Number)));
       if (second !== null) this.checkNewTime(store, revision, readings);
       else if (mustBeDated)
-        check(revision <= compactedRevisionOf(store), "I13", () => `revision ${revision} has no time (I13)`);
+        check(revision <= compactedRevisionOf(store), "I13", () => `revision ${revision} has no time`);
     }
   }
 
@@ -92,12 +92,12 @@ export class RecordedTimes {
   private checkNewTime(store: Store, revision: number, readings: readonly (number | null)[]): void {
     const second = this.seconds[revision] ?? 0;
     const isNear = readings.some((one) => one !== null && second >= one && second <= one + clockSkewSecondsMax);
-    check(isNear, "I13", () => `revision ${revision} has time ${second}, but the leader read ${readings.join()} (I13)`);
+    check(isNear, "I13", () => `revision ${revision} has time ${second}, but the leader read ${readings.join()}`);
     const earlier = this.seconds.findLastIndex((one, at) => at < revision && one !== null);
     check(
       earlier <= compactedRevisionOf(store) || (this.seconds[earlier] ?? 0) <= second,
       "I13",
-      () => `time goes backwards from revision ${earlier} to ${revision} (I13)`,
+      () => `time goes backwards from revision ${earlier} to ${revision}`,
     );
   }
 
@@ -111,7 +111,7 @@ export class RecordedTimes {
     const isUndatedLater = this.seconds.lastIndexOf(null, store.revision) > last;
     const isDoubted = isUndatedLater || (last < store.revision && store.times.isContradicted);
     const [actual, expected] = [`${outcome} ${selected}`, `${isDoubted ? "unrecorded" : "found"} ${last}`];
-    check(actual === expected, "I13", () => `time ${second} gives "${actual}" instead of "${expected}" (I13)`);
+    check(actual === expected, "I13", () => `time ${second} gives "${actual}" instead of "${expected}"`);
   }
 
   /** A time after the leader's reading for a revision never selects an older revision, whatever other clocks said. */
@@ -123,7 +123,7 @@ export class RecordedTimes {
     check(
       result.outcome !== "found" || result.revision >= revision,
       "I13",
-      () => `time ${second} selects revision ${result.revision}, but ${revision} was written by ${reading} (I13)`,
+      () => `time ${second} selects revision ${result.revision}, but ${revision} was written by ${reading}`,
     );
   }
 }

@@ -224,11 +224,7 @@ function valuesByRevision(history: ClientHistory): Revisions {
   const learn = (key: string, revision: number, value: ValueId): void => {
     const name = `${key}@${revision}`;
     const known = values.get(name);
-    check(
-      known === undefined || known === value,
-      "I9",
-      () => `${name} is that of the values ${known} and ${value} (I9)`,
-    );
+    check(known === undefined || known === value, "I9", () => `${name} is that of the values ${known} and ${value}`);
     values.set(name, value);
   };
   const learnFound = (found: readonly FoundKey[]): void => {

@@ -84,7 +84,7 @@ export class Safety {
   onLeader({ id, term, log }: Readonly<RaftState>): void {
     const leadership = this.leaderships.get(term);
     if (leadership !== undefined) {
-      check(leadership.leader === id, "I1", () => `n${leadership.leader} and n${id} both led term ${term} (I1)`);
+      check(leadership.leader === id, "I1", () => `n${leadership.leader} and n${id} both led term ${term}`);
       return;
     }
     const terms: Term[] = [];
@@ -94,7 +94,7 @@ export class Safety {
     this.leaderships.set(term, { leader: id, terms });
     this.committed.forEach((entry, position) => {
       const holds = entry.byTerm >= term || terms[position] === entry.term;
-      check(holds, "I4", () => `the leader of term ${term} lacks committed entry ${position + 1}@${entry.term} (I4)`);
+      check(holds, "I4", () => `the leader of term ${term} lacks committed entry ${position + 1}@${entry.term}`);
     });
   }
 
@@ -104,11 +104,7 @@ export class Safety {
    */
   onWrite(state: Readonly<RaftState>, write: Persist, lastTerm: Term): void {
     const truncatesOwnLog = state.role.kind === "leader" && write.truncateFrom !== null;
-    check(
-      !truncatesOwnLog,
-      "I2",
-      () => `the leader of term ${state.term} cut its log from ${write.truncateFrom} on (I2)`,
-    );
+    check(!truncatesOwnLog, "I2", () => `the leader of term ${state.term} cut its log from ${write.truncateFrom} on`);
     let previous = lastTerm;
     for (const entry of write.entries) {
       this.onEntry(entry, previous);
@@ -124,8 +120,8 @@ export class Safety {
       if (kind === "membership") this.configurations.onWritten(entry, payload, lastTerm);
       return;
     }
-    check(known.checksum === checksum, "I3", () => `entry ${index}@${term} has two contents (I3)`);
-    check(known.lastTerm === lastTerm, "I3", () => `entry ${index}@${term} follows two logs (I3)`);
+    check(known.checksum === checksum, "I3", () => `entry ${index}@${term} has two contents`);
+    check(known.lastTerm === lastTerm, "I3", () => `entry ${index}@${term} follows two logs`);
   }
 
   /**
@@ -135,7 +131,7 @@ export class Safety {
   onCommit({ id, role, term: ownTerm, log }: Readonly<RaftState>, seen: Index): void {
     const byTerm = log.termAt(log.commitIndex);
     check(role.kind !== "leader" || byTerm === ownTerm, "L2", () => {
-      return `n${id} leads term ${ownTerm} and committed ${log.commitIndex}@${byTerm} by counting (L2)`;
+      return `n${id} leads term ${ownTerm} and committed ${log.commitIndex}@${byTerm} by counting`;
     });
     const isNewCommit = log.commitIndex > this.committed.length;
     for (let index = Math.max(seen + 1, log.firstIndex); index <= log.commitIndex; index++) {
@@ -144,7 +140,7 @@ export class Safety {
       check(
         known === undefined || known.term === term,
         "I4",
-        () => `entries ${index}@${known?.term} and ${index}@${term} are committed (I4)`,
+        () => `entries ${index}@${known?.term} and ${index}@${term} are committed`,
       );
       if (known !== undefined) continue;
       this.committed.push({ term, byTerm });
@@ -162,7 +158,7 @@ export class Safety {
       if (hardState.term > term || matchIndex < log.firstIndex) continue;
       const counted = { index: matchIndex, term: log.termAt(matchIndex) };
       check(this.disks.everStored(to, counted), "I7", () => {
-        return `n${id} counts ${matchIndex}@${counted.term} on n${to}, which does not have it (I7)`;
+        return `n${id} counts ${matchIndex}@${counted.term} on n${to}, which does not have it`;
       });
     }
   }
@@ -173,14 +169,14 @@ export class Safety {
     const membership = this.configurations.at(index);
     check(isQuorum(membership, holds), "I7", () => {
       const counts = halvesOf(membership).map((half) => `${half.filter(holds).length} of ${half.length} disks`);
-      return `${index}@${term} is committed and on ${counts.join(" and ")} (I7)`;
+      return `${index}@${term} is committed and on ${counts.join(" and ")}`;
     });
   }
 
   /** The term of an entry that is known to be committed. */
   committedTerm(index: Index): Term {
     const entry = this.committed[index - 1];
-    check(entry !== undefined, "S1", () => `entry ${index} is in a snapshot and was not committed (S1)`);
+    check(entry !== undefined, "S1", () => `entry ${index} is in a snapshot and was not committed`);
     return entry.term;
   }
 
@@ -192,7 +188,7 @@ export class Safety {
   onDropped(node: { readonly id: NodeId; readonly term: Term }, { index, term }: EntryId): void {
     const known = this.committed[index - 1];
     const isCommitted = known?.term === term && node.term >= known.byTerm;
-    check(!isCommitted, "I4", () => `n${node.id} dropped the committed entry ${index}@${term} (I4)`);
+    check(!isCommitted, "I4", () => `n${node.id} dropped the committed entry ${index}@${term}`);
   }
 
   /** I6: durable state never regresses, even across a restart. Rule P3: no entry is on disk before its term. */
@@ -202,11 +198,11 @@ export class Safety {
     { hardState, terms }: DurableState,
   ): void {
     const { term, vote } = hardState;
-    check(term >= before.term, "I6", () => `the durable term of n${id} fell from ${before.term} to ${term} (I6)`);
+    check(term >= before.term, "I6", () => `the durable term of n${id} fell from ${before.term} to ${term}`);
     check(
       (terms.at(-1) ?? 0) <= term,
       "P3",
-      () => `n${id} has an entry of term ${terms.at(-1)} and is in term ${term} (P3)`,
+      () => `n${id} has an entry of term ${terms.at(-1)} and is in term ${term}`,
     );
     if (vote === null) return;
     const name = `${id} on ${directory}@${term}`;
@@ -214,7 +210,7 @@ export class Safety {
     check(
       known === undefined || known === vote,
       "I6",
-      () => `n${id} voted for n${known} and for n${vote} in term ${term} (I6)`,
+      () => `n${id} voted for n${known} and for n${vote} in term ${term}`,
     );
     this.votes.set(name, vote);
   }
@@ -226,20 +222,16 @@ export class Safety {
     check(
       same,
       "I6",
-      () => `n${id} starts with vote ${vote} in term ${term}, its disk has ${hardState.vote} in ${hardState.term} (I6)`,
+      () => `n${id} starts with vote ${vote} in term ${term}, its disk has ${hardState.vote} in ${hardState.term}`,
     );
     const sameLog = log.lastIndex === terms.length && log.last.term === (terms.at(-1) ?? 0);
-    check(
-      sameLog,
-      "I6",
-      () => `n${id} starts with a log to ${log.lastIndex}@${log.last.term}, its disk has another (I6)`,
-    );
+    check(sameLog, "I6", () => `n${id} starts with a log to ${log.lastIndex}@${log.last.term}, its disk has another`);
   }
 
   /** Rule M11: a node that knows it was removed requests no votes. `commitIndex` is the node's own. */
   private checkCandidate(id: NodeId, commitIndex: Index): void {
     const hasLeft = this.configurations.at(commitIndex).retired.includes(id);
-    check(!hasLeft, "M11", () => `n${id} campaigns although it knows that it was removed (M11)`);
+    check(!hasLeft, "M11", () => `n${id} campaigns although it knows that it was removed`);
   }
 
   /** I8: the state that a message vouches for is durable when it is sent. `commitIndex` is the sender's. */
@@ -250,7 +242,7 @@ export class Safety {
       check(
         isDurable,
         "I8",
-        () => `n${message.from} sent ${message.kind} in term ${message.term} before ${what} was durable (I8)`,
+        () => `n${message.from} sent ${message.kind} in term ${message.term} before ${what} was durable`,
       );
     };
     switch (message.kind) {

@@ -165,13 +165,13 @@ function checkOutcome(cluster: Cluster, request: MembershipRequest, outcome: Gua
   if (outcome.kind !== "changed") return;
   checkSpacesKeepQuorum(cluster);
   check(cluster.safety.configurations.wasCommitted(outcome.after), "M1", () => {
-    return `${describeRequest(request)} was reported as done, but its configuration is not committed (M1)`;
+    return `${describeRequest(request)} was reported as done, but its configuration is not committed`;
   });
   if (request.kind !== "move") return;
   const { before, after } = outcome;
   const isStored = after.servers.some(({ replicate }) => replicate === request.server.replicate);
   check(isStored && membersOf(before).join() === membersOf(after).join(), "M1", () => {
-    return `${describeRequest(request)} was reported as done, but did not change only that address (M1)`;
+    return `${describeRequest(request)} was reported as done, but did not change only that address`;
   });
 }
 
@@ -188,6 +188,6 @@ function checkSpacesKeepQuorum({ groups, safety, up }: Cluster): void {
   for (const { group, safety: space } of groups.all) {
     if (directory === undefined || directory.wasRemoved(group) || group === 0 || space.commitIndex === 0) continue;
     const survives = isQuorum(space.configurations.current.membership, (id) => !retired.includes(id));
-    check(survives, "G5", () => `group ${group} has no quorum without the removed n${retired.join(", n")} (G5)`);
+    check(survives, "G5", () => `group ${group} has no quorum without the removed n${retired.join(", n")}`);
   }
 }

@@ -92,7 +92,7 @@ export class Reference {
   /** The position after entry `index`. */
   positionOf(index: Index): number {
     const position = this.positions[index];
-    check(position !== undefined, "I5", () => `a response reflects entry ${index}, which no node has applied (I5)`);
+    check(position !== undefined, "I5", () => `a response reflects entry ${index}, which no node has applied`);
     return position;
   }
 
@@ -240,7 +240,7 @@ export class Reference {
   /** The entry in which the request with this id took effect. */
   indexOfRequest(id: RequestId): Index {
     const index = this.requests.indexOf(id);
-    check(index !== undefined, "I10", () => `${requestIdText(id)} was answered and is not in the log (I10)`);
+    check(index !== undefined, "I10", () => `${requestIdText(id)} was answered and is not in the log`);
     return index;
   }
 
@@ -249,7 +249,7 @@ export class Reference {
     for (const command of commands) {
       for (const value of valuesOf(command)) {
         const isApplied = this.indexOfValue.has(value);
-        check(!isApplied, "C2", () => `${show(command)} was refused and is applied (C2)`);
+        check(!isApplied, "C2", () => `${show(command)} was refused and is applied`);
         this.rejected.add(value);
       }
     }
@@ -263,7 +263,7 @@ export class Reference {
     const done = this.executed[actual.index] ?? [];
     const reported = commands.map((command, position) => ({ command, response: actual.responses[position] }));
     const found = done.some((_, start) => isDeepStrictEqual(done.slice(start, start + commands.length), reported));
-    check(found, "C3", () => `a client got ${show(reported)} from entry ${actual.index}, which did ${show(done)} (C3)`);
+    check(found, "C3", () => `a client got ${show(reported)} from entry ${actual.index}, which did ${show(done)}`);
   }
 
   /** Checks a read's response: exactly what `query` selects at `index`. */
@@ -272,15 +272,15 @@ export class Reference {
     check(
       isDeepStrictEqual(actual, expected),
       "C5",
-      () => `at ${index} a node answers ${show(query)} with ${show(actual)} instead of ${show(expected)} (C5)`,
+      () => `at ${index} a node answers ${show(query)} with ${show(actual)} instead of ${show(expected)}`,
     );
   }
 
   private onApplied(command: Command, index: Index): void {
     for (const value of valuesOf(command)) {
       const before = this.indexOfValue.get(value);
-      check(before === undefined, "C3", () => `${show(command)} appears in entries ${before} and ${index} (C3)`);
-      check(!this.rejected.has(value), "C2", () => `${show(command)} was refused and is applied at ${index} (C2)`);
+      check(before === undefined, "C3", () => `${show(command)} appears in entries ${before} and ${index}`);
+      check(!this.rejected.has(value), "C2", () => `${show(command)} was refused and is applied at ${index}`);
       this.indexOfValue.set(value, index);
     }
   }
@@ -317,7 +317,7 @@ class ReferenceSpaces {
     if (list.length === 0 && this.createdCount === 0) return;
     const expected = this.directories.findLast((directory) => directory.index <= index)?.text ?? "";
     const actual = textOf(list.map(({ id, name }) => [id, name] as const));
-    check(actual === expected, "C5", () => `the spaces at ${index} are "${actual}", not "${expected}" (C5)`);
+    check(actual === expected, "C5", () => `the spaces at ${index} are "${actual}", not "${expected}"`);
   }
 }
 

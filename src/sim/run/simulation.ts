@@ -124,7 +124,7 @@ function checkHistories({ groups, plan }: Cluster): number {
   for (const { history, reference } of groups.all) {
     for (const [key, operations] of operationsByKey(history, plan.keys, reference)) {
       const verdict = checkLinearizability(keyModel, operations, searchStepsMax);
-      check(verdict !== "violation", "I9", () => `what clients saw of key ${key} is not linearizable (I9)`);
+      check(verdict !== "violation", "I9", () => `what clients saw of key ${key} is not linearizable`);
       if (verdict === "undecided") undecided++;
     }
   }

@@ -5,12 +5,12 @@ import { AssertionError } from "../../lib/assert.ts";
 export class ViolationError extends Error {
   override readonly name = "ViolationError";
 
-  /** `invariant` is the name of the broken rule, such as `I4`. */
+  /** `invariant` is the name of the broken rule, such as `I4`. The message ends with that name. */
   constructor(
     readonly invariant: string,
     message: string,
   ) {
-    super(message);
+    super(`${message} (${invariant})`);
   }
 }
 

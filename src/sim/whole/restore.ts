@@ -51,16 +51,16 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   await cluster.eventually(
     hasNoticed,
     "U15",
-    () => `a lock or a watch has outlived its cluster: ${watchErrors[0]?.message} (U15)`,
+    () => `a lock or a watch has outlived its cluster: ${watchErrors[0]?.message}`,
   );
   await workload.stop();
   await lock.release().catch(errorOfCall);
   const { token } = await takeLock();
-  check(token > lock.token, "U15", () => `the restored cluster gave the token ${token} after ${lock.token} (U15)`);
+  check(token > lock.token, "U15", () => `the restored cluster gave the token ${token} after ${lock.token}`);
   await cluster.eventually(
     () => follower?.isCurrent ?? true,
     "U15",
-    () => "follow kept the old keys (U15)",
+    () => "follow kept the old keys",
   );
   await workload.checkResults();
 }
@@ -89,13 +89,13 @@ async function replaceCluster(cluster: WholeCluster, file: Uint8Array): Promise<
     sink.finish();
     const { revision, leaseIndex } = store;
     const isFenced = revision > before.store.revision && leaseIndex.count > before.store.leaseSequence;
-    check(isFenced, "U15", () => "a restored space would issue the revisions or lease ids of the old one (U15)");
+    check(isFenced, "U15", () => "a restored space would issue the revisions or lease ids of the old one");
     const { safety, reference, times } = cluster.groups.getOrBootstrap(saved.group, () => membership);
     safety.beginAfter(saved, store.stateHash());
     reference.restore(before, saved.index, { revision, leaseSequence: leaseIndex.count });
     times.isChecked = false;
   }
   for (const host of cluster.hosts) host.disk.restore(groups);
-  cluster.onBackup = (name) => check(false, "U15", () => `the restored cluster wrote ${name} to the old target (U15)`);
+  cluster.onBackup = (name) => check(false, "U15", () => `the restored cluster wrote ${name} to the old target`);
   cluster.start();
 }

@@ -61,7 +61,7 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await cluster.eventually(
     () => cluster.hosts.every(hasLevel),
     "U8",
-    () => "a new cluster has not reached its feature level (U8)",
+    () => "a new cluster has not reached its feature level",
   );
   await workload.operator.setUp();
   workload.startKeyClients();

@@ -42,7 +42,7 @@ export class SimDatagrams implements SimTransport {
       logger: silentLogger,
       randomNumber: () => random.integer(1, 2 ** 50),
       onMessage: (message) => {
-        check(!this.corrupted, "L14", () => "a damaged datagram brought a message (L14)");
+        check(!this.corrupted, "L14", () => "a damaged datagram brought a message");
         this.onMessage(message);
       },
     });
@@ -80,7 +80,7 @@ export class SimDatagrams implements SimTransport {
     // Repeated and stale datagrams are dropped before their seal is checked.
     const isSkipped = datagramsRepeated + datagramsStale > before.datagramsRepeated + before.datagramsStale;
     check(corrupted ? isRejected || isSkipped : !isRejected, "L14", () => {
-      return `a datagram was ${corrupted ? "damaged and taken" : "whole and refused"} (L14)`;
+      return `a datagram was ${corrupted ? "damaged and taken" : "whole and refused"}`;
     });
     this.flush();
   }

@@ -288,11 +288,11 @@ export class SimDisk {
   private verifyRestored(group: GroupId, restored: Restored): Restored {
     const { hardState, terms } = this.durableOf(group);
     const same = restored.hardState.term === hardState.term && restored.hardState.vote === hardState.vote;
-    check(same, "I6", () => `term ${hardState.term} became term ${restored.hardState.term} by a restart (I6)`);
+    check(same, "I6", () => `term ${hardState.term} became term ${restored.hardState.term} by a restart`);
     check(
       restored.lastIndex === terms.length,
       "I6",
-      () => `${terms.length} entries became ${restored.lastIndex} by a restart (I6)`,
+      () => `${terms.length} entries became ${restored.lastIndex} by a restart`,
     );
     return restored;
   }

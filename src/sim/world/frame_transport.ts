@@ -54,9 +54,9 @@ export class SimFrames implements SimTransport {
   /** Receives a frame. A corrupted frame must be dropped, or the run fails. */
   receive(packet: Packet): void {
     const message = this.decode(packet);
-    check(message === null || !packet.corrupted, "L14", () => "a corrupt frame was accepted (L14)");
+    check(message === null || !packet.corrupted, "L14", () => "a corrupt frame was accepted");
     if (message === null) {
-      check(packet.corrupted, "L14", () => "an intact frame was rejected as corrupt (L14)");
+      check(packet.corrupted, "L14", () => "an intact frame was rejected as corrupt");
       this.counters.framesCorrupt++;
       return;
     }

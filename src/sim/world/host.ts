@@ -153,8 +153,7 @@ export class Host {
       check(
         new Set(snapshotNames.map((name) => parseSnapshotName(name)?.group)).size === snapshotNames.length,
         "P10",
-        () =>
-          `n${this.id} keeps ${snapshotNames.join(", ")} when it starts, and a log begins after one of its own (P10)`,
+        () => `n${this.id} keeps ${snapshotNames.join(", ")} when it starts, and a log begins after one of its own`,
       );
       const { node } = this.running;
       for (const { group, safety } of this.environment.groups.all)
@@ -193,7 +192,7 @@ export class Host {
     check(
       this.connections.size === 0,
       "C2",
-      () => `n${this.id} stopped with ${this.connections.size} requests unanswered (C2)`,
+      () => `n${this.id} stopped with ${this.connections.size} requests unanswered`,
     );
     this.goDown("is stopped");
   }
@@ -246,7 +245,7 @@ export class Host {
     this.connections.add(connection);
     this.deliver("input", () => {
       send(this.running.node, () =>
-        check(this.connections.delete(connection), "C2", () => `n${this.id} answered a request twice (C2)`),
+        check(this.connections.delete(connection), "C2", () => `n${this.id} answered a request twice`),
       );
     });
     return true;

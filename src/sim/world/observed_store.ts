@@ -40,7 +40,7 @@ export class ObservedStore extends Store {
     }
     const visible = this.visibleContents();
     const isSame = visible === null || this.before === null || Buffer.compare(visible, this.before) === 0;
-    check(isSame, "P14", () => `a part of entry ${entry.index} is visible before the rest is applied (P14)`);
+    check(isSame, "P14", () => `a part of entry ${entry.index} is visible before the rest is applied`);
     return false;
   }
 

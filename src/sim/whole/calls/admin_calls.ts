@@ -239,11 +239,7 @@ function plainRoute(draw: Draws, route: RouteName, input?: RouteArguments): Call
   const schema = typeof response === "string" ? schemas.get(response) : undefined;
   const checkSchema = (body: unknown): unknown => {
     const error = schema?.safeParse(body).error;
-    check(
-      error === undefined,
-      "U10",
-      () => `the response to ${route} does not match its schema: ${error?.message} (U10)`,
-    );
+    check(error === undefined, "U10", () => `the response to ${route} does not match its schema: ${error?.message}`);
     return body;
   };
   return {

@@ -89,7 +89,7 @@ async function sendTwice({ session, host, mix, random }: Draws, request: HttpReq
       second instanceof ProaError
         ? isAltered || second.code !== "REQUEST_REUSED"
         : !isAltered && matches(first, second);
-    check(isSame, "U2", () => `the request id ${id} returned ${show(first)} and then ${show(second)} (U2)`);
+    check(isSame, "U2", () => `the request id ${id} returned ${show(first)} and then ${show(second)}`);
     return first;
   }
   if (second instanceof ProaError) throw second.applied === "no" ? first : second;

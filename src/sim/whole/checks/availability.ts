@@ -58,7 +58,7 @@ export class Availability {
           check(
             cluster.timeline.now < deadline,
             "U8",
-            () => `a ${operation} by ${probe.name} still fails after ${recoveryMs} ms: ${message} (U8)`,
+            () => `a ${operation} by ${probe.name} still fails after ${recoveryMs} ms: ${message}`,
           );
           await probe.onError(error);
         }
@@ -80,7 +80,7 @@ export class Availability {
     await cluster.eventually(
       () => lagging() === undefined,
       "U8",
-      () => `n${lagging()?.id} has not reached index ${target} after ${recoveryMs} ms (U8)`,
+      () => `n${lagging()?.id} has not reached index ${target} after ${recoveryMs} ms`,
     );
   }
 
@@ -135,7 +135,7 @@ export class Availability {
     await cluster.eventually(
       () => this.leaderOf(hosts) !== null,
       "U8",
-      () => `a majority has no leader after ${recoveryMs} ms (U8)`,
+      () => `a majority has no leader after ${recoveryMs} ms`,
     );
     const waiting = [...cluster.calls.pending]
       .filter(isChecked)
@@ -150,11 +150,7 @@ export class Availability {
     // A request that raises the feature level waits for every member, including the lost one.
     if (hosts.some(({ node }) => node?.view(0).level !== supportedLevel)) return;
     const call = stuck();
-    check(
-      call === undefined,
-      "U8",
-      () => `${call && nameOf(call)} still waits ${failoverMs} ms after the election (U8)`,
-    );
+    check(call === undefined, "U8", () => `${call && nameOf(call)} still waits ${failoverMs} ms after the election`);
   }
 
   /** A node that says that it is ready completes a write. */
@@ -165,9 +161,9 @@ export class Availability {
     let reason = await ask();
     while (reason !== null && mustBeReady && this.cluster.timeline.now < deadline)
       reason = await this.cluster.sleep(200).then(ask);
-    check(reason === null || !mustBeReady, "U8", () => `n${host.id} is not ready: ${reason?.message} (U8)`);
+    check(reason === null || !mustBeReady, "U8", () => `n${host.id} is not ready: ${reason?.message}`);
     const error = reason === null ? await makeCall(probe, plainCall("rest", "put"), host) : null;
-    check(error === null, "U11", () => `n${host.id} is ready, but a write fails: ${error?.message} (U11)`);
+    check(error === null, "U11", () => `n${host.id} is ready, but a write fails: ${error?.message}`);
   }
 
   private probe(protocol: ProtocolName, host: Host, space: string, timeoutMs = 3000): Session {

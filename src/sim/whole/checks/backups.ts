@@ -35,11 +35,11 @@ export function checkBackup(ledger: Ledger, bytes: Uint8Array, { space, floors, 
     check(
       reference.positionOf(index) >= (floors.get(name) ?? 0),
       "U14",
-      () => `a backup has the space ${name} at entry ${index}, and lacks a write from before it began (U14)`,
+      () => `a backup has the space ${name} at entry ${index}, and lacks a write from before it began`,
     );
     if (space !== null || name !== defaultSpace) continue;
     const reported = missing ?? backup.missing.map((one) => one.space);
     for (const { space: absent } of missingSpaces(store, backup.others, []))
-      check(reported.includes(absent), "U14", () => `a backup lacks the space ${absent} and does not say so (U14)`);
+      check(reported.includes(absent), "U14", () => `a backup lacks the space ${absent} and does not say so`);
   }
 }

@@ -174,18 +174,14 @@ export class CallChecker {
     const { call, space, identity } = record;
     const text = (): string => `${nameOf(record)} failed with ${code}: ${message}`;
     this.world.trace.note(code.length, () => `call ${record.number} fails with ${code}: ${message}`);
-    check(code !== "INTERNAL", "U10", () => `${text()} (U10)`);
+    check(code !== "INTERNAL", "U10", text);
     record.outcome = applied === "no" ? "refused" : "unknown";
     this.counters[record.outcome]++;
     if (call.expect === undefined || call.tolerates?.includes(code) === true || !this.world.isCalm(space)) return;
     const mayBeDenied =
       (identity.token !== undefined && (code === "UNAUTHORIZED" || code === "OUTCOME_UNKNOWN")) ||
       this.verdictsOf(record, oldestPolicy, call.needs).some((verdict) => !verdict);
-    check(
-      mayBeDenied || code === "REQUEST_EXPIRED",
-      "U8",
-      () => `${text()}, without a fault or a missing permission (U8)`,
-    );
+    check(mayBeDenied || code === "REQUEST_EXPIRED", "U8", () => `${text()}, without a fault or a missing permission`);
   }
 
   private onAnswered(record: CallRecord, response: unknown): void {
@@ -194,11 +190,7 @@ export class CallChecker {
     record.outcome = "answered";
     const position = call.expect === undefined ? null : this.linearize(record, response);
     this.counters[effects.length > 0 ? "applied" : "answered"]++;
-    check(
-      this.isAllowed(record),
-      "U4",
-      () => `${nameOf(record)} got a result, which every policy in force forbids (U4)`,
-    );
+    check(this.isAllowed(record), "U4", () => `${nameOf(record)} got a result, which every policy in force forbids`);
     if (position === null) return;
     const [before, after] = [reference.stateAt(position - 1), reference.stateAt(position)];
     if (after.policy !== before.policy && after.policy.revokes && after.policy.enabled)
@@ -206,11 +198,7 @@ export class CallChecker {
     const other = this.authors.get(after) ?? record;
     // Renewals of one lease may share a command.
     const isShared = after.leaseSequence !== before.leaseSequence && after.leases.size === before.leases.size;
-    check(
-      other === record || isShared,
-      "U1",
-      () => `${nameOf(record)} and ${nameOf(other)} reported the same change (U1)`,
-    );
+    check(other === record || isShared, "U1", () => `${nameOf(record)} and ${nameOf(other)} reported the same change`);
     this.authors.set(after, record);
   }
 
@@ -229,7 +217,7 @@ export class CallChecker {
     check(matching.length > 0, "U1", () => {
       const { expected, effect } = runAt(record, first);
       const truth = `${show(expected)}${effect === "other" ? " with a change that the log lacks" : ""}`;
-      return `${nameOf(record)} returned ${show(response)}, which no state during the call explains; the first gives ${truth} (U1)`;
+      return `${nameOf(record)} returned ${show(response)}, which no state during the call explains; the first gives ${truth}`;
     });
     if (call.sequence !== undefined) call.sequence.position = Math.min(...matching);
     return matching.length === 1 ? (effects[0] ?? null) : null;

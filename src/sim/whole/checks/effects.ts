@@ -39,18 +39,14 @@ export function checkEffects(checker: CallChecker, reference: Reference): void {
     if (assign(position, new Set())) continue;
     const record = records.findLast((one) => explains(one, position));
     const where = `entry ${after.entry.index}`;
-    check(
-      record !== undefined,
-      "U1",
-      () => `no call explains a change in ${where}, at revision ${after.revision} (U1)`,
-    );
+    check(record !== undefined, "U1", () => `no call explains a change in ${where}, at revision ${after.revision}`);
     checkEffect(record, isPermitted(record, position));
-    throw new ViolationError("U2", `${nameOf(record)} took effect twice, or not as reported, in ${where} (U2)`);
+    throw new ViolationError("U2", `${nameOf(record)} took effect twice, or not as reported, in ${where}`);
   }
   for (const record of records) if (record.call.hasEffect?.() === true) checkEffect(record, checker.isAllowed(record));
 }
 
 function checkEffect(record: CallRecord, isPermitted: boolean): void {
-  check(record.outcome !== "refused", "U3", () => `${nameOf(record)} was refused, but took effect (U3)`);
-  check(isPermitted, "U4", () => `${nameOf(record)} took effect, although every policy in force forbids it (U4)`);
+  check(record.outcome !== "refused", "U3", () => `${nameOf(record)} was refused, but took effect`);
+  check(isPermitted, "U4", () => `${nameOf(record)} took effect, although every policy in force forbids it`);
 }

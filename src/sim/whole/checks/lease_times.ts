@@ -31,10 +31,10 @@ export class LeaseTimes {
   onExpired(group: number, term: number, { id, restarts, ttlMs, remainingMs }: Lease): void {
     // Without a checkpoint, each restart of the cluster would give the lease its whole TTL again.
     const needsCheckpoint = !restarts && remainingMs === ttlMs && group === 0 && this.world.isCalm(defaultSpace);
-    check(!needsCheckpoint, "U13", () => `the log never recorded the remaining time of lease ${id} (U13)`);
+    check(!needsCheckpoint, "U13", () => `the log never recorded the remaining time of lease ${id}`);
     const ledMs = this.world.timeline.now - (this.terms.get(`${group} ${term}`)?.seenAt ?? -Infinity) + leasePollMs;
     const isDue = !restarts || ledMs * (1 + driftMax) >= remainingMs;
-    check(isDue, "U13", () => `the etcd lease ${id} of ${remainingMs} ms ended ${ledMs} ms after an election (U13)`);
+    check(isDue, "U13", () => `the etcd lease ${id} of ${remainingMs} ms ended ${ledMs} ms after an election`);
   }
 
   poll(): void {
@@ -60,11 +60,7 @@ export class LeaseTimes {
       if (lateMs <= 0) continue;
       const polls = (leadership.overdue.get(lease) ?? 0) + 1;
       leadership.overdue.set(lease, polls);
-      check(
-        polls <= idlePollsMax,
-        "U13",
-        () => `n${node.id} has not ended lease ${lease.id}, due ${lateMs} ms ago (U13)`,
-      );
+      check(polls <= idlePollsMax, "U13", () => `n${node.id} has not ended lease ${lease.id}, due ${lateMs} ms ago`);
     }
   }
 }

@@ -70,7 +70,7 @@ export class Ledger {
     check(
       actual === expected,
       "C5",
-      () => `after entry ${entry.index}, the revision, keys, policy and leases are "${actual}", not "${expected}" (C5)`,
+      () => `after entry ${entry.index}, the revision, keys, policy and leases are "${actual}", not "${expected}"`,
     );
     const stamp = entry.kind === "commands" ? payloadStamp(entry.payload) : 0;
     const floors = (this.watchFloors[group] ??= new Map());

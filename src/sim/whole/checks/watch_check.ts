@@ -60,15 +60,15 @@ export class WatchCheck {
     const text = (): string => `${this.client.name} received ${show(events)} at revision ${revision}`;
     this.client.cluster.trace.note(revision, text);
     const missed = this.outstanding.find((change) => change.revision < revision + (events.length === 0 ? 1 : 0));
-    check(missed === undefined, "U5", () => `${text()}, and missed the change at revision ${missed?.revision} (U5)`);
-    check(revision <= newest, "U5", () => `${text()}, which does not exist (U5)`);
+    check(missed === undefined, "U5", () => `${text()}, and missed the change at revision ${missed?.revision}`);
+    check(revision <= newest, "U5", () => `${text()}, which does not exist`);
     if (events.length > 0) {
       const changes = this.changesFrom(this.from).filter((change) => change.revision === revision);
       const expected = changes.map((change) => {
         const [whole, bare] = [this.eventOf(change), this.eventOf({ ...change, previous: null })];
         return !this.filter.previous ? bare : revision <= compactedRevision ? oneOf(whole, bare) : whole;
       });
-      check(matches(expected, events), "U5", () => `${text()} instead of ${show(expected)} (U5)`);
+      check(matches(expected, events), "U5", () => `${text()} instead of ${show(expected)}`);
       this.checkAllowed(revision);
     }
     this.from = this.startMax = Math.max(this.from, revision + 1);
@@ -82,7 +82,7 @@ export class WatchCheck {
     check(
       revision + 1 >= this.from && matches(expected, events),
       "U5",
-      () => `${this.client.name} began with ${show(events)} at revision ${revision}, which is wrong or too old (U5)`,
+      () => `${this.client.name} began with ${show(events)} at revision ${revision}, which is wrong or too old`,
     );
     if (events.length > 0) this.checkAllowed(revision);
     this.from = this.startMax = revision + 1;
@@ -90,7 +90,7 @@ export class WatchCheck {
 
   onCompacted(): void {
     const isTrue = this.from <= this.reference.store.compactedRevision;
-    check(isTrue, "U5", () => `${this.client.name} was told that revision ${this.from} is compacted (U5)`);
+    check(isTrue, "U5", () => `${this.client.name} was told that revision ${this.from} is compacted`);
   }
 
   private changesFrom(revision: number): readonly Change[] {
@@ -105,6 +105,6 @@ export class WatchCheck {
     const isAllowed = cluster.ledger
       .policiesFrom(cluster.ledger.watchFloorOf(space, revision))
       .some((policy) => allows(policy, identity, { space, at }, (user) => user.may("read", this.filter.span)));
-    check(isAllowed, "U4", () => `${name} received revision ${revision}, which every policy in force forbids (U4)`);
+    check(isAllowed, "U4", () => `${name} received revision ${revision}, which every policy in force forbids`);
   }
 }

@@ -26,14 +26,10 @@ export class Counter {
     const after = valueIn(session);
     if (!(sum instanceof ProaError)) {
       const isTrue = sum > before && sum <= after && !this.sums.has(sum);
-      check(
-        isTrue,
-        "U1",
-        () => `${session.name} got the sum ${sum}, as the counter went from ${before} to ${after} (U1)`,
-      );
+      check(isTrue, "U1", () => `${session.name} got the sum ${sum}, as the counter went from ${before} to ${after}`);
       this.sums.add(sum);
     } else if (sum.applied === "no") this.sent--;
-    check(after <= this.sent, "U2", () => `the counter is at ${after} after ${this.sent} increments (U2)`);
+    check(after <= this.sent, "U2", () => `the counter is at ${after} after ${this.sent} increments`);
   }
 }
 

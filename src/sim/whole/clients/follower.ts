@@ -38,7 +38,7 @@ export class Follower {
     const { session } = this;
     for (const { signal } = this.abort; !signal.aborted; await session.sleep(waitMs(session.random, 200))) {
       const error = await this.view.follow(signal, (view) => this.onView(view)).then(() => null, errorOfCall);
-      check(error?.code !== "COMPACTED", "U7", () => `${session.name} failed: ${error?.message} (U7)`);
+      check(error?.code !== "COMPACTED", "U7", () => `${session.name} failed: ${error?.message}`);
       await session.onError(error);
     }
   }
@@ -55,7 +55,7 @@ export class Follower {
     const { reference, last } = this;
     const first = last?.reference === reference ? last.position : 0;
     const position = reference.states.findIndex((store, at) => at >= first && matches(this.view.of(store), view));
-    check(position >= 0, "U7", () => `${this.session.name} yielded ${show(view)}, which is wrong or outdated (U7)`);
+    check(position >= 0, "U7", () => `${this.session.name} yielded ${show(view)}, which is wrong or outdated`);
     this.last = { view, reference, position };
   }
 }
@@ -74,11 +74,7 @@ export function prefixView(session: Session): View {
       for await (const values of session.library
         .prefix(keyPrefix)
         .follow({ signal, shared: happens(session.random, 0.5) })) {
-        check(
-          textIn(earlier) === earlierText,
-          "U7",
-          () => `${session.name} has changed a map that it had yielded (U7)`,
-        );
+        check(textIn(earlier) === earlierText, "U7", () => `${session.name} has changed a map that it had yielded`);
         [earlier, earlierText] = [values, textIn(values)];
         onView(earlierText);
       }

@@ -33,7 +33,7 @@ export function checkHandover({ session, startedAt }: Draws, isTurn: (store: Ref
     .of(space)
     .reference.states.find((store) => store.entry.startedAt >= startedAt && isTurn(store));
   const waitedMs = cluster.timeline.now - (first?.entry.startedAt ?? Infinity);
-  check(waitedMs <= handoverMs, "U6", () => `${session.name} still waited ${waitedMs} ms after its turn had come (U6)`);
+  check(waitedMs <= handoverMs, "U6", () => `${session.name} still waited ${waitedMs} ms after its turn had come`);
 }
 
 /** Acquires, holds and releases once. An election has one holder. */
@@ -60,7 +60,7 @@ export async function holdLock(draw: Draws, holders: number): Promise<void> {
     check(
       hasLeft || lock.code !== "WAIT_TIMEOUT" || !cluster.isCalm(session.space),
       "U6",
-      () => `${session.name} stays in the queue (U6)`,
+      () => `${session.name} stays in the queue`,
     );
     throw lock;
   }
@@ -71,14 +71,14 @@ export async function holdLock(draw: Draws, holders: number): Promise<void> {
       .slice(0, holders)
       .some((one) => matches(entry, one)),
   );
-  check(wasItsTurn, "U6", () => `${session.name} got ${lock.key} with the token ${lock.token} out of turn (U6)`);
+  check(wasItsTurn, "U6", () => `${session.name} got ${lock.key} with the token ${lock.token} out of turn`);
   if (draw.chance(0.3)) cluster.spawn(readQueue(draw));
   await hold(draw, lock.lost, () => {
     checkValidity(session, lock);
     return cluster.timeline.now >= lock.heldUntil;
   });
   await lock.release();
-  check(!reference.store.keys.has(lock.key), "U6", () => `${lock.key} exists after its release (U6)`);
+  check(!reference.store.keys.has(lock.key), "U6", () => `${lock.key} exists after its release`);
 }
 
 export async function keepLease(draw: Draws): Promise<void> {
@@ -90,7 +90,7 @@ export async function keepLease(draw: Draws): Promise<void> {
   await hold(draw, kept.lost, () => !reference.store.leases.has(id));
   if (draw.chance(0.5)) return kept.stop();
   await kept.revoke();
-  check(!reference.store.leases.has(id), "U6", () => `lease ${id} exists after it was revoked (U6)`);
+  check(!reference.store.leases.has(id), "U6", () => `lease ${id} exists after it was revoked`);
 }
 
 export function leaderView({ library }: Session): View {
@@ -111,10 +111,10 @@ async function hold({ session, random }: Draws, lost: AbortSignal, mayHaveEnded:
   ) {
     const isOver = mayHaveEnded();
     await session.sleep(isOver ? 1 : 100); // a client that was paused runs its timers first
-    check(!isOver || lost.aborted, "U6", () => `${session.name} was not told that its lease may have ended (U6)`);
+    check(!isOver || lost.aborted, "U6", () => `${session.name} was not told that its lease may have ended`);
   }
   const isUndisturbed = cluster.isCalm(space) && !cluster.plan.faults.has("rules");
-  check(!lost.aborted || !isUndisturbed, "U6", () => `${session.name} lost its lease without a fault (U6)`);
+  check(!lost.aborted || !isUndisturbed, "U6", () => `${session.name} lost its lease without a fault`);
 }
 
 /** A holder relies on its lock only as long as the store must keep the lease, even if its clock is a tenth faster. */
@@ -122,7 +122,7 @@ function checkValidity({ cluster, space, name: holder }: Session, { key, heldUnt
   const { keys, leases } = cluster.ledger.of(space).reference.store;
   const lease = leases.get(keys.get(key)?.lease ?? 0);
   const safeUntil = lease === undefined ? cluster.timeline.now : lease.startedAt + lease.ttlMs / (1 + driftMax);
-  check(heldUntil <= safeUntil, "U6", () => `${holder} relies on its lock ${heldUntil - safeUntil} ms too long (U6)`);
+  check(heldUntil <= safeUntil, "U6", () => `${holder} relies on its lock ${heldUntil - safeUntil} ms too long`);
 }
 
 function leaderIn(store: ReferenceStore): unknown {

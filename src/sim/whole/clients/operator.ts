@@ -77,7 +77,7 @@ export class Operator {
     await this.attempt(["stop backups", () => this.admin.changeSettings({ backup_to: "none" })]);
     const resume = async (): Promise<void> => {
       const { backup_keep: keep = this.backupKeep } = await this.admin.changeSettings({ backup_to: "/backups" });
-      check(keep === this.backupKeep, "U12", () => `backup_keep changed from ${this.backupKeep} to ${keep} (U12)`);
+      check(keep === this.backupKeep, "U12", () => `backup_keep changed from ${this.backupKeep} to ${keep}`);
     };
     await this.attempt(["resume backups", resume]);
   }
@@ -189,7 +189,7 @@ export class Operator {
     trace.note(description.length, () => `operator: ${description}`);
     const error = await run().then(() => null, errorOfCall);
     trace.note(error === null ? 0 : 1, () => `operator: ${description}: ${error?.message ?? "done"}`);
-    check(error?.code !== "INTERNAL", "U10", () => `cannot ${description}: ${error?.message} (U10)`);
+    check(error?.code !== "INTERNAL", "U10", () => `cannot ${description}: ${error?.message}`);
     return error;
   }
 }

@@ -97,7 +97,7 @@ export class Watcher {
       const { user, token } = session.identity;
       const isWronglyDenied =
         error?.exit === 8 && user === "root" && token === undefined && cluster.isCalm(session.space);
-      check(!isWrong && !isWronglyDenied, "U5", () => `${session.name} failed: ${error?.message} (U5)`);
+      check(!isWrong && !isWronglyDenied, "U5", () => `${session.name} failed: ${error?.message}`);
       if (error?.code === "COMPACTED") this.onCompacted(watch);
       await session.onError(error);
       await session.sleep(waitMs(random, 200));
@@ -145,7 +145,7 @@ export class Watcher {
     const due =
       cluster.ledger.of(space).reference.states.findLast(({ entry }) => entry.startedAt < dueAt)?.revision ?? 0;
     const late = this.watches.flatMap((watch) => watch.check.outstanding).find(({ revision }) => revision <= due);
-    check(late === undefined, "U7", () => `${name} still waits for revision ${late?.revision}, without a fault (U7)`);
+    check(late === undefined, "U7", () => `${name} still waits for revision ${late?.revision}, without a fault`);
   }
 
   private async watchLibrary(draw: Draws, watch: Watch): Promise<void> {
@@ -184,7 +184,7 @@ export class Watcher {
       check(
         id === (json.more ? undefined : `${json.revision}`),
         "U5",
-        () => `${session.name} received the id ${id} for ${data} (U5)`,
+        () => `${session.name} received the id ${id} for ${data}`,
       );
       for (const event of json.events ?? []) events.push(event);
       if (id === undefined) return;
@@ -236,7 +236,7 @@ export class Watcher {
       check(
         watch !== undefined && created !== open.has(id),
         "U5",
-        () => `${session.name} did not expect the watch ID ${id} (U5)`,
+        () => `${session.name} did not expect the watch ID ${id}`,
       );
       if (created) {
         open.set(id, watch);

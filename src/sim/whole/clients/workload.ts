@@ -128,7 +128,7 @@ export class Workload {
     await this.cluster.eventually(
       () => this.running === 0,
       "U8",
-      () => "a call has outlasted its timeout (U8)",
+      () => "a call has outlasted its timeout",
     );
   }
 
@@ -141,7 +141,7 @@ export class Workload {
     await cluster.eventually(
       () => lagging() === undefined,
       "U7",
-      () => `${lagging()} has not caught up (U7)`,
+      () => `${lagging()} has not caught up`,
     );
     for (const watcher of this.watchers) watcher.stop();
   }
@@ -158,12 +158,7 @@ export class Workload {
         names.some((name) => verifiedBackup === `${target}/${name}` || cluster.plan.faults.has("backup-target"))
       );
     };
-    await cluster.eventually(
-      hasBackup,
-      "U8",
-      () => `no backup was verified in ${ledger.backupTarget} (U8)`,
-      backupMsMax,
-    );
+    await cluster.eventually(hasBackup, "U8", () => `no backup was verified in ${ledger.backupTarget}`, backupMsMax);
   }
 
   private startContest(kind: "lock" | "semaphore" | "lease" | "etcd"): void {

@@ -55,7 +55,7 @@ export function memoryTarget(address: string, world: TargetWorld, clock: Clock):
       const complete = [...files.keys()].filter((one) => parseBackupName(one)?.complete === true);
       const isRetained = world.checksRetention && complete.slice(-world.ledger.backupKeep).includes(name);
       const isKept = isRetained || world.ledger.verifiedBackup === addressOf(name);
-      const message = (): string => `${name} was deleted, although it is retained or the last verified backup (U12)`;
+      const message = (): string => `${name} was deleted, although it is retained or the last verified backup`;
       world.spawn(Promise.resolve().then(() => check(!isKept, "U12", message))); // the scheduler catches errors
 
       await request("remove");

@@ -224,17 +224,13 @@ export class WholeCluster extends Cluster {
     if (!ledger.record(group, entry, store)) return;
     const { voters, learners } = this.safety.configurations.current.membership;
     const older = [...voters, ...learners].find((id) => this.stateOf(this.host(id)).level < store.level);
-    check(
-      older === undefined,
-      "U9",
-      () => `the cluster is at level ${store.level}, which n${older} does not support (U9)`,
-    );
+    check(older === undefined, "U9", () => `the cluster is at level ${store.level}, which n${older} does not support`);
   }
 
   /** Without faults, the time of a revision is that of its write. */
   private checkTime({ times, revision }: Store): void {
     const ageMs = wallEpochMs + this.timeline.now - 1000 * (times.secondOf(revision) ?? 0);
-    check(ageMs >= 0 && ageMs < 1300, "I13", () => `the time of revision ${revision} is off by ${ageMs} ms (I13)`);
+    check(ageMs >= 0 && ageMs < 1300, "I13", () => `the time of revision ${revision} is off by ${ageMs} ms`);
   }
 
   override onDown(host: Host): void {

@@ -110,8 +110,7 @@ export class WholeNode {
       collectGarbage: () => undefined,
       residentBytes: () => platform.residentBytes(),
       quarantine: machine.quarantine ?? null,
-      saveQuarantine: ({ alarm }) =>
-        check(false, "U10", () => `a healthy node was quarantined: ${alarm.message} (U10)`),
+      saveQuarantine: ({ alarm }) => check(false, "U10", () => `a healthy node was quarantined: ${alarm.message}`),
     });
     if (!cluster.plan.faults.has("levels")) foundAtCurrentLevel(node, this.peers.promise);
     const member = memberOf(node);
