@@ -186,7 +186,7 @@ describe("a usage error", () => {
     ]);
     expect(mistake("box", "put", "k", "v", "x")[0]).toBe('Cannot use <more> "x": expected an integer of at least 0');
     expect(mistake("box", "get", "--timeout", "5")).toEqual([
-      'Cannot use --timeout "5": expected a duration such as 150ms, 2s or 5m',
+      'Cannot use --timeout "5": expected a duration with a unit, such as 5s or 5ms',
       "see proa help",
     ]);
   });
