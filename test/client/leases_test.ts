@@ -97,7 +97,7 @@ test("keep-alive holds a lease beyond its TTL and across a leader change until i
   }));
 
 test("keep-alive reports the loss of its lease", () =>
-  withSingleNode(async ({ client }) => {
+  inVirtualTime(async ({ client }) => {
     const { id } = await client.lease.grant({ ttlMs: 1000 });
     const kept = await client.lease.keepAlive(id);
     const lost = new Promise((resolve) => {
@@ -110,7 +110,7 @@ test("keep-alive reports the loss of its lease", () =>
   }));
 
 test("renewals stop on an abort signal or at the end of a using block", () =>
-  withSingleNode(async ({ client }) => {
+  inVirtualTime(async ({ client }) => {
     const { id } = await client.lease.grant({ ttlMs: 1000 });
     const { revision } = await client.put("a", "v", { lease: id });
     const controller = new AbortController();
