@@ -128,8 +128,8 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
   return { code: grpcCodes.invalidArgument, message: `etcdserver: ${error.message}${remedy}` };
 }
 
-/** The status that ends a stream after background work failed. Reports an unexpected error. */
-export function statusOfFailure(error: unknown, user: Caller): GrpcStatus {
+/** The status that ends a failed call. An unexpected error is reported, and fails only this call. */
+export function statusOfFailure(error: unknown, user?: Caller): GrpcStatus {
   const status = statusOfError(error, user);
   if (status === null) reportInternalError("request", error);
   return status ?? { code: grpcCodes.internal, message: "etcdserver: internal error" };

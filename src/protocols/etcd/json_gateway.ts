@@ -1,7 +1,6 @@
 /** etcd's JSON gateway: the gRPC calls as HTTP requests, such as `POST /v3/kv/range`. */
 import type { Caller } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
-import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import { BadRequest } from "../../net/http/head.ts";
 import type { InputBudget } from "../../net/http/input_budget.ts";
 import { ServerResponse } from "../../net/http/response.ts";
@@ -9,7 +8,7 @@ import type { ServerRequest } from "../../net/http/types.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import type { Clock } from "../../store/groups/mod.ts";
-import { type EtcdError, etcdError, statusOfError } from "./errors.ts";
+import { type EtcdError, etcdError, statusOfFailure } from "./errors.ts";
 import { httpStatusOf } from "./http_status.ts";
 import { JsonStream } from "./json_stream.ts";
 import { longPollResponse } from "./long_poll.ts";
@@ -125,10 +124,7 @@ export class JsonGateway {
 function statusOf(error: unknown, user?: Caller): GrpcStatus {
   if (error instanceof JsonMessageError || error instanceof BadRequest)
     return { code: grpcCodes.invalidArgument, message: error.message };
-  const status = statusOfError(error, user);
-  if (status !== null) return status;
-  reportInternalError("request", error);
-  return { code: grpcCodes.internal, message: "etcdserver: internal error" };
+  return statusOfFailure(error, user);
 }
 
 export function errorResponse(status: GrpcStatus): ServerResponse {

@@ -2,7 +2,6 @@
  * Describes each call of the API once, and serves it over gRPC. The JSON gateway serves the same calls over HTTP/1.1.
  */
 import { written } from "../../lib/byte_writer.ts";
-import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import {
   type CallHead,
   type GrpcCall,
@@ -15,7 +14,7 @@ import {
 } from "../../net/http2/mod.ts";
 import { isHeavy } from "../../service/slices.ts";
 import type { EtcdContext } from "./context.ts";
-import { etcdError, statusOfError } from "./errors.ts";
+import { etcdError, statusOfError, statusOfFailure } from "./errors.ts";
 import { decodeMessage, writeMessage } from "./proto/binary.ts";
 import { encodeInSlices } from "./proto/large_messages.ts";
 import type { Fields, MessageOf, MessageType } from "./proto/schema.ts";
@@ -241,7 +240,7 @@ function runUnary(
     call.respondFrom(source);
   };
   const rpcCall: RpcCall = { context, metadata, respondFrom, onGone: (listener) => (disconnect.listener = listener) };
-  const fail = (error: unknown): void => endWith(call, context, error);
+  const fail = (error: unknown): void => call.end(statusOfFailure(error, context.user));
   try {
     rpc
       .handle(decodeMessage(rpc.request, message, fieldsMaxOf(rpc.request, context.settings)), rpcCall)
@@ -256,14 +255,6 @@ function runUnary(
     fail(error);
   }
   return disconnect.listener;
-}
-
-/** Ends a call with the status of `error`. An unexpected error is reported, and fails only this call. */
-function endWith(call: Pick<GrpcCall, "end">, { user }: EtcdContext, error: unknown): void {
-  const status = statusOfError(error, user);
-  if (status !== null) return call.end(status);
-  reportInternalError("request", error);
-  call.end({ code: grpcCodes.internal, message: "etcdserver: internal error" });
 }
 
 function openStream(
@@ -290,7 +281,7 @@ function openStream(
         receiver.message(decodeMessage(rpc.request, bytes, fieldsMaxOf(rpc.request, context.settings)));
       } catch (error) {
         receiver.cancelled();
-        endWith(call, context, error);
+        call.end(statusOfFailure(error, context.user));
       }
     },
     ended: () => receiver.ended(),
