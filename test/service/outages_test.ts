@@ -1,10 +1,10 @@
 /** What clients see when a node freezes, vanishes or is partly unreachable. All times are virtual. */
 import { expect, test } from "bun:test";
-import { errorOfCall } from "../../src/sim/whole/clients/session.ts";
 import { moveToNewAddress } from "../../src/sim/whole/faults.ts";
 import { transferLeader } from "../../src/sim/faults/leadership_faults.ts";
 import { linksBetween } from "../../src/sim/world/links.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { asProaError } from "../../src/lib/errors.ts";
 
 const put = { method: "PUT", path: "/v1/kv/k", body: "v" } as const;
 const ready = { method: "GET", path: "/readyz" } as const;
@@ -12,7 +12,7 @@ const ready = { method: "GET", path: "/readyz" } as const;
 function outcomeOf(call: Promise<unknown>): Promise<string> {
   return call.then(
     () => "ok",
-    (error) => `${errorOfCall(error).code}, applied: ${errorOfCall(error).applied}`,
+    (error) => `${asProaError(error).code}, applied: ${asProaError(error).applied}`,
   );
 }
 
@@ -40,7 +40,7 @@ test("a follower is ready only while it can reach the service port of the leader
     const session = newSession();
     const unblock = world.sockets.blocked.add(linksBetween([follower.id], [leader.id]));
     await world.sleep(2000);
-    const error = await session.http(follower, ready).catch(errorOfCall);
+    const error = await session.http(follower, ready).catch(asProaError);
     expect(String(error)).toContain(`cannot forward writes to the leader, node ${leader.id}`);
     expect(await outcomeOf(session.http(other, ready))).toBe("ok");
     unblock();

@@ -1,10 +1,10 @@
 /** A removed node can be stopped at once, whichever spaces it hosted. */
 import { expect, test } from "bun:test";
 import { otherSpace } from "../../src/sim/whole/checks/ledger.ts";
-import { errorOfCall } from "../../src/sim/whole/clients/session.ts";
 import { linksBetween } from "../../src/sim/world/links.ts";
 import { send } from "./users.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { asProaError } from "../../src/lib/errors.ts";
 
 async function must(url: string, call: string, body: unknown): Promise<void> {
   expect(await send(url, call, { body, headers: { "x-proa-timeout-ms": "15000" } })).toMatchObject({ status: 200 });
@@ -35,7 +35,7 @@ test("a node with the only replica of a space cannot be removed, even if the lea
     await library.put("k", "1");
     world.network.cuts.add(linksBetween([absent.id], world.ids));
     expect(await admin.changeSpace(otherSpace, { voters: [absent.id] })).toMatchObject({ moving: true });
-    const { code, message } = await session.http(leader, remove).then(() => ({ code: "", message: "" }), errorOfCall);
+    const { code, message } = await session.http(leader, remove).then(() => ({ code: "", message: "" }), asProaError);
     expect(code).toBe("MEMBERSHIP_REFUSED");
     expect(message).toContain(`the space ${otherSpace}`);
     const move = JSON.stringify({ voters: [to.id] });

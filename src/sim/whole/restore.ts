@@ -1,5 +1,5 @@
 /** Replaces the cluster by a restored one at the same addresses, while a client of the old cluster keeps running (U15). */
-import { ProaError } from "../../lib/errors.ts";
+import { asProaError, ProaError } from "../../lib/errors.ts";
 import { newMembership } from "../../raft/mod.ts";
 import { restoreOf } from "../../recovery/restore.ts";
 import { Store } from "../../store/mod.ts";
@@ -11,7 +11,7 @@ import { Availability } from "./checks/availability.ts";
 import { recoveryMs, type WholeCluster } from "./world/whole_cluster.ts";
 import { plainCall, makeCall } from "./clients/caller.ts";
 import { Follower, prefixView } from "./clients/follower.ts";
-import { Session, errorOfCall } from "./clients/session.ts";
+import { Session } from "./clients/session.ts";
 import { Workload, asRoot } from "./clients/workload.ts";
 import { fileOfBytes, BackupFile } from "../../storage/mod.ts";
 import { fetchBackup } from "./calls/admin_calls.ts";
@@ -30,7 +30,7 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   const { library } = survivor;
   const takeLock = () => library.lock("survivor", { ttlMs: 4500, timeoutMs: recoveryMs });
   const savedLock = happens(random, 0.5) ? await takeLock() : null;
-  const backup = await fetchBackup(new Session(cluster, "restorer", asRoot)).catch(errorOfCall);
+  const backup = await fetchBackup(new Session(cluster, "restorer", asRoot)).catch(asProaError);
   if (backup instanceof ProaError || backup.missing.length > 0) return;
 
   // The restore loses these changes.
@@ -41,7 +41,7 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   const watch = library.watch({ prefix: keyPrefix }, { initial: true });
   await watch.next();
   const watchErrors: ProaError[] = [];
-  cluster.spawn(Array.fromAsync(watch).catch((error: unknown) => watchErrors.push(errorOfCall(error))));
+  cluster.spawn(Array.fromAsync(watch).catch((error: unknown) => watchErrors.push(asProaError(error))));
 
   await replaceCluster(cluster, backup.bytes);
   const workload = new Workload(cluster);
@@ -54,7 +54,7 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
     () => `a lock or a watch has outlived its cluster: ${watchErrors[0]?.message}`,
   );
   await workload.stop();
-  await lock.release().catch(errorOfCall);
+  await lock.release().catch(asProaError);
   const { token } = await takeLock();
   check(token > lock.token, "U15", () => `the restored cluster gave the token ${token} after ${lock.token}`);
   await cluster.eventually(

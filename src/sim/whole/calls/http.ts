@@ -3,14 +3,13 @@ import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { type RouteName, apiRoutes, spaceRoutes } from "../../../api/routes.ts";
 import type { HttpRequest, HttpResponse } from "../../../client/http/exchange.ts";
 import { jsonBytes } from "../../../lib/key_text.ts";
-import { ProaError } from "../../../lib/errors.ts";
+import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { parseJson } from "../../../lib/json.ts";
 import { keyBytes } from "../../../wire/mod.ts";
 import { check } from "../../run/violation.ts";
 import { type KeySpan, openEnd } from "../../workload/operations.ts";
 import type { Call } from "../checks/calls.ts";
 import { matches, show } from "../../checks/matches.ts";
-import { errorOfCall } from "../clients/session.ts";
 import type { Draws } from "./draws.ts";
 import { requestOf } from "../../../api/build_request.ts";
 import type { RouteInput } from "../../../api/types.ts";
@@ -76,14 +75,14 @@ async function sendTwice({ session, host, mix, random }: Draws, request: HttpReq
   const { cluster, space, identity } = session;
   const id = `${cluster.ledger.of(space).reference.appliedIndex}-r${mix.count++}`;
   const headers = { ...request.headers, "idempotency-key": id };
-  const first = await session.http(host, { ...request, headers }).then(bodyOf, errorOfCall);
+  const first = await session.http(host, { ...request, headers }).then(bodyOf, asProaError);
   await session.sleep(random.integer(0, 100));
   const isAltered = request.method === "PUT" && !(first instanceof ProaError) && random.next() < 0.3;
   const repeated = { ...request, headers, ...(isAltered && { body: "other" }) };
   const second =
     session.identity !== identity
       ? new ProaError("UNAUTHORIZED", "the client has other credentials now")
-      : await session.http(cluster.pickNode(random), repeated).then(bodyOf, errorOfCall);
+      : await session.http(cluster.pickNode(random), repeated).then(bodyOf, asProaError);
   if (!(first instanceof ProaError)) {
     const isSame =
       second instanceof ProaError

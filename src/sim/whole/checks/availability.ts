@@ -1,6 +1,6 @@
 /** What clients can expect once the faults have ended, and while a fault lasts that a cluster is meant to tolerate. */
 import type { Host } from "../../world/host.ts";
-import { Session, errorOfCall } from "../clients/session.ts";
+import { Session } from "../clients/session.ts";
 import type { Random } from "../../../lib/random.ts";
 import { rootOnly } from "./access.ts";
 import { type WholeCluster, recoveryMs } from "../world/whole_cluster.ts";
@@ -14,6 +14,7 @@ import { linksBetween } from "../../world/links.ts";
 import { shiftWallClock, moveToNewAddress, slowDown } from "../faults.ts";
 import { transferLeader } from "../../faults/leadership_faults.ts";
 import { membersAmong } from "../../checks/healed_cluster.ts";
+import { asProaError } from "../../../lib/errors.ts";
 
 /** How long a call may still wait once its node knows a working leader. */
 const failoverMs = 2500;
@@ -156,7 +157,7 @@ export class Availability {
   /** A node that says that it is ready completes a write. */
   private async checkReadiness(host: Host, mustBeReady: boolean): Promise<void> {
     const probe = this.probe("rest", host, defaultSpace);
-    const ask = () => probe.http(host, { method: "GET", path: "/readyz" }).then(() => null, errorOfCall);
+    const ask = () => probe.http(host, { method: "GET", path: "/readyz" }).then(() => null, asProaError);
     const deadline = this.cluster.timeline.now + (this.cluster.plan.faults.has("silence") ? recoveryMs : failoverMs);
     let reason = await ask();
     while (reason !== null && mustBeReady && this.cluster.timeline.now < deadline)

@@ -1,10 +1,10 @@
 /** Clients that add to one counter. The library merges increments that wait for each other into one write. */
-import { ProaError } from "../../../lib/errors.ts";
+import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { waitMs } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 import { valueBytes } from "../../workload/versions.ts";
 import { textOf } from "../calls/library_calls.ts";
-import { type Session, errorOfCall } from "./session.ts";
+import { type Session } from "./session.ts";
 
 const key = "counter";
 
@@ -22,7 +22,7 @@ export class Counter {
     await session.sleep(session.random.integer(0, 10));
     const before = valueIn(session);
     this.sent++;
-    const sum = await session.library.incr(key).catch(errorOfCall);
+    const sum = await session.library.incr(key).catch(asProaError);
     const after = valueIn(session);
     if (!(sum instanceof ProaError)) {
       const isTrue = sum > before && sum <= after && !this.sums.has(sum);

@@ -1,5 +1,5 @@
 /** A client that keeps a view of the store current, as `follow` and the observer of an election do (U7). */
-import { ProaError } from "../../../lib/errors.ts";
+import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { keyBytes } from "../../../wire/mod.ts";
 import type { Reference } from "../../model/reference.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
@@ -9,7 +9,7 @@ import { valueBytes } from "../../workload/versions.ts";
 import { keyPrefix } from "../calls/draws.ts";
 import { textOf } from "../calls/library_calls.ts";
 import { matches, show } from "../../checks/matches.ts";
-import { type Session, errorOfCall } from "./session.ts";
+import { type Session } from "./session.ts";
 
 export interface View {
   of(store: ReferenceStore): unknown;
@@ -37,7 +37,7 @@ export class Follower {
   async run(): Promise<void> {
     const { session } = this;
     for (const { signal } = this.abort; !signal.aborted; await session.sleep(waitMs(session.random, 200))) {
-      const error = await this.view.follow(signal, (view) => this.onView(view)).then(() => null, errorOfCall);
+      const error = await this.view.follow(signal, (view) => this.onView(view)).then(() => null, asProaError);
       check(error?.code !== "COMPACTED", "U7", () => `${session.name} failed: ${error?.message}`);
       await session.onError(error);
     }

@@ -1,6 +1,6 @@
 /** Clients that compete through the library for a lock, a semaphore or an election, or keep a lease alive (U6). */
 import type { Lock } from "../../../client/leases/lock.ts";
-import { ProaError } from "../../../lib/errors.ts";
+import { asProaError, ProaError } from "../../../lib/errors.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
 import { waitMs } from "../../run/random_draws.ts";
@@ -11,7 +11,7 @@ import { textOf } from "../calls/library_calls.ts";
 import { rootOnly } from "../checks/access.ts";
 import { matches } from "../../checks/matches.ts";
 import type { View } from "./follower.ts";
-import { type Session, errorOfCall } from "./session.ts";
+import { type Session } from "./session.ts";
 
 const name = "l";
 const queueName = `/proa/lock/${name}`;
@@ -53,7 +53,7 @@ export async function holdLock(draw: Draws, holders: number): Promise<void> {
     holders === 1 && draw.chance(0.4)
       ? library.election(name).campaign(value, options)
       : library.lock(name, { ...options, holders, value, onRenewed: (held) => checkValidity(session, held) });
-  const lock = await acquiring.catch(errorOfCall);
+  const lock = await acquiring.catch(asProaError);
   checkHandover(draw, (store) => heldIn(store) !== undefined);
   if (lock instanceof ProaError) {
     const hasLeft = !queueIn(reference.store, queueName).some(({ version }) => matches(own, version));

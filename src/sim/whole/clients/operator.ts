@@ -1,5 +1,5 @@
 /** The administrator, who changes users, spaces, members and settings through the administration client. */
-import { Session, errorOfCall } from "./session.ts";
+import { Session } from "./session.ts";
 import type { Admin } from "../../../client/admin.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
 import type { Random } from "../../../lib/random.ts";
@@ -12,7 +12,7 @@ import { etcdCall } from "../calls/etcd.ts";
 import { serverOf } from "../../world/incarnation.ts";
 import { queryCluster } from "../../../server/join.ts";
 import { clusterKey } from "../world/whole_node.ts";
-import { ProaError } from "../../../lib/errors.ts";
+import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { membersOf } from "../../../raft/mod.ts";
 import { check } from "../../run/violation.ts";
 import { ownCaller } from "../../../service/access/access.ts";
@@ -163,7 +163,7 @@ export class Operator {
       if (id <= cluster.plan.nodes || state.joined !== null) continue;
       const endpoints = cluster.hosts.map((member) => serverOf(member.id).service);
       const { platform } = cluster.newClient(`n${id} before it joins`);
-      const status = await queryCluster({ tls: null, clusterKey }, endpoints, 2000, platform).catch(errorOfCall);
+      const status = await queryCluster({ tls: null, clusterKey }, endpoints, 2000, platform).catch(asProaError);
       if (status instanceof ProaError) continue;
       state.joined = status.servers;
       cluster.join(host);
@@ -187,7 +187,7 @@ export class Operator {
   private async attempt([description, run]: Step): Promise<ProaError | null> {
     const { trace } = this.cluster;
     trace.note(description.length, () => `operator: ${description}`);
-    const error = await run().then(() => null, errorOfCall);
+    const error = await run().then(() => null, asProaError);
     trace.note(error === null ? 0 : 1, () => `operator: ${description}: ${error?.message ?? "done"}`);
     check(error?.code !== "INTERNAL", "U10", () => `cannot ${description}: ${error?.message}`);
     return error;

@@ -7,7 +7,7 @@ import { type HttpRequest, type HttpResponse, exchange } from "../../../client/h
 import { type ClientStream, type StreamListener, SimChannel } from "../world/grpc.ts";
 import type { Random } from "../../../lib/random.ts";
 import type { ClientMachine, WholeCluster } from "../world/whole_cluster.ts";
-import { ProaError } from "../../../lib/errors.ts";
+import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { happens, shuffled } from "../../run/random_draws.ts";
 import { parseJson } from "../../../lib/json.ts";
 import { serverOf } from "../../world/incarnation.ts";
@@ -93,7 +93,7 @@ export class Session {
     if (!usesToken) this.identity = { user, password };
     else {
       const login = { user, password: user !== "root" && happens(this.random, 0.1) ? "wrong" : password };
-      const issued = await this.signIn(leader ?? this.cluster.pickNode(this.random), login).catch(errorOfCall);
+      const issued = await this.signIn(leader ?? this.cluster.pickNode(this.random), login).catch(asProaError);
       if (issued instanceof ProaError) return;
       const { ledger, timeline, plan } = this.cluster;
       const expiresAt = plan.faults.has("wall-clocks") ? Infinity : timeline.now + issued.ttlMs;
@@ -255,10 +255,4 @@ export function errorOfStatus(status: GrpcStatus | null): ProaError {
   if (status === null) return new ProaError("OUTCOME_UNKNOWN", "connection lost");
   const code = status.code === grpcCodes.internal ? "INTERNAL" : (releasedEtcdCode(status.message) ?? "NO_LEADER");
   return new ProaError(code, status.message);
-}
-
-/** Failures are expected while there are faults. Any other exception is a bug. */
-export function errorOfCall(error: unknown): ProaError {
-  if (error instanceof ProaError) return error;
-  throw error;
 }

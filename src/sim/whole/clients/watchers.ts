@@ -1,5 +1,5 @@
 /** Clients that watch keys through the library, server-sent events or the etcd API. */
-import { ProaError, errorFromJson } from "../../../lib/errors.ts";
+import { asProaError, ProaError, errorFromJson } from "../../../lib/errors.ts";
 import { grpcCodes } from "../../../net/http2/mod.ts";
 import { WatchCreateRequest, type WatchResponse } from "../../../protocols/etcd/proto/kv_messages.ts";
 import { keyBytes } from "../../../wire/mod.ts";
@@ -12,7 +12,7 @@ import { httpRequestOf, keyFields, keyParameters } from "../calls/http.ts";
 import { versionJson } from "../calls/key_routes.ts";
 import { itemOf, selectionOf } from "../calls/library_calls.ts";
 import { type EventOf, WatchCheck } from "../checks/watch_check.ts";
-import { type Session, errorOfCall, errorOfStatus } from "./session.ts";
+import { type Session, errorOfStatus } from "./session.ts";
 
 export const watcherKinds = ["library", "rest", "etcd"] as const;
 type WatcherKind = (typeof watcherKinds)[number];
@@ -87,7 +87,7 @@ export class Watcher {
           : kind === "rest"
             ? this.watchHttp(draw, watch)
             : this.watchLibrary(draw, watch);
-      const error = await watching.then(() => null, errorOfCall);
+      const error = await watching.then(() => null, asProaError);
       timer.cancel();
       cluster.trace.note(
         watch.check.from,

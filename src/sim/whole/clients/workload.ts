@@ -21,8 +21,9 @@ import { contend, etcdLeaderView } from "./etcd_contenders.ts";
 import { Follower, type View, prefixView } from "./follower.ts";
 import { holdLock, keepLease, leaderView } from "./lock_holders.ts";
 import { Operator } from "./operator.ts";
-import { Session, type SessionOptions, errorOfCall } from "./session.ts";
+import { Session, type SessionOptions } from "./session.ts";
 import { Watcher, watcherKinds } from "./watchers.ts";
+import { asProaError } from "../../../lib/errors.ts";
 
 export const asRoot = { user: "root", space: defaultSpace, timeoutMs: 3000, usesToken: false } as const;
 /** Leaves time to repeat a backup that has failed. */
@@ -178,7 +179,7 @@ export class Workload {
             : kind === "lease"
               ? keepLease(draw)
               : holdLock(draw, kind === "lock" ? 1 : 2);
-        await session.onError(await turn.then(() => null, errorOfCall));
+        await session.onError(await turn.then(() => null, asProaError));
       }
     };
     for (let number = { lock: 3, semaphore: 4, lease: 2, etcd: 3 }[kind]; number > 0; number--)
