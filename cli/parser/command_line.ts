@@ -33,7 +33,18 @@ export type Invocation =
   | { readonly kind: "missingVerb"; readonly path: readonly string[] };
 
 /** Parses the arguments (without the program name). Throws USAGE, with a suggestion if a similar command exists. */
-export function parseCommandLine(typedArgv: readonly string[], table: readonly Command[]): Invocation {
+export function parseCommandLine(argv: readonly string[], table: readonly Command[]): Invocation {
+  // A suggestion is tested without suggestions of its own, which could lead back to the same line forever.
+  const isAccepted = (line: readonly string[]): boolean =>
+    unlessFailed(() => parse(line, table, () => false).kind !== "missingVerb") ?? false;
+  return parse(argv, table, isAccepted);
+}
+
+function parse(
+  typedArgv: readonly string[],
+  table: readonly Command[],
+  accepts: (argv: readonly string[]) => boolean,
+): Invocation {
   const argv = resolveAliases(typedArgv, table);
   const decisions: (() => Invocation)[] = [];
   const root = buildParser(routesFor(argv, table.flatMap(routesTo)), (decision) => decisions.push(decision));
@@ -41,7 +52,7 @@ export function parseCommandLine(typedArgv: readonly string[], table: readonly C
     root.parse(passthroughArgs(argv, table) ?? markBarePrefix(argv), { from: "user" });
   } catch (error) {
     if (!(error instanceof ParserExit)) throw error;
-    decisions.push(() => invocationOfExit(error, argv, (line) => isAccepted(line, table)));
+    decisions.push(() => invocationOfExit(error, argv, accepts));
   }
   const [decision] = decisions;
   if (root.getOptionValue("version") !== undefined) return { kind: "version", globals: readGlobals(root) };
@@ -68,10 +79,6 @@ function passthroughArgs(
 ): readonly string[] | null {
   if (!table.some(({ path, hasOwnParser }) => hasOwnParser === true && path[0] === name)) return null;
   return words.some((word) => /^--?h(?:elp)?$/.test(word)) ? [name, "--help"] : [name, "--", ...words];
-}
-
-function isAccepted(argv: readonly string[], table: readonly Command[]): boolean {
-  return unlessFailed(() => parseCommandLine(argv, table).kind !== "missingVerb") ?? false;
 }
 
 /** Words that lead to a command. */
@@ -197,7 +204,8 @@ function invocationOfExit(
   const { code, path, parser } = exit;
   if (code === "commander.helpDisplayed") return { kind: "help", path };
   if (code === "commander.help") return { kind: "missingVerb", path };
-  const { kind, text, word = "", similar = [] } = mistakeOf(exit, argv);
+  const { kind, text, word = "", similar = [], switchName } = mistakeOf(exit, argv);
+  if (switchName !== undefined) throw syntaxError(text, `${switchName} takes no value; see ${helpCommand(path)}`);
   const typed = [...path, ...parser.args.filter((argument) => !argument.startsWith("-"))];
   const advice = kind === "command" ? adviceFor(typed) : null;
   if (advice !== null) throw syntaxError(text, advice);
@@ -219,6 +227,8 @@ interface Mistake {
   /** The unknown word, and the known words that resemble it. */
   readonly word?: string;
   readonly similar?: readonly string[];
+  /** Set if the word is a switch with a value, such as `--json=1`. */
+  readonly switchName?: string | undefined;
 }
 
 /** Describes what commander rejected, from its code and from the words that the rejecting parser received. */
@@ -237,7 +247,8 @@ function mistakeOf({ code, parser }: ParserExit, argv: readonly string[]): Mista
     const known = [parser, parent, parent?.parent].flatMap((each) => each?.options ?? []);
     const names = word.startsWith("--") ? ["help", ...known.map((option) => option.name())] : [];
     const similar = similarWords(word.slice(2), names).map((name) => `--${name}`);
-    return { kind: "option", text: `unknown option '${word}'`, word, similar };
+    const switchName = names.map((name) => `--${name}`).find((name) => word.startsWith(`${name}=`));
+    return { kind: "option", text: `unknown option '${word}'`, word, similar, switchName };
   }
   const word = args[expected.length] ?? "";
   if (commands.length === 0) return { kind: "other", text: `unexpected argument '${word}'` };

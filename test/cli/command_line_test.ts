@@ -179,6 +179,20 @@ describe("a usage error", () => {
     });
   }
 
+  test("says that a switch takes no value", () => {
+    for (const name of ["--json", "--quiet", "--force", "--help", "--version"])
+      for (const value of ["true", "1", "0", "no", ""]) {
+        expect(mistake("box", "put", "k", `${name}=${value}`)).toEqual([
+          `Cannot read the command line: unknown option '${name}=${value}'`,
+          `${name} takes no value; see proa help box put`,
+        ]);
+      }
+  });
+
+  test("does not correct its own correction", () => {
+    expect(mistake("box", "get", "--quie=1")[1]).toBe("did you mean --quiet? See proa help box get");
+  });
+
   test("names the option or argument that has an invalid value", () => {
     expect(mistake("box", "put", "k", "--if-rev", "x")).toEqual([
       'Cannot use --if-rev "x": expected an integer of at least 1',
