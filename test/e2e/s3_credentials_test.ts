@@ -177,7 +177,8 @@ test("a proxy's refusal and a refused certificate are reported as such, for the 
       );
       const refused = `proxy_failed: ${start} the proxy ${proxy} refused the request to ${hidden} with status`;
       statuses.proxy = 407;
-      expect(await list(profile)).toBe(`3 ${refused} 407`);
+      expect(await list(profile)).toBe(`8 ${refused} 407`);
+      expect(await list(profile, { AWS_ENDPOINT_URL: `http://${hidden}`, HTTP_PROXY: proxy })).toBe(`8 ${refused} 407`);
       statuses.proxy = 403;
       expect(await list(profile, { AWS_ENDPOINT_URL: `http://${hidden}`, HTTP_PROXY: proxy })).toBe(`8 ${refused} 403`);
     }

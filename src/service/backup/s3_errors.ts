@@ -89,5 +89,5 @@ function connectionError(action: string, request: LastRequest | null): ProaError
 }
 
 function codeOf(status: number): ErrorCode {
-  return status === 404 ? "NOT_FOUND" : status === 401 || status === 403 ? "FORBIDDEN" : "UNREACHABLE";
+  return status === 404 ? "NOT_FOUND" : [401, 403, 407].includes(status) ? "FORBIDDEN" : "UNREACHABLE";
 }
