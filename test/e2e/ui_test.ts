@@ -142,6 +142,10 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   expect(new URL(page.url()).search).toBe("?space=team-a");
   await page.getByText("2 of 2 voters active").waitFor();
   expect(await page.locator("tr[data-row]").count()).toBe(2);
+  const hosts = page.getByRole("region", { name: "Hosts" });
+  await hosts.getByText("a quorum is 2").waitFor();
+  expect(await hosts.locator(".head").textContent()).toContain("Space default: 3 voters");
+  expect(await hosts.locator("th").allTextContents()).toContain("Role in default");
   await page.getByRole("log").getByText("is elected leader").first().waitFor();
   await page.locator('[data-key="from/shell"]').click();
   await page.locator("pre", { hasText: "other" }).waitFor();

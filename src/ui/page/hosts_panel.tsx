@@ -13,7 +13,10 @@ import { sizeText } from "../../lib/size.ts";
 
 export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }): JSX.Element | null {
   const result = diagnosis.value;
-  const cluster = shown.space === defaultSpace ? shown : result && viewOf(result.sample);
+  // Only the default space has every member, so this panel describes it even if the page shows another space.
+  const isShown = shown.space === defaultSpace;
+  const roleTitle = isShown ? "Role" : `Role in ${defaultSpace}`;
+  const cluster = isShown ? shown : result && viewOf(result.sample);
   if (cluster === null) return null;
   const isRoot = result?.examination.isRoot === true;
   const servers = cluster.nodes.flatMap(({ status }) => status?.servers ?? []);
@@ -22,6 +25,7 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
       <div class="head">
         <h2>Hosts</h2>
         <span class="dim small">
+          {!isShown && `Space ${defaultSpace}: `}
           {texts.plural(cluster.voters.length, "voter")}; a quorum is {cluster.quorum}
         </span>
         <span class="grow" />
@@ -32,7 +36,7 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
           <thead>
             <tr>
               <th>Host</th>
-              <th>Role</th>
+              <th>{roleTitle}</th>
               {isRoot && (
                 <>
                   <th>Disk</th>
@@ -46,7 +50,12 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
           </thead>
           <tbody>
             {cluster.nodes.map((node) => (
-              <Host key={node.id} node={node} peer={servers.find(({ id }) => id === node.id)?.replicate ?? null} />
+              <Host
+                key={node.id}
+                node={node}
+                roleTitle={roleTitle}
+                peer={servers.find(({ id }) => id === node.id)?.replicate ?? null}
+              />
             ))}
           </tbody>
         </table>
@@ -56,7 +65,12 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
   );
 }
 
-function Host({ node, peer }: { readonly node: NodeView; readonly peer: string | null }): JSX.Element {
+function Host(props: {
+  readonly node: NodeView;
+  readonly roleTitle: string;
+  readonly peer: string | null;
+}): JSX.Element {
+  const { node, roleTitle, peer } = props;
   const { id, state, label, service, status, note } = node;
   const result = diagnosis.value;
   const isRoot = result?.examination.isRoot === true;
@@ -73,7 +87,7 @@ function Host({ node, peer }: { readonly node: NodeView; readonly peer: string |
             </p>
           </div>
         </td>
-        <td data-label="role">
+        <td data-label={roleTitle.toLowerCase()}>
           <span class={`role ${state}`}>{label}</span>
         </td>
         {isRoot && <Resources id={id} machine={machine} />}
