@@ -1,6 +1,7 @@
 /**
  * Writes the hint of a failed command from the facts of its error, and from what only the CLI knows: the command, its
- * flags and its context. It never reads a message, and never changes a code. Only a failure loads this file.
+ * flags and its context. It never reads a message, and changes a code only for a refused certificate. Only a failure
+ * loads this file.
  */
 import { readFileSync } from "node:fs";
 import type { Context } from "../context.ts";
@@ -55,9 +56,17 @@ async function withCertificateCause(error: ProaError, { globals, env }: Context)
     tried.length > attempts.length || attempts.some(({ cause }) => cause === "rejected" || cause === "no_leader");
   if (refused === undefined || hasResponse || error.exit === 8 || code === "OUTCOME_UNKNOWN") return error;
   const refusal = await processSecurity().explain(refused.endpoint, explainTimeoutMs);
-  return refusal === null
-    ? error
-    : error.with({ message: refusal.message, reason: "certificate_refused", hint: refusal.hint });
+  if (refusal === null) return error;
+  // Other codes state an outcome, such as a lost lock or the end of a wait, and only gain the cause.
+  const isOutage = error.exit === 3 || code === "CHECK_FAILED";
+  const areAllRefused = attempts.every(({ cause }) => cause === "certificate");
+  const { message, hint } = refusal;
+  return error.with({
+    code: isOutage && areAllRefused ? "TLS_FAILED" : code,
+    message,
+    reason: "certificate_refused",
+    hint,
+  });
 }
 
 function contextFileHint(error: ProaError, { globals, env }: Pick<Context, "globals" | "env">): Hint {

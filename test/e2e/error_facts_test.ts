@@ -46,12 +46,38 @@ test(
     );
     expect(await holder).toMatchObject({ code: "LOCK_LOST", reason: "certificate_refused" });
     expect((await laptop.run("proa cluster status --watch --timeout 3s")).stdout).toContain("! Cannot trust");
-    for (const line of ["wait leader", "wait ready", "leader show --check", "cluster status", "get k"]) {
+    const waits = ["wait leader", "wait ready", "wait members 1", "wait members 127.0.0.1"];
+    const checks = ["leader show --check", "leader show --check --node 1", "cluster status --check"];
+    const others = ["get k", "cluster status", "cluster events", "leader show", "probe --count 2 --interval 1ms"];
+    for (const line of [...waits, ...checks, ...others, "ui --print"]) {
       expect([line, await errorOf(laptop, `proa ${line} --timeout 2s`)]).toMatchObject([
         line,
-        { reason: "certificate_refused", attempts: [{ endpoint: a.service, cause: "certificate" }] },
+        {
+          code: waits.includes(line) ? "WAIT_TIMEOUT" : "TLS_FAILED",
+          reason: "certificate_refused",
+          message: expect.stringContaining("Cannot trust"),
+          attempts: [{ endpoint: a.service, cause: "certificate" }],
+        },
       ]);
     }
+    // An endpoint that is down may have a trusted certificate once it is back.
+    const withDown = await errorOf(laptop, `proa cluster status --context proa -e ${a.service},${laptop.service}`);
+    expect(withDown).toMatchObject({ code: "UNREACHABLE", reason: "certificate_refused" });
+  }),
+);
+
+test(
+  "probe reports denied puts as a denial, and not as downtime",
+  withHosts(async (a) => {
+    await a.start(`proa node start --id 1 --servers 1,${a.at} --data n1`);
+    const proa = `proa -e ${a.service}`;
+    await a.ok(`${proa} wait ready && echo pw | ${proa} user add root && echo pw | ${proa} user add ada`);
+    await a.ok(`${proa} auth enable`);
+    const probe = `${proa} probe --count 2 --interval 1ms`;
+    const codes = { "": "UNAUTHORIZED", "--user ada:wrong": "UNAUTHORIZED", "--user ada:pw": "FORBIDDEN" };
+    for (const [user, code] of Object.entries(codes))
+      expect(await errorOf(a, `${probe} ${user}`)).toMatchObject({ code, exit: 8 });
+    expect((await a.run(`${probe} --user ada:pw`)).stdout).toEndWith("2 puts: 0 ok, 2 not applied, 0 unknown\n");
   }),
 );
 

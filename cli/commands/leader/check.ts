@@ -17,7 +17,8 @@ import { requestOf } from "../../../src/api/build_request.ts";
 /** Prints the leader if it is the tested node. Throws CHECK_FAILED if not, and UNREACHABLE if that node is down. */
 export async function checkLeader(node: number | undefined, context: Context): Promise<void> {
   const client = clientOf(context);
-  const { leader, nodes } = clusterView(await survey(client, endpointsOf(context)));
+  const found = await survey(client, endpointsOf(context));
+  const { leader, nodes } = clusterView(found);
   const candidates = [...new Set([...endpointsOf(context), ...nodes.map(({ service }) => service)])];
   const replies = await queryAll(client, node === undefined ? await localEndpoints(candidates) : candidates);
   const matching = replies.filter(({ report }) => report !== null && (node === undefined || report.node_id === node));
@@ -28,7 +29,7 @@ export async function checkLeader(node: number | undefined, context: Context): P
     const problem = node === undefined ? "no local node responds" : "it does not respond";
     throw new ProaError("UNREACHABLE", `Cannot determine whether ${subject} leads: ${problem}`, {
       hint: "start it, or specify its client port with --endpoints, or its id with --node",
-      attempts: attemptsOf(replies.filter(({ report }) => report === null)),
+      attempts: attemptsOf(found.reports.length === 0 ? found.silent : replies.filter(({ report }) => report === null)),
     });
   }
   for (const { endpoint, report } of matching) {

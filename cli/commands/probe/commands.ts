@@ -9,7 +9,8 @@ const probe = command({
   description:
     "Prints the latency of each put. Failed puts are counted, and the probe continues. At the end, including after " +
     "Ctrl-C or --timeout, prints each period of downtime. A period starts when a put is sent that fails or takes " +
-    "longer than the interval, and ends at the next acknowledgement. Exits with 3 if no put was acknowledged.",
+    "longer than the interval, and ends at the next acknowledgement. Exits with 3 if no put was acknowledged, " +
+    "or with 8 if every put failed because of a certificate, a password or a permission.",
   options: {
     interval: optionOr("duration", duration, "1s", "the time between puts; only one put is in flight at a time"),
     count: option("number", integer(1), "end after this many puts", { defaultText: "until Ctrl-C" }),

@@ -15,17 +15,22 @@ export async function runProbe(request: RequestOf<"probe">, context: Context): P
   const record = new ProbeRecord(request.interval);
   const end = new StopCondition(context);
   const countMax = request.count ?? Infinity;
+  /** The error of the last put, as long as every put has been denied. */
+  let denial: ProaError | null = null;
   for (let number = 1; number <= countMax && !end.isReached(); number++) {
     const next = performance.now() + request.interval;
     const put = await end.before(probeOnce({ ...request, key, number }, context));
     if (put === null) break; // the probe ended before the outcome was known
     record.add(put);
+    denial = number === 1 || denial !== null ? put.denial : null;
     printPut(put, context);
     if (number < countMax) await end.before(sleep(Math.max(0, next - performance.now())));
   }
-  const summary = record.summary();
+  // Puts that were all denied say nothing about availability.
+  const summary = { ...record.summary(), ...(denial !== null && { windows: [] }) };
   context.output.result(summary, () => summaryText(summary));
   end.exitIfSignalled();
+  if (denial !== null) throw denial;
   if (summary.ok === 0) throw noAcknowledgementError(summary.windows[0]?.reason ?? "timed out");
 }
 
@@ -37,17 +42,20 @@ async function probeOnce(
     patience: timeoutMs,
   }: { readonly key: Uint8Array; readonly number: number; readonly patience: number },
   context: Context,
-): Promise<ProbedPut> {
+): Promise<ProbedPut & { readonly denial: ProaError | null }> {
   const sentAt = wallClock();
   const client = clientOf(context, { deadline: performance.now() + timeoutMs });
   const value = new TextEncoder().encode(`${number} ${new Date(sentAt).toISOString()}`);
   try {
     const { revision } = await putKey(client, { query: { key }, body: value, requestId: null });
-    return { number, sentAt, endedAt: wallClock(), outcome: "ok", revision, reason: null };
+    return { number, sentAt, endedAt: wallClock(), outcome: "ok", revision, reason: null, denial: null };
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     const outcome = error.applied === "no" ? "not_applied" : "unknown";
-    return { number, sentAt, endedAt: wallClock(), outcome, revision: null, reason: error.message };
+    const isDenied =
+      error.exit === 8 && error.attempts.every(({ cause }) => cause === "certificate" || cause === "denied");
+    const denial = isDenied ? error : null;
+    return { number, sentAt, endedAt: wallClock(), outcome, revision: null, reason: error.message, denial };
   }
 }
 

@@ -3,14 +3,16 @@ import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { clusterIn } from "../demo/cluster.ts";
 import { dashboardUrl, demoDashboardUrl } from "./address.ts";
-import { probe } from "../../../src/client/http/exchange.ts";
+import { requestOf } from "../../../src/api/build_request.ts";
+import { attemptOf } from "../../../src/api/endpoints.ts";
+import { exchange } from "../../../src/client/http/exchange.ts";
 import { processSecurity, type Security } from "../../../src/client/security.ts";
 import { ensureSecret } from "../../../src/demo/fault_files.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { isTypedCommand } from "../../input/typed_command.ts";
 import { openInBrowser } from "./browser.ts";
 import type { RequestOf } from "../index.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { type Attempt, ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
@@ -30,15 +32,17 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
     const options = { connection: { endpoints, security, authorization }, port: port ?? 0, print, demoSecret };
     return (await import("./serve.ts")).serveDashboard(options, context);
   }
-  const service =
-    (await firstResponding(endpoints, security, responseTimeoutMs)) ??
-    (await firstResponding(endpoints, security, Math.max(1, context.deadline - performance.now())));
+  const quick = await firstResponding(endpoints, security, responseTimeoutMs);
+  const remainingMs = Math.max(1, context.deadline - performance.now());
+  const { service, attempts } =
+    quick.service === null ? await firstResponding(endpoints, security, remainingMs) : quick;
   if (service === null) {
     throw new ProaError(
       "UNREACHABLE",
       `Cannot open the dashboard: no node responds at ${endpoints.join(", ") || String(dir)}`,
       {
         hint: "start a cluster with: proa demo up",
+        attempts,
       },
     );
   }
@@ -62,9 +66,16 @@ async function firstResponding(
   endpoints: readonly string[],
   security: Security,
   timeoutMs: number,
-): Promise<string | null> {
-  const responses = await Promise.all(endpoints.map((at) => probe(at, "GET /livez", timeoutMs, { security })));
-  return endpoints.find((_, at) => responses[at] !== null) ?? null;
+): Promise<{ readonly service: string | null; readonly attempts: readonly Attempt[] }> {
+  const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
+  const failures = await Promise.all(
+    endpoints.map(async (endpoint) => {
+      const result = await exchange(endpoint, requestOf("GET /livez", {}), limits, { security });
+      return result.kind === "failed" ? attemptOf(endpoint, result) : null;
+    }),
+  );
+  const service = endpoints.find((_, at) => failures[at] === null) ?? null;
+  return { service, attempts: failures.filter((failure) => failure !== null) };
 }
 
 /** Milliseconds. */

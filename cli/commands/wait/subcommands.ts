@@ -47,10 +47,11 @@ export async function waitForMembers({ ids: wanted }: RequestOf<"wait members">,
     const ids = await adminOf(context)
       .idsOf(wanted)
       .catch((error: unknown) => {
-        if (error instanceof ProaError && error.exit !== 8) return error;
+        // A refused certificate may be replaced during the wait.
+        if (error instanceof ProaError && (error.exit !== 8 || isUntrusted(error))) return error;
         throw error;
       });
-    if (ids instanceof ProaError) return { seen: [ids.message], attempts: ids.attempts };
+    if (ids instanceof ProaError) return { seen: ids.exit === 8 ? [] : [ids.message], attempts: ids.attempts };
     const { reports, silent } = await survey(client, endpointsOf(context));
     const { leader } = assessHealth({ reports, silent });
     const { voters, outgoing } = leader?.members ?? { voters: [], outgoing: [] };
@@ -62,6 +63,10 @@ export async function waitForMembers({ ids: wanted }: RequestOf<"wait members">,
     return { seen, attempts: attemptsOf(silent) };
   });
   context.output.confirmation(found, `voters ${found.voters.join(",")}`);
+}
+
+function isUntrusted({ code, attempts }: ProaError): boolean {
+  return code === "TLS_FAILED" && attempts.length > 0;
 }
 
 /** The timeout of one readiness check, in milliseconds. */
