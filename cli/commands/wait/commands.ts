@@ -19,7 +19,9 @@ const ready = command({
   path: ["wait", "ready"],
   inSpace: true,
   summary: "Wait until a node can serve reads and writes",
-  description: "Returns when one of the endpoints reports that it is ready. Exits with 124 if --timeout expires.",
+  description:
+    "Returns when one of the endpoints reports that it is ready. Exits with 124 if --timeout expires. A node " +
+    "notices a lost quorum only after an election timeout; proa wait leader asks a majority of the voters.",
   examples: [
     { command: "proa wait ready && proa kv put greeting hello", description: "wait for the cluster, then write" },
     { command: "proa wait ready -e 127.0.0.1:5002 --timeout 1m", description: "for one node after its restart" },
