@@ -86,6 +86,7 @@ async function hintForCause(error: ProaError, { context, hasTypedEndpoints }: Fa
   const { code, reason, attempts } = error;
   const { globals, env } = context;
   if (reason === "tls_required") return tlsRequiredHint(context);
+  if (reason === "certificate_refused" && error.subject !== undefined) return null; // not a node's certificate
   if (reason === "certificate_refused" || (code === "TLS_FAILED" && reason !== "unreadable_file"))
     return renewalHint(context);
   const [only, other] = attempts;

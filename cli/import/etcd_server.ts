@@ -17,7 +17,8 @@ import {
 } from "../../src/protocols/etcd/mod.ts";
 import { GrpcClient, type GrpcClientOptions, grpcCodes, GrpcError } from "../../src/net/http2/mod.ts";
 import { trustOnly, withSystemTrust } from "../../src/net/tls/trust.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { classifyFetchFailure, isClientCertificateAlert } from "../../src/runtime/fetch_failure.ts";
+import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
 import { prefixEnd, nextStart } from "../../src/lib/key_order.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import type { KeyRange } from "../../src/wire/mod.ts";
@@ -59,7 +60,7 @@ export class EtcdSource implements Source {
 
   /**
    * `address` is a URL or `host:port`. The user, CA and certificate come from etcdctl's variables: `ETCDCTL_USER`,
-   * `ETCDCTL_CACERT`, `ETCDCTL_CERT`, `ETCDCTL_KEY`. Throws USAGE and UNREACHABLE.
+   * `ETCDCTL_CACERT`, `ETCDCTL_CERT`, `ETCDCTL_KEY`. Throws USAGE, UNREACHABLE, TLS_FAILED and UNAUTHORIZED.
    */
   static async connect(address: string, prefix: Uint8Array | null): Promise<EtcdSource> {
     const start = prefix === null || prefix.length === 0 ? Uint8Array.of(0) : prefix;
@@ -77,17 +78,23 @@ export class EtcdSource implements Source {
     let line = 0;
     let limit = pageKeys;
     const pages = pagesOf({ start: this.start }, async ({ start }) => {
-      const request = encodeMessage(RangeRequest, { key: start, range_end: this.end, limit, revision: this.revision });
-      const response = await this.client.call("/etcdserverpb.KV/Range", request).catch((error: unknown) => {
-        throw translateError(error, this.address);
-      });
-      const { kvs, more, header } = decodeMessage(RangeResponse, response);
+      const { kvs, more, header } = decodeMessage(
+        RangeResponse,
+        await this.read(start, { limit, revision: this.revision }),
+      );
       this.revision ||= header?.revision ?? 0;
       const bytes = kvs.reduce((sum, { value }) => sum + value.length, 0);
       limit = Math.min(pageKeys, Math.max(1, Math.floor((pageBytesTarget * kvs.length) / (bytes + 1))));
       return { items: kvs, next: nextStart(more, kvs.at(-1)?.key) };
     });
     for await (const { items } of pages) yield items.map((kv) => pairOf(kv, ++line));
+  }
+
+  private read(key: Uint8Array, page: { readonly limit: number; readonly revision: number }): Promise<Uint8Array> {
+    const request = encodeMessage(RangeRequest, { key, range_end: this.end, ...page });
+    return this.client.call("/etcdserverpb.KV/Range", request).catch((error: unknown) => {
+      throw translateError(error, this.address);
+    });
   }
 
   /**
@@ -100,7 +107,8 @@ export class EtcdSource implements Source {
         if (!isConnected) this.client = await clientFor(this.address);
         yield* this.watchChanges();
       } catch (error) {
-        if (!(error instanceof ProaError) || error.code !== "UNREACHABLE") throw error;
+        // A refused certificate may be replaced, and each reconnect reads the files again.
+        if (!(error instanceof ProaError) || !["UNREACHABLE", "TLS_FAILED"].includes(error.code)) throw error;
         onDisconnect(error);
         this.client.close();
         await sleep(reconnectDelayMs);
@@ -119,6 +127,8 @@ export class EtcdSource implements Source {
     for await (const bytes of responses as AsyncIterable<Uint8Array | GrpcError>) {
       if (bytes instanceof GrpcError) throw translateError(bytes, this.address);
       const { events, canceled, compact_revision } = decodeMessage(WatchResponse, bytes);
+      // etcd denies a watch only with a text. A read of the same range throws that denial with its code.
+      if (canceled && compact_revision === 0) await this.read(this.start, { limit: 1, revision: 0 });
       if (canceled) throw watchCanceledError(this.address, compact_revision);
       const last = events.at(-1)?.kv?.mod_revision;
       yield events.flatMap(({ type, kv }) =>
@@ -174,7 +184,6 @@ async function tokenFor(options: GrpcClientOptions): Promise<string | null> {
   }
 }
 
-/** Throws USAGE, and UNREACHABLE if the server does not respond. */
 async function clientFor(address: string): Promise<GrpcClient> {
   const target = parseAddress(address);
   try {
@@ -188,17 +197,35 @@ async function clientFor(address: string): Promise<GrpcClient> {
 
 function translateError(error: unknown, address: string): unknown {
   if (!(error instanceof GrpcError)) return error;
-  const isUnavailable = error.code === grpcCodes.unavailable;
-  return new ProaError(
-    isUnavailable ? "UNREACHABLE" : "INVALID_REQUEST",
-    `Cannot read from ${address}: ${error.message}`,
-    {
-      hint: isUnavailable
-        ? "specify a client URL of a running etcd"
-        : "check access with etcdctl get; set ETCDCTL_USER if etcd requires a user",
-      cause: error,
-    },
-  );
+  const [code, hint] = diagnose(error);
+  const isAlert = isClientCertificateAlert(error.cause);
+  const problem = isAlert ? "etcd requires a client certificate that it trusts" : error.message;
+  const refusal = code === "TLS_FAILED" && ({ reason: "certificate_refused", subject: address } as const);
+  return new ProaError(code, `Cannot read from ${address}: ${problem}`, { ...refusal, hint, cause: error });
+}
+
+function diagnose({ code, cause }: GrpcError): readonly [code: ErrorCode, hint: string] {
+  if (isClientCertificateAlert(cause))
+    return ["TLS_FAILED", "set ETCDCTL_CERT and ETCDCTL_KEY to a client certificate from etcd's CA, and its key"];
+  if (classifyFetchFailure(cause).cause === "certificate")
+    return ["TLS_FAILED", "set ETCDCTL_CACERT to the file of etcd's CA, and use a host name from etcd's certificate"];
+  switch (code) {
+    // An etcd that shuts down ends its calls in several ways. With TLS it sends no status, which counts as `internal`.
+    case grpcCodes.unavailable:
+    case grpcCodes.cancelled:
+    case grpcCodes.deadlineExceeded:
+    case grpcCodes.internal:
+    case grpcCodes.unknown:
+      return ["UNREACHABLE", "specify a client URL of a running etcd"];
+    // The requests of an import are well-formed, so the invalid argument is a missing user or a wrong password.
+    case grpcCodes.invalidArgument:
+    case grpcCodes.unauthenticated:
+      return ["UNAUTHORIZED", "set ETCDCTL_USER to the name:password of an etcd user"];
+    case grpcCodes.permissionDenied:
+      return ["FORBIDDEN", "give the etcd user permission to read these keys, or select other keys with --prefix"];
+    default:
+      return ["INVALID_REQUEST", "check access with etcdctl get; set ETCDCTL_USER if etcd requires a user"];
+  }
 }
 
 function watchCanceledError(address: string, compacted: number): ProaError {

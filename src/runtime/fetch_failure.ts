@@ -36,6 +36,11 @@ export function mayBeCertificate(error: unknown): boolean {
   return code === "FailedToOpenSocket" || failureOfUnsentCode[code] === undefined;
 }
 
+/** Whether the server has ended a TLS handshake with an alert about the client's certificate, or about its absence. */
+export function isClientCertificateAlert(error: unknown): boolean {
+  return isError(error) && /^ERR_SSL_.*(?:CERTIFICATE|UNKNOWN_CA)/.test(codeOf(error));
+}
+
 /** Classifies an error thrown by `fetchOnce` or while reading the response body. */
 export function classifyFetchFailure(error: unknown): FetchFailure {
   if (!isError(error)) return { sent: "maybe", cause: "connection_failed", reason: String(error) };

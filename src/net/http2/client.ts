@@ -30,14 +30,15 @@ export interface GrpcClientOptions {
   readonly metadata?: Readonly<Record<string, string>>;
 }
 
-/** The status of a failed call. */
+/** The status of a failed call. If the connection has failed, `cause` is the error of the socket. */
 export class GrpcError extends Error {
   override readonly name = "GrpcError";
   constructor(
     readonly code: number,
     message: string,
+    options?: ErrorOptions,
   ) {
-    super(message);
+    super(message, options);
   }
 }
 
@@ -92,7 +93,7 @@ export class GrpcClient {
   ) {
     socket.setKeepAlive(true, keepAliveMs); // a call that only receives would not notice a dead server
     socket.on("data", (bytes: Uint8Array) => this.take(bytes));
-    socket.on("error", (error) => this.fail(error.message));
+    socket.on("error", (error) => this.fail(error.message, error));
     socket.on("close", () => this.fail("the connection was closed"));
     this.output.latin1(preface);
     const settings = new ByteWriter(12);
@@ -112,7 +113,7 @@ export class GrpcClient {
         socket.off("error", failed);
         resolve(new GrpcClient(socket, options));
       };
-      const failed = (error: Error): void => reject(new GrpcError(grpcCodes.unavailable, error.message));
+      const failed = (cause: Error): void => reject(new GrpcError(grpcCodes.unavailable, cause.message, { cause }));
       const socket: Socket =
         tls === undefined
           ? connectPlain({ host, port, noDelay: true }, ready)
@@ -296,8 +297,8 @@ export class GrpcClient {
     call?.listener.ended(error);
   }
 
-  private fail(reason: string): void {
-    this.failure ??= new GrpcError(grpcCodes.unavailable, reason);
+  private fail(reason: string, cause?: Error): void {
+    this.failure ??= new GrpcError(grpcCodes.unavailable, reason, { cause });
     for (const id of [...this.calls.keys()]) this.end(id, this.failure);
   }
 

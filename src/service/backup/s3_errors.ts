@@ -76,6 +76,7 @@ function connectionError(action: string, request: LastRequest | null): ProaError
     const owner = isAtProxy ? `the proxy ${proxy}` : server;
     return targetError("TLS_FAILED", action, `the certificate of ${owner} was refused: ${summaryOf(error)}`, {
       reason: "certificate_refused",
+      subject: isAtProxy ? proxy : server,
       hint: `if a private CA has issued it, name the CA's file in ${isAtProxy ? "NODE_EXTRA_CA_CERTS" : "AWS_CA_BUNDLE"}`,
     });
   }
