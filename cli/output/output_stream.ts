@@ -25,12 +25,14 @@ export class OutputStream {
 
   /**
    * Null if `givenPath` names a regular file, a directory or nothing. Waits until `deadline`, on the clock of
-   * `performance.now()`, for the reader of a named pipe. Throws WAIT_TIMEOUT, USAGE for a terminal, and LOCAL_RESOURCE.
+   * `performance.now()`, for the reader of a named pipe. Throws WAIT_TIMEOUT, LOCAL_RESOURCE, and USAGE for
+   * a terminal or a file of a node.
    */
   static async open(givenPath: string, deadline: number, { isText = false } = {}): Promise<OutputStream | null> {
     const inherited = inheritedDescriptor(givenPath);
     if (inherited !== null) return new OutputStream(givenPath, inherited, false).rejectTerminal(isText);
     const status = orNull(() => statSync(givenPath));
+    if (status?.isFile() === true) (await import("./node_file_check.ts")).rejectNodeFile(givenPath);
     if (status === null || status.isFile() || status.isDirectory()) return null;
     return new OutputStream(givenPath, await openForWriting(givenPath, deadline), true).rejectTerminal(isText);
   }

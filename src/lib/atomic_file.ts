@@ -5,6 +5,7 @@
 import * as fs from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { ProaError } from "./errors.ts";
+import { canonicalPath } from "./same_file.ts";
 import { errorCode, isError, orNull, wrapWriteErrors, writeError } from "./system_errors.ts";
 
 export interface FileOwner {
@@ -46,10 +47,15 @@ export function replaceFile(path: string, content: string | Uint8Array, options:
 /** Replaces files that belong together. See {@link AtomicFile.commitAll}. */
 export function replaceFiles(contents: readonly FileContent[]): void {
   const files: AtomicFile[] = [];
+  const given = new Map<string, string>();
   try {
     for (const { path, content, ...options } of contents) {
       const file = new AtomicFile(path, options);
       files.push(file);
+      const twin = given.get(canonicalPath(path));
+      if (twin !== undefined && twin !== path)
+        throw new ProaError("USAGE", `Cannot write ${path}: ${twin} is the same file`);
+      given.set(canonicalPath(path), path);
       file.append(content);
       file.close();
     }
@@ -105,7 +111,7 @@ export class AtomicFile {
       for (const file of files) file.abort();
       for (const copy of copies) orNull(() => fs.unlinkSync(copy));
     }
-    const durable = files.filter(({ options }) => options.isVolatile !== true);
+    const durable = files.filter(({ options, target }) => syncsDirectory(target, options));
     for (const [directory, file] of new Map(durable.map((each) => [dirname(each.target.path), each])))
       file.attempt(() => syncDirectory(directory));
   }
@@ -177,7 +183,7 @@ export async function streamToFile(
       await Promise.allSettled([file.close().finally(() => rm(target.temporary))]); // report the first error
       throw error;
     }
-    if (options.isVolatile === true || !canSyncDirectories) return bytes;
+    if (!syncsDirectory(target, options)) return bytes;
     const directory = await open(dirname(target.path), "r");
     await directory.sync().finally(() => directory.close());
     return bytes;
@@ -210,6 +216,12 @@ export function fillDirectory(directory: string, write: (temporary: string) => v
 
 /** Windows cannot open a directory. */
 const canSyncDirectories = sep === "/";
+
+/** A user may be allowed to write a directory but not to open it. The file is in place by then, so that is no error. */
+function syncsDirectory({ path }: Target, { isVolatile, isInternal }: FileOptions): boolean {
+  if (isVolatile === true || !canSyncDirectories) return false;
+  return isInternal === true || orNull(() => fs.accessSync(dirname(path), fs.constants.R_OK)) !== null;
+}
 
 /** A rename is durable only after its directory is synced. */
 export function syncDirectory(directory: string): void {

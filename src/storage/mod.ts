@@ -33,6 +33,7 @@ export {
   type RestoreOptions,
   restoredLogOf,
   writeRestoredSnapshot,
+  isNodeFile,
 } from "./restored_directory.ts";
 export * from "./saved_snapshot.ts";
 export { openSnapshotFiles } from "./snapshot_files.ts";

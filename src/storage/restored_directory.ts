@@ -15,7 +15,7 @@ import { databaseFile } from "./sqlite_database.ts";
 import { quarantineFile } from "./quarantine.ts";
 import { incompleteMarks, markIncomplete, markComplete } from "./incomplete_recovery.ts";
 import { lockOutEtcd } from "./etcd_directory.ts";
-import { writeStateFile, securityFile } from "./state_files.ts";
+import { codecFile, writeStateFile, securityFile } from "./state_files.ts";
 import type { SnapshotStore } from "./snapshots.ts";
 
 export interface RestoreOptions extends RestoredGroup {
@@ -105,6 +105,11 @@ export async function restoreDirectory<T extends RestoreOptions>(
 export function isStoreFile(name: string): boolean {
   if ([quarantineFile, incompleteMarks.repair, "node.json", "joining.json"].includes(name)) return true; // they describe these files
   return name === snapshotsDirectory || name.startsWith(databaseFile) || name.startsWith(identityFile);
+}
+
+/** Whether a node reads or locks this entry of its data directory. */
+export function isNodeFile(name: string): boolean {
+  return isStoreFile(name) || [lockFile, securityFile, codecFile].includes(name);
 }
 
 /** Writes the store and the identity to a new directory. `finish` runs while the lock is still held. */

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { readContexts } from "../../src/client/contexts.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
+import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -136,3 +137,46 @@ test.skipIf(notRoot !== null)(`a user does not lock a service out of its file${l
     }),
   ),
 );
+
+test.skipIf(notRoot !== null)(`a directory that the user may write but not read takes files${leftOut(notRoot)}`, () =>
+  inTempDirectory(async (HOME) => {
+    chmodSync(HOME, 0o755);
+    const script = `p cert ca; chown -R 7 tls; mkdir -m 733 drop; cp ${proaBinary()} proa
+      setpriv --reuid 7 --regid 7 --clear-groups ./proa -q cert client ada --dir drop --ca tls/ca.crt --ca-key tls/ca.key
+      echo $?; ls drop`;
+    expect(await shell(HOME, script)).toBe("0\nada.crt\nada.key\nca.crt\n");
+  }),
+);
+
+test("two files of a set may not be the same file", () =>
+  inTempDirectory(async (HOME) => {
+    const script = `p cert ca; p cert client a; cat tls/a.key >>tls/a.crt; ln -sf a.crt tls/a.key; cp tls/a.crt before
+      p cert client a 2>&1 | head -1; cmp before tls/a.crt; ls -A tls`;
+    expect((await shell(HOME, script)).split("\n")).toEqual([
+      "proa: error: Cannot write tls/a.crt: tls/a.key is the same file",
+      ...["a.crt", "a.key", "ca.crt", "ca.key", ""],
+    ]);
+  }));
+
+test("no command replaces a file of a node, but other files may be stored in its directory", () =>
+  inTempDirectory((HOME) =>
+    withSingleNode(async ({ endpoint }) => {
+      const script = `p cert ca --dir n/pki; p cert node a --name node --dir n/pki; mkdir n/snapshots; ln -s n/raft.db link
+        (cd n; touch identity.json raft.db node.json pki/member.json snapshots/0-1-1.snapshot own.jsonl)
+        for words in 'kv export n/node.json' 'backup save link' 'backup save n/snapshots/0-1-1.snapshot' \\
+          'cert client node --dir n/pki' 'cert ca --renew --dir n/pki' 'kv export n/own.jsonl' 'cert client a --dir n/pki'
+        do p $words 2>&1 | grep error; done`;
+      const refused = ["n/node.json", "link", "n/snapshots/0-1-1.snapshot", "n/pki/node.crt", "n/pki/ca.crt"];
+      expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe(
+        refused.map((path) => `proa: error: Cannot write ${path}: it is a file of a node\n`).join(""),
+      );
+    }),
+  ));
+
+test("a cursor that cannot be written is reported once", () =>
+  inTempDirectory((HOME) =>
+    withSingleNode(async ({ endpoint }) => {
+      const script = "p watch a --from 1 --cursor missing/cursor 2>&1 | grep -c 'Cannot write'";
+      expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe("1\n");
+    }),
+  ));

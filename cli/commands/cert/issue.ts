@@ -1,8 +1,10 @@
 /** `proa cert ca`, `node` and `client`: sign certificates, write the files, and print how to use them. */
 import { isIP } from "node:net";
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import type { RequestOf } from "../index.ts";
+import { rejectNodeFile } from "../../output/node_file_check.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import {
@@ -22,6 +24,7 @@ export async function makeCaFiles(
   { output, runtime }: Context,
 ): Promise<void> {
   validateName(name);
+  if (renew) rejectNodeFile(join(dir, "ca.crt"));
   const issued = await whileLocked({ runtime, directory: dir }, () =>
     writeCa({ directory: dir, name, days, isRenewal: renew }),
   );
@@ -71,6 +74,7 @@ async function issue(
   if (!existsSync(directory)) signer(); // without a CA, no directory is created
   const requests = subjects.map(({ name, hosts: given }) => {
     validateName(name);
+    rejectNodeFile(join(directory, `${name}.crt`));
     const hosts = kind === "node" ? withLoopback(given) : [];
     return { name, hosts, kind, file: name, subject: { commonName: name, hosts }, days };
   });

@@ -49,8 +49,8 @@ export class Cursor {
   save(): void {
     if (!this.isDirty) return;
     const content = jsonLine({ revision: this.revision, history: this.pin.history ?? undefined });
+    this.isDirty = false; // a failure ends the command, and must not be repeated at exit
     replaceFile(this.path, content, { isVolatile: true });
-    this.isDirty = false;
   }
 }
 
