@@ -3,7 +3,7 @@
  * the snapshots, the schemas, the checks and `proa cluster set` derive from this table.
  */
 import { ambiguityOf, durationMs, durationText, type Warn } from "./duration.ts";
-import { invalidRequest, type ProaError } from "./errors.ts";
+import { invalidRequest, invalidRequestTo } from "./errors.ts";
 import { sizeBytes, sizeText } from "./size.ts";
 import { isRecord } from "./json.ts";
 
@@ -168,15 +168,14 @@ export function settingProblem(
 
 /** The stored values for the body of `PATCH /v1/settings`. Throws INVALID_REQUEST. */
 export function parseSettings(body: unknown, warn: Warn): SettingValues {
-  const invalid = (action: string, reason: string): ProaError =>
-    invalidRequest(action, reason, `the settings are ${[...settingRows.keys()].join(", ")}`);
-  if (!isRecord(body)) throw invalid("change settings", "the body is not a JSON object");
+  const invalid = invalidRequestTo("change settings", `the settings are ${[...settingRows.keys()].join(", ")}`);
+  if (!isRecord(body)) throw invalid("the body is not a JSON object");
   const unknown = Object.keys(body).find((name) => !settingRows.has(name));
-  if (unknown !== undefined) throw invalid("change settings", `there is no setting ${JSON.stringify(unknown)}`);
+  if (unknown !== undefined) throw invalid(`there is no setting ${JSON.stringify(unknown)}`);
   return mapSettings(body, (given, row, name) => {
     const value = readSetting(given, row, warn);
     const problem = settingProblem(value, row, given);
-    if (problem !== null) throw invalid(`set ${name}`, problem);
+    if (problem !== null) throw invalidRequest(`set ${name}`, problem, `${name}: ${row.description}`);
     return value;
   });
 }
