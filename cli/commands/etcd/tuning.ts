@@ -5,6 +5,7 @@ import type { Retention } from "../../../src/store/groups/mod.ts";
 import { commandHardLimits } from "../../../src/wire/limits.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import { err, out } from "../../output/output.ts";
+import { InvalidValueError, type Parse } from "../../parser/command.ts";
 import { choice, integer, signedInteger } from "../../parser/values.ts";
 import { type EtcdFlags, etcdDuration, etcdUsageError } from "./flags.ts";
 import { sizeBytes } from "../../../src/lib/size.ts";
@@ -50,12 +51,12 @@ export function logFormatOf(flags: EtcdFlags): "json" | "text" | undefined {
 
 /** 0 for no quota. */
 export function backendQuotaOf(flags: EtcdFlags): number {
-  return Math.max(0, flags.get("quota-backend-bytes", (text) => sizeBytes(text) ?? Number(signedInteger(text))) ?? 0);
+  return Math.max(0, flags.get("quota-backend-bytes", etcdSize(signedInteger)) ?? 0);
 }
 
 /** The node also receives requests that are too large for a log entry, so that it can refuse them with etcd's error. */
 function requestBytesOf(flags: EtcdFlags): number | undefined {
-  const bytes = flags.get("max-request-bytes", (text) => sizeBytes(text) ?? integer(0)(text)) ?? 0;
+  const bytes = flags.get("max-request-bytes", etcdSize(integer(0))) ?? 0;
   const { valueBytesMax } = commandHardLimits;
   if (bytes > valueBytesMax)
     flags.notes.push(`--max-request-bytes is lowered from ${bytes} to the maximum of ${valueBytesMax} for writes`);
@@ -100,5 +101,14 @@ function writerTo(target: string): (line: string) => void {
     } catch {
       err(line); // A full log disk must not stop the node.
     }
+  };
+}
+
+/** A number as etcd parses it, or a size with a unit. */
+function etcdSize(parseNumber: Parse<number | bigint>): Parse<number> {
+  return (text) => {
+    const bytes = /[a-z]$/i.test(text) ? sizeBytes(text) : Number(parseNumber(text));
+    if (bytes === null) throw new InvalidValueError("expected a size such as 4096, 512MB or 2GiB");
+    return bytes;
   };
 }
