@@ -193,7 +193,7 @@ describe("snapshots", () => {
     fill(cluster, cluster.leader(), { from: 0, count: 33 });
     const [name = ""] = cluster.snapshots(1).list();
     cluster.crash(1);
-    cluster.snapshots(1).remove(name);
+    cluster.snapshots(1).removeAllBut(0, []);
     expect(() => cluster.start(1)).toThrow(`snapshot ${name}: missing`);
   });
 
@@ -350,7 +350,7 @@ describe("snapshot corruption detected during a transfer", () => {
       (cluster, id, name) => cluster.snapshots(id).corrupt(name, cluster.snapshots(id).fileBytes(name) - 30),
     ],
     ["corrupt file, no newer entries", isThere, (cluster, id, name) => cluster.snapshots(id).corrupt(name, 200)],
-    ["missing file", isAhead, (cluster, id, name) => cluster.snapshots(id).remove(name)],
+    ["missing file", isAhead, (cluster, id) => cluster.snapshots(id).removeAllBut(0, [])],
   ] as readonly [string, (node: Node) => boolean, (cluster: TestCluster, id: number, name: string) => void][]) {
     test(`P12 the leader replaces the snapshot and keeps leadership: ${what}`, () => {
       const { cluster, leader, away, name } = laggingNode(isLast);
