@@ -90,7 +90,7 @@ export class S3Transport {
       const proxy = this.proxyFor(isSecure, { host, port });
       if (proxy !== null) Object.assign(last, { proxy: proxy.host }, isSecure && { hasTunnel: false });
       const [Direct, Proxied] = isSecure ? [HttpsAgent, HttpsProxyAgent] : [HttpAgent, HttpProxyAgent];
-      const agent = proxy === null ? new Direct(withoutProxy) : new Proxied(proxy);
+      const agent = proxy === null ? new Direct(withoutProxy) : new Proxied(proxy.href);
       const signal = abortSignal instanceof AbortSignal ? abortSignal : undefined;
       const options = { host, port, method, path: path + queryText(query), headers, agent, signal };
       // Behind a proxy, Node.js and Deno would check the certificate of an IP address against the name localhost.
