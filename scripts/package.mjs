@@ -28,7 +28,7 @@ async function build() {
   runNode(["node_modules/@typescript/native/bin/tsc", "-p", "tsconfig.package.json"]);
   rewriteLazyImports();
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  const manifest = { type: "module", version, sideEffects: ["./cli/node.js"] };
+  const manifest = { type: "module", version, sideEffects: ["./cli/node.js", "**/reflect_polyfill.js"] };
   writeFileSync(join(out, "package.json"), `${JSON.stringify(manifest)}\n`);
   const { buildCommonJs } = await import("./package_commonjs.mjs"); // needs the installed packages
   await buildCommonJs({ root, from: out, to: commonJs });

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { variants } from "../helpers/all_setups.ts";
 import { denoProgram, hasDeno, moduleProgram } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 
 const module = moduleProgram();
@@ -53,4 +54,10 @@ test.skipIf(!hasDeno)(
     }
   },
   120_000,
+);
+
+test.skipIf(!hasDeno)("dist/proa.mjs issues certificates", () =>
+  inTempDirectory(async (cwd) => {
+    expect(await run(module, ["cert", "ca", "--quiet"], { cwd })).toMatchObject({ status: 0, stderr: "" });
+  }),
 );

@@ -1,5 +1,5 @@
 /** Issues certificates for CAs, nodes and clients. Loaded only by code that issues certificates. */
-import "reflect-metadata";
+import "./reflect_polyfill.ts";
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
