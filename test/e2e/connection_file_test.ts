@@ -51,8 +51,8 @@ test(
 
     await a.ok("proa cert rotate");
     const { stderr } = await laptop.run("proa get x");
-    await laptop.fails("proa status", 3, "Cannot trust");
-    await laptop.fails("proa status", 3, stderr.slice(stderr.indexOf("hint: ")));
+    await laptop.fails("proa status", 8, "Cannot trust");
+    await laptop.fails("proa status", 8, stderr.slice(stderr.indexOf("hint: ")));
     const [onHost, here] = [...stderr.matchAll(/: (proa context [^;\n]*)/g)].map(([, command]) => command);
     expect(here).toBe("proa context import ada.json --replace --name ada@proa");
     await laptop.ok(`HOME=${a.home} ${onHost} && ${here} && proa get x`);
@@ -88,7 +88,7 @@ test.skipIf(noTerminal !== null)(
     await a.start(`proa node start --init --advertise ${a.at}`, "cluster initialized");
     await a.ok("proa role add app; proa user add ada --no-password --role app; proa context export ada.json --for ada");
     await laptop.fails(`proa status -e ${a.service}`, 8, "proa context import");
-    await laptop.fails(`proa status -e https://${a.service}`, 3, "proa context import");
+    await laptop.fails(`proa status -e https://${a.service}`, 8, "proa context import");
     await laptop.fails(`proa get x -e https://${a.service}`, 8, "proa context import");
     await laptop.ok(`proa context import ${a.home}/ada.json --name ada`);
     const alias = a.service.replace("127.0.0.1", "localhost");
