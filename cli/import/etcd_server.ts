@@ -15,7 +15,8 @@ import {
   WatchRequest,
   WatchResponse,
 } from "../../src/protocols/etcd/mod.ts";
-import { GrpcClient, type GrpcClientOptions, grpcCodes, GrpcError } from "../../src/net/http2/mod.ts";
+import { GrpcClient, type GrpcClientOptions, GrpcError } from "./grpc_client.ts";
+import { grpcCodes } from "../../src/net/http2/mod.ts";
 import { trustOnly, withSystemTrust } from "../../src/net/tls/trust.ts";
 import { classifyFetchFailure, isClientCertificateAlert } from "../../src/runtime/fetch_failure.ts";
 import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
@@ -210,7 +211,7 @@ function diagnose({ code, cause }: GrpcError): readonly [code: ErrorCode, hint: 
   if (classifyFetchFailure(cause).cause === "certificate")
     return ["TLS_FAILED", "set ETCDCTL_CACERT to the file of etcd's CA, and use a host name from etcd's certificate"];
   switch (code) {
-    // An etcd that shuts down ends its calls in several ways. With TLS it sends no status, which counts as `internal`.
+    // An etcd that shuts down ends its calls in several ways.
     case grpcCodes.unavailable:
     case grpcCodes.cancelled:
     case grpcCodes.deadlineExceeded:

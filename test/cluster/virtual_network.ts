@@ -2,10 +2,11 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { PlainClient } from "../../src/net/http/client_connection.ts";
-import { GrpcClient, type GrpcClientOptions } from "../../src/net/http2/client.ts";
+import type { GrpcClient, GrpcClientOptions } from "../../cli/import/grpc_client.ts";
 import { type Platform, systemPlatform } from "../../src/runtime/platform.ts";
 import { Connection } from "../../src/sim/whole/world/sockets.ts";
 import type { ClientMachine, WholeCluster } from "../../src/sim/whole/world/whole_cluster.ts";
+import { FrameGrpcClient } from "../helpers/frame_grpc_client.ts";
 
 /** Gives `fetch` and the client library the network and clock of `platform`. Returns a function that undoes this. */
 export function usePlatform(platform: Platform): () => void {
@@ -41,8 +42,8 @@ export function connectGrpc(world: WholeCluster, from: ClientMachine, options: G
       server.onClose = () => receiver?.closed();
       client.onClose = () => socket.emit("close");
       const write = (bytes: Uint8Array): void => client.send(bytes.length, () => receiver?.data(bytes));
-      Object.assign(socket, { write, setKeepAlive: ignore, destroy: () => client.close() });
-      resolve(new GrpcClient(socket as Socket, options));
+      Object.assign(socket, { write, destroy: () => client.close() });
+      resolve(new FrameGrpcClient(socket as Socket, options));
     });
   });
 }

@@ -5,7 +5,7 @@ import { pathInSpace } from "../../src/api/space_path.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { writeMessage } from "../../src/protocols/etcd/proto/binary.ts";
 import { messageOfJson } from "../../src/protocols/etcd/proto/json.ts";
-import type { GrpcClient } from "../../src/net/http2/client.ts";
+import type { GrpcClient } from "../../cli/import/grpc_client.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
 import type { RpcRequest } from "../../src/wire/mod.ts";
 import type { Sample } from "./access_calls.ts";

@@ -1,7 +1,7 @@
 /** Compares this API of etcd with etcd itself, where it is installed: by the tests of the API, and by random requests. */
 import { spawn, spawnSync } from "../helpers/child_process.ts";
 import { readFileSync } from "node:fs";
-import type { GrpcError } from "../../src/net/http2/mod.ts";
+import type { GrpcError } from "../../cli/import/grpc_client.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import process from "node:process";
 import { expect, test } from "bun:test";

@@ -2,9 +2,8 @@
  * An HTTP/2 and gRPC server over the TCP of either runtime, independent of any service. `connection` reads frames,
  * `stream` sends one response under flow control, and `response_pacer` delays reads for a slow client. `header_blocks`,
  * `hpack_*` and `huffman` handle headers. `grpc` dispatches calls to methods, which see a `unary_call` or a
- * `stream_call`. `plain_request` serves all other requests, and `client` is a gRPC client.
+ * `stream_call`. `plain_request` serves all other requests.
  */
-export { type CallListener, GrpcClient, type GrpcClientOptions, GrpcError, type OpenCall } from "./client.ts";
 export type { Http2Limits } from "./connection.ts";
 export {
   type CallHead,
@@ -16,6 +15,7 @@ export {
   type WriteMessage,
 } from "./grpc_call.ts";
 export { GrpcHandler } from "./grpc.ts";
+export { MessageReader, prefixBytes } from "./message_reader.ts";
 export { grpcCodes, type GrpcStatus } from "./status.ts";
 export { serveHttp2 } from "./server.ts";
 export type { MessageSource } from "./sliced_message.ts";

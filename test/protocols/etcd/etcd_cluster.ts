@@ -5,7 +5,8 @@ import { decodeMessage, writeMessage } from "../../../src/protocols/etcd/proto/b
 import { DeleteRangeRequest, DeleteRangeResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import type { Fields, MessageOf, MessageType } from "../../../src/protocols/etcd/proto/schema.ts";
 import type { EtcdOptions } from "../../../src/protocols/etcd/settings.ts";
-import { GrpcClient, type GrpcError, type OpenCall } from "../../../src/net/http2/mod.ts";
+import type { GrpcClient, GrpcError, OpenCall } from "../../../cli/import/grpc_client.ts";
+import { FrameGrpcClient } from "../../helpers/frame_grpc_client.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 import { type Scene, inVirtualTime } from "../../cluster/virtual_cluster.ts";
@@ -24,7 +25,7 @@ export class EtcdClient {
 
   static async connect(
     port: number,
-    { host = "127.0.0.1", metadata = {}, dial = GrpcClient.connect } = {},
+    { host = "127.0.0.1", metadata = {}, dial = FrameGrpcClient.connect } = {},
   ): Promise<EtcdClient> {
     const again = (other: object) => EtcdClient.connect(port, { host, dial, metadata: other });
     return new EtcdClient(await dial({ host, port, metadata }), `http://${host}:${port}`, again);

@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { plainHttp } from "../../../../src/client/security.ts";
 import { startEtcdServer } from "../../../../src/protocols/etcd/mod.ts";
-import { GrpcClient, grpcCodes, type GrpcError } from "../../../../src/net/http2/mod.ts";
+import { GrpcClient, type GrpcError } from "../../../../cli/import/grpc_client.ts";
+import { grpcCodes } from "../../../../src/net/http2/mod.ts";
 import { silentLogger } from "../../../../src/lib/logger.ts";
 import { listenWithTls } from "../../../../src/net/tls/terminator.ts";
 import { exchangeable, localNode, TestAuthority } from "../../../net/tls/certificates.ts";

@@ -1,7 +1,10 @@
-/** A gRPC client on one connection, for imports from other servers and for tests. */
-import { connect as connectPlain, isIP, type Socket } from "node:net";
-import { connect as connectTls, type ConnectionOptions } from "node:tls";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+/**
+ * A gRPC client that writes HTTP/2 frames itself. `node:http2` does not run in virtual time, and on Bun it can hang
+ * while `expect().rejects` blocks.
+ */
+import { once } from "node:events";
+import { connect, type Socket } from "node:net";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import {
   errorCodes,
   type Frame,
@@ -14,53 +17,22 @@ import {
   u31At,
   windowBytesDefault,
   writeFrameHeader,
-} from "./frames.ts";
-import { HpackDecoder } from "./hpack_decoder.ts";
-import { encodeHeaders } from "./hpack_encoder.ts";
-import { MessageReader } from "./message_reader.ts";
-import type { HeaderField } from "./static_table.ts";
-import { grpcCodes } from "./status.ts";
-
-export interface GrpcClientOptions {
-  readonly host: string;
-  readonly port: number;
-  /** The options for a server that uses TLS. */
-  readonly tls?: ConnectionOptions;
-  /** Headers of every call. */
-  readonly metadata?: Readonly<Record<string, string>>;
-}
-
-/** The status of a failed call. If the connection has failed, `cause` is the error of the socket. */
-export class GrpcError extends Error {
-  override readonly name = "GrpcError";
-  constructor(
-    readonly code: number,
-    message: string,
-    options?: ErrorOptions,
-  ) {
-    super(message, options);
-  }
-}
-
-/** Receives the messages and the status of a call. */
-export interface CallListener {
-  /** The listener owns the message. */
-  message(bytes: Uint8Array): void;
-  /** Called once, with null if the call succeeded. */
-  ended(error: GrpcError | null): void;
-}
-
-export interface OpenCall {
-  send(message: Uint8Array): void;
-  /** Ends the request stream. Responses can still arrive. */
-  end(): void;
-  cancel(): void;
-}
+} from "../../src/net/http2/frames.ts";
+import { HpackDecoder } from "../../src/net/http2/hpack_decoder.ts";
+import { encodeHeaders } from "../../src/net/http2/hpack_encoder.ts";
+import { MessageReader } from "../../src/net/http2/message_reader.ts";
+import type { HeaderField } from "../../src/net/http2/static_table.ts";
+import { grpcCodes } from "../../src/net/http2/status.ts";
+import {
+  type CallListener,
+  GrpcClient,
+  type GrpcClientOptions,
+  GrpcError,
+  type OpenCall,
+} from "../../cli/import/grpc_client.ts";
 
 /** The receive window. Bytes. */
 const windowBytes = 8 * 1024 * 1024;
-/** How long a connection may be idle before TCP keep-alive probes start. Milliseconds. */
-const keepAliveMs = 10_000;
 const headerListBytes = 1024 * 1024;
 const messageBytesMax = 0x7fff_ffff;
 
@@ -74,7 +46,8 @@ interface Call {
   readonly queue: (Uint8Array | null)[];
 }
 
-export class GrpcClient {
+export class FrameGrpcClient {
+  readonly call = GrpcClient.prototype.call;
   private readonly frames = new FrameReader();
   private readonly headers = new HpackDecoder({ tableBytes: 4096, listBytesMax: headerListBytes });
   private readonly output = new ByteWriter();
@@ -91,9 +64,8 @@ export class GrpcClient {
     private readonly socket: Socket,
     private readonly options: GrpcClientOptions,
   ) {
-    socket.setKeepAlive(true, keepAliveMs); // a call that only receives would not notice a dead server
     socket.on("data", (bytes: Uint8Array) => this.take(bytes));
-    socket.on("error", (error) => this.fail(error.message, error));
+    socket.on("error", (error) => this.fail(error.message));
     socket.on("close", () => this.fail("the connection was closed"));
     this.output.latin1(preface);
     const settings = new ByteWriter(12);
@@ -105,40 +77,11 @@ export class GrpcClient {
     this.sendWindowUpdate(0, windowBytes - windowBytesDefault);
   }
 
-  /** Rejects with a {@link GrpcError} if the connection fails. */
-  static connect(options: GrpcClientOptions): Promise<GrpcClient> {
-    const { host, port, tls } = options;
-    return new Promise((resolve, reject) => {
-      const ready = (): void => {
-        socket.off("error", failed);
-        resolve(new GrpcClient(socket, options));
-      };
-      const failed = (cause: Error): void => reject(new GrpcError(grpcCodes.unavailable, cause.message, { cause }));
-      const socket: Socket =
-        tls === undefined
-          ? connectPlain({ host, port, noDelay: true }, ready)
-          : connectTls(
-              { ...(isIP(host) === 0 && { servername: host }), ...tls, host, port, ALPNProtocols: ["h2"] },
-              ready,
-            );
-      socket.once("error", failed);
-    });
-  }
-
-  /** Sends one message and returns the single response. Rejects with a {@link GrpcError}. */
-  call(path: string, message: Uint8Array): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => {
-      let response: Uint8Array | null = null;
-      const call = this.open(path, {
-        message: (bytes) => (response = bytes),
-        ended: (error) => {
-          if (error === null && response !== null) resolve(response);
-          else reject(error ?? new GrpcError(grpcCodes.internal, "the server sent no response"));
-        },
-      });
-      call.send(message);
-      call.end();
-    });
+  /** Connects without TLS. */
+  static async connect(options: GrpcClientOptions): Promise<FrameGrpcClient> {
+    const socket = connect({ host: options.host, port: options.port, noDelay: true });
+    await once(socket, "connect");
+    return new FrameGrpcClient(socket, options);
   }
 
   open(path: string, listener: CallListener): OpenCall {
@@ -297,8 +240,8 @@ export class GrpcClient {
     call?.listener.ended(error);
   }
 
-  private fail(reason: string, cause?: Error): void {
-    this.failure ??= new GrpcError(grpcCodes.unavailable, reason, { cause });
+  private fail(reason: string): void {
+    this.failure ??= new GrpcError(grpcCodes.unavailable, reason);
     for (const id of [...this.calls.keys()]) this.end(id, this.failure);
   }
 
