@@ -53,8 +53,7 @@ export class GrpcClient {
   /** Why the connection ended; null while it is open. */
   private failure: Error | null = null;
 
-  /** `socket` must be connected. */
-  constructor(
+  private constructor(
     socket: Socket,
     private readonly options: GrpcClientOptions,
   ) {
@@ -67,7 +66,7 @@ export class GrpcClient {
         settings: { enablePush: false, initialWindowSize: windowBytes },
       },
     );
-    this.session.on("connect", () => this.session.destroyed || this.session.setLocalWindowSize(windowBytes));
+    this.session.once("remoteSettings", () => this.session.setLocalWindowSize(windowBytes));
     socket.prependListener("error", (error) => (this.failure ??= error));
     this.session.on("error", (error) => (this.failure ??= error));
   }
@@ -78,7 +77,10 @@ export class GrpcClient {
     return new Promise((resolve, reject) => {
       const ready = (): void => {
         socket.off("error", failed);
-        resolve(new GrpcClient(socket, options));
+        const client = new GrpcClient(socket, options);
+        // TLS 1.3 refuses a client certificate after the handshake. A call sent now would fail before that alert is read.
+        client.session.once("remoteSettings", () => resolve(client));
+        client.session.once("close", () => reject(unavailable(client.failure)));
       };
       const failed = (cause: Error): void => reject(unavailable(cause));
       const socket: Socket =
