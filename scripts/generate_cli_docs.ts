@@ -125,7 +125,7 @@ the connection, the command fails immediately; use \`proa wait\` to wait for a c
 
 /** The options that many commands share, each with its name. Of two with the same name, the first is chosen. */
 const commonOptions = new Map<string, OptionOutline>();
-const allOptions = commands.flatMap(({ options }) => Object.entries(options));
+const allOptions = commands.flatMap(({ options }) => Object.entries<OptionOutline>(options));
 for (const [name, spec] of allOptions) {
   const uses = allOptions.filter(([other, { description }]) => other === name && description === spec.description);
   if (uses.length >= commonUsesMin && !commonOptions.has(name)) commonOptions.set(name, spec);
