@@ -22,7 +22,7 @@ const commands = [...blocks.join("").matchAll(/^(.+?)(?: +# (.*))?$/gm)].map(([,
 /** All tests would run this one, so `npm test` gets a file; and the demo of this test has ports of its own. */
 function adapted(line: string, service: string): string {
   return line
-    .replace(/^npm test$/, "npm test test/lib/duration_test.ts")
+    .replace(/^npm test$/, "npm test test/lib/quantities_test.ts")
     .replace(/ ui$/, " ui --print")
     .replace("127.0.0.1:5001", service);
 }
