@@ -6,6 +6,8 @@ import { SharedBudget } from "../lib/time_budget.ts";
 
 /** The weight of a slice, unless a single item is heavier. */
 const sliceWeightMax = 512;
+/** The budget does not time the work before its start. A step of this weight takes about a whole budget. */
+const turnWeight = 4096;
 const bytesPerWeight = 512;
 const comparisonsPerWeight = 8;
 
@@ -16,7 +18,7 @@ let untimedWeight = 0;
 export async function spend(weight: number): Promise<void> {
   if ((untimedWeight += weight) < sliceWeightMax / 2) return;
   untimedWeight = 0;
-  if (budget.isSpent()) await budget.renewal;
+  if (budget.isSpent() || weight >= turnWeight) await budget.renewal;
 }
 
 /** Whether `value` is too large for one slice. */

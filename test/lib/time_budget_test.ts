@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { nextTurn, eventLoop } from "../../src/lib/event_loop.ts";
 import { SharedBudget, TimeBudget } from "../../src/lib/time_budget.ts";
-import { mapInSlices } from "../../src/service/slices.ts";
+import { mapInSlices, spend } from "../../src/service/slices.ts";
 
 test("a budget starts with its first step, and again after a pause", async () => {
   let now = 100;
@@ -26,4 +26,12 @@ test("a list of few but slow items yields to the event loop", async () => {
     return hasYielded;
   });
   expect([seen[0], seen.at(-1)]).toEqual([false, true]);
+});
+
+test("a step that weighs a whole budget is the only one in its turn", async () => {
+  await new Promise((resolve) => setImmediate(resolve));
+  let hasTurned = false;
+  setImmediate(() => (hasTurned = true));
+  await spend(4096);
+  expect(hasTurned).toBe(true);
 });
