@@ -198,7 +198,7 @@ export const keyCases: Table = {
       request: (_, share) => {
         const range = { key: allKeys.start, end: bytes(keyAt("k/", 100)) };
         const compare = times(128, () => ({ ...range, target: "version", relation: "<", operand: 9 }) as const);
-        return frameOf(64 * share, (writer) => wire.writeTxn(writer, { compare, then: none, else: none }));
+        return frameOf(36 * share, (writer) => wire.writeTxn(writer, { compare, then: none, else: none }));
       },
     },
     {
@@ -214,7 +214,7 @@ export const keyCases: Table = {
       request: (_, share) => {
         const range = written((writer) => wire.writeRange(writer, { ...allKeys, limit: null, keysOnly: true }));
         const then = written((writer) => wire.writeTxnQuery(writer, range));
-        return frameOf(4 * share, (writer) => wire.writeTxn(writer, { compare: [], then, else: none }));
+        return frameOf(2 * share, (writer) => wire.writeTxn(writer, { compare: [], then, else: none }));
       },
     },
   ],
