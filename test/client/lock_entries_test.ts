@@ -1,6 +1,7 @@
 /** The interpretation of the keys under the lock prefix, including the keys that 0.2.0 writes. */
 import { expect, test } from "bun:test";
-import { describeEntry, type LockKey, locksOf, ownerValue } from "../../src/client/leases/lock_entries.ts";
+import { describeEntry, lockApiOf, type LockKey, locksOf, ownerValue } from "../../src/client/leases/lock_entries.ts";
+import { storedLeaseId } from "../../src/lib/etcd_lease_id.ts";
 
 const ada = { host: "host-a", pid: 42, user: "ada", command: "backup.sh", since: 1_700_000_000_000 };
 const released = '{"host":"host-b","pid":7}';
@@ -48,4 +49,15 @@ test("describes owners, entries of 0.2.0, candidates and anonymous entries", () 
     "? (pid 1)",
   ]);
   expect(lock?.waiters.at(-1)?.since).toBe(null);
+});
+
+test("a key belongs to an etcd lock only if it is named after its own lease", () => {
+  const api = (key: string, lease: number) => lockApiOf({ key: Buffer.from(key), lease });
+  for (const id of [1000n, 2n ** 40n, 2n ** 52n - 1n, 0x694d_7a1b_2c3d_4e5fn, -5000n, -(2n ** 63n)]) {
+    const key = `jobs/a/${id.toString(16)}`;
+    expect([api(key, storedLeaseId(id).id), api(key, Number(id))]).toEqual(["etcd", "etcd"]);
+    expect([api(key, 0), api(key, 7), api(`${key}/x`, Number(id))]).toEqual([null, null, null]);
+  }
+  expect([api("worker/1", 1), api("item/10", 16), api("a/b", 11), api("3e8", 1000)]).toEqual([null, null, null, null]);
+  expect([api("/proa/lock/a/7", 7), api("/proa/lock/a", 0), api("/proa/lock", 0)]).toEqual(["proa", "proa", null]);
 });

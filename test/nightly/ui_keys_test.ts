@@ -33,6 +33,7 @@ test.skipIf(reason !== null)(
               await linksToKeys(page, client);
               await showsThePast(page, client, url);
               await rejectsRepeatedTime(page);
+              await leavesReleasedLock(page, client);
               await client.put("secret", "x");
               await limitsUser(page, url);
               await cluster.kill(1);
@@ -98,6 +99,14 @@ async function undoesDeletes(page: Page, client: Client): Promise<void> {
     if ("ttlMs" in options) await click(page, "Restore without a lease");
     await until("the key is back", async () => (await client.get("app/file"))?.value.join() === "255,13");
   }
+}
+
+async function leavesReleasedLock(page: Page, client: Client): Promise<void> {
+  const [before, lock] = [page.url(), await client.lock("job")];
+  await lock.release();
+  await page.goto(new URL(`?key=${lock.key}`, before).href);
+  await page.getByText("The key belonged to a lock").waitFor();
+  await page.goto(before);
 }
 
 async function followsHiddenKey(page: Page, client: Client): Promise<void> {

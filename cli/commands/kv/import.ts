@@ -27,7 +27,7 @@ import type { Change } from "./changes.ts";
 import type { RequestOf } from "../index.ts";
 import type { WithPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
-import { isLockKey } from "../../../src/client/leases/lock.ts";
+import { lockApiOf } from "../../../src/client/leases/lock_entries.ts";
 
 export type ImportRequest = WithPrefix<RequestOf<"kv import">>;
 
@@ -320,7 +320,7 @@ async function planImport(client: Client, pairs: readonly Pair[], deletePrefix: 
     return item?.lease !== 0 || command.ttlMs !== undefined || Buffer.compare(item.value, command.value) !== 0;
   });
   const listed = new Set(pairs.map(({ command }) => keyText(command.key)));
-  const extra = [...stored.values()].filter((item) => !listed.has(keyText(item.key)) && !isLockKey(item.key));
+  const extra = [...stored.values()].filter((item) => !listed.has(keyText(item.key)) && lockApiOf(item) === null);
   const changes = [
     ...writes.map(({ command }) => ({
       key: command.key,

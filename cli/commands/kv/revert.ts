@@ -57,7 +57,8 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
     output.note(`${request.dryRun ? "would revert" : "reverting"} to ${pointText(span.from, span.from_time)}${end}`);
   }
   if (request.dryRun) {
-    const reverseChanges = differences(client, selection, { from: span.until, until: span.from }, { leases: true });
+    const reverse = { from: span.until, until: span.from };
+    const reverseChanges = differences(client, selection, reverse, { leases: true, locks: false });
     await printChanges(reverseChanges, { output, fields: { dry_run: true, ...span } });
     return;
   }

@@ -1,7 +1,7 @@
 /** Compares a range at two revisions, and undoes the differences with conditional writes. */
 import { isLargeValue, txnOperationsMax } from "../../wire/mod.ts";
 import type { Client } from "../client.ts";
-import { isLockKey } from "../leases/lock.ts";
+import { lockApiOf } from "../leases/lock_entries.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import type { KeyStore } from "./key_store.ts";
 import type { KeyValue } from "./key_value.ts";
@@ -28,14 +28,14 @@ const batchBytesMax = 512 * 1024;
 const batchesInFlightMax = 16;
 
 /**
- * The keys whose values differ, or with `leases` also their leases, in key order and in bounded memory. Rejects with
- * COMPACTED or FUTURE_REVISION.
+ * The keys whose values differ, or with `leases` also their leases, in key order and in bounded memory. `locks: false`
+ * omits the keys of locks. Rejects with COMPACTED or FUTURE_REVISION.
  */
 export async function* differences(
   client: Client,
   selection: Selection,
   { from, until }: { readonly from: number; readonly until: number },
-  { leases = false } = {},
+  { leases = false, locks = true } = {},
 ): AsyncGenerator<Difference, void, void> {
   const [older, newer] = [client.scan(selection, { revision: from }), client.scan(selection, { revision: until })];
   const next = async (items: typeof older): Promise<KeyValue | null> => (await items.next()).value ?? null;
@@ -45,7 +45,8 @@ export async function* differences(
     const [before, after] = [order <= 0 ? left : null, order >= 0 ? right : null];
     const key = (before ?? after)?.key;
     if (key === undefined) return;
-    if (!haveSameValue(before, after) || (leases && before?.lease !== after?.lease)) yield { key, before, after };
+    const differs = !haveSameValue(before, after) || (leases && before?.lease !== after?.lease);
+    if (differs && (locks || !changesLock({ key, before, after }))) yield { key, before, after };
     if (before !== null) left = await next(older);
     if (after !== null) right = await next(newer);
   }
@@ -64,8 +65,8 @@ export async function* revert(
   const flush = async (): Promise<readonly RevertResult[]> =>
     (await Promise.all(batches.map((batch) => revertBatch(client, batch)))).flat();
   for await (const change of changes) {
-    if (isLockKey(change.key)) {
-      yield { key: change.key, outcome: "lock" }; // deleting the holder's key would give the lock a second holder
+    if (changesLock(change)) {
+      yield { key: change.key, outcome: "lock" };
       continue;
     }
     if (change.before !== null && isLargeValue(change.before.value)) {
@@ -133,6 +134,11 @@ async function tryLarge(store: KeyStore, before: KeyValue, after: KeyValue | nul
     if (error instanceof NotAppliedError && ["TOO_LARGE", "INVALID_REQUEST"].includes(error.code)) return "too_large";
     throw error;
   }
+}
+
+/** Deleting an entry would give its lock a second holder. Restoring an entry would block the lock without a holder. */
+function changesLock({ before, after }: Difference): boolean {
+  return [before, after].some((version) => version !== null && lockApiOf(version) !== null);
 }
 
 function haveSameValue(one: KeyValue | null, other: KeyValue | null): boolean {

@@ -131,8 +131,3 @@ export function lockKeyPrefix(name: string): string {
   if (bytes.length > 0 && bytes.length <= nameBytesMax) return `${lockPrefix}${percentEncode(bytes)}/`;
   throw invalidCall(`Cannot lock: the name has ${bytes.length} bytes, not from 1 to ${nameBytesMax}`);
 }
-
-/** Whether `key` is in the queue of a lock or an election. */
-export function isLockKey(key: Uint8Array): boolean {
-  return key[0] === 0x2f && lockPrefix.split("").every((character, at) => key[at] === character.charCodeAt(0));
-}

@@ -1,4 +1,6 @@
 /** Interprets the keys under the lock prefix as locks with holders and waiters. Pure, so the dashboard uses it too. */
+import { storedLeaseId } from "../../lib/etcd_lease_id.ts";
+import type { KeyValue } from "../keys/key_value.ts";
 
 /** The prefix of the keys of all locks, semaphores and elections. */
 export const lockPrefix = "/proa/lock/";
@@ -43,6 +45,23 @@ export interface LockState {
   readonly holders: readonly LockEntry[];
   /** In arrival order. */
   readonly waiters: readonly LockEntry[];
+}
+
+const utf8 = new TextDecoder();
+
+/**
+ * The API through which a lock or election owns this key; null for an ordinary key. proa owns all of {@link lockPrefix}.
+ * An entry of etcd is named `NAME/ID`, after its own lease in hexadecimal. `lease` is the stored ID, or the etcd ID
+ * rounded to a number.
+ */
+export function lockApiOf({ key, lease }: Pick<KeyValue, "key" | "lease">): "proa" | "etcd" | null {
+  if (key[0] === 0x2f && utf8.decode(key.subarray(0, lockPrefix.length)) === lockPrefix) return "proa";
+  if (lease === 0) return null;
+  // A key such as worker/1 or item/16 can match a small lease ID by chance. The IDs that a server chooses are long.
+  const [, sign, digits] = /\/(?!\d{1,8}$)(-?)([\da-f]{2,16})$/.exec(utf8.decode(key.subarray(-18))) ?? [];
+  if (digits === undefined) return null;
+  const id = BigInt(`0x${digits}`) * (sign === "-" ? -1n : 1n);
+  return Number(id) === lease || storedLeaseId(id).id === lease ? "etcd" : null;
 }
 
 /** The locks that `keys` represent, sorted by name. Keys that are in no queue are ignored. */

@@ -4,7 +4,7 @@ import * as api from "./api.ts";
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { type Bytes, hexDump, fromUint8Array, displayText, valueOf } from "./bytes.ts";
+import { type Bytes, hexDump, fromUint8Array, toUint8Array, displayText, valueOf } from "./bytes.ts";
 import { ErrorNotice, KeyForm, writeErrorText } from "./key_form.tsx";
 import { history, isConditional, loadHistory, mode, readError, writeError } from "./key_selection.ts";
 import { leaseExpiries, refresh, rows } from "./key_state.ts";
@@ -12,6 +12,7 @@ import { pastTime, selectedKey } from "./location.ts";
 import type { Version } from "./shapes.ts";
 import { duration, integer, moment } from "./texts.ts";
 import { sizeText } from "../../lib/size.ts";
+import { lockApiOf } from "../../client/leases/lock_entries.ts";
 import { utf8Text } from "../../lib/key_text.ts";
 
 /** The maximum number of bytes shown of a value. */
@@ -158,6 +159,8 @@ function DeletedVersion({ name, revision }: { readonly name: Bytes; readonly rev
       <div class="row">
         {previous === undefined ? (
           <span class="dim small">The previous value has been compacted.</span>
+        ) : lockApiOf({ key: toUint8Array(name), lease: previous.lease ?? 0 }) !== null ? (
+          <span class="dim small">The key belonged to a lock, and cannot be restored.</span>
         ) : (
           <button type="button" class="main" onClick={() => void restore(previous)}>
             {isOrphaned ? "Restore without a lease" : "Undo delete"}
