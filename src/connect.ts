@@ -51,6 +51,8 @@ export { NotAppliedError, UnknownOutcomeError } from "./client/outcomes.ts";
 export type { Selection } from "./client/keys/selection.ts";
 export type { Txn, TxnCondition, TxnOutcome, TxnStep, TxnStepResult } from "./client/keys/txn.ts";
 export type { WatchedRevision, WatchEvent } from "./client/watch/watch.ts";
+export type { MirroredState } from "./client/watch/mirror.ts";
+export type { WaitCondition, WaitResult } from "./client/watch/wait_for.ts";
 export type { EnvironmentOptions } from "./client/environment.ts";
 export type { Election, Leader } from "./client/leases/election.ts";
 export { ValidationError, type Schema } from "./client/views/codec.ts";

@@ -47,6 +47,8 @@ import { CallPipeline } from "./rpc/pipeline.ts";
 import { EndpointRouter, type ClientClock } from "./rpc/router.ts";
 import { processSecurity, type Security } from "./security.ts";
 import { watchWithInitialState } from "./watch/initial_state.ts";
+import { type MirroredState, mirrorNewest } from "./watch/mirror.ts";
+import { type WaitCondition, waitFor, type WaitResult } from "./watch/wait_for.ts";
 import { watchRange, type WatchedRevision } from "./watch/watch.ts";
 import { checkFields, isCondition, type IsRestriction, shapes, wrongType } from "./arguments.ts";
 import { Updater } from "./keys/update.ts";
@@ -273,6 +275,28 @@ export class Client {
       from === null ? this.revision(pin.add(options)).then((revision) => revision + 1) : Promise.resolve(from);
     begin.catch(() => undefined); // the error is thrown when the first change is read
     return changes(begin);
+  }
+
+  /**
+   * Yields the selected keys now and after changes. States that pass while the loop's body runs are skipped. Once the
+   * first state is read, the loop outlasts outages, compaction and a restore.
+   */
+  mirror(
+    selection: WatchSelection,
+    options: Pick<CallOptions, "signal"> = {},
+  ): AsyncGenerator<MirroredState, void, void> {
+    checkFields(options, shapes.observe, "mirror options");
+    return mirrorNewest({ store: this, clock: this.clock }, selection, options.signal);
+  }
+
+  /**
+   * Waits until `condition` holds, now or at any later revision. Outlasts outages, compaction and a restore. There is
+   * no default timeout; at `timeoutMs`, rejects with WAIT_TIMEOUT.
+   */
+  async waitFor(condition: WaitCondition, options: CallOptions = {}): Promise<WaitResult> {
+    checkFields(options, shapes.call, "waitFor options");
+    const limits = { signal: options.signal, timeoutMs: checkedTimeout(options.timeoutMs ?? Infinity) };
+    return waitFor({ store: this, clock: this.clock, closing: this.closing.signal }, condition, limits);
   }
 
   /**

@@ -110,7 +110,7 @@ export class View<Output, Input = Output> {
       options.shared === true ? new VersionedMap() : new Map();
     let values = empty();
     const errors = new Map<string, ValidationError>();
-    for await (const step of mirrorEvents(store, this.base, options.signal)) {
+    for await (const step of mirrorEvents(store, { prefix: this.base }, options.signal)) {
       if (step === "reload") {
         values = empty();
         errors.clear();

@@ -5,19 +5,32 @@ import { percentEncode } from "../../lib/key_text.ts";
 import type { Bytes, KeyValue } from "../keys/key_value.ts";
 import { isTransient, type WatchedRevision } from "./watch.ts";
 import { mark } from "../../lib/simulation.ts";
+import type { WatchSelection } from "../calls.ts";
+import type { ClientClock } from "../rpc/router.ts";
+
+/** All selected keys at one revision, in no particular order. An unchanged key keeps its object from state to state. */
+export interface MirroredState {
+  readonly revision: number;
+  readonly items: readonly KeyValue[];
+}
+
+export interface MirrorDependencies {
+  readonly store: KeyStore;
+  readonly clock: ClientClock;
+}
 
 /**
- * Yields the current keys under `prefix` as `initial` events, and then their changes. Yields `"reload"` and starts again
+ * Yields the current keys of `selection` as `initial` events, and then their changes. Yields `"reload"` and starts again
  * if the history was compacted or the cluster was restored. Only the first load fails if the cluster is unreachable.
  */
 export async function* mirrorEvents(
   store: KeyStore,
-  prefix: Bytes,
+  selection: WatchSelection,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<WatchedRevision | "reload", void, void> {
   for (let isReload = false; ; isReload = true) {
     try {
-      yield* store.watch({ prefix }, { initial: true, signal });
+      yield* store.watch(selection, { initial: true, signal });
     } catch (error) {
       if (!(error instanceof ProaError) || signal?.aborted === true) throw error;
       const isOutage = isReload && isTransient(error) && error.code !== "STOPPING"; // STOPPING: the client was closed
@@ -35,15 +48,54 @@ export async function* mirror(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly KeyValue[], void, void> {
   const items = new Map<string, KeyValue>();
-  for await (const step of mirrorEvents(store, prefix, signal)) {
-    if (step === "reload") {
-      items.clear();
-      continue;
+  for await (const step of mirrorEvents(store, { prefix }, signal))
+    if (apply(step, items) !== null) yield [...items.values()];
+}
+
+/** Like {@link mirror}, but keeps reading while the consumer works, and then yields only the newest state. */
+export async function* mirrorNewest(
+  { store, clock }: MirrorDependencies,
+  selection: WatchSelection,
+  callerSignal: AbortSignal | undefined,
+): AsyncGenerator<MirroredState, void, void> {
+  const left = new AbortController();
+  const signal = AbortSignal.any([left.signal, ...(callerSignal ? [callerSignal] : [])]);
+  const items = new Map<string, KeyValue>();
+  /** `revision` is null while the consumer has seen `items`, or while they are incomplete. */
+  const unseen = { revision: null as number | null, failure: null as { error: unknown } | null, wake: (): void => {} };
+  const read = async (): Promise<void> => {
+    for await (const step of mirrorEvents(store, selection, signal)) {
+      unseen.revision = apply(step, items);
+      unseen.wake();
     }
-    for (const { key, now } of step.events) {
-      if (now === null) items.delete(percentEncode(key));
-      else items.set(percentEncode(key), now);
+  };
+  read().catch((error: unknown) => {
+    unseen.failure = { error };
+    unseen.wake();
+  });
+  try {
+    for (;;) {
+      await new Promise<void>((resolve) => clock.defer(resolve)); // lets the reader apply the rest of a response
+      const { revision, failure } = unseen;
+      unseen.revision = null;
+      if (failure !== null) throw failure.error;
+      if (revision !== null) yield { revision, items: [...items.values()] };
+      else await new Promise<void>((resolve) => (unseen.wake = resolve));
     }
-    if (step.initial !== true) yield [...items.values()];
+  } finally {
+    left.abort();
   }
+}
+
+/** Returns the revision whose state `items` now holds; null while the keys are being loaded. */
+function apply(step: WatchedRevision | "reload", items: Map<string, KeyValue>): number | null {
+  if (step === "reload") {
+    items.clear();
+    return null;
+  }
+  for (const { key, now } of step.events) {
+    if (now === null) items.delete(percentEncode(key));
+    else items.set(percentEncode(key), now);
+  }
+  return step.initial === true ? null : step.revision;
 }

@@ -81,3 +81,17 @@ export function prefixView(session: Session): View {
     },
   };
 }
+
+/** Whether the prefix is empty. A wrong count makes `waitFor` return too early, or never. */
+export function emptinessView(session: Session): View {
+  return {
+    of: (store) => store.find({ start: keyPrefix, end: "k0" }).length === 0,
+    async follow(signal, onView) {
+      const { library } = session;
+      for (let { length: count } = (await library.range({ prefix: keyPrefix }, { signal })).items; ;) {
+        onView(count === 0);
+        ({ count } = await library.waitFor({ prefix: keyPrefix, gone: count > 0 }, { signal }));
+      }
+    },
+  };
+}

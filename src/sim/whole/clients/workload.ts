@@ -18,7 +18,7 @@ import {
 } from "./caller.ts";
 import { Counter } from "./counter.ts";
 import { contend, etcdLeaderView } from "./etcd_contenders.ts";
-import { Follower, type View, prefixView } from "./follower.ts";
+import { emptinessView, Follower, type View, prefixView } from "./follower.ts";
 import { holdLock, keepLease, leaderView } from "./lock_holders.ts";
 import { Operator } from "./operator.ts";
 import { Session, type SessionOptions } from "./session.ts";
@@ -57,7 +57,8 @@ export class Workload {
     }
     for (const kind of watcherKinds.filter(() => happens(random, 0.3)))
       this.watch(new Watcher(this.newSession(`${kind} watcher`, protocols[kind].options), kind));
-    if (!cluster.mix.isBinary && happens(random, 0.2)) this.follow(prefixView, { user: "root" });
+    if (!cluster.mix.isBinary && happens(random, 0.2))
+      this.follow(pick(random, [prefixView, emptinessView]), { user: "root" });
   }
 
   startOtherClients(): void {

@@ -1,0 +1,92 @@
+/** Waits for a condition on a key or a prefix. It counts the keys that a watch reports, and keeps none of them. */
+import { ProaError } from "../../lib/errors.ts";
+import { compareBytes } from "../../lib/key_order.ts";
+import { displayKey } from "../../lib/key_text.ts";
+import { pause } from "../../lib/sleep.ts";
+import { checkFields, isAnyField } from "../arguments.ts";
+import type { CallOptions } from "../calls.ts";
+import { type Bytes, bytesOf, type KeyValue } from "../keys/key_value.ts";
+import { invalidCall, NotAppliedError } from "../outcomes.ts";
+import { backoffMs } from "../retry.ts";
+import { mirrorEvents, type MirrorDependencies } from "./mirror.ts";
+import { isTransient } from "./watch.ts";
+
+/** Names either a key or a prefix. Without further fields, the condition is that a key exists there. */
+export interface WaitCondition {
+  readonly key?: Bytes | undefined;
+  readonly prefix?: Bytes | undefined;
+  /** The key has exactly this value. */
+  readonly value?: Bytes | undefined;
+  /** The prefix has at least this many keys. */
+  readonly count?: number | undefined;
+  /** The key does not exist, or the prefix has no keys. */
+  readonly gone?: boolean | undefined;
+}
+
+/** The first state that met the condition. `item` is the awaited key; null if it is gone, and for a prefix. */
+export interface WaitResult {
+  readonly revision: number;
+  readonly count: number;
+  readonly item: KeyValue | null;
+}
+
+/** Implements `client.waitFor`. */
+export async function waitFor(
+  { store, clock, closing }: MirrorDependencies & { readonly closing: AbortSignal },
+  condition: WaitCondition,
+  { timeoutMs, signal: callerSignal }: CallOptions & { readonly timeoutMs: number },
+): Promise<WaitResult> {
+  const message = `Timed out waiting for ${describeCondition(condition)}`;
+  const { key, prefix = "" } = condition;
+  let seen = "the timeout expired before the first response";
+  const timeout = new AbortController();
+  const signal = AbortSignal.any([timeout.signal, closing, callerSignal ?? closing]);
+  const expire = (): void => timeout.abort(new NotAppliedError("WAIT_TIMEOUT", message, { tried: [seen] }));
+  const cancel = timeoutMs === Infinity ? null : clock.at(clock.now() + timeoutMs, expire);
+  try {
+    for (let failures = 1; ; failures++) {
+      let [count, item] = [0, null as KeyValue | null];
+      try {
+        for await (const step of mirrorEvents(store, key === undefined ? { prefix } : { key }, signal)) {
+          if (step === "reload") break;
+          for (const { now } of step.events) {
+            if (now === null) count--;
+            else if (step.initial === true || now.version === 1) count++;
+            if (key !== undefined) item = now;
+          }
+          if (step.initial === true) continue;
+          if (holds(condition, count, item)) return { revision: step.revision, count, item };
+          const value = item === null ? "the key did not exist" : `the value was "${displayKey(item.value)}"`;
+          seen = `at revision ${step.revision}, ${key === undefined ? `the count was ${count}` : value}`;
+        }
+      } catch (error) {
+        if (!(error instanceof ProaError) || !isTransient(error)) throw error;
+        seen = [error.problem, ...error.tried].join("; "); // a running watch outlasts an outage, but a read does not
+      }
+      await pause(clock, backoffMs(failures), { signal });
+    }
+  } finally {
+    cancel?.();
+  }
+}
+
+/** The words that follow "waiting for". Throws INVALID_REQUEST if the condition is malformed. */
+export function describeCondition(condition: WaitCondition): string {
+  const shape = { key: "checked", prefix: "checked", value: "checked", count: "number", gone: "boolean" } as const;
+  checkFields(condition, shape, "condition", isAnyField);
+  const { key, prefix, value, count, gone = false } = condition;
+  const invalid = (reason: string): Error => invalidCall(`Cannot wait: ${reason}`);
+  if ((key === undefined) === (prefix === undefined)) throw invalid("specify either a key or a prefix");
+  if (value !== undefined && (gone || key === undefined)) throw invalid("value needs a key, and excludes gone");
+  if (count !== undefined && (gone || key !== undefined)) throw invalid("count needs a prefix, and excludes gone");
+  if (count !== undefined && !(Number.isInteger(count) && count > 0)) throw invalid("count must be a positive integer");
+  const name = `"${displayKey(bytesOf(key ?? prefix ?? ""))}"`;
+  if (key === undefined) return `the prefix ${name} to ${gone ? "be empty" : `reach a count of ${count ?? 1}`}`;
+  if (value === undefined) return `the key ${name} to ${gone ? "be gone" : "exist"}`;
+  return `the key ${name} to have the value "${displayKey(bytesOf(value, "value"))}"`;
+}
+
+function holds({ value, gone, count: countMin = 1 }: WaitCondition, count: number, item: KeyValue | null): boolean {
+  if (value !== undefined) return item !== null && compareBytes(item.value, bytesOf(value)) === 0;
+  return gone === true ? count === 0 : count >= countMin;
+}

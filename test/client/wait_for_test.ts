@@ -1,0 +1,94 @@
+/** `client.waitFor` and `client.mirror` against whole nodes in virtual time. */
+import { expect, test } from "bun:test";
+import { asProaError } from "../../src/lib/errors.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+
+test("waitFor returns at once if the condition holds", () =>
+  inVirtualTime(async ({ client }) => {
+    const { revision } = await client.put("a/1", "");
+    expect(await client.waitFor({ key: "a/1", value: "" })).toMatchObject({ revision, count: 1, item: { version: 1 } });
+    expect(await client.waitFor({ key: "a/", gone: true })).toEqual({ revision, count: 0, item: null });
+    expect(await client.waitFor({ prefix: "a/" })).toEqual({ revision, count: 1, item: null });
+  }));
+
+test("waitFor sees a state that lasts one revision, but no state within a revision", () =>
+  inVirtualTime(async ({ client, world }) => {
+    await client.put("a/1", "old");
+    await client.put("a/1", "again");
+    const conditions = [
+      { prefix: "a/", count: 2 },
+      { key: "a/2", value: "b" },
+      { prefix: "a/", gone: true },
+    ];
+    const waits = Promise.all(conditions.map((condition) => client.waitFor(condition)));
+    await world.sleep(500);
+    await client.put("a/1", "an update adds no key");
+    await client.txn({ then: [{ put: "a/2", value: "a" }, { delete: "a/1" }] });
+    await client.txn({ then: [{ delete: "a/2" }, { put: "a/3", value: "" }] });
+    const writes = [client.put("a/2", "b"), client.deleteRange({ prefix: "a/" }), client.put("a/4", "")];
+    const [put, deletion] = await Promise.all(writes);
+    expect((await waits).map(({ revision }) => revision)).toEqual([put.revision, put.revision, deletion.revision]);
+  }));
+
+test("waitFor outlasts a cluster that is down at the start, and a leader change", () =>
+  inVirtualTime(async ({ client, cluster, world }) => {
+    for (const id of cluster.ids) cluster.kill(id);
+    const wait = client.waitFor({ prefix: "a/", count: 2 });
+    await world.sleep(60_000);
+    for (const id of cluster.ids) cluster.start(id);
+    await client.put("a/1", "");
+    await world.sleep(1000);
+    cluster.kill((await cluster.agreedLeader()).id);
+    const { revision } = await client.put("a/2", "");
+    expect(await wait).toMatchObject({ revision, count: 2 });
+  }));
+
+test("waitFor names the last state at its timeout, and obeys its signal and close", () =>
+  inVirtualTime(async ({ client, world }) => {
+    const { revision } = await client.put("k", "old");
+    expect(await client.waitFor({ key: "k", value: "new" }, { timeoutMs: 60_000 }).catch(asProaError)).toMatchObject({
+      code: "WAIT_TIMEOUT",
+      message: 'Timed out waiting for the key "k" to have the value "new"',
+      tried: [`at revision ${revision}, the value was "old"`],
+    });
+    const abort = new AbortController();
+    const [aborted, closed] = [abort.signal, undefined].map((signal) =>
+      client.waitFor({ key: "x" }, { signal }).catch((error) => error),
+    );
+    await world.sleep(500);
+    abort.abort(new Error("enough"));
+    expect(await aborted).toBe(abort.signal.reason);
+    client.close();
+    expect((await closed).code).toBe("STOPPING");
+  }));
+
+test("waitFor rejects a condition whose fields contradict each other", () =>
+  inVirtualTime(async ({ client }) => {
+    const [key, prefix] = ["k", "p"];
+    for (const condition of [
+      {},
+      { key, prefix },
+      { key, count: 1 },
+      { prefix, value: "" },
+      { key, value: "", gone: true },
+      { prefix, count: 0 },
+      { key, exists: false },
+    ])
+      expect((await client.waitFor(condition).catch(asProaError)).code).toBe("INVALID_REQUEST");
+  }));
+
+test("mirror skips to the newest state, and stops when the loop is left", () =>
+  inVirtualTime(async ({ client, world }) => {
+    await client.put("a/1", "kept");
+    const states = client.mirror({ prefix: "a/" });
+    const { value: first } = await states.next();
+    for (const value of ["x", "y", "z"]) await client.put("a/2", value);
+    await world.sleep(500);
+    const { value: second } = await states.next();
+    expect(second.items.map(({ text }) => text)).toEqual(["kept", "z"]);
+    expect(second.items[0]).toBe(first.items[0]);
+    const waiting = states.next();
+    const { revision } = await client.deleteRange({ prefix: "a/" });
+    expect((await waiting).value).toEqual({ revision, items: [] });
+    expect((await states.return()).done).toBe(true);
+  }));
