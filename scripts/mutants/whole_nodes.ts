@@ -92,8 +92,8 @@ export const wholeNodeMutants: readonly Mutant[] = [
   }),
   mutant("a lock ignores its predecessor", {
     file: "src/client/leases/lock_queue.ts",
-    find: "if (predecessors.length < holders)",
-    replace: "if (predecessors.length <= holders)",
+    find: "(queue).length < this.request.holders",
+    replace: "(queue).length <= this.request.holders",
   }),
   mutant("a write that a snapshot skipped is reported as not applied", {
     file: "src/driver/waiters.ts",

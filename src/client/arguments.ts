@@ -1,5 +1,8 @@
 /** Runtime checks of the library's arguments, for callers in JavaScript and for values that TypeScript cannot see. */
 import { intendedOption } from "../lib/misspelling.ts";
+import { readClientEndpoint } from "../api/endpoints.ts";
+import { isSpaceName, spaceNameError } from "../lib/space_name.ts";
+import type { PutCommand } from "../wire/mod.ts";
 import { invalidCall } from "./outcomes.ts";
 
 /** A `typeof` name, "array", "signal", a list of allowed strings, or "checked" for a value that its consumer checks. */
@@ -54,6 +57,7 @@ export const shapes = {
     onRenewed: "function",
     onWaiting: "function",
   },
+  register: { ...call, ttlMs: "number", onChange: "function" },
   locks: { ...call, name: "string" },
   campaign: { ...call, ttlMs: "number", onWaiting: "function" },
   follow: { signal: "signal", onInvalid: "function", shared: "boolean" },
@@ -104,6 +108,69 @@ export function checkFields(value: unknown, shape: Shape, what: string, isRestri
       throw invalidCall(`Invalid ${what}: ${name} must be of type ${type}, got ${typeName(field)}`);
     }
   }
+}
+
+/** The mod revision that a key must have; 0: it must not exist; null: no condition. */
+export function revisionOf({
+  ifAbsent,
+  ifRevision,
+}: {
+  readonly ifAbsent?: boolean;
+  readonly ifRevision?: number;
+}): number | null {
+  if (ifRevision === undefined) return ifAbsent === true ? 0 : null;
+  if (ifAbsent === true) throw invalidCall("Cannot write: ifAbsent and ifRevision are mutually exclusive");
+  if (Number.isSafeInteger(ifRevision) && ifRevision > 0) return ifRevision;
+  throw invalidCall(`Cannot write: ifRevision is ${ifRevision}, not a revision`);
+}
+
+/** The lease fields of a put command. */
+export function leaseFieldsOf({
+  lease,
+  ttlMs,
+}: {
+  readonly lease?: number | undefined;
+  readonly ttlMs?: number | undefined;
+}): Pick<PutCommand, "lease" | "ttlMs"> {
+  if (lease === undefined) return ttlMs === undefined ? {} : { ttlMs };
+  if (ttlMs !== undefined) throw invalidCall("Cannot put: lease and ttlMs are mutually exclusive");
+  if (Number.isSafeInteger(lease) && lease > 0) return { lease };
+  throw invalidCall(`Cannot put: lease is ${lease}, not the id of a lease`);
+}
+
+/** Null if no revision is given. */
+export function checkedRevision(revision: number | undefined): number | null {
+  if (revision === undefined) return null;
+  if (Number.isSafeInteger(revision) && revision > 0) return revision;
+  throw invalidCall(`Cannot read at revision ${revision}: a revision must be a positive integer`);
+}
+
+/** Null if no limit is given. */
+export function checkedLimit(limit: number | undefined): number | null {
+  if (limit === undefined) return null;
+  if (Number.isSafeInteger(limit) && limit > 0) return limit;
+  throw invalidCall(`Cannot read: the limit is ${limit}, not a positive integer`);
+}
+
+/** Null for the default space. */
+export function checkedSpace(space: string | undefined): string | null {
+  if (space === undefined || isSpaceName(space)) return space ?? null;
+  throw invalidCall(`Cannot connect to the space ${JSON.stringify(space)}: ${spaceNameError(space)}`);
+}
+
+/** Any positive number of milliseconds, also `Infinity`. */
+export function checkedTimeout(timeoutMs: number): number {
+  if (timeoutMs > 0) return timeoutMs;
+  throw invalidCall(`Cannot wait for ${timeoutMs} ms: the timeout must be positive`);
+}
+
+/** The endpoint as `host:port`, with the path of a reverse proxy if it has one. */
+export function endpointOf(text: string): string {
+  if (typeof text !== "string") throw wrongType("endpoint", "a string", text);
+  const result = readClientEndpoint(text);
+  if (result.ok) return result.endpoint;
+  const detail = result.reason === null ? "" : `: ${result.reason}`;
+  throw invalidCall(`Cannot connect: the endpoint ${JSON.stringify(text)} is not host:port${detail}`);
 }
 
 /** The one field of `names` that `value` has. Throws INVALID_REQUEST if it has none or several. */

@@ -2,9 +2,8 @@
  * The client library's main class. It finds the leader, reconnects, and retries calls by the rules of retry.ts.
  */
 import { ProaError } from "../lib/errors.ts";
-import { isSpaceName, spaceNameError } from "../lib/space_name.ts";
 import { ClientFiles } from "../net/tls/client_files.ts";
-import { leaseError, readGrantedLease, type CommandResult, type KeyRange, type PutCommand } from "../wire/mod.ts";
+import { leaseError, readGrantedLease, type CommandResult, type KeyRange } from "../wire/mod.ts";
 import type {
   CallOptions,
   Condition,
@@ -22,7 +21,7 @@ import type {
   WriteResult,
 } from "./calls.ts";
 import { authorizationOf } from "./credentials.ts";
-import { defaultEndpoints, hasSecureScheme, readClientEndpoint } from "../api/endpoints.ts";
+import { defaultEndpoints, hasSecureScheme } from "../api/endpoints.ts";
 import { bytesOf, type Bytes, type KeyValue } from "./keys/key_value.ts";
 import {
   deleteOperation,
@@ -38,7 +37,9 @@ import { rangeOf, rangeToDelete, rangeToWatch, type Selection } from "./keys/sel
 import { historyPageOf, momentOf } from "./keys/times.ts";
 import { txnOperation, type Txn, type TxnOutcome } from "./keys/txn.ts";
 import { ClientLeases } from "./leases/leases.ts";
-import { acquireLock, type Lock, lockKeyPrefix, type LockOptions } from "./leases/lock.ts";
+import { acquireLock, type Lock, lockKeyPrefix, type LockOptions, tryLock } from "./leases/lock.ts";
+import { register, type RegisterOptions, type Registration } from "./leases/registration.ts";
+import { ignoreOutage, LeaseSessions } from "./leases/session.ts";
 import { lockPrefix, locksOf, type LockState } from "./leases/lock_entries.ts";
 import { type LocksOptions, readLockKeys } from "./leases/lock_listing.ts";
 import type { Operation } from "./operation.ts";
@@ -50,7 +51,20 @@ import { watchWithInitialState } from "./watch/initial_state.ts";
 import { type MirroredState, mirrorNewest } from "./watch/mirror.ts";
 import { type WaitCondition, waitFor, type WaitResult } from "./watch/wait_for.ts";
 import { watchRange, type WatchedRevision } from "./watch/watch.ts";
-import { checkFields, isCondition, type IsRestriction, shapes, wrongType } from "./arguments.ts";
+import {
+  checkedLimit,
+  checkedRevision,
+  checkedSpace,
+  checkedTimeout,
+  checkFields,
+  endpointOf,
+  isCondition,
+  type IsRestriction,
+  leaseFieldsOf,
+  revisionOf,
+  shapes,
+  wrongType,
+} from "./arguments.ts";
 import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
@@ -84,7 +98,7 @@ export class Client {
   readonly admin: Admin;
   private readonly timeoutMs: number;
   private readonly clock: ClientClock;
-  private readonly platform: Platform;
+  private readonly sessions: LeaseSessions;
   private readonly closing = new AbortController();
   private readonly router: EndpointRouter;
   private readonly pipeline: CallPipeline;
@@ -102,8 +116,8 @@ export class Client {
     if (addresses.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
-    this.platform = platform;
-    this.lease = new ClientLeases({ client: this, clock, closing: this.closing.signal });
+    this.sessions = new LeaseSessions(this, platform, this.timeoutMs, () => this.router.level);
+    this.lease = new ClientLeases(this.sessions);
     const { credentials } = options;
     const authorization = credentials === undefined ? undefined : authorizationOf(credentials);
     const security = securityFor(endpoints, options.tls);
@@ -305,13 +319,19 @@ export class Client {
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     checkFields(options, shapes.lock, "lock options");
-    return acquireLock(name, options, {
-      client: this,
-      clock: this.clock,
-      platform: this.platform,
-      closing: this.closing.signal,
-      timeoutMs: this.timeoutMs,
-    });
+    return acquireLock(name, options, this.sessions);
+  }
+
+  /** Like {@link lock}, but returns null instead of waiting for another holder. `timeoutMs` limits the requests. */
+  async tryLock(name: string, options: LockOptions = {}): Promise<Lock | null> {
+    checkFields(options, shapes.lock, "lock options");
+    return tryLock(name, options, this.sessions);
+  }
+
+  /** Puts a key on a lease that is renewed, and puts the key again whenever it is lost. See {@link Registration}. */
+  async register(key: Bytes, value: Bytes, options: RegisterOptions = {}): Promise<Registration> {
+    checkFields(options, shapes.register, "register options", isCondition);
+    return register({ key, value }, options, this.sessions);
   }
 
   /** Lists the locks, semaphores and elections that are held, with their holders and waiters, sorted by name. */
@@ -357,15 +377,25 @@ export class Client {
     return (await this.range(emptyRange, HistoryPin.of(options)?.add(query) ?? query)).revision;
   }
 
-  /** Closes the connection and rejects every call in flight. */
-  close(): void {
+  /** Closes the connection and rejects every call in flight. Locks and other leases expire at the end of their TTL. */
+  close(): void;
+  /** With `release`, first releases all locks, registrations and kept leases. Also closes if that fails. */
+  close(options: { readonly release?: boolean | undefined }): Promise<void>;
+  close(options?: { readonly release?: boolean | undefined }): Promise<void> | void {
+    if (options?.release === true) return this.sessions.releaseAll().finally(() => this.close());
     this.closing.abort(new NotAppliedError("STOPPING", "Cannot watch: the client was closed"));
+    this.sessions.close();
     this.pipeline.close();
     this.router.close();
+    if (options !== undefined) return Promise.resolve();
   }
 
   [Symbol.dispose](): void {
     this.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close({ release: true }).catch(ignoreOutage);
   }
 
   /** Runs an operation that has no method of its own. Rejects as all calls do. */
@@ -406,55 +436,12 @@ export class Client {
   }
 }
 
-/** The mod revision that a key must have; 0: it must not exist; null: no condition. */
-function revisionOf({
-  ifAbsent,
-  ifRevision,
-}: {
-  readonly ifAbsent?: boolean;
-  readonly ifRevision?: number;
-}): number | null {
-  if (ifRevision === undefined) return ifAbsent === true ? 0 : null;
-  if (ifAbsent === true) throw invalidCall("Cannot write: ifAbsent and ifRevision are mutually exclusive");
-  if (Number.isSafeInteger(ifRevision) && ifRevision > 0) return ifRevision;
-  throw invalidCall(`Cannot write: ifRevision is ${ifRevision}, not a revision`);
-}
-
-function leaseFieldsOf({ lease, ttlMs }: LeaseOptions): Pick<PutCommand, "lease" | "ttlMs"> {
-  if (lease === undefined) return ttlMs === undefined ? {} : { ttlMs };
-  if (ttlMs !== undefined) throw invalidCall("Cannot put: lease and ttlMs are mutually exclusive");
-  if (Number.isSafeInteger(lease) && lease > 0) return { lease };
-  throw invalidCall(`Cannot put: lease is ${lease}, not the id of a lease`);
-}
-
 function conditionFailureOf({ status, revision, modRevision }: CommandResult): ConditionFailed | null {
   return status === "ok" ? null : { ok: false, revision, modRevision };
 }
 
 function deleteResultOf({ revision, changed }: CommandResult): DeleteResult {
   return { ok: true, revision, deleted: changed };
-}
-
-function checkedRevision(revision: number | undefined): number | null {
-  if (revision === undefined) return null;
-  if (Number.isSafeInteger(revision) && revision > 0) return revision;
-  throw invalidCall(`Cannot read at revision ${revision}: a revision must be a positive integer`);
-}
-
-function checkedLimit(limit: number | undefined): number | null {
-  if (limit === undefined) return null;
-  if (Number.isSafeInteger(limit) && limit > 0) return limit;
-  throw invalidCall(`Cannot read: the limit is ${limit}, not a positive integer`);
-}
-
-function checkedSpace(space: string | undefined): string | null {
-  if (space === undefined || isSpaceName(space)) return space ?? null;
-  throw invalidCall(`Cannot connect to the space ${JSON.stringify(space)}: ${spaceNameError(space)}`);
-}
-
-function checkedTimeout(timeoutMs: number): number {
-  if (timeoutMs > 0) return timeoutMs;
-  throw invalidCall(`Cannot wait for ${timeoutMs} ms: the timeout must be positive`);
 }
 
 /** Throws a `NotAppliedError` if a TLS file is unreadable, or if the endpoints mix plain HTTP and TLS. */
@@ -470,12 +457,4 @@ function securityFor(endpoints: readonly string[], tls: TlsFiles | undefined): S
   } catch (error) {
     throw error instanceof ProaError ? outcomeError(error) : error;
   }
-}
-
-function endpointOf(text: string): string {
-  if (typeof text !== "string") throw wrongType("endpoint", "a string", text);
-  const result = readClientEndpoint(text);
-  if (result.ok) return result.endpoint;
-  const detail = result.reason === null ? "" : `: ${result.reason}`;
-  throw invalidCall(`Cannot connect: the endpoint ${JSON.stringify(text)} is not host:port${detail}`);
 }

@@ -1,5 +1,6 @@
 /** The ways for asynchronous code to wait. Code that the simulator runs uses those that take a clock. */
 import type { Timers } from "./deadlines.ts";
+import { onAbort } from "./signals.ts";
 import { isError } from "./system_errors.ts";
 
 /** Resolves after `delayMs` of real time. */
@@ -19,15 +20,11 @@ interface PauseOptions {
 export function pause(clock: Timers, delayMs: number, { signal, until, closing }: PauseOptions = {}): Promise<void> {
   return new Promise((resolve, reject) => {
     const end = (): void => {
-      cancel();
-      signal?.removeEventListener("abort", end);
-      closing?.removeEventListener("abort", end);
+      for (const cancel of cancels) cancel();
       if (signal?.aborted === true) reject(abortReason(signal, "call"));
       else resolve();
     };
-    const cancel = clock.at(clock.now() + delayMs, end);
-    signal?.addEventListener("abort", end);
-    closing?.addEventListener("abort", end);
+    const cancels = [clock.at(clock.now() + delayMs, end), onAbort(signal, end), onAbort(closing, end)];
     if (signal?.aborted === true || closing?.aborted === true) end();
     void until?.then(end);
   });

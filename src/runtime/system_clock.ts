@@ -7,12 +7,17 @@ const timerMsMax = 0x7fff_ffff;
 /** Implements the `Clock` interface of src/driver. */
 export const systemClock = {
   now: (): number => performance.now(),
-  at(deadline: number, callback: () => void): () => void {
+  /** With `unref`, the timer does not keep the process alive. */
+  at(deadline: number, callback: () => void, options?: { readonly unref: boolean }): () => void {
     const fire = (): void => {
       if (performance.now() >= deadline) callback();
-      else timer = setTimeout(fire, waitMs(deadline)); // timers may fire a fraction of a millisecond early
+      else timer = arm(); // timers may fire a fraction of a millisecond early
     };
-    let timer = setTimeout(fire, waitMs(deadline));
+    const arm = (): NodeJS.Timeout => {
+      const armed = setTimeout(fire, waitMs(deadline));
+      return options?.unref === true ? armed.unref() : armed;
+    };
+    let timer = arm();
     return () => clearTimeout(timer);
   },
   defer(callback: () => void): void {

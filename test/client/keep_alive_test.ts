@@ -30,8 +30,8 @@ class World {
       onRenewed: () => {
         this.log.push(`${this.clock.now()} renewed`);
       },
-      onLost: (reason) => {
-        this.log.push(`${this.clock.now()} lost: ${reason}`);
+      onLost: ({ problem }) => {
+        this.log.push(`${this.clock.now()} lost: ${problem}`);
       },
     });
   }

@@ -1,9 +1,19 @@
 /** Renews one lease until stopped. If renewals fail, reports the lease as lost before the store can expire it. */
 import type { Timers } from "../../lib/deadlines.ts";
-import { attemptText, ProaError } from "../../lib/errors.ts";
+import { attemptText, type ErrorReason, ProaError } from "../../lib/errors.ts";
 import type { LeaseValidity } from "./validity.ts";
 import { isOtherHistory, otherHistoryText } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
+
+/** Why a lease, or the key that it keeps, can no longer be relied on. */
+export interface Loss {
+  /** Worded to follow a colon. */
+  readonly problem: string;
+  readonly reason?: ErrorReason | undefined;
+  readonly cause?: ProaError | undefined;
+  /** Set if the lease or the key is known to be gone. Otherwise it is only about to expire. */
+  readonly isCertain?: boolean;
+}
 
 export interface KeepAliveOptions {
   readonly validity: LeaseValidity;
@@ -15,8 +25,8 @@ export interface KeepAliveOptions {
   renew(timeoutMs: number): Promise<unknown>;
   /** Called after each confirmed renewal. */
   onRenewed(): void;
-  /** Called at most once, as the last callback. `reason` is worded to follow a colon. */
-  onLost(reason: string, cause?: ProaError): void;
+  /** Called at most once, as the last callback. */
+  onLost(loss: Loss): void;
 }
 
 /** The pause after a failed renewal, as a fraction of the TTL. */
@@ -51,17 +61,26 @@ export class KeepAlive {
     if (now >= validity.lostAt) {
       const denial = this.denial === null ? "" : ` (${this.denial.text})`;
       const unconfirmedMs = Math.round(validity.unconfirmedMs(now));
-      this.lose(`no renewal of its lease was confirmed for ${unconfirmedMs} ms${denial}`, this.denial?.error);
+      const problem = `no renewal of its lease was confirmed for ${unconfirmedMs} ms${denial}`;
+      this.lose({ problem, cause: this.denial?.error });
     }
     return !this.ended;
   }
 
   /** Reports the lease as lost, unless it was stopped before. */
-  lose(reason: string, cause?: ProaError): void {
+  lose(loss: Loss): void {
     if (this.ended) return;
     this.stop();
     mark("client: lease lost");
-    this.options.onLost(reason, cause);
+    this.options.onLost(loss);
+  }
+
+  /** Reports the lease as lost if `error` shows that it no longer exists. Returns whether the renewals have ended. */
+  loseIfEnded(error: ProaError): boolean {
+    if (error.code === "LEASE_NOT_FOUND") this.lose({ problem: "its lease has ended", isCertain: true });
+    else if (error.code === "NO_SPACE") this.lose({ problem: "its space was removed", isCertain: true });
+    else if (isOtherHistory(error)) this.lose({ problem: otherHistoryText, cause: error, isCertain: true });
+    return this.ended;
   }
 
   private renewAt(time: number): void {
@@ -89,10 +108,7 @@ export class KeepAlive {
       if (!(error instanceof ProaError)) throw error;
       const text = denialIn(error);
       if (text !== undefined) this.denial = { text, error };
-      if (error.code === "LEASE_NOT_FOUND") this.lose("its lease has ended");
-      else if (error.code === "NO_SPACE") this.lose("its space was removed");
-      else if (isOtherHistory(error)) this.lose(otherHistoryText, error);
-      else if (!this.ended) this.renewAt(timers.now() + validity.ttlMs * retryDelayFraction);
+      if (!this.loseIfEnded(error)) this.renewAt(timers.now() + validity.ttlMs * retryDelayFraction);
       return;
     }
     if (this.ended) return;
@@ -112,25 +128,4 @@ function denialIn(error: ProaError): string | undefined {
   );
   if (denial instanceof ProaError) return denial.message;
   return error.attempts.filter(({ cause }) => cause === "denied" || cause === "certificate").map(attemptText)[0];
-}
-
-/** The error for the arguments of `onLost`, with the facts of the failed renewal. */
-export function lossError(
-  code: "LEASE_LOST" | "LOCK_LOST",
-  action: string,
-  problem: string,
-  cause?: ProaError,
-): ProaError {
-  const { reason, attempts = [], hint } = cause?.detail ?? {};
-  const isDenied = cause?.exit === 8;
-  return new ProaError(
-    code,
-    { action, problem },
-    { applied: "unknown", reason, attempts, tried: [], cause, ...(isDenied && { hint }) },
-  );
-}
-
-/** Whether a revocation failed only because the lease does not exist any more. */
-export function hasLeaseEnded(error: unknown): boolean {
-  return (error instanceof ProaError && error.code === "LEASE_NOT_FOUND") || isOtherHistory(error);
 }

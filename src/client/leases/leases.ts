@@ -1,11 +1,9 @@
 /** The client library's lease API, with automatic renewal. */
 import { nextStart } from "../../lib/key_order.ts";
 import { leasesPageMax, type GrantedLease, type LeaseView } from "../../wire/mod.ts";
-import type { CallOptions, DeleteResult, OperationRunner } from "../calls.ts";
+import type { CallOptions, DeleteResult } from "../calls.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
-import type { ClientClock } from "../rpc/router.ts";
-import { hasLeaseEnded, KeepAlive, lossError } from "./keep_alive.ts";
 import {
   grantOperation,
   leaseQueryOperation,
@@ -13,9 +11,9 @@ import {
   renewOperation,
   revokeOperation,
 } from "./operations.ts";
-import { LeaseValidity } from "./validity.ts";
+import { ignoreOutage, type LeaseSession, type LeaseSessions } from "./session.ts";
 import { checkFields, isCondition, shapes } from "../arguments.ts";
-import { HistoryPin } from "../history_pin.ts";
+import { onAbort } from "../../lib/signals.ts";
 
 export interface GrantOptions extends CallOptions {
   /** How long the lease lasts unless it is renewed, in milliseconds: from 1000 to ten years. */
@@ -49,33 +47,26 @@ export interface KeepAliveCallOptions extends CallOptions {
   readonly onRenewed?: ((lease: GrantedLease) => void) | undefined;
 }
 
-interface LeaseDependencies {
-  readonly client: OperationRunner;
-  readonly clock: ClientClock;
-  /** Aborted when the client is closed. */
-  readonly closing: AbortSignal;
-}
-
 /** The methods of {@link Client.lease}. */
 export class ClientLeases {
-  constructor(private readonly ports: LeaseDependencies) {}
+  constructor(private readonly sessions: LeaseSessions) {}
 
   /** Grants a lease. Attach keys with the `lease` option of {@link Client.put}. */
   async grant(options: GrantOptions): Promise<GrantedLease> {
     checkFields(options, shapes.grant, "grant options");
     const { ttlMs, id } = options;
-    return this.ports.client.run(grantOperation(ttlMs, id === undefined ? 0 : checkedId(id)), options);
+    return this.sessions.client.run(grantOperation(ttlMs, id === undefined ? 0 : checkedId(id)), options);
   }
 
   /** Resets the lease's TTL once. Rejects with `LEASE_NOT_FOUND` if the lease does not exist. */
   async renew(id: number, options: CallOptions = {}): Promise<GrantedLease> {
-    return this.ports.client.run(renewOperation(checkedId(id)), options);
+    return this.sessions.client.run(renewOperation(checkedId(id)), options);
   }
 
   /** Revokes the lease and deletes its keys in one revision. Rejects with `LEASE_NOT_FOUND` if it does not exist. */
   async revoke(id: number, options: CallOptions = {}): Promise<DeleteResult> {
     checkFields(options, shapes.call, "revoke options", isCondition);
-    const { revision, changed } = await this.ports.client.run(revokeOperation(checkedId(id)), options);
+    const { revision, changed } = await this.sessions.client.run(revokeOperation(checkedId(id)), options);
     return { ok: true, revision, deleted: changed };
   }
 
@@ -87,7 +78,7 @@ export class ClientLeases {
     checkFields(options, shapes.timeToLive, "timeToLive options");
     const { start = "", limit = leasesPageMax } = options;
     const query = { id: checkedId(id), start: bytesOf(start), limit: checkedLimit(limit) };
-    const { lease, keys, more } = await this.ports.client.run(leaseQueryOperation(query), options);
+    const { lease, keys, more } = await this.sessions.client.run(leaseQueryOperation(query), options);
     if (lease === null) return null;
     return { lease: toLease(lease), keys, next: nextStart(more, keys.at(-1)) };
   }
@@ -99,7 +90,7 @@ export class ClientLeases {
     checkFields(options, shapes.leases, "list options");
     const { after = 0, limit = leasesPageMax } = options;
     const query = { after, limit: checkedLimit(limit) };
-    const { count, leases, more } = await this.ports.client.run(leasesQueryOperation(query), options);
+    const { count, leases, more } = await this.sessions.client.run(leasesQueryOperation(query), options);
     return { count, leases: leases.map(toLease), next: more ? (leases.at(-1)?.granted ?? null) : null };
   }
 
@@ -110,17 +101,17 @@ export class ClientLeases {
    */
   async keepAlive(id: number, options: KeepAliveCallOptions = {}): Promise<KeptLease> {
     checkFields(options, shapes.keepAlive, "keepAlive options");
-    const { client, clock, closing } = this.ports;
-    const sentAt = clock.now();
-    const pin = new HistoryPin();
-    const granted = await this.renew(id, pin.add(options));
-    const pinned: OperationRunner = { run: (operation, limits = {}) => client.run(operation, pin.add(limits)) };
-    const kept = new KeptLease(granted, sentAt, { client: pinned, clock, onRenewed: options.onRenewed });
-    const stopSignals = options.signal === undefined ? [closing] : [closing, options.signal];
-    const stopSignal = AbortSignal.any(stopSignals);
-    if (stopSignal.aborted) kept.stop();
-    stopSignal.addEventListener("abort", () => kept.stop());
-    return kept;
+    const terms = { code: "LEASE_LOST", action: `keep lease ${id}`, outlivesClient: true } as const;
+    const session = await this.sessions.start(renewOperation(checkedId(id)), terms, options);
+    const { signal, onRenewed } = options;
+    onAbort(
+      session.ended,
+      onAbort(signal, () => session.stop()),
+    );
+    if (signal?.aborted === true) session.stop();
+    session.onRenewed = () => onRenewed?.(session.lease);
+    session.onRenewed();
+    return new KeptLease(session);
   }
 }
 
@@ -128,57 +119,38 @@ export class ClientLeases {
 export class KeptLease {
   readonly id: number;
   readonly ttlMs: number;
-  private readonly client: OperationRunner;
-  private readonly loss = new AbortController();
-  private readonly keeping: KeepAlive;
 
   /** Programs call {@link ClientLeases.keepAlive}. */
-  constructor(
-    granted: GrantedLease,
-    sentAt: number,
-    ports: {
-      readonly client: OperationRunner;
-      readonly clock: ClientClock;
-      readonly onRenewed: ((lease: GrantedLease) => void) | undefined;
-    },
-  ) {
-    const { client, clock, onRenewed } = ports;
-    const { id, ttlMs } = granted;
-    this.id = id;
-    this.ttlMs = ttlMs;
-    this.client = client;
-    this.keeping = new KeepAlive({
-      validity: new LeaseValidity({ ttlMs, sentAt }),
-      timers: clock,
-      renew: (timeoutMs) => client.run(renewOperation(id), { timeoutMs }),
-      onRenewed: () => onRenewed?.(granted),
-      onLost: (reason, cause) => this.loss.abort(lossError("LEASE_LOST", `keep lease ${id}`, reason, cause)),
-    });
-    onRenewed?.(granted);
+  constructor(private readonly session: LeaseSession) {
+    this.id = session.lease.id;
+    this.ttlMs = session.lease.ttlMs;
   }
 
-  /** Aborted with `LEASE_LOST` when the lease has ended, or is about to expire because no renewal was confirmed. */
+  /**
+   * Aborted with `LEASE_LOST` when the lease has ended, or is about to expire because its renewals failed or were
+   * stopped. {@link revoke} is not a loss.
+   */
   get lost(): AbortSignal {
-    return this.loss.signal;
+    return this.session.lost;
+  }
+
+  /** Aborted as soon as the renewals end, for any reason. */
+  get ended(): AbortSignal {
+    return this.session.ended;
   }
 
   /** Stops renewing. The lease expires at the end of its TTL. */
   stop(): void {
-    this.keeping.stop();
+    this.session.stop();
   }
 
   /** Stops renewing, revokes the lease and deletes its keys. Also succeeds if the lease has already ended. */
-  async revoke(options: CallOptions = {}): Promise<void> {
-    this.stop();
-    try {
-      await this.client.run(revokeOperation(this.id), options);
-    } catch (error) {
-      if (!hasLeaseEnded(error)) throw error;
-    }
+  revoke(options: CallOptions = {}): Promise<void> {
+    return this.session.revoke(options);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.revoke();
+    return this.revoke().catch(ignoreOutage);
   }
 }
 

@@ -3,10 +3,21 @@ import { percentEncode } from "../../lib/key_text.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
 import { lockPrefix, type LockState, ownerValue } from "./lock_entries.ts";
-import { LockWaiter, type LockDependencies, isTransient } from "./lock_queue.ts";
+import { type LockRequest, QueueEntry, type Turn } from "./lock_queue.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { WaitLimit } from "./wait_limit.ts";
 import { pause } from "../../lib/sleep.ts";
+import {
+  ignoreOutage,
+  isPassing,
+  type LeaseSession,
+  retryDelayMs,
+  type LeaseSessions,
+  ttlMsDefault,
+} from "./session.ts";
+import { isOtherHistory } from "../history_pin.ts";
+import { mark } from "../../lib/simulation.ts";
+import { ProaError } from "../../lib/errors.ts";
 
 export interface LockOptions {
   /** How long the lock outlives a holder that vanishes, in milliseconds: at least 1000. Default: 15,000. */
@@ -28,9 +39,6 @@ export interface LockOptions {
 }
 
 const nameBytesMax = 1024;
-const ttlMsDefault = 15_000;
-/** The pause between attempts to rejoin the queue. Milliseconds. */
-const rejoinMs = 200;
 
 /** A lock that is held. */
 export class Lock {
@@ -39,40 +47,49 @@ export class Lock {
   readonly key: string;
   /** A fencing token, higher than that of every earlier holder: the revision at which {@link key} was created. */
   readonly token: number;
-  private readonly place: LockWaiter;
+  private readonly session: LeaseSession;
 
-  constructor(name: string, waiter: LockWaiter) {
+  constructor(name: string, { key, token, session }: QueueEntry) {
     this.name = name;
-    this.key = waiter.key;
-    this.token = waiter.token;
-    this.place = waiter;
+    this.key = key;
+    this.token = token;
+    this.session = session;
   }
 
   /**
-   * Aborted when renewals have failed for so long that another client may soon acquire the lock. Stop the protected
-   * work before {@link heldUntil}.
+   * Aborted with LOCK_LOST when another client may soon acquire the lock, or already can: the renewals have failed, the
+   * lease has ended, the key was deleted or detached from the lease, or the client was closed. Stop the protected work
+   * before {@link heldUntil}. A release is not a loss.
    */
   get lost(): AbortSignal {
-    return this.place.lost;
+    return this.session.lost;
   }
 
-  /** The time until which the lock is guaranteed to be held, in `performance.now()` milliseconds. */
+  /** Aborted when the lock is lost or released. */
+  get ended(): AbortSignal {
+    return this.session.ended;
+  }
+
+  /**
+   * The time until which the lease guarantees the lock, in `performance.now()` milliseconds. If the key or the lease is
+   * removed, this moves to the end of a short grace period, which may overlap with the next holder.
+   */
   get heldUntil(): number {
-    return this.place.validity.expiresAt;
+    return this.session.validity.expiresAt;
   }
 
   /** Throws LOCK_LOST if the lock is lost. Use it when timers may have been delayed. */
   check(): void {
-    this.place.check();
+    this.session.check();
   }
 
   /** Releases the lock. Idempotent. Rejects if the cluster does not respond; the lock then expires with its lease. */
   release(): Promise<void> {
-    return this.place.leave();
+    return this.session.release();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.release();
+    return this.release().catch(ignoreOutage);
   }
 }
 
@@ -80,39 +97,66 @@ export class Lock {
  * Waits for the lock `name`. Rejects with a {@link NotAppliedError} (WAIT_TIMEOUT on timeout), or with the signal's
  * reason.
  */
-export async function acquireLock(
-  name: string,
-  options: LockOptions,
-  dependencies: LockDependencies & { readonly platform: Platform },
-): Promise<Lock> {
+export async function acquireLock(name: string, options: LockOptions, sessions: LeaseSessions): Promise<Lock> {
+  const { clock, closing } = sessions;
+  const limit = new WaitLimit(options, clock);
+  const wait = async (entry: QueueEntry): Promise<Turn> => ((await entry.join()) ? entry.waitForTurn() : "lost");
+  for (let hasWaited = false; ; hasWaited = true) {
+    try {
+      const lock = await attempt({ name, options, limit, sessions }, wait);
+      if (lock instanceof Lock) return lock;
+      mark("client: lock queue joined again");
+    } catch (error) {
+      // Only the first attempt reports an unreachable cluster. A waiter outlasts an outage.
+      if (!hasWaited || !isPassing(error) || closing.aborted) throw error;
+      const delayMs = Math.min(retryDelayMs(error), limit.deadline - clock.now());
+      await pause(clock, delayMs, { signal: limit.signal, closing }).catch(() => undefined);
+      if (limit.signal?.aborted === true || clock.now() >= limit.deadline) throw limit.reasonFor(error);
+    }
+  }
+}
+
+/** Acquires the lock `name` if that needs no wait, and otherwise returns null. Rejects as {@link acquireLock} does. */
+export async function tryLock(name: string, options: LockOptions, sessions: LeaseSessions): Promise<Lock | null> {
+  const { timeoutMs = sessions.timeoutMs, signal } = options;
+  const limit = new WaitLimit({ timeoutMs, signal }, sessions.clock);
+  for (;;) {
+    const lock = await attempt({ name, options, limit, sessions }, (entry) => entry.tryTurn());
+    if (lock !== "lost") return lock === "taken" ? null : lock;
+  }
+}
+
+/** Asks for the lock in a new session, and releases the session unless it gets the lock. */
+async function attempt(
+  call: Pick<LockRequest, "name" | "limit"> & { readonly options: LockOptions; readonly sessions: LeaseSessions },
+  takeTurn: (entry: QueueEntry) => Promise<Turn>,
+): Promise<Lock | "taken" | "lost"> {
+  const { name, options, limit, sessions } = call;
   const { ttlMs = ttlMsDefault, holders = 1, onRenewed, onWaiting } = options;
   const prefix = lockKeyPrefix(name);
-  if (!(Number.isSafeInteger(holders) && holders > 0)) {
+  if (!(Number.isSafeInteger(holders) && holders > 0))
     throw invalidCall(`Cannot lock ${name}: ${holders} holders, not a positive integer`);
-  }
-  const limit = new WaitLimit(options, { clock: dependencies.clock, name });
+  const { value = defaultValue(options, sessions.platform) } = options;
+  let session: LeaseSession | null = null;
   try {
-    for (let hasWaited = false; ; hasWaited = true) {
-      const { value = defaultValue(options, dependencies.platform) } = options;
-      const waiter = await LockWaiter.take({ prefix, ttlMs, value, name }, { ...dependencies, limit }).catch(
-        async (error: unknown) => {
-          // Only the first attempt reports an unreachable cluster. A waiter outlasts an outage.
-          if (!hasWaited || !isTransient(error) || dependencies.closing.aborted) throw error;
-          const { clock, closing } = dependencies;
-          await pause(clock, rejoinMs, { signal: limit.signal, closing }).catch(() => {
-            throw limit.reasonFor(error);
-          });
-          return null;
-        },
-      );
-      if (waiter !== null && (await waiter.waitForTurn({ name, prefix, holders, onWaiting }, limit))) {
-        const lock = new Lock(name, waiter);
-        waiter.onRenewed = () => onRenewed?.(lock);
-        return lock;
-      }
+    session = await sessions.grant(
+      ttlMs,
+      { code: "LOCK_LOST", action: `hold the lock ${name} any longer` },
+      limit.call,
+    );
+    const entry = new QueueEntry(session, { name, prefix, holders, value, limit, onWaiting }, sessions);
+    const turn = await takeTurn(entry);
+    if (turn !== "held" || session.ended.aborted) {
+      await session.abandon();
+      return turn === "taken" ? turn : "lost";
     }
-  } finally {
-    limit.end();
+    const lock = new Lock(name, entry);
+    session.onRenewed = () => onRenewed?.(lock);
+    return lock;
+  } catch (error) {
+    await session?.abandon();
+    if (isOtherHistory(error) || (error instanceof ProaError && error.code === "LEASE_NOT_FOUND")) return "lost";
+    throw limit.reasonFor(error);
   }
 }
 

@@ -1,246 +1,164 @@
 /**
- * The queue of a lock: keys under the lock's prefix, ordered by creation, each on a lease that its owner renews. The
- * first keys hold the lock. Every other owner watches for the deletion of an earlier key.
+ * The queue of a lock: keys under the lock's prefix, ordered by creation, each in a session of its owner. The first keys
+ * hold the lock. Every other owner watches for the deletion of an earlier key.
  */
-import { defaultRevisionBump } from "../../wire/mod.ts";
-import { transientCodes } from "../call_errors.ts";
-import type { OperationRunner, RangeOptions, WatchOptions, WatchSelection } from "../calls.ts";
+import { abortAt } from "../../lib/deadlines.ts";
+import { anySignal } from "../../lib/signals.ts";
+import { pause } from "../../lib/sleep.ts";
+import { featureLevels } from "../../wire/mod.ts";
+import type { CallOptions } from "../calls.ts";
 import { bytesOf, type Bytes, type KeyValue } from "../keys/key_value.ts";
-import { putOperation, type RangePage } from "../keys/operations.ts";
-import type { Selection } from "../keys/selection.ts";
+import { putOperation } from "../keys/operations.ts";
+import { txnOperation } from "../keys/txn.ts";
 import { NotAppliedError } from "../outcomes.ts";
-import type { ClientClock } from "../rpc/router.ts";
-import type { WatchedRevision } from "../watch/watch.ts";
-import { hasLeaseEnded, KeepAlive, lossError } from "./keep_alive.ts";
 import { describeHolders, lockOf, type LockState } from "./lock_entries.ts";
 import { lockKeyOf, readLockKeys } from "./lock_listing.ts";
-import { grantOperation, renewOperation, revokeOperation } from "./operations.ts";
-import { LeaseValidity } from "./validity.ts";
+import { isPassing, type LeaseSession, type LeaseSessions } from "./session.ts";
 import type { WaitLimit } from "./wait_limit.ts";
-import { HistoryPin, isOtherHistory } from "../history_pin.ts";
-import { mark } from "../../lib/simulation.ts";
 
-/** The client methods that a lock uses. */
-export interface LockClient extends OperationRunner {
-  range(selection: Selection, options: RangeOptions): Promise<RangePage>;
-  scan(selection: Selection, options: RangeOptions): AsyncGenerator<KeyValue, void, void>;
-  watch(selection: WatchSelection, options: WatchOptions): AsyncGenerator<WatchedRevision, void, void>;
-}
-
-export interface LockDependencies {
-  readonly client: LockClient;
-  readonly clock: ClientClock;
-  /** Aborted when the client is closed. */
-  readonly closing: AbortSignal;
-  /** The default timeout of the client. */
-  readonly timeoutMs: number;
-}
-
-interface Turn {
+export interface LockRequest {
   readonly name: string;
   readonly prefix: string;
   readonly holders: number;
+  readonly value: Bytes;
+  readonly limit: WaitLimit;
   readonly onWaiting: ((lock: LockState) => void) | undefined;
 }
 
+/** `lost`: the entry or its lease has vanished, and the client must start again. */
+export type Turn = "held" | "taken" | "lost";
+
 /** How long a waiter that has timed out tries to find out the holder. Milliseconds. */
 const holderLookupMs = 1000;
+/** An entry is watched from this age on, so that a lock that is held briefly costs no further request. Milliseconds. */
+const watchDelayMs = 20;
 
-/** A release gets the client's timeout, up to a third of the TTL, but at least this. Then the lock ends with its lease. */
-const releaseMsMin = 2000;
-
-/** An entry in the queue of a lock: a key on a lease that is renewed automatically. */
-export class LockWaiter {
+/** An entry in the queue of a lock. */
+export class QueueEntry {
   readonly key: string;
-  readonly validity: LeaseValidity;
-  onRenewed: () => void = () => undefined;
-  /** Bound to the history in which the entry was created. */
-  private readonly client: LockClient;
-  private readonly unpinned: LockClient;
-  private readonly clock: ClientClock;
-  private readonly lease: number;
-  private readonly loss = new AbortController();
-  private readonly keepAlive: KeepAlive;
-  private readonly closing: AbortSignal;
-  private readonly timeoutMs: number;
-  private created = 0;
-  private leaving: Promise<void> | null = null;
+  /** The create revision of the key; 0 until the key exists. */
+  token = 0;
 
-  private constructor(
-    {
-      client,
-      key,
-      lease,
-      validity,
-      name,
-    }: { client: LockClient; key: string; lease: number; validity: LeaseValidity; name: string },
-    { client: unpinned, clock, closing, timeoutMs }: LockDependencies,
+  constructor(
+    readonly session: LeaseSession,
+    private readonly request: LockRequest,
+    private readonly sessions: LeaseSessions,
   ) {
-    this.key = key;
-    this.timeoutMs = timeoutMs;
-    this.lease = lease;
-    this.validity = validity;
-    this.client = client;
-    this.unpinned = unpinned;
-    this.clock = clock;
-    this.keepAlive = new KeepAlive({
-      validity,
-      timers: clock,
-      renew: (timeoutMs) => client.run(renewOperation(lease), { timeoutMs }),
-      onRenewed: () => this.onRenewed(),
-      onLost: (reason, cause) =>
-        this.loss.abort(lossError("LOCK_LOST", `hold the lock ${name} any longer`, reason, cause)),
-    });
-    closing.addEventListener("abort", this.onClosing);
-    this.closing = closing;
+    this.key = `${request.prefix}${session.lease.id}`;
   }
 
-  /** Joins the end of the queue. Returns null if that took so long that the lease has already expired. */
-  static async take(
-    request: { readonly prefix: string; readonly ttlMs: number; readonly value: Bytes; readonly name: string },
-    dependencies: LockDependencies & { readonly limit: WaitLimit },
-  ): Promise<LockWaiter | null> {
-    const { clock, limit } = dependencies;
-    const client = inOneHistory(dependencies.client);
-    const { prefix, ttlMs, value, name } = request;
-    let waiter: LockWaiter | null = null;
-    try {
-      const sentAt = clock.now();
-      const { id: lease } = await client.run(grantOperation(ttlMs), limit.call);
-      const validity = new LeaseValidity({ ttlMs, sentAt });
-      waiter = new LockWaiter({ client, key: `${prefix}${lease}`, lease, validity, name }, dependencies);
-      const command = { key: bytesOf(waiter.key), value: bytesOf(value, "value"), ifRevision: 0, lease };
-      const { status, modRevision } = await client.run(putOperation(command), limit.call);
-      waiter.created = modRevision;
-      if (status === "ok") return waiter;
-      await waiter.abandon();
-      return null;
-    } catch (error) {
-      await waiter?.abandon();
-      if (isOtherHistory(error)) return null;
-      throw limit.reasonFor(error);
+  /** Joins the end of the queue. Returns false if that took so long that the lease has already expired. */
+  async join(): Promise<boolean> {
+    const { session, request } = this;
+    const command = { key: bytesOf(this.key), value: bytesOf(request.value, "value"), lease: session.lease.id };
+    const operation = putOperation({ ...command, ifRevision: 0 });
+    const { status, modRevision } = await this.sessions.client.run(operation, session.pin.add(request.limit.call));
+    if (status === "ok") void this.guard(modRevision);
+    return status === "ok";
+  }
+
+  /** Joins the queue only as a holder. An entry that has to leave again could make another client skip a free lock. */
+  async tryTurn(): Promise<Turn> {
+    const { key, session } = this;
+    const { prefix, holders, value, limit } = this.request;
+    for (;;) {
+      const { queue, revision } = await this.queue({ ...limit.call, keysOnly: true });
+      if (queue.length >= holders) return "taken";
+      // Compatibility (0.1.0): its clusters cannot compare a range, and a lock must not raise their feature level.
+      if (this.sessions.level() < featureLevels.ranges) break;
+      const operation = txnOperation({
+        if: [{ every: { prefix }, createRevision: revision + 1, is: "<" }],
+        then: [{ put: key, value, lease: session.lease.id }],
+      });
+      const result = await this.sessions.client.run(operation, session.pin.add(limit.call));
+      if (!result.succeeded) continue; // another client has joined since the read
+      void this.guard(result.revision);
+      return "held";
     }
+    if (!(await this.join())) return "lost";
+    return this.turnIn((await this.queue({ ...limit.call, keysOnly: true })).queue);
   }
 
-  get lost(): AbortSignal {
-    return this.loss.signal;
-  }
-
-  get token(): number {
-    return this.created;
-  }
-
-  check(): void {
-    this.keepAlive.check();
-    if (this.lost.aborted) throw this.lost.reason;
-  }
-
-  /** Resolves to true when the lock is held, and to false if the queue entry was lost. Rejects at the limit. */
-  async waitForTurn(turn: Turn, limit: WaitLimit): Promise<boolean> {
-    const { name, prefix, holders } = turn;
-    const signal = AbortSignal.any([this.lost, limit.signal]);
+  /** Waits in the queue. Rejects at the limit. */
+  async waitForTurn(): Promise<Turn> {
+    const { session } = this;
+    const { client, clock } = this.sessions;
+    const { name, prefix, holders, limit } = this.request;
+    const timeout = limit.deadline === Infinity ? null : abortAt(clock, limit.deadline);
+    const { signal, unlink } = anySignal(limit.signal, timeout?.signal, session.ended);
     try {
-      for (let { onWaiting } = turn; ; onWaiting = undefined) {
-        const { queue, revision } = await this.queue(prefix, { signal, keysOnly: onWaiting === undefined });
-        if (!queue.some(({ keyText }) => keyText === this.key)) break; // its lease has ended
-        const predecessors = queue.filter(({ createRevision }) => createRevision < this.token);
-        if (predecessors.length < holders) return !this.lost.aborted;
+      for (let { onWaiting } = this.request; ; onWaiting = undefined) {
+        const timeoutMs = Math.max(1, session.validity.lostAt - clock.now());
+        const { queue, revision } = await this.queue({ signal, timeoutMs, keysOnly: onWaiting === undefined });
+        const turn = this.turnIn(queue);
+        if (turn !== "taken") return turn;
         onWaiting?.(lockOf(name, queue.map(lockKeyOf), holders));
         // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
-        const watched = holders === 1 ? { key: lastOf(predecessors).key } : { prefix };
-        const changes = this.client.watch(watched, { from: revision + 1, only: "delete", signal });
+        const watched = holders === 1 ? { key: lastOf(this.predecessorsIn(queue)).key } : { prefix };
+        const changes = client.watch(watched, session.pin.add({ from: revision + 1, only: "delete", signal }));
         for await (const { events } of changes) if (events.length > 0) break;
       }
     } catch (error) {
-      if (limit.hasTimedOut) {
-        const [timeout] = await Promise.all([this.withHolders(limit.signal.reason, turn), this.abandon()]);
-        throw timeout;
-      }
-      if (limit.signal.aborted || !(this.lost.aborted || isTransient(error))) {
-        await this.abandon();
-        throw limit.signal.aborted ? limit.signal.reason : error;
-      }
+      limit.signal?.throwIfAborted();
+      if (timeout?.signal.aborted === true) throw await this.timeoutError();
+      if (session.ended.aborted || isPassing(error)) return "lost";
+      throw error;
+    } finally {
+      timeout?.cancel();
+      unlink();
     }
-    mark("client: lock queue joined again");
-    void this.abandon();
-    return false;
   }
 
-  /** Names the holders in a timeout error. Reads the queue again, because a waiter watches only its predecessor. */
-  private async withHolders(timeout: unknown, { name, prefix, holders }: Turn): Promise<unknown> {
-    const keys = await readLockKeys(this.client, prefix, { timeoutMs: holderLookupMs }).catch(() => []);
-    const earlier = keys.filter(({ createRevision }) => createRevision < this.token);
-    if (earlier.length === 0 || !(timeout instanceof NotAppliedError)) return timeout;
+  /** Ends the session when its key is deleted or detached: the next client may then take the lock, or none ever. */
+  private async guard(token: number): Promise<void> {
+    const { key, session } = this;
+    this.token = token;
+    session.ownKey = { key, createRevision: token, isShared: false };
+    await pause(this.sessions.clock, watchDelayMs, { closing: session.ended });
+    await session.watchKey(key, async (item) => {
+      if (item === null || !this.isOwn(item)) session.lose(await session.lossOfKey(item));
+    });
+  }
+
+  private isOwn({ createRevision, lease }: KeyValue): boolean {
+    return createRevision === this.token && lease === this.session.lease.id;
+  }
+
+  private turnIn(queue: readonly KeyValue[]): Turn {
+    if (!queue.some((item) => this.isOwn(item))) return "lost";
+    return this.predecessorsIn(queue).length < this.request.holders ? "held" : "taken";
+  }
+
+  private predecessorsIn<Item extends { readonly createRevision: number }>(queue: readonly Item[]): readonly Item[] {
+    return queue.filter(({ createRevision }) => createRevision < this.token);
+  }
+
+  /** Names the holders. Reads the queue again, because a waiter watches only its predecessor. */
+  private async timeoutError(): Promise<NotAppliedError> {
+    const { name, prefix, holders, limit } = this.request;
+    const lookup = readLockKeys(this.sessions.client, prefix, { timeoutMs: holderLookupMs, signal: limit.signal });
+    const [keys] = await Promise.all([lookup.catch(() => []), this.session.abandon()]);
+    const earlier = this.predecessorsIn(keys);
+    const by = earlier.length === 0 ? "" : ` by ${describeHolders(lockOf(name, earlier, holders))}`;
     return new NotAppliedError(
-      timeout.code,
-      `${timeout.message} by ${describeHolders(lockOf(name, earlier, holders))}`,
+      "WAIT_TIMEOUT",
+      `Cannot lock ${name}: it was still held after ${limit.timeoutMs} ms${by}`,
     );
   }
 
   /** All queue entries at one revision. */
   private async queue(
-    prefix: string,
-    { signal, keysOnly }: { readonly signal: AbortSignal; readonly keysOnly: boolean },
+    limits: CallOptions & { readonly keysOnly: boolean },
   ): Promise<{ queue: readonly KeyValue[]; revision: number }> {
-    const timeoutMs = Math.max(1, this.validity.lostAt - this.clock.now());
-    const first = await this.client.range({ prefix }, { keysOnly, signal, timeoutMs });
-    if (first.next === null) return { queue: first.items, revision: first.revision };
+    const { client } = this.sessions;
+    const { prefix } = this.request;
+    const options = this.session.pin.add(limits);
+    const { items, next, revision } = await client.range({ prefix }, options);
+    if (next === null) return { queue: items, revision };
     const queue: KeyValue[] = [];
-    for await (const item of this.client.scan({ prefix }, { keysOnly, signal, revision: first.revision })) {
-      queue.push(item);
-    }
-    return { queue, revision: first.revision };
+    for await (const item of client.scan({ prefix }, { ...options, revision })) queue.push(item);
+    return { queue, revision };
   }
-
-  private readonly onClosing = (): void => this.keepAlive.lose("the client was closed");
-
-  leave(): Promise<void> {
-    this.keepAlive.stop();
-    this.closing.removeEventListener("abort", this.onClosing);
-    const timeoutMs = this.lost.aborted
-      ? releaseMsMin
-      : Math.max(releaseMsMin, Math.min(this.validity.ttlMs / 3, this.timeoutMs));
-    this.leaving ??= this.revoke(timeoutMs).catch((error: unknown) => {
-      if (!hasLeaseEnded(error)) throw error;
-    });
-    return this.leaving;
-  }
-
-  private async revoke(timeoutMs: number): Promise<void> {
-    try {
-      await this.client.run(revokeOperation(this.lease), { timeoutMs });
-    } catch (error) {
-      if (!isOtherHistory(error)) throw error;
-      // A restored copy of the entry would block the queue. Unless revisions were skipped, it may be another client's.
-      const client = inOneHistory(this.unpinned);
-      const { items, revision } = await client.range({ prefix: this.key }, { limit: 1, keysOnly: true, timeoutMs });
-      const isCopy = items.some(({ lease, createRevision }) => lease === this.lease && createRevision === this.token);
-      if (isCopy && revision >= this.token + defaultRevisionBump)
-        await client.run(revokeOperation(this.lease), { timeoutMs });
-    }
-  }
-
-  /** Like {@link leave}, but ignores failure: the entry then expires with its lease. */
-  private abandon(): Promise<void> {
-    return this.leave().catch(() => undefined);
-  }
-}
-
-/** After a restore, the lease id and the key of an entry may belong to another client. */
-function inOneHistory(client: LockClient): LockClient {
-  const pin = new HistoryPin();
-  return {
-    run: (operation, options = {}) => client.run(operation, pin.add(options)),
-    range: (selection, options) => client.range(selection, pin.add(options)),
-    scan: (selection, options) => client.scan(selection, pin.add(options)),
-    watch: (selection, options) => client.watch(selection, pin.add(options)),
-  };
-}
-
-/** Whether to rejoin the queue and retry. */
-export function isTransient(error: unknown): boolean {
-  if (!(error instanceof NotAppliedError)) return false;
-  return transientCodes.has(error.code) || error.code === "UNREACHABLE" || error.code === "COMPACTED";
 }
 
 function lastOf(predecessors: readonly KeyValue[]): KeyValue {

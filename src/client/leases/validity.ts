@@ -10,11 +10,14 @@ const renewFraction = 1 / 3;
 const lostFraction = 7 / 10;
 /** When everything that relies on the lease must have stopped. The rest is a margin for clock drift and late processes. */
 const expiryFraction = 9 / 10;
+/** The longest grace period of an owner whose lease or key was removed. Milliseconds. */
+const graceMsMax = 3000;
 
 /** Times are on one monotonic clock, in milliseconds. */
 export class LeaseValidity {
   readonly ttlMs: number;
   private confirmedAt: number;
+  private graceEndsAt = Infinity;
 
   /** `sentAt`: when the confirmed grant was sent. */
   constructor({ ttlMs, sentAt }: { readonly ttlMs: number; readonly sentAt: number }) {
@@ -25,6 +28,11 @@ export class LeaseValidity {
   /** Records that the renewal sent at `sentAt` was confirmed. Confirmations may arrive in any order. */
   confirm(sentAt: number): void {
     this.confirmedAt = Math.max(this.confirmedAt, sentAt);
+  }
+
+  /** Records that the lease or its key was removed. The owner gets at most the usual time from a loss to the expiry. */
+  endEarly(now: number): void {
+    this.graceEndsAt = now + Math.min(graceMsMax, this.ttlMs * (expiryFraction - lostFraction));
   }
 
   /** The time since the newest confirmed renewal was sent. */
@@ -44,6 +52,6 @@ export class LeaseValidity {
 
   /** When the store may end the lease: everything that relies on it must have stopped. */
   get expiresAt(): number {
-    return this.confirmedAt + this.ttlMs * expiryFraction;
+    return Math.min(this.graceEndsAt, this.confirmedAt + this.ttlMs * expiryFraction);
   }
 }

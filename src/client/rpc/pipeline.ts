@@ -21,6 +21,7 @@ import type { ClientClock, Route, EndpointRouter } from "./router.ts";
 import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
+import { onAbort } from "../../lib/signals.ts";
 import { abortReason } from "../../lib/sleep.ts";
 
 /** The timeout and abort signal of a call. */
@@ -340,12 +341,6 @@ export class CallPipeline {
     call.inFlightBytes = 0;
     if (this.queue.length > 0) this.deferFlush();
   }
-}
-
-/** Calls `abort` when `signal` is aborted. Returns a function that removes the listener. */
-function onAbort(signal: AbortSignal, abort: () => void): () => void {
-  signal.addEventListener("abort", abort, { once: true });
-  return () => signal.removeEventListener("abort", abort);
 }
 
 /** The error of a write that was sent. `why` says what ended the wait for its outcome. */

@@ -2,7 +2,6 @@
  * Chooses the RPC connection of a client: to the leader if it is reachable, otherwise to a node that knows a leader. Each
  * round of discovery asks all known endpoints for their status in parallel.
  */
-import type { Timers } from "../../lib/deadlines.ts";
 import { ProaError, asProaError } from "../../lib/errors.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
 import { Discovery } from "../discovery.ts";
@@ -19,10 +18,7 @@ import type { EndpointFailure } from "../../api/endpoints.ts";
 import { pause } from "../../lib/sleep.ts";
 
 /** The timers that a client needs. */
-export interface ClientClock extends Timers {
-  /** Calls `callback` once, after pending I/O has been delivered. */
-  defer(callback: () => void): void;
-}
+export type ClientClock = Platform["clock"];
 
 export interface EndpointRouterOptions {
   /** At least one, as `host:port`. */
@@ -115,6 +111,11 @@ export class EndpointRouter {
   /** The applied index in the latest response of any node. */
   get appliedIndex(): number {
     return this.lastAppliedIndex;
+  }
+
+  /** The feature level that the current node reported when it was chosen. Levels only rise. */
+  get level(): number {
+    return this.current?.report.level?.agreed ?? 0;
   }
 
   /** Records a response from `endpoint`. Starts a search if the response names a different leader. */

@@ -1,0 +1,132 @@
+/** A key that exists while its client runs, and that the client puts again whenever the key is lost. */
+import { ProaError } from "../../lib/errors.ts";
+import { displayKey } from "../../lib/key_text.ts";
+import { anySignal } from "../../lib/signals.ts";
+import { pause } from "../../lib/sleep.ts";
+import type { CallOptions } from "../calls.ts";
+import { bytesOf, type Bytes, type KeyValue } from "../keys/key_value.ts";
+import {
+  ignoreOutage,
+  isPassing,
+  type LeaseSession,
+  retryDelayMs,
+  type LeaseSessions,
+  ttlMsDefault,
+} from "./session.ts";
+import { WaitLimit } from "./wait_limit.ts";
+
+/** `timeoutMs` and `signal` apply to the call, and do not end the registration. */
+export interface RegisterOptions extends CallOptions {
+  /** How long the key outlives a client that vanishes, in milliseconds: at least 1000. Default: 15,000. */
+  readonly ttlMs?: number | undefined;
+  /** Called with the cause when the key is lost or cannot be put again, and with null when the key is back. */
+  readonly onChange?: ((error: ProaError | null) => void) | undefined;
+}
+
+interface Request {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly grant: (options: CallOptions) => Promise<LeaseSession>;
+  readonly onChange: RegisterOptions["onChange"];
+}
+
+/** Resolves once the key exists. Replaces the key of any earlier registration, whose process may have crashed. */
+export async function register(
+  entry: { readonly key: Bytes; readonly value: Bytes },
+  options: RegisterOptions,
+  sessions: LeaseSessions,
+): Promise<Registration> {
+  const { ttlMs = ttlMsDefault, timeoutMs = sessions.timeoutMs, signal, onChange } = options;
+  const [key, value] = [new Uint8Array(bytesOf(entry.key)), new Uint8Array(bytesOf(entry.value, "value"))];
+  const terms = { code: "LEASE_LOST", action: `keep ${displayKey(key)} registered` } as const;
+  const grant = (limits: CallOptions): Promise<LeaseSession> => sessions.grant(ttlMs, terms, limits);
+  const limit = new WaitLimit({ timeoutMs, signal }, sessions.clock);
+  let session: LeaseSession | null = null;
+  try {
+    session = await grant(limit.call);
+    await sessions.client.put(key, value, session.pin.add({ ...limit.call, lease: session.lease.id }));
+    return new Registration({ key, value, grant, onChange }, session, sessions);
+  } catch (error) {
+    await session?.abandon();
+    throw limit.reasonFor(error);
+  }
+}
+
+/** A registered key. While a newer registration has the key, this one stands by until the key disappears. */
+export class Registration {
+  private readonly releasing = new AbortController();
+  /** The last session that put the key. Its lease may still have the key after the session was lost. */
+  private writer: LeaseSession;
+  private failure: ProaError | null = null;
+
+  /** Programs call `client.register`. */
+  constructor(
+    private readonly request: Request,
+    private session: LeaseSession,
+    private readonly sessions: LeaseSessions,
+  ) {
+    this.writer = session;
+    void this.maintain();
+  }
+
+  /** The last argument of `onChange`: why the key is not registered, or null if it is. */
+  get error(): ProaError | null {
+    return this.failure;
+  }
+
+  /** Removes the key, unless another client has it. Idempotent. Rejects if the cluster does not respond. */
+  async release(): Promise<void> {
+    this.releasing.abort();
+    await Promise.all([this.session.release(), this.writer.release()]);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release().catch(ignoreOutage);
+  }
+
+  private async maintain(): Promise<void> {
+    const { signal, unlink } = anySignal(this.releasing.signal, this.sessions.closing);
+    const onError = (error: ProaError): void => {
+      if (!isPassing(error)) this.report(error);
+    };
+    for (;;) {
+      await this.session.watchKey(this.request.key, (item) => this.restore(item), onError);
+      const loss: unknown = this.session.lost.reason;
+      if (loss instanceof ProaError && this.failure === null) this.report(loss);
+      if (signal.aborted) return unlink();
+      try {
+        this.session = await this.request.grant({ signal });
+        if (this.releasing.signal.aborted) await this.session.abandon();
+      } catch (error) {
+        if (error instanceof ProaError) onError(error);
+        else if (error !== signal.reason) throw error;
+        await pause(this.sessions.clock, retryDelayMs(error), { closing: signal });
+      }
+    }
+  }
+
+  /** Puts the key again unless `item` is the registered state or belongs to another client. */
+  private async restore(item: KeyValue | null): Promise<void> {
+    const { session, writer } = this;
+    const { key, value } = this.request;
+    if (item?.lease === session.lease.id) {
+      session.ownKey = { key, createRevision: item.createRevision, isShared: true };
+      if (item.value.length === value.length && item.value.every((byte, at) => byte === value[at]))
+        return this.report(null);
+    } else if (item !== null && item.lease !== 0 && item.lease !== writer.lease.id) {
+      session.ownKey = writer.ownKey = null;
+      return this.report(session.errorOf({ problem: "another client has taken the key", reason: "key_taken" }));
+    } else if (this.failure === null) this.report(session.errorOf(await session.lossOfKey(item)));
+    // The condition lets only one of several clients that stand by take the key.
+    const condition = item === null ? { ifAbsent: true as const } : { ifRevision: item.modRevision };
+    const options = session.pin.add({ ...condition, lease: session.lease.id, signal: session.ended });
+    if ((await this.sessions.client.put(key, value, options)).ok) this.writer = session;
+  }
+
+  private report(error: ProaError | null): void {
+    const isKnown = error?.code === this.failure?.code && error?.reason === this.failure?.reason;
+    if (isKnown || this.releasing.signal.aborted) return;
+    this.failure = error;
+    queueMicrotask(() => this.request.onChange?.(error)); // an exception of the program must not end the registration
+  }
+}
