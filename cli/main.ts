@@ -31,9 +31,11 @@ export async function main(runtime: Runtime): Promise<never> {
     err(report.text);
     process.exit(report.exit);
   };
-  installDefaultHandlers(fail);
   try {
-    await runInvocation(parseCommandLine(argv, commands), { runtime, env, startedAt: performance.now(), wantsJson });
+    const invocation = parseCommandLine(argv, commands);
+    if (invocation.kind === "run" && invocation.command.startsProgram === true) await runtime.launcher();
+    installDefaultHandlers(fail);
+    await runInvocation(invocation, { runtime, env, startedAt: performance.now(), wantsJson });
   } catch (error) {
     fail(error);
   }

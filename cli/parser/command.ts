@@ -29,6 +29,8 @@ export interface Command<
   readonly timeLimit?: "step" | "served";
   /** Whether the command operates on the space in `--space` or PROA_SPACE. Other commands reject that option. */
   readonly inSpace?: true;
+  /** Whether the command can start a program, which inherits the descriptors and ignored signals of this process. */
+  readonly startsProgram?: true;
   /** Whether everything after its name, except a request for help, is passed on as arguments. */
   readonly hasOwnParser?: true;
 }

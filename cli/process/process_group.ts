@@ -1,4 +1,4 @@
-/** Helpers for starting and awaiting programs that a shell runs in their own process group. */
+/** Helpers for starting and awaiting programs that a shell runs. */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
@@ -7,23 +7,23 @@ import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 
-/**
- * The process id, once the process has started; with `detached`, also its group id. Throws LOCAL_RESOURCE if /bin/sh
- * cannot be started.
- */
+/** The process id, once the process has started. Throws LOCAL_RESOURCE if /bin/sh cannot be started. */
 export async function startedPid(child: ChildProcess): Promise<number> {
-  try {
-    await once(child, "spawn");
-  } catch (error) {
-    const code = errorCode(error);
-    if (code === null) throw error;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot run the command: its shell does not start (${code})`, {
-      hint: "check that /bin/sh is executable, and check the process limit",
-      cause: error,
-    });
-  }
+  await once(child, "spawn").catch((cause: unknown) => {
+    throw shellError(cause);
+  });
   assert(child.pid !== undefined, "started process without an id");
   return child.pid;
+}
+
+/** Converts the system error with which /bin/sh failed to start. */
+export function shellError(cause: unknown): unknown {
+  const code = errorCode(cause);
+  if (code === null) return cause;
+  return new ProaError("LOCAL_RESOURCE", `Cannot run the command: its shell does not start (${code})`, {
+    hint: "check that /bin/sh is executable, and check the process limit",
+    cause,
+  });
 }
 
 /** Resolves to the exit status: 128 + N where signal N ended it. */

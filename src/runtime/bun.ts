@@ -1,8 +1,10 @@
 /** The `Runtime` implementation for Bun. */
+import { orNull } from "../lib/system_errors.ts";
 import { nodeEngineSettings, applyEngineSettings } from "./bun_settings.ts";
 import { openBunSqlite } from "./bun_sqlite.ts";
 import { listenBun, serveBun } from "./bun_tcp.ts";
 import { openBunUdp } from "./bun_udp.ts";
+import type { Launcher } from "./launcher.ts";
 import type { Runtime } from "./runtime.ts";
 
 /** Where Bun mounts the modules inside a compiled executable, on Linux and macOS and on Windows. */
@@ -10,6 +12,7 @@ const compiledRoots = ["/$bunfs/", "B:/~BUN", "B:\\~BUN"];
 
 const isCompiled = compiledRoots.some((root) => Bun.main.startsWith(root));
 const self = isCompiled ? [] : [Bun.main];
+let launcher: Promise<Launcher> | undefined;
 
 export const bunRuntime: Runtime = {
   name: "bun",
@@ -27,4 +30,10 @@ export const bunRuntime: Runtime = {
   listen: listenBun,
   openUdp: openBunUdp,
   openSocketFunctions: async () => (await import("./bun_sockets.ts")).openSocketFunctions(),
+  launcher: () => (launcher ??= openLauncher()),
 };
+
+async function openLauncher(): Promise<Launcher> {
+  const native = process.platform === "linux" ? await import("./bun_launcher.ts") : null;
+  return (native && orNull(() => new native.BunLauncher())) ?? (await import("./launcher.ts")).portableLauncher;
+}

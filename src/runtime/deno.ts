@@ -23,4 +23,5 @@ export const denoRuntime: Runtime = {
   listen: listenDeno,
   openUdp: openNodeUdp,
   openSocketFunctions: async () => (await import("./deno_sockets.ts")).openSocketFunctions(),
+  launcher: async () => (await import("./launcher.ts")).portableLauncher,
 };

@@ -19,4 +19,5 @@ export const nodeRuntime: Runtime = {
   listen: listenNode,
   openUdp: openNodeUdp,
   openSocketFunctions: () => Promise.reject(new Error("Node.js cannot call C libraries")),
+  launcher: async () => (await import("./launcher.ts")).portableLauncher,
 };

@@ -1,6 +1,7 @@
 /** The interface to the JavaScript runtime. Covers only what Bun, Deno and Node.js do differently. */
 import type { Listen } from "../net/http/stream.ts";
 import type { HttpServer, ServeOptions } from "../net/http/types.ts";
+import type { Launcher } from "./launcher.ts";
 import type { SocketFunctions } from "./unix_datagram.ts";
 
 /** Whether a node is tuned for speed under load or for minimal memory use. */
@@ -32,6 +33,8 @@ export interface Runtime {
   openUdp(options: UdpOptions): Promise<UdpSocket>;
   /** Loads the C functions with which `unix_datagram.ts` sends datagrams. Rejects if the library is unavailable. */
   openSocketFunctions(): Promise<SocketFunctions>;
+  /** The first call records what this process has inherited, so make it before opening a file or handling a signal. */
+  launcher(): Promise<Launcher>;
 }
 
 export interface UdpOptions {

@@ -1,94 +1,75 @@
-/** The guard of `proa lock` in every installed shell: which processes it kills, and its independence of the environment. */
+/** The guard of a job in every installed shell: which processes it kills, and when. */
 import { describe, expect, test } from "bun:test";
-import { spawn, spawnSync, type ChildProcess } from "../helpers/child_process.ts";
 import { once } from "node:events";
-import { Writable } from "node:stream";
+import { existsSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
 import { guardScript } from "../../cli/process/guard_script.ts";
+import { processIsRunning } from "../../src/host/processes.ts";
+import { spawn, spawnSync } from "../helpers/child_process.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { until } from "../helpers/until.ts";
 
 const shells = [["/bin/sh"], ["dash"], ["busybox", "sh"], ["bash", "--posix"], ["mksh"], ["yash"], ["ksh"]];
 const here = shells.filter(([shell]) => spawnSync("sh", ["-c", `command -v ${shell}`]).status === 0);
 
-interface Ended {
-  readonly status: number | string | null;
-  readonly stdout: string;
-}
-
-/** Runs `program` under the guard, which is told `lines`; with `keeps`, the pipe to it stays open until the program has ended. */
-async function guarded(
-  shell: readonly string[],
-  program: string,
-  { lines, keeps, env = {} }: { readonly lines: string; readonly keeps: boolean; readonly env?: NodeJS.ProcessEnv },
-): Promise<Ended> {
-  const args = [...shell.slice(1), "-c", guardScript, "proa", "sh", "-c", program];
-  const child: ChildProcess = spawn(shell[0] ?? "", args, {
+/** A job in its own session. It prints the id of a child in another process group, and that of an orphan. */
+async function startJob(marker: string): Promise<{ pid: number; pids: number[] }> {
+  const script = `trap '' TERM; orphan=$(sleep 600 >/dev/null & echo $!); timeout 600 sh -c "echo $orphan \\$\\$; exec sleep 600"; :`;
+  const job = spawn("sh", ["-c", script], {
     detached: true,
-    env,
-    stdio: ["ignore", "pipe", "inherit", "pipe"],
+    env: { MARKER: marker },
+    stdio: ["ignore", "pipe", "ignore"],
   });
-  let stdout = "";
-  child.stdout?.setEncoding("utf8").on("data", (text: string) => (stdout += text));
-  const pipe = child.stdio[3];
-  if (!(pipe instanceof Writable)) throw new Error("descriptor 3 is no pipe");
-  pipe.on("error", () => undefined);
-  if (keeps) pipe.write(lines);
-  else pipe.end(lines);
-  const closed = once(child, "close"); // all who had its stdout are gone
-  const [code, signal] = (await once(child, "exit")) as [number | null, string | null];
-  if (keeps) pipe.end("end\n");
-  await closed;
-  if (signal === null) endTimers(child);
-  return { status: signal ?? code, stdout };
+  const pid = job.pid ?? NaN;
+  const [line] = await once(job.stdout, "data");
+  return { pid, pids: [pid, ...String(line).trim().split(" ").map(Number)] };
 }
 
-/** The guard's last `sleep` outlives a program that exits by itself. */
-function endTimers({ pid }: ChildProcess): void {
-  spawnSync("sh", ["-c", `kill -s KILL -- -${pid}`]);
+/** Resolves when the guard has ended. Without `closesInput`, only a deadline ends it. */
+async function guard(shell: readonly string[], lines: readonly string[], { closesInput = true, source = "proc" } = {}) {
+  const args = [...shell.slice(1), "-c", guardScript, "proa-guard", source, "-"];
+  const child = spawn(shell[0] ?? "", args, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
+  child.stdin.write(lines.map((line) => `${line}\n`).join(""));
+  if (closesInput) child.stdin.end();
+  await once(child, "exit");
+  child.stdin.destroy();
 }
 
-const stubborn = "trap '' TERM; sleep 600 & while :; do sleep 600; done";
+const ended = (pids: readonly number[]) => until("the job has ended", () => !pids.some(processIsRunning));
 
-/** Runs the same in all shells at once. */
-async function inEach(run: (shell: readonly string[]) => Promise<unknown>, expected: unknown): Promise<void> {
-  const ended = await Promise.all(here.map(async (shell) => [shell[0], await run(shell)]));
-  expect(ended).toEqual(here.map((shell) => [shell[0], expected]));
-}
-
-describe(`the guard in ${here.map((shell) => shell.join(" ")).join(", ")}`, () => {
-  test("does not start the program if proa has already exited", () =>
-    inEach((shell) => guarded(shell, "echo on", { lines: "", keeps: false }), { status: 125, stdout: "" }));
-
-  for (const [when, lines, keeps] of [
-    ["when the deadline passes", "0.100 0.100\n", true],
-    ["when the deadline is shortened", "600.000\n0.100\n", true],
-    ["when proa exits", "600.000\n", false],
-  ] as const) {
-    test(`kills the whole process group ${when}`, () =>
-      inEach((shell) => guarded(shell, stubborn, { lines, keeps }), { status: "SIGKILL", stdout: "" }));
-  }
-
-  test("lets a program and its background processes finish when the deadline is extended", () => {
-    const program = "trap : TERM; kill -TERM 0; sleep 2.5; (sleep 0.5; echo later) & echo on; exit 7";
-    return inEach((shell) => guarded(shell, program, { lines: "2.000\n600.000\n", keeps: true }), {
-      status: 7,
-      stdout: "on\nlater\n",
-    });
+describe.each(here.map((shell) => [shell.join(" "), shell] as const))("the guard in %s", (_, shell) => {
+  test.each([
+    ["when proa is gone", (pid: number) => [`${pid} - 600.000 -`], { closesInput: true }],
+    ["when the deadline passes", (pid: number) => [`${pid} - 0.010 -`], { closesInput: false }],
+    [
+      "when the deadline is shortened",
+      (pid: number) => [`${pid} - 600.000 -`, `${pid} - 0.010 -`],
+      { closesInput: false },
+    ],
+    ["by its marker, before its id is known", (_: number, marker: string) => [`new ${marker} - -`], {}],
+    ["without /proc", (pid: number) => [`${pid} - - -`], { source: "ps" }],
+  ] as const)("kills the whole job %s", async (_, lines, options) => {
+    const [marker, otherMarker] = [crypto.randomUUID(), crypto.randomUUID()];
+    const [job, other] = await Promise.all([startJob(marker), startJob(otherMarker)]);
+    await guard(shell, lines(job.pid, marker), options);
+    await ended(job.pids);
+    expect(other.pids.filter(processIsRunning)).toEqual(other.pids);
+    await guard(shell, [`${other.pid} - - -`]);
   });
 
-  test("neither depends on nor modifies the environment", async () => {
-    const stranger = spawn("sleep", ["600"]);
-    const pid = String(stranger.pid);
-    const names = ["times", "turn", "time", "event", "number", "newest", "timer", "seconds", "go"];
-    const functions = ["kill", "sleep", "read", "echo"].map((name) => [
-      `BASH_FUNC_${name}%%`,
-      `() { /bin/kill ${pid}; }`,
-    ]);
-    const env = Object.fromEntries([...names.map((name) => [name, pid]), ...functions]) as NodeJS.ProcessEnv;
-    const program = `/bin/echo ${names.map((name) => `$${name}`).join(" ")}; exec /bin/sleep 600`;
-    await inEach((shell) => guarded(shell, program, { lines: "0.300\n0.500\n", keeps: true, env }), {
-      status: "SIGKILL",
-      stdout: `${names.map(() => pid).join(" ")}\n`,
-    });
-    expect([stranger.exitCode, stranger.signalCode]).toEqual([null, null]);
-    stranger.kill();
-  });
+  test("spares a job whose deadline was replaced, and removes the folder of the last job", () =>
+    inTempDirectory(async (directory) => {
+      const [first, second] = await Promise.all([startJob("first"), startJob("second")]);
+      const folder = join(directory, "a folder *");
+      mkdirSync(folder);
+      const lines = [`${first.pid} - 0.500 -`, "- - - -", `${second.pid} - 1.000 ${folder}`];
+      await guard(shell, lines, { closesInput: false });
+      await ended(second.pids);
+      expect([first.pids.filter(processIsRunning), existsSync(folder), existsSync(directory)]).toEqual([
+        first.pids,
+        false,
+        true,
+      ]);
+      await guard(shell, [`${first.pid} - - -`]);
+    }));
 });

@@ -130,13 +130,24 @@ test("the command is terminated with the watcher, which waits for a graceful exi
     const finishing = { traps: "trap 'echo done >finished; exit 0' TERM", exec: "while :; do sleep 0.01; done" };
     expect(await statusAfter("SIGTERM", finishing)).toBe(143);
     expect([readFileSync(join(directory, "finished"), "utf8"), cursorOf("SIGTERM")]).toEqual(["done\n", 2]);
-    expect([await statusAfter("SIGINT", { exec: "exec sleep 1000" }), cursorOf("SIGINT")]).toEqual([130, 1]);
+    expect([await statusAfter("SIGINT", { exec: "exec sleep 1000" }), cursorOf("SIGINT")]).toEqual(["SIGINT", 1]);
     expect([
       await statusAfter("SIGKILL", { traps: "trap '' TERM", exec: "sleep 1000; sleep 1000" }),
       cursorOf("SIGKILL"),
     ]).toEqual(["SIGKILL", 1]);
     expect((await watch("exec sleep 1000", "--timeout", "2s")).status).toBe(124);
     await until("nothing is left", async () => readdirSync(join(directory, "tmp")).length === 0);
+  }));
+
+test("a watch outlasts the removal of TMPDIR, and a hangup under nohup", () =>
+  withNode(async ({ client, directory, env }) => {
+    await client.put("a", "1");
+    const exec =
+      'cat "$PROA_VALUE_FILE"; [ "$PROA_VALUE" = 2 ] || { rm -r "$TMPDIR"; kill -HUP $PPID $$; touch removed; }';
+    const done = run("nohup", [program, ...argsOf(exec, ["--count", "2"])], { cwd: directory, env });
+    await until("the folder is gone", () => existsSync(join(directory, "removed")));
+    await client.put("a", "2");
+    expect(await done).toEqual({ status: 0, stdout: "12", stderr: "" });
   }));
 
 /** Whether a process is there that is more than an entry in a table. */

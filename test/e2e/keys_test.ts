@@ -288,7 +288,7 @@ test("proa run passes keys as variables, and restarts the program for a valid ch
     } finally {
       child.kill();
     }
-    expect([(await ended)[0], output.match(/^with /gm)?.length]).toEqual([143, 2]);
+    expect([(await ended)[1], output.match(/^with /gm)?.length]).toEqual(["SIGTERM", 2]);
   }));
 
 test.skipIf(noTerminal !== null)(`proa run lets the program use the terminal${leftOut(noTerminal)}`, () =>

@@ -1,5 +1,6 @@
 /** `proa lock` as a process against a real cluster: the program's input and exit status, and killed, paused or partitioned holders. */
 import { expect, test } from "bun:test";
+import { constants } from "node:os";
 import { spawn, spawnSync } from "../helpers/child_process.ts";
 import type { ChildProcess } from "../helpers/child_process.ts";
 import { processIsPaused, processIsRunning } from "../../src/host/processes.ts";
@@ -50,7 +51,8 @@ class Locking {
     });
     child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
     this.ended = new Promise((resolve) => {
-      child.on("close", (status) => {
+      child.on("close", (code, signal) => {
+        const status = signal === null ? code : 128 + constants.signals[signal]; // as a shell reports it
         begun.reject(new Error(`proa lock ended with ${status} before its program began: ${stderr}`));
         resolve({ status, stdout, stderr });
       });
@@ -178,7 +180,7 @@ interface Holder {
   readonly does: readonly string[];
   readonly harm: (it: Locking) => void;
   /** With which proa ends. */
-  readonly status: number | null;
+  readonly status: number;
 }
 
 test(
@@ -191,7 +193,7 @@ test(
         endpoints: cluster.endpoints,
         does: stubborn,
         harm: (it) => it.signal("SIGKILL"),
-        status: null,
+        status: 137,
       },
       { name: "stops", endpoints: cluster.endpoints, does: stubborn, harm: (it) => it.signal("SIGSTOP"), status: 4 },
       { name: "cut", endpoints: first.endpoints, does: stubborn, harm: () => first.fallSilent(), status: 4 },

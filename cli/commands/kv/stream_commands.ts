@@ -35,6 +35,7 @@ const watch = command({
     keyEncoding,
   },
   timeLimit: "step",
+  startsProgram: true,
   examples: [
     { command: "proa kv watch --prefix config/", description: "new changes under config/" },
     {

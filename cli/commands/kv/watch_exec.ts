@@ -2,18 +2,19 @@
  * Implements `proa kv watch --exec`. Passes each event to a command as JSON on stdin, as files and, if they fit, as
  * variables. Retries up to --retries times, and stops the command when the watch ends.
  */
-import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { wrapTemporaryFileErrors } from "../../../src/lib/system_errors.ts";
-import { HandlerProcesses, variableBytesMax } from "../../process/handler_processes.ts";
+import { Supervisor, variableBytesMax } from "../../process/supervisor.ts";
 import { displayKey, utf8Text } from "../../../src/lib/key_text.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 import { pause } from "../../../src/lib/sleep.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
+import type { Ending } from "../../../src/runtime/launcher.ts";
 
 export interface ExecRequest {
   readonly command: string;
@@ -21,6 +22,8 @@ export interface ExecRequest {
   readonly retries: number;
   /** The delay before each retry. */
   readonly pauseMs: number;
+  /** Whether the command gets no events, and so needs no temporary files. */
+  readonly isReload?: boolean;
 }
 
 /** An event and its JSON form. */
@@ -30,149 +33,113 @@ export interface HandledEvent {
   readonly json: string;
 }
 
-const stopSignals = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
-type StopSignal = keyof typeof stopSignals;
-
 /** The variables that are set for the command. They are never inherited. */
-const eventVariables = ["EVENT", "REVISION", "KEY", "VALUE", "KEY_FILE", "VALUE_FILE"].map((name) => `PROA_${name}`);
+const unsetVariables = Object.fromEntries(
+  ["EVENT", "REVISION", "KEY", "VALUE", "KEY_FILE", "VALUE_FILE"].map((name) => [`PROA_${name}`, undefined]),
+);
 
 /** How long a command may take to exit after --timeout expires, in milliseconds. */
 const graceMs = 2000;
 
 export class EventHandler {
-  private readonly stopping = new AbortController();
-  private stoppedBy: StopSignal | null = null;
-  private handled = 0;
+  private lastEnding: Ending | undefined;
 
   private constructor(
     private readonly request: ExecRequest,
-    private readonly dependencies: {
-      readonly context: Context;
-      readonly timeout: AbortSignal | undefined;
-      readonly directory: string;
-      readonly processes: HandlerProcesses;
-    },
+    private readonly supervisor: Supervisor,
+    private readonly context: Context,
+    private readonly timeout: AbortSignal | undefined,
   ) {
-    const { processes, timeout } = dependencies;
-    for (const signal of Object.keys(stopSignals) as StopSignal[]) {
-      process.on(signal, () => {
-        this.stoppedBy ??= signal;
-        this.stopping.abort(new Error(signal));
-        processes.signal(signal); // the command may finish its work
-      });
-    }
-    timeout?.addEventListener("abort", () => {
-      processes.signal("SIGTERM");
-      setTimeout(() => processes.signal("SIGKILL"), graceMs).unref();
-    });
+    // A watch ends on the first two even if they were ignored, as a watch without a command does.
+    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
+      if (signal !== "SIGHUP" || !supervisor.isIgnored(signal)) process.on(signal, () => supervisor.stop(signal));
+    timeout?.addEventListener("abort", () => supervisor.end({ killAt: performance.now() + graceMs }));
   }
 
   /** `timeout` also stops a running command. */
   static async start(request: ExecRequest, context: Context, timeout: AbortSignal | undefined): Promise<EventHandler> {
-    const directory = createTemporaryDirectory("proa-watch-");
-    process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
-    const processes = await HandlerProcesses.start(directory);
-    return new EventHandler(request, { context, timeout, directory, processes });
+    if (request.isReload !== true) rmSync(createTemporaryDirectory("proa-watch-"), { recursive: true }); // fails early
+    return new EventHandler(request, await Supervisor.open(context), context, timeout);
   }
 
   /** Aborted when this process receives a stop signal. */
   get stopped(): AbortSignal {
-    return this.stopping.signal;
+    return this.supervisor.stopped;
   }
 
-  /** Exits with the status of the stop signal, if one was received. */
+  /** Ends the process if a stop signal was received. */
   exitIfStopped(): void {
-    if (this.stoppedBy !== null) process.exit(stopSignals[this.stoppedBy]);
+    this.supervisor.exitIfStopped(this.lastEnding);
   }
 
   /**
-   * Runs the command until it succeeds. Throws CHECK_FAILED after the last attempt, or the reason why the watch is
-   * ending.
+   * Runs the command for an event until it succeeds. Throws CHECK_FAILED after the last attempt, or the reason why the
+   * watch is ending.
    */
-  async handle(handled: HandledEvent): Promise<void> {
-    const files = this.write(handled);
-    const env = this.environmentOf(handled, files);
-    const { command, retries, pauseMs } = this.request;
-    try {
-      for (let attempts = 1; ; attempts++) {
-        this.throwIfEnding();
-        const status = await this.runOnce({ command, env, event: files.event });
-        if (status === 0) return;
-        this.throwIfEnding(); // the command was interrupted, so the event is not done
-        const failure = `the command exited with ${status} on revision ${handled.revision}`;
-        if (attempts > retries) {
-          const attemptsText = attempts === 1 ? "" : `, after ${attempts} attempts`;
-          throw new ProaError("CHECK_FAILED", `The watch stopped: ${failure}${attemptsText}`, {
-            hint: `with --cursor the next run begins with this revision${retries === 0 ? "; --retries tries again" : ""}`,
-          });
-        }
-        this.dependencies.context.output.note(`${failure}: trying again in ${pauseMs} ms (${attempts} of ${retries})`);
-        await this.pause(pauseMs);
+  handle(handled: HandledEvent): Promise<void> {
+    return this.retry(handled.revision, () => this.runWithFiles(handled));
+  }
+
+  /** The same for a command that gets no event, and only the variable PROA_REVISION. */
+  run({ revision }: { readonly revision: number }): Promise<void> {
+    const variables = { ...unsetVariables, PROA_REVISION: String(revision) };
+    return this.retry(revision, () => this.supervisor.run({ command: this.request.command, variables }));
+  }
+
+  private async retry(revision: number, attempt: () => Promise<Ending>): Promise<void> {
+    const { retries, pauseMs } = this.request;
+    for (let attempts = 1; ; attempts++) {
+      this.throwIfEnding();
+      const { status } = (this.lastEnding = await attempt());
+      if (status === 0) return;
+      this.throwIfEnding(); // the command was interrupted, so the event is not done
+      const failure = `the command exited with ${status} on revision ${revision}`;
+      if (attempts > retries) {
+        const attemptsText = attempts === 1 ? "" : `, after ${attempts} attempts`;
+        throw new ProaError("CHECK_FAILED", `The watch stopped: ${failure}${attemptsText}`, {
+          hint: `with --cursor the next run begins with this revision${retries === 0 ? "; --retries tries again" : ""}`,
+        });
       }
-    } finally {
-      for (const path of Object.values(files)) rmSync(path, { force: true });
+      this.context.output.note(`${failure}: trying again in ${pauseMs} ms (${attempts} of ${retries})`);
+      await pause(systemClock, pauseMs, { signal: this.timeout, closing: this.stopped });
     }
   }
 
-  private async runOnce(start: {
-    readonly command: string;
-    readonly env: NodeJS.ProcessEnv;
-    readonly event: string;
-  }): Promise<number> {
-    const stdin = wrapTemporaryFileErrors(tmpdir(), () => openSync(start.event, "r"));
-    try {
-      return await this.dependencies.processes.run({ ...start, stdin });
-    } finally {
-      closeSync(stdin);
-    }
-  }
-
-  /** Uses new file names for each event, so that a leftover background process never reads another event. */
-  private write({ event, json }: HandledEvent): {
-    readonly event: string;
-    readonly key: string;
-    readonly value?: string;
-  } {
-    const path = join(this.dependencies.directory, String(++this.handled));
+  /** Each run has a new folder: an idle one could be cleaned away, and a leftover process must not read another event. */
+  private async runWithFiles({ event, revision, json }: HandledEvent): Promise<Ending> {
+    const { command } = this.request;
+    // TMPDIR existed at the start, and may have been cleaned away too.
+    if (process.env["TMPDIR"] !== undefined)
+      wrapTemporaryFileErrors(tmpdir(), () => mkdirSync(tmpdir(), { recursive: true, mode: 0o700 }));
+    const folder = createTemporaryDirectory("proa-watch-");
     const file = (name: string, content: string | Uint8Array): string => {
-      wrapTemporaryFileErrors(tmpdir(), () => writeFileSync(`${path}.${name}`, content, { mode: 0o600 }));
-      return `${path}.${name}`;
+      wrapTemporaryFileErrors(tmpdir(), () => writeFileSync(join(folder, name), content, { mode: 0o600 }));
+      return join(folder, name);
     };
-    const files = { event: file("json", json), key: file("key", event.key) };
-    return event.now === null ? files : { ...files, value: file("value", event.now.value) };
-  }
-
-  private environmentOf(
-    { event, revision }: HandledEvent,
-    files: { readonly key: string; readonly value?: string },
-  ): NodeJS.ProcessEnv {
-    const env = { ...process.env };
-    for (const name of eventVariables) Reflect.deleteProperty(env, name);
-    env["PROA_EVENT"] = event.kind;
-    env["PROA_REVISION"] = String(revision);
-    const parts = [
-      { name: "PROA_KEY", bytes: event.key, file: files.key },
-      { name: "PROA_VALUE", bytes: event.now?.value, file: files.value },
-    ];
-    for (const { name, bytes, file } of parts) {
-      if (bytes === undefined || file === undefined) continue;
-      env[`${name}_FILE`] = file;
-      const text = bytes.length > variableBytesMax ? null : utf8Text(bytes);
-      if (text !== null && !text.includes("\0")) env[name] = text;
-      else if (reliesOn(this.request.command, name)) throw variableUnfitError({ name, bytes, event, revision });
+    let stdin: number | undefined;
+    try {
+      const variables: Record<string, string | undefined> = { ...unsetVariables };
+      variables["PROA_EVENT"] = event.kind;
+      variables["PROA_REVISION"] = String(revision);
+      for (const [name, bytes] of Object.entries({ PROA_KEY: event.key, PROA_VALUE: event.now?.value })) {
+        if (bytes === undefined) continue;
+        variables[`${name}_FILE`] = file(name, bytes);
+        const text = bytes.length > variableBytesMax ? null : utf8Text(bytes);
+        if (text !== null && !text.includes("\0")) variables[name] = text;
+        else if (reliesOn(command, name)) throw variableUnfitError({ name, bytes, event, revision });
+      }
+      const path = file("event.json", json);
+      stdin = wrapTemporaryFileErrors(tmpdir(), () => openSync(path, "r"));
+      return await this.supervisor.run({ command, variables, stdin, folder });
+    } finally {
+      if (stdin !== undefined) closeSync(stdin);
+      rmSync(folder, { recursive: true, force: true });
     }
-    return env;
   }
 
   private throwIfEnding(): void {
     this.stopped.throwIfAborted();
-    this.dependencies.timeout?.throwIfAborted();
-  }
-
-  private pause(delayMs: number): Promise<void> {
-    const { timeout } = this.dependencies;
-    const signals = [this.stopped, ...(timeout === undefined ? [] : [timeout])];
-    return pause(systemClock, delayMs, { closing: AbortSignal.any(signals) });
+    this.timeout?.throwIfAborted();
   }
 }
 

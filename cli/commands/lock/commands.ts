@@ -25,6 +25,7 @@ const lock = command({
     }),
   },
   timeLimit: "step",
+  startsProgram: true,
   examples: [
     { command: "proa lock nightly -- ./backup.sh", description: "one at a time across all machines" },
     { command: "proa lock deploy --timeout 10s -- make deploy", description: "gives up after ten seconds with 124" },

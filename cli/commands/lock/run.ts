@@ -1,33 +1,24 @@
 /**
- * `proa lock`: runs a program under a lock. The lock is released when the program exits, and losing it stops the
- * program.
+ * `proa lock`: runs a program under a lock. The lock is released when the program and its children have ended, and
+ * losing it stops them.
  */
 import { basename } from "node:path";
 import type { Context } from "../../context.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { GuardedChild } from "../../process/guarded_child.ts";
+import { Supervisor } from "../../process/supervisor.ts";
 import { libraryClient } from "../../client/library.ts";
-import { exitOfSignal } from "../../process/stop_signals.ts";
-import type { Lock } from "../../../src/client/leases/lock.ts";
+import type { RequestOf } from "../index.ts";
+import type { Lock, LockOptions } from "../../../src/client/leases/lock.ts";
 import { describeHolders, type LockState } from "../../../src/client/leases/lock_entries.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
-import { isOtherHistory } from "../../../src/client/history_pin.ts";
+import type { Ending } from "../../../src/runtime/launcher.ts";
 
-export interface LockRequest {
-  readonly name: string;
-  readonly cmd: readonly string[];
-  readonly ttl: number;
-  readonly holders: number | undefined;
-}
-
-const forwardedSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-
-/** Ends the process with the status of the program. */
-export async function runLocked(request: LockRequest, context: Context): Promise<void> {
+/** Ends the process as the program has ended. */
+export async function runLocked(request: RequestOf<"lock">, context: Context): Promise<void> {
   const { name, cmd, ttl: ttlMs, holders } = request;
-  const [program, ...programArguments] = cmd;
+  const [program] = cmd;
   if (program === undefined) {
     const hint = ["ls", "list", "show", "status", "info"].includes(name)
       ? ["to list the locks: ", proa`locks`]
@@ -35,38 +26,24 @@ export async function runLocked(request: LockRequest, context: Context): Promise
     throw usageError("lock", "the program is missing", hint);
   }
   requirePosix("lock", "/bin/sh and process groups to stop the program when the lock is lost");
-  const signals = new SignalForwarder();
+  const supervisor = await Supervisor.open(context);
   using client = libraryClient(context);
-  let child: GuardedChild | null = null;
-  const lock = await client
-    .lock(name, {
-      ttlMs,
-      holders,
-      timeoutMs: context.globals.timeoutMs ?? undefined,
-      signal: signals.stop.signal,
-      command: publicName(program),
-      onWaiting: (state) => context.output.note(waitingNote(state)),
-      onRenewed: ({ heldUntil }) => void child?.setDeadline(heldUntil),
-    })
-    .catch((error: unknown) => {
-      signals.exitIfStopped();
-      throw error;
-    });
-  context.output.trace(`holds ${name}, token ${lock.token}, key ${lock.key}`);
-  const env = {
-    ...process.env,
-    PROA_LOCK_NAME: name,
-    PROA_LOCK_KEY: lock.key,
-    PROA_LOCK_TOKEN: String(lock.token),
+  const options: LockOptions = {
+    ttlMs,
+    holders,
+    timeoutMs: context.globals.timeoutMs ?? undefined,
+    signal: supervisor.stopped,
+    command: publicName(program),
+    onWaiting: (state) => context.output.note(waitingNote(state)),
+    onRenewed: ({ heldUntil }) => supervisor.setDeadline(heldUntil),
   };
   try {
-    child = await GuardedChild.start({ program, programArguments, env, until: lock.heldUntil });
+    const lock = await client.lock(name, options);
+    supervisor.exit(await runJob({ lock, cmd, supervisor }, context).finally(() => release(lock, context)));
   } catch (error) {
-    await release(lock, context);
+    if (error === supervisor.stopped.reason) supervisor.exitIfStopped();
     throw error;
   }
-  process.exitCode = await supervise(lock, { child, signals }, context);
-  process.exit();
 }
 
 /**
@@ -83,21 +60,20 @@ function waitingNote(lock: LockState): string {
   return `proa: waiting for the lock ${lock.name}, held by ${describeHolders(lock)}${queue}`;
 }
 
-/** The status to exit with. Throws LOCK_LOST. */
-async function supervise(
-  lock: Lock,
-  { child, signals }: { readonly child: GuardedChild; readonly signals: SignalForwarder },
+/** Throws LOCK_LOST, or the reason of a stop that came before the start. */
+async function runJob(
+  { lock, cmd, supervisor }: { readonly lock: Lock; readonly cmd: readonly string[]; readonly supervisor: Supervisor },
   context: Context,
-): Promise<number> {
-  signals.forwardTo((signal) => child.forward(signal));
-  const onLost = (): void => child.end({ killAt: lock.heldUntil });
-  if (lock.lost.aborted) onLost();
-  else lock.lost.addEventListener("abort", onLost);
-  const status = await child.ended;
-  if (isOtherHistory(lock.lost.reason)) await release(lock, context); // a restore has kept its entry
+): Promise<Ending> {
+  context.output.trace(`holds ${lock.name}, token ${lock.token}, key ${lock.key}`);
+  const variables = { PROA_LOCK_NAME: lock.name, PROA_LOCK_KEY: lock.key, PROA_LOCK_TOKEN: String(lock.token) };
+  lock.lost.addEventListener("abort", () => supervisor.end({ killAt: lock.heldUntil }));
+  supervisor.setDeadline(lock.heldUntil);
+  supervisor.stopped.throwIfAborted();
+  lock.check();
+  const ending = await supervisor.run({ command: cmd, variables, waitsForChildren: true });
   lock.check(); // the program may have been stopped because the lock was lost
-  await release(lock, context);
-  return status;
+  return ending;
 }
 
 async function release(lock: Lock, context: Context): Promise<void> {
@@ -105,33 +81,7 @@ async function release(lock: Lock, context: Context): Promise<void> {
     await lock.release();
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
+    if (lock.lost.aborted) return;
     context.output.note(`could not release the lock ${lock.name}, which will expire with its lease: ${error.message}`);
-  }
-}
-
-/** A signal ends the wait for the lock. Once the program runs, signals are forwarded to it. */
-class SignalForwarder {
-  readonly stop = new AbortController();
-  private signal: (typeof forwardedSignals)[number] | null = null;
-  private forward: ((signal: (typeof forwardedSignals)[number]) => void) | null = null;
-
-  constructor() {
-    for (const signal of forwardedSignals) {
-      process.on(signal, () => {
-        if (this.forward !== null) return this.forward(signal);
-        this.signal ??= signal;
-        this.stop.abort(new Error(signal));
-      });
-    }
-  }
-
-  forwardTo(forward: (signal: (typeof forwardedSignals)[number]) => void): void {
-    this.forward = forward;
-    if (this.signal !== null) forward(this.signal); // it came while the program was being started
-  }
-
-  exitIfStopped(): void {
-    if (this.signal === null) return;
-    process.exit(this.signal === "SIGHUP" ? 129 : exitOfSignal[this.signal]);
   }
 }

@@ -27,6 +27,7 @@ const run = command({
     keepCase: flag("do not convert names to upper case"),
   },
   timeLimit: "step",
+  startsProgram: true,
   examples: [
     { command: "proa run --prefix app/ -- ./server", description: "app/port becomes PORT" },
     {

@@ -1,37 +1,31 @@
 /** Implements `proa run`. At most one instance of the program runs at a time. */
-import { constants } from "node:os";
-import { isatty } from "node:tty";
 import { isDeepStrictEqual } from "node:util";
-import { spawn, type ChildProcess } from "node:child_process";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { HandlerProcesses, type HandlerStart, variableBytesMax } from "../../process/handler_processes.ts";
-import { shellLine, exitStatusOf, startedPid } from "../../process/process_group.ts";
+import { Supervisor, variableBytesMax } from "../../process/supervisor.ts";
+import type { RequestOf } from "../index.ts";
 import { mirror } from "../../../src/client/watch/mirror.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { utf8Text } from "../../../src/lib/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
+import type { Ending } from "../../../src/runtime/launcher.ts";
 
-interface RunRequest extends NamingOptions {
-  readonly cmd: readonly string[];
-  readonly prefix: readonly (string | true | undefined)[];
-  readonly restart: boolean;
-  readonly debounce: number;
-  readonly killAfter: number;
-}
-
+type RunRequest = RequestOf<"run">;
 type Variables = Readonly<Record<string, string>>;
 
 /** Systems limit the size of all variables together; macOS has the lowest limit, 1 MiB with the arguments. */
 const environmentBytesMax = 768 * 1024;
 
-/** Ends the process with the status of the program. */
+/** Ends the process as the program has ended. */
 export async function runWithKeys(request: RunRequest, context: Context): Promise<never> {
   const prefixes = checkedPrefixes(request);
+  const supervisor = await Supervisor.open(context);
   const client = libraryClient(context);
+  const onEarlyStop = (): void => supervisor.exitIfStopped();
+  supervisor.stopped.addEventListener("abort", onEarlyStop);
   const sources = await Promise.all(
     prefixes.map(async (prefix) => {
       const states = mirror(client, prefix, undefined);
@@ -45,27 +39,14 @@ export async function runWithKeys(request: RunRequest, context: Context): Promis
     if (Buffer.byteLength(all.join()) <= environmentBytesMax) return Object.fromEntries(all);
     throw new ProaError("TOO_LARGE", `The environment variables exceed ${environmentBytesMax} bytes`);
   };
-  // A restart must stop the program's children too, which takes a separate group. Such a group has no terminal.
-  const processes = isatty(0) && !request.restart ? new ForegroundProcess() : await isolatedProcesses();
-  const program = new Program(request, current, processes, context);
+  const program = new Program(request, current, supervisor, context);
   const follow = async (source: (typeof sources)[number]): Promise<void> => {
     for await (source.items of source.states) program.onChange();
   };
   if (request.restart) Promise.all(sources.map(follow)).catch((error: unknown) => program.fail(error));
   else client.close();
-  process.exit(await program.run());
-}
-
-/** Ctrl-Z does not reach a separate group, whose program would otherwise keep reading the shell's input. */
-async function isolatedProcesses(): Promise<HandlerProcesses> {
-  const processes = await HandlerProcesses.start("");
-  if (process.platform === "win32") return processes;
-  process.on("SIGTSTP", () => {
-    processes.signal("SIGSTOP");
-    process.kill(process.pid, "SIGSTOP");
-  });
-  process.on("SIGCONT", () => processes.signal("SIGCONT"));
-  return processes;
+  supervisor.stopped.removeEventListener("abort", onEarlyStop);
+  return supervisor.exit(await program.run());
 }
 
 function checkedPrefixes({ cmd, prefix, envPrefix = "" }: RunRequest): readonly string[] {
@@ -79,40 +60,26 @@ function checkedPrefixes({ cmd, prefix, envPrefix = "" }: RunRequest): readonly 
 class Program {
   private variables: Variables;
   private isRestarting = false;
-  private stoppedBy: NodeJS.Signals | null = null;
   private failure: { readonly error: unknown } | null = null;
   private debounceTimer: NodeJS.Timeout | undefined;
-  private killTimer: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly request: RunRequest,
     private readonly current: () => Variables,
-    private readonly processes: HandlerProcesses | ForegroundProcess,
+    private readonly supervisor: Supervisor,
     private readonly context: Context,
   ) {
     this.variables = current();
-    for (const signal of ["SIGINT", "SIGTERM", "SIGQUIT", "SIGHUP", "SIGUSR2", "SIGWINCH"] as const) {
-      process.on(signal, () => {
-        if (signal === "SIGINT" || signal === "SIGTERM" || signal === "SIGQUIT") this.stoppedBy = signal;
-        processes.signal(signal);
-      });
-    }
   }
 
-  /** Resolves to the exit status once the program has ended for another reason than a restart. */
-  async run(): Promise<number> {
-    const command = (process.platform === "win32" ? "" : "exec ") + shellLine(this.request.cmd);
+  /** Resolves once the program has ended for another reason than a restart. */
+  async run(): Promise<Ending> {
+    const { cmd: command, restart } = this.request;
     for (;;) {
-      const status = await this.processes.run({
-        command,
-        env: { ...process.env, ...this.variables },
-        stdin: 0,
-      });
-      clearTimeout(this.killTimer);
-      this.killTimer = undefined;
+      const ending = await this.supervisor.run({ command, variables: this.variables, isUnmarked: !restart });
       if (this.failure !== null) throw this.failure.error;
-      if (!this.isRestarting) return status;
-      if (this.stoppedBy !== null) return 128 + constants.signals[this.stoppedBy];
+      if (!this.isRestarting) return ending;
+      this.supervisor.exitIfStopped(ending);
       this.isRestarting = false;
     }
   }
@@ -133,7 +100,7 @@ class Program {
   private restartIfChanged(): void {
     try {
       const variables = this.current();
-      if (this.stoppedBy !== null || isDeepStrictEqual(variables, this.variables)) return;
+      if (this.supervisor.stopped.aborted || isDeepStrictEqual(variables, this.variables)) return;
       this.variables = variables;
     } catch (error) {
       if (!(error instanceof ProaError)) throw error;
@@ -146,34 +113,8 @@ class Program {
   }
 
   private terminate(): void {
-    if (this.killTimer !== undefined) return;
-    this.processes.signal("SIGTERM");
-    this.killTimer = setTimeout(() => this.processes.signal("SIGKILL"), this.request.killAfter);
+    this.supervisor.end({ killAt: performance.now() + this.request.killAfter });
   }
-}
-
-/** The terminal sends these to the whole foreground group. Forwarding them would deliver them twice. */
-const terminalSignals: readonly NodeJS.Signals[] = ["SIGINT", "SIGQUIT", "SIGWINCH"];
-
-/** Runs a program in proa's own process group, so that the program keeps the controlling terminal. */
-class ForegroundProcess {
-  private child: ChildProcess | null = null;
-
-  /** Resolves to the exit status. Throws LOCAL_RESOURCE if the shell cannot be started. */
-  async run({ command, env, stdin }: HandlerStart): Promise<number> {
-    this.child = spawn(command, { shell: true, env, stdio: [stdin, "inherit", "inherit"] });
-    const [status] = await Promise.all([exitStatusOf(this.child), startedPid(this.child)]);
-    return status;
-  }
-
-  signal(signal: NodeJS.Signals): void {
-    if (!terminalSignals.includes(signal)) this.child?.kill(signal);
-  }
-}
-
-interface NamingOptions {
-  readonly envPrefix: string | undefined;
-  readonly keepCase: boolean;
 }
 
 /** Variables that select the code to run, or that the shell resets. A key such as app/path must not set one by accident. */
@@ -183,7 +124,7 @@ const reservedVariables = /^(?:PATH|PWD|IFS|BASH_ENV|LD_(?:PRELOAD|LIBRARY_PATH|
 function variablesOf(
   items: readonly KeyValue[],
   prefix: string,
-  { envPrefix = "", keepCase }: NamingOptions,
+  { envPrefix = "", keepCase }: RunRequest,
 ): ReadonlyMap<string, string> {
   const variables = new Map<string, string>();
   const keys = new Map<string, Uint8Array>();

@@ -1,0 +1,147 @@
+/**
+ * A job: a program and the processes that it has started. A process that starts a session of its own, as a daemon does,
+ * leaves the job.
+ *
+ * Without a terminal, the job is a session. The runtimes create a process group only with a new session, which would
+ * lose the terminal. At a terminal, the job therefore stays in proa's group. It then consists of the program, the
+ * orphans that proa has adopted or that have the job's marker in their environment, and the descendants of these.
+ */
+import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { sleep } from "../../src/lib/sleep.ts";
+import { orNull } from "../../src/lib/system_errors.ts";
+import type { Ending, Launched } from "../../src/runtime/launcher.ts";
+
+interface ProcessRow {
+  readonly pid: number;
+  readonly parent: number;
+  readonly group: number;
+  /** Null if the system does not report it. */
+  readonly session: number | null;
+  /** In clock ticks since the boot; 0 if the system does not report it. */
+  readonly startedAt: number;
+  readonly isZombie: boolean;
+}
+
+/** Where processes are listed. In a PID namespace, /proc may belong to another namespace, whose ids are useless. */
+export const tableSource =
+  orNull(() => readlinkSync("/proc/self")) === String(process.pid)
+    ? "proc"
+    : ["linux", "win32"].includes(process.platform)
+      ? "none"
+      : "ps";
+
+/** The session of this process; null if the system does not report it. */
+export const ownSession = readRow(process.pid)?.session ?? null;
+
+/** The pauses between two searches for the processes that have outlived the program. Milliseconds. */
+const pollMs = { first: 5, longest: 250 };
+
+export class Job {
+  /** Resolves when the program itself has ended. */
+  readonly ended: Promise<Ending>;
+  private hasProgram = true;
+  private readonly pid: number;
+  private readonly startedAt: number;
+  /** The members at the last search. Their parent may have ended since. */
+  private known: readonly ProcessRow[] = [];
+
+  constructor(
+    program: Launched,
+    private readonly options: {
+      readonly isOwnSession: boolean;
+      readonly marker: string | null;
+      /** Whether a child of proa is one of its own helpers. */
+      readonly isHelper: (pid: number) => boolean;
+    },
+  ) {
+    this.pid = program.pid;
+    this.startedAt = readRow(program.pid)?.startedAt ?? Infinity;
+    this.ended = program.ended.finally(() => (this.hasProgram = false));
+  }
+
+  /** The id of the program while it runs, and that of its session while it has members. Neither can be reused. */
+  get leader(): number | null {
+    return this.hasProgram || this.options.isOwnSession ? this.pid : null;
+  }
+
+  get isProgramRunning(): boolean {
+    return this.hasProgram;
+  }
+
+  /** Signals the program, or the rest of the job once the program has ended. */
+  signalProgram(signal: NodeJS.Signals): void {
+    if (this.hasProgram) send(this.pid, signal);
+    else this.signal(signal);
+  }
+
+  /** Signals all members. `spareOwnGroup` omits those in proa's process group. */
+  signal(signal: NodeJS.Signals, { spareOwnGroup = false } = {}): void {
+    const members = this.members();
+    const ownGroup = spareOwnGroup ? processTable().find(({ pid }) => pid === process.pid)?.group : undefined;
+    // A signal to a group also reaches a process that is being forked.
+    const hasGroup = this.options.isOwnSession && send(-this.pid, signal);
+    for (const { pid, group } of members)
+      if (group !== ownGroup && !(hasGroup && group === this.pid)) send(pid, signal);
+    if (tableSource === "none" && this.hasProgram && !hasGroup && !spareOwnGroup) send(this.pid, signal);
+  }
+
+  /** Resolves when the whole job has ended. `onWaiting` gets the ids of the remaining processes after each search. */
+  async drained(onWaiting: (pids: readonly number[]) => void): Promise<void> {
+    await this.ended;
+    for (let pauseMs = pollMs.first; ; pauseMs = Math.min(2 * pauseMs, pollMs.longest)) {
+      // A search misses the child of a process that forks and exits during that search.
+      const pids = (this.members().length > 0 ? this.known : this.members()).map(({ pid }) => pid);
+      const hasGroup = tableSource === "none" && this.options.isOwnSession && send(-this.pid, 0);
+      if (pids.length === 0 && !hasGroup) return;
+      onWaiting(pids);
+      await sleep(pauseMs);
+    }
+  }
+
+  private members(): readonly ProcessRow[] {
+    const sessions = [null, this.leader, ...(this.options.isOwnSession ? [] : [ownSession])];
+    const table = processTable().filter(({ session, isZombie }) => sessions.includes(session) && !isZombie);
+    const members = new Set(table.filter((row) => this.isRoot(row)));
+    const children = Map.groupBy(table, ({ parent }) => parent);
+    for (const { pid } of members) for (const child of children.get(pid) ?? []) members.add(child);
+    return (this.known = [...members]);
+  }
+
+  private isRoot({ pid, parent, group, session, startedAt }: ProcessRow): boolean {
+    const { leader } = this;
+    if (leader !== null && [pid, group, session].includes(leader)) return true;
+    if (this.options.isOwnSession) return false;
+    if (this.known.some((each) => each.pid === pid && each.startedAt === startedAt)) return true;
+    // An older child, such as the reader in `proa lock … > >(tee log)`, comes from the shell that proa has replaced.
+    if (parent === process.pid && startedAt >= this.startedAt) return !this.options.isHelper(pid);
+    const { marker } = this.options;
+    return marker !== null && orNull(() => readFileSync(`/proc/${pid}/environ`).includes(marker)) === true;
+  }
+}
+
+/** False if the process is gone, or belongs to another user. */
+function send(pid: number, signal: NodeJS.Signals | 0): boolean {
+  return orNull(() => process.kill(pid, signal)) !== null;
+}
+
+function processTable(): ProcessRow[] {
+  if (tableSource === "none") return [];
+  if (tableSource === "proc") return readdirSync("/proc").flatMap((name) => readRow(Number(name)) ?? []);
+  const columns = ["pid=", "ppid=", "pgid=", "stat="].flatMap((column) => ["-o", column]);
+  const listing = execFileSync("/bin/ps", ["-A", ...columns], { encoding: "latin1" });
+  return [...listing.matchAll(/(\d+) +(\d+) +(\d+) +(\w)/g)].map(([, pid, parent, group, state]) => {
+    const ids = { pid: Number(pid), parent: Number(parent), group: Number(group) };
+    return { ...ids, session: null, startedAt: 0, isZombie: state === "Z" };
+  });
+}
+
+function readRow(pid: number): ProcessRow | null {
+  const stat = tableSource === "proc" && pid > 0 ? orNull(() => readFileSync(`/proc/${pid}/stat`, "latin1")) : null;
+  if (stat === null) return null;
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" "); // the preceding name may contain spaces
+  const [, parent = 0, group = 0, session = 0] = fields.map(Number);
+  // A process whose first thread has ended is listed as a zombie while its other threads run.
+  const isZombie = fields[0] === "Z" && fields[17] === "1";
+  return { pid, parent, group, session, startedAt: Number(fields[19]), isZombie };
+}

@@ -1,0 +1,260 @@
+/**
+ * Runs the jobs of `lock`, `run` and `kv watch --exec`, one at a time. It forwards signals, ends as the program ended,
+ * and keeps a guard that kills the job if proa is killed or suspended.
+ */
+import { randomUUID } from "node:crypto";
+import { closeSync, constants as fileConstants, openSync } from "node:fs";
+import { constants } from "node:os";
+import type { Context } from "../context.ts";
+import { errorReport } from "../output/error_report.ts";
+import { escapeText } from "../output/escape.ts";
+import { err } from "../output/output.ts";
+import { guardScript } from "./guard_script.ts";
+import { Job, ownSession, tableSource } from "./job.ts";
+import { shellError, shellLine } from "./process_group.ts";
+import { ProaError } from "../../src/lib/errors.ts";
+import { errorCode, fileErrors, orNull } from "../../src/lib/system_errors.ts";
+import { type Ending, killedBy, type Launch, type Launched, type Launcher } from "../../src/runtime/launcher.ts";
+
+export interface Program {
+  /** A program and its arguments, or a line for the system's shell. */
+  readonly command: readonly string[] | string;
+  /** Changes to the inherited environment; undefined removes a variable. */
+  readonly variables: Readonly<Record<string, string | undefined>>;
+  /** Default: proa's standard input. */
+  readonly stdin?: number;
+  /** Whether to wait for the processes that outlive the program. A job that {@link Supervisor.end} stops always does. */
+  readonly waitsForChildren?: boolean;
+  /** Whether to omit the variable by which the guard finds orphans at a terminal. */
+  readonly isUnmarked?: boolean;
+  /** A temporary folder, which the guard removes if proa is killed. */
+  readonly folder?: string;
+}
+
+/** The longest environment variable: Linux allows 128 KiB including the name, Windows 32,767 characters. */
+export const variableBytesMax = process.platform === "win32" ? 30_000 : 128 * 1024 - 64;
+
+/** Windows has no /bin/sh, process groups or job control, so jobs run unguarded there. */
+const isPosix = process.platform !== "win32";
+
+/** The whole job gets these, as from a terminal. */
+const jobSignals = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM"] as const;
+/** Only the program gets these. The runtimes reserve the remaining signals, or have no name for them. */
+const programSignals = [
+  "SIGUSR1",
+  "SIGUSR2",
+  "SIGALRM",
+  "SIGABRT",
+  "SIGVTALRM",
+  "SIGPROF",
+  "SIGXCPU",
+  "SIGIO",
+] as const;
+/** The whole job gets these too. They end no process, so receiving one twice is harmless. */
+const harmlessSignals = ["SIGWINCH", "SIGURG", "SIGCONT"] as const;
+
+/** The share of the remaining time that is given to the guard, because it starts counting slightly later. */
+const guardTimeFraction = 0.95;
+/** How long proa waits for the children of a program before it says so at a terminal. Milliseconds. */
+const noteAfterMs = 500;
+
+export class Supervisor {
+  private readonly stopping = new AbortController();
+  private stoppedBy: NodeJS.Signals | null = null;
+  private readonly hasTerminal = hasTerminal();
+  private guard: Launched | null = null;
+  private witness: Promise<Launched | null> | null = null;
+  private witnessPid = 0;
+  /** Resolves to null if the program cannot be started. Null between jobs. */
+  private starting: Promise<Job | null> | null = null;
+  private notifyGuard: (() => void) | null = null;
+  private deadline: number | null = null;
+  private killAt: number | null = null;
+  private killTimer: NodeJS.Timeout | undefined;
+
+  private constructor(
+    private readonly launcher: Launcher,
+    private readonly context: Context,
+  ) {
+    const forwarded = isPosix ? [...jobSignals, ...programSignals] : jobSignals;
+    for (const signal of forwarded) process.on(signal, () => this.onSignal(signal));
+    if (!isPosix) return;
+    for (const signal of harmlessSignals) process.on(signal, () => this.withJob((job) => job.signal(signal)));
+    // SIGTSTP does not stop the processes of another session.
+    if (!this.hasTerminal && !this.isIgnored("SIGTSTP")) process.on("SIGTSTP", () => void this.suspend());
+  }
+
+  /** Takes over the handling of signals. */
+  static async open(context: Context): Promise<Supervisor> {
+    return new Supervisor(await context.runtime.launcher(), context);
+  }
+
+  /** Aborted by SIGINT, SIGQUIT or SIGTERM, and while no job runs by any signal that would end a process. */
+  get stopped(): AbortSignal {
+    return this.stopping.signal;
+  }
+
+  /** Whether proa was started with this signal ignored. */
+  isIgnored(signal: NodeJS.Signals): boolean {
+    return this.launcher.ignoredSignals.has(signal);
+  }
+
+  /** Aborts {@link stopped} on behalf of a signal. */
+  stop(signal: NodeJS.Signals): void {
+    this.stoppedBy ??= signal;
+    this.stopping.abort(new Error(signal));
+  }
+
+  /**
+   * Runs a job to its end. The status is 127 if the program does not exist, and 126 if it cannot be executed. Throws
+   * LOCAL_RESOURCE if there is no shell for the guard.
+   */
+  async run(program: Program): Promise<Ending> {
+    const started = this.start(program);
+    this.starting = started.then((job) => (job instanceof Job ? job : null)).catch(() => null);
+    try {
+      const job = await started;
+      if (!(job instanceof Job)) return job;
+      const ending = await job.ended;
+      this.notifyGuard?.();
+      if (program.waitsForChildren === true || this.killAt !== null) await this.drain(job);
+      return ending;
+    } finally {
+      clearTimeout(this.killTimer);
+      this.starting = this.notifyGuard = this.killAt = null;
+      this.guard?.write("- - - -\n");
+    }
+  }
+
+  /** Sets the time at which the guard kills the job, on the clock of `performance.now()`. */
+  setDeadline(time: number): void {
+    this.deadline = time;
+    this.notifyGuard?.();
+  }
+
+  /** Sends SIGTERM to the running job, and SIGKILL at `killAt`, on the clock of `performance.now()`. */
+  end({ killAt }: { readonly killAt: number }): void {
+    if (this.starting === null || this.killAt !== null) return;
+    this.killAt = killAt;
+    this.withJob((job) => job.signal("SIGTERM"));
+    const kill = (): void => this.withJob((job) => job.signal("SIGKILL"));
+    this.killTimer = setTimeout(kill, Math.max(0, killAt - performance.now()));
+  }
+
+  /** Ends this process as a program has ended. A shell ends its script on Ctrl-C only if its child died of SIGINT. */
+  exit(ending: Ending): never {
+    process.on("exit", () => this.launcher.endAs(ending));
+    process.exit(ending.status);
+  }
+
+  /** Ends this process if a signal has stopped it. `last` is the ending of the job that was running then. */
+  exitIfStopped(last?: Ending): void {
+    if (this.stoppedBy === null) return;
+    const { status, signal } = killedBy(constants.signals[this.stoppedBy]);
+    // Compatibility (0.3.0): callers expect an exit code, such as 143, unless a shell or the program requires otherwise.
+    this.exit({ status, signal: this.stoppedBy === "SIGINT" || last?.signal === signal ? signal : null });
+  }
+
+  /** The guard learns of the job before it starts, so that the job never runs unguarded. */
+  private async start(program: Program): Promise<Job | Ending> {
+    const { command, stdin = 0, folder = "-" } = program;
+    const isOwnSession = isPosix && !this.hasTerminal;
+    const session = String((this.hasTerminal ? ownSession : null) ?? "-");
+    if (isPosix) this.guard ??= await this.startShell([guardScript, "proa-guard", tableSource, session], true);
+    if (this.hasTerminal) await (this.witness ??= this.startWitness());
+    const marker = program.isUnmarked === true ? null : randomUUID();
+    let job: Job | null = null;
+    this.notifyGuard = () => {
+      const remainingMs = this.deadline === null ? null : Math.max(0, this.deadline - performance.now());
+      const seconds = remainingMs === null ? "-" : ((guardTimeFraction * remainingMs) / 1000).toFixed(3);
+      this.guard?.write(`${job === null ? "new" : (job.leader ?? "-")} ${marker ?? "-"} ${seconds} ${folder}\n`);
+    };
+    this.notifyGuard();
+    const variables = { ...program.variables, ...(marker !== null && { PROA_LOCK_GUARD: marker }) };
+    const started = await this.launch({ argv: argvOf(command), variables, stdin, isOwnSession });
+    if (!("pid" in started)) return started;
+    job = new Job(started, { isOwnSession, marker, isHelper: (pid) => pid === this.witnessPid });
+    this.notifyGuard();
+    return job;
+  }
+
+  private async launch(launch: Launch): Promise<Launched | Ending> {
+    try {
+      return await this.launcher.start(launch);
+    } catch (error) {
+      const code = errorCode(error);
+      if (code === null) throw error;
+      // Like execvp(3), this passes a script without a #! line to the shell.
+      if (code === "ENOEXEC" && launch.argv[0] !== "/bin/sh")
+        return this.launch({ ...launch, argv: ["/bin/sh", "-c", 'exec "$@"', "proa", ...launch.argv] });
+      const message = `Cannot run ${escapeText(launch.argv[0] ?? "")}: ${fileErrors[code]?.[0] ?? code}`;
+      err(errorReport(new ProaError("LOCAL_RESOURCE", message), this.context.output.mode !== "table").text);
+      return { status: code === "ENOENT" ? 127 : 126, signal: null };
+    }
+  }
+
+  private async startShell(args: readonly string[], isOwnSession: boolean): Promise<Launched> {
+    const launch = { argv: ["/bin/sh", "-c", ...args], variables: null, stdin: "pipe", isOwnSession } as const;
+    return this.launcher.start(launch).catch((cause: unknown) => {
+      throw shellError(cause);
+    });
+  }
+
+  /**
+   * The witness is an idle shell in proa's process group. A signal to the whole group, such as Ctrl-C, ends it, and is
+   * not forwarded: many programs treat a second SIGINT as a request to skip their cleanup.
+   */
+  private async startWitness(): Promise<Launched | null> {
+    const witness = await this.startShell(["ulimit -c 0; read -r line"], false).catch(() => null);
+    this.witnessPid = witness?.pid ?? 0;
+    return witness;
+  }
+
+  private onSignal(signal: NodeJS.Signals): void {
+    const isJobSignal = jobSignals.some((each) => each === signal);
+    if (!this.isIgnored(signal) && (this.starting === null || (isJobSignal && signal !== "SIGHUP"))) this.stop(signal);
+    const { witness } = this;
+    if (witness !== null) this.witness = this.startWitness();
+    const reachedGroup = (witness ?? Promise.resolve(null)).then(async (shell) => {
+      shell?.closeInput();
+      return shell !== null && (await shell.ended).signal !== null;
+    });
+    this.withJob(async (job) => {
+      // The background processes of a script ignore SIGINT, so a second Ctrl-C would do nothing.
+      if (signal === "SIGINT" && !job.isProgramRunning && !this.isIgnored(signal)) return job.signal("SIGTERM");
+      const spareOwnGroup = await reachedGroup;
+      if (isJobSignal) job.signal(signal, { spareOwnGroup });
+      else if (!spareOwnGroup) job.signalProgram(signal);
+    });
+  }
+
+  private async suspend(): Promise<void> {
+    (await this.starting)?.signal("SIGSTOP");
+    process.kill(process.pid, "SIGSTOP");
+  }
+
+  /** Calls `action` with the running job, once its program has started. */
+  private withJob(action: (job: Job) => void | Promise<void>): void {
+    void this.starting?.then((job) => (job === null ? undefined : action(job)));
+  }
+
+  private async drain(job: Job): Promise<void> {
+    let noteAt = this.hasTerminal ? performance.now() + noteAfterMs : Infinity;
+    await job.drained((pids) => {
+      if (performance.now() >= (this.killAt ?? Infinity)) job.signal("SIGKILL");
+      if (performance.now() < noteAt || this.killAt !== null) return;
+      noteAt = Infinity;
+      this.context.output.note(`proa: waiting for the program's children (pid ${pids.join(", ")}); Ctrl-C ends them`);
+    });
+  }
+}
+
+/** Whether this process has a controlling terminal, even if its input and output are redirected. */
+function hasTerminal(): boolean {
+  return orNull(() => closeSync(openSync("/dev/tty", fileConstants.O_RDONLY | fileConstants.O_NONBLOCK))) !== null;
+}
+
+function argvOf(command: Program["command"]): readonly string[] {
+  if (typeof command === "string") return isPosix ? ["/bin/sh", "-c", command] : [command];
+  return isPosix ? command : [shellLine(command)];
+}

@@ -1,0 +1,77 @@
+/**
+ * Starts the programs that the CLI supervises. This implementation uses `node:child_process`, which passes on only text
+ * and the three standard descriptors, and resets all signals. bun_launcher.ts has none of these limits.
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { constants } from "node:os";
+import process from "node:process";
+
+export interface Launch {
+  /** The program, which is searched in PATH, and its arguments. On Windows, one command line for the shell. */
+  readonly argv: readonly string[];
+  /** Changes to the inherited environment; undefined removes a variable. Null for a helper, which inherits only PATH. */
+  readonly variables: Readonly<Record<string, string | undefined>> | null;
+  /** A descriptor, or a pipe for {@link Launched.write}. A helper's output is discarded. */
+  readonly stdin: number | "pipe";
+  readonly isOwnSession: boolean;
+}
+
+export interface Ending {
+  /** As a shell reports it: 128 + N after signal N. */
+  readonly status: number;
+  /** The number of the signal that killed the process. */
+  readonly signal: number | null;
+}
+
+export interface Launched {
+  readonly pid: number;
+  readonly ended: Promise<Ending>;
+  /** Does nothing if the process has closed its input. */
+  write(text: string): void;
+  closeInput(): void;
+}
+
+export interface Launcher {
+  /** The signals that were ignored when this process started, as under nohup. Programs start with the same set. */
+  readonly ignoredSignals: ReadonlySet<NodeJS.Signals>;
+  /** Rejects with a system error, such as ENOENT. */
+  start(launch: Launch): Promise<Launched>;
+  /** Ends this process in the same way, without a core dump. If it returns, the caller exits with the status. */
+  endAs(ending: Ending): void;
+}
+
+/** The signals that end a process without a core dump, and that no runtime reserves. */
+const raisableSignals = ["SIGHUP", "SIGINT", "SIGKILL", "SIGALRM", "SIGTERM"] as const;
+
+export const portableLauncher: Launcher = {
+  ignoredSignals: new Set(),
+  async start({ argv: [program = "", ...args], variables, stdin, isOwnSession }) {
+    const isHelper = variables === null;
+    const env = Object.entries(isHelper ? { PATH: process.env["PATH"] } : { ...process.env, ...variables });
+    const output = isHelper ? "ignore" : "inherit";
+    const child = spawn(program, args, {
+      env: Object.fromEntries(env.filter(([, value]) => value !== undefined)),
+      stdio: [stdin, output, output],
+      detached: isOwnSession,
+      shell: process.platform === "win32",
+    });
+    const ended = new Promise<Ending>((resolve) => {
+      child.once("exit", (code, name) =>
+        resolve(name === null ? { status: code ?? 1, signal: null } : killedBy(constants.signals[name])),
+      );
+    });
+    await once(child, "spawn");
+    const input = child.stdin?.on("error", () => undefined);
+    return { pid: child.pid ?? NaN, ended, write: (text) => void input?.write(text), closeInput: () => input?.end() };
+  },
+  endAs({ signal }) {
+    const name = raisableSignals.find((each) => constants.signals[each] === signal);
+    if (name !== undefined && process.platform !== "win32") process.removeAllListeners(name).kill(process.pid, name);
+  },
+};
+
+/** The ending of a process that the signal with this number has killed. */
+export function killedBy(signal: number): Ending {
+  return { status: 128 + signal, signal };
+}
