@@ -11,6 +11,7 @@ import { connectionSettings } from "./contexts.ts";
 import { withPortDiagnosis } from "./replicate_ports.ts";
 import { withConnection } from "./suggested_commands.ts";
 import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
+import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
 import { processSecurity } from "../../src/client/security.ts";
 import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
@@ -35,11 +36,20 @@ const writesManyKeys = ["kv import", "kv batch"];
 
 /** The error as the user sees it: with the cause that its attempts show, and with commands that work as printed. */
 export async function explain(thrown: ProaError, failed: FailedCommand): Promise<ProaError> {
-  const error = await withPortDiagnosis(await withCertificateCause(thrown, failed.context));
+  const timed = withTimeoutCause(thrown, failed.context);
+  const error = await withPortDiagnosis(await withCertificateCause(timed, failed.context));
   if (!failed.isClient) return error;
   const parts = [(await hintForCause(error, failed)) ?? error.hintParts].flat();
   if (parts.length === 0) return error;
   return error.with({ hint: parts.flatMap((part) => (typeof part === "string" ? part : render(part, error, failed))) });
+}
+
+/** A node that had no time to respond is not down. */
+function withTimeoutCause(error: ProaError, { globals }: Context): ProaError {
+  const { code, attempts, tried } = error;
+  const isOutage = ["UNREACHABLE", "READ_TIMEOUT", "WAIT_TIMEOUT", "CHECK_FAILED"].includes(code);
+  const isSilence = tried.length === 0 ? code === "READ_TIMEOUT" : attempts.some(({ cause }) => cause === "timeout");
+  return isShortTimeout(globals.timeoutMs) && isOutage && isSilence ? withShortTimeout(error) : error;
 }
 
 /** A refused certificate is not an outage, even if a command reports only that no node has responded. */

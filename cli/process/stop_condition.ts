@@ -12,7 +12,7 @@ export class StopCondition {
     const signalled = new StopSignals().first.then((signal) => {
       this.signal = signal;
     });
-    const timedOut = globals.timeoutMs === null ? [] : [sleep(deadline - performance.now())];
+    const timedOut = globals.timeoutMs === null ? [] : [sleep(Math.max(0, deadline - performance.now()))];
     this.ended = Promise.race([signalled, ...timedOut]).then(() => {
       this.reached = true;
       return null;

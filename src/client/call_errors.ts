@@ -52,6 +52,19 @@ export function noAvailableNodeError(action: string, discovery: Discovery): Proa
   return new ProaError("NO_LEADER", `Cannot ${action}: no node knows a leader`, { hint: statusHint, attempts });
 }
 
+/** Whether silence until this timeout shows no outage, because a new connection to a healthy node can take longer. */
+export function isShortTimeout(timeoutMs: number | null): boolean {
+  return timeoutMs !== null && timeoutMs < 1000;
+}
+
+/** Replaces the claim that no node responds. The code stays, because scripts depend on it. */
+export function withShortTimeout(error: ProaError): ProaError {
+  const { action } = error;
+  const problem = "the timeout was too short to get a response";
+  const message = action === undefined ? `${error.message}: ${problem}` : { action, problem };
+  return error.with({ message, reason: undefined, hint: "allow more time, such as --timeout 5s" });
+}
+
 export function unknownOutcome(operationName: string, detail: ErrorDetail): ProaError {
   const text = `The outcome is unknown: ${operationName} was sent, and no response arrived`;
   return new ProaError("OUTCOME_UNKNOWN", text, { hint: "read before you write again", ...detail });

@@ -58,6 +58,11 @@ export class Discovery {
     return this.allFailures(({ isDown, isPermanent, isTimeout }) => [isDown, isPermanent, isTimeout].includes(true));
   }
 
+  /** Whether a configured endpoint has not failed, except by its silence. */
+  get mayStillRespond(): boolean {
+    return this.endpoints.some((endpoint) => (this.failures.get(endpoint) ?? { cause: "timeout" }).cause === "timeout");
+  }
+
   /**
    * A node that is cut off may not know the current users. It counts as absent if more nodes reject this client, or one
    * that knows a leader.

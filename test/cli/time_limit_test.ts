@@ -1,7 +1,8 @@
 /** `--timeout` stops commands that would run or wait forever, and reports the timeout. */
 import { expect, test } from "bun:test";
-import { jsonError, proaCommand } from "./proa.ts";
-import { desertedEndpoint } from "../client/foreign_server.ts";
+import { jsonError, proa, proaCommand } from "./proa.ts";
+import { connect } from "../../src/connect.ts";
+import { desertedEndpoint, silentServer } from "../client/foreign_server.ts";
 import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -46,4 +47,40 @@ test("a stalled stdout reader does not block a command beyond its timeout", () =
         ]);
       });
     }
+  }));
+
+/** Within a short timeout, a healthy node cannot be told from one that never responds. */
+async function withSlowNode(body: (endpoints: readonly string[]) => Promise<void>): Promise<void> {
+  const server = await silentServer();
+  await body([await desertedEndpoint(), server.endpoint]).finally(() => server.close());
+}
+
+for (const [line, exit] of Object.entries({
+  "lock job true": 3,
+  "kv get a": 3,
+  "kv export": 3,
+  "lease keepalive 1": 3,
+  "leader show --check": 3,
+  "cluster status": 3,
+  "cluster status --check": 7,
+  doctor: 7,
+  "wait ready": 124,
+})) {
+  test(`${line} blames a short timeout, not the nodes`, () =>
+    withSlowNode(async (endpoints) => {
+      const env = { PROA_ENDPOINTS: endpoints.join(), PROA_TIMEOUT: "1ms" };
+      const { status, stdout, stderr } = await proa(line.replace("true", "-- true").split(" "), { env });
+      expect([status, stdout]).toEqual([exit, ""]);
+      expect(stderr).toMatch(/^proa: error: .*: the timeout was too short to get a response.*\nhint: allow more time/);
+    }));
+}
+
+test("the library blames a short timeout, but not a long one", () =>
+  withSlowNode(async (endpoints) => {
+    using client = connect({ endpoints });
+    const failures = [50, 1000].map((timeoutMs) => client.get("a", { timeoutMs }).catch((error) => error));
+    expect((await Promise.all(failures)).map(({ code, message }) => [code, message])).toEqual([
+      ["UNREACHABLE", "Cannot get a: the timeout was too short to get a response"],
+      ["UNREACHABLE", "Cannot get a: no node responds"],
+    ]);
   }));

@@ -10,7 +10,7 @@ import { survey } from "../../client/survey.ts";
 import { table } from "../../output/table.ts";
 import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import { noEndpointError } from "../../../src/client/call_errors.ts";
+import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 
 export async function status(request: RequestOf<"cluster status">, context: Context): Promise<void> {
@@ -22,6 +22,8 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
   const view = clusterView(surveyResult, context.globals.space ?? undefined);
   if (view.health === "unreachable") throw unreachableError(surveyResult, request.check);
   context.output.result(view, () => statusText(view, context.output));
+  if (isShortTimeout(context.globals.timeoutMs) && surveyResult.silent.some(({ cause }) => cause === "timeout"))
+    context.output.note("the timeout was too short to get a response from every node");
   if (request.check && view.health !== "healthy") {
     throw new ProaError("CHECK_FAILED", `The cluster is not healthy: ${humanize(view.health)}`, {
       hint: ["run ", proa`doctor`, " for causes and fixes"],

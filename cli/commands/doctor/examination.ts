@@ -8,7 +8,7 @@ import { type LocatedSurvey, survey } from "../../client/survey.ts";
 import type { Context } from "../../context.ts";
 import { productVersion } from "../../version.ts";
 import type { RouteInput } from "../../../src/api/types.ts";
-import { noEndpointError } from "../../../src/client/call_errors.ts";
+import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
 import { collect, reportTimeoutMs } from "../../../src/doctor/collect.ts";
 import { machineId } from "../../../src/runtime/host_statistics.ts";
 import { type Examination, isReplica, type ReplicaHash } from "../../../src/doctor/examination.ts";
@@ -35,7 +35,7 @@ export async function examine(context: Context): Promise<Examination> {
         : client.tryCall(endpoint, route, { query } as RouteInput<typeof route>, reportTimeoutMs);
     },
   });
-  if (collected.reports.length === 0) await rejectWrongConnection(collected);
+  if (collected.reports.length === 0) await rejectWrongConnection(collected, context);
   const replicas = [...located.endpointOf].filter(([report]) => isReplica(report) && !report.removed);
   return {
     ...collected,
@@ -67,8 +67,8 @@ export async function ownCertificateOf(connection: {
   return { name, from: from.getTime(), until: until.getTime() };
 }
 
-/** No node has responded. Throws if the cause is on this side: wrong certificates, or ports that are not for clients. */
-async function rejectWrongConnection({ silent }: Survey): Promise<void> {
+/** No node has responded. Throws if the cause is on this side: certificates, ports or a short timeout. */
+async function rejectWrongConnection({ silent }: Survey, { globals }: Context): Promise<void> {
   const rejections = await Promise.all(
     silent.map(({ endpoint }) => processSecurity().explain(endpoint, reportTimeoutMs)),
   );
@@ -77,6 +77,8 @@ async function rejectWrongConnection({ silent }: Survey): Promise<void> {
   const error = noEndpointError("reach the cluster", attemptsOf(silent));
   const explained = await withPortDiagnosis(error);
   if (explained !== error) throw explained;
+  if (isShortTimeout(globals.timeoutMs) && silent.some(({ cause }) => cause === "timeout"))
+    throw error.with({ code: "CHECK_FAILED" });
 }
 
 const attemptsMax = 4;

@@ -12,6 +12,7 @@ import { attemptsOf, clusterView } from "../../../src/api/cluster_view.ts";
 import { queryAll, survey } from "../../client/survey.ts";
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { isShortTimeout, withShortTimeout } from "../../../src/client/call_errors.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
 
 /** Prints the leader if it is the tested node. Throws CHECK_FAILED if not, and UNREACHABLE if that node is down. */
@@ -27,10 +28,16 @@ export async function checkLeader(node: number | undefined, context: Context): P
     leader !== null && leader !== node && !matching.some(({ report }) => report?.node_id === leader);
   if (matching.length === 0 && (node === undefined || !isOtherLeader)) {
     const problem = node === undefined ? "no local node responds" : "it does not respond";
-    throw new ProaError("UNREACHABLE", `Cannot determine whether ${subject} leads: ${problem}`, {
-      hint: "start it, or specify its client port with --endpoints, or its id with --node",
-      attempts: attemptsOf(found.reports.length === 0 ? found.silent : replies.filter(({ report }) => report === null)),
-    });
+    throw new ProaError(
+      "UNREACHABLE",
+      { action: `determine whether ${subject} leads`, problem },
+      {
+        hint: "start it, or specify its client port with --endpoints, or its id with --node",
+        attempts: attemptsOf(
+          found.reports.length === 0 ? found.silent : replies.filter(({ report }) => report === null),
+        ),
+      },
+    );
   }
   for (const { endpoint, report } of matching) {
     if (report?.role !== "leader" || !(await isConfirmed(endpoint, report, context))) continue;
@@ -41,9 +48,15 @@ export async function checkLeader(node: number | undefined, context: Context): P
     return;
   }
   const reason = isOtherLeader ? `node ${leader} leads` : "no leader is confirmed by a majority";
-  throw new ProaError("CHECK_FAILED", `Cannot confirm that ${subject} leads: ${reason}`, {
-    hint: ["see all nodes: ", proa`cluster status`],
-  });
+  const error = new ProaError(
+    "CHECK_FAILED",
+    { action: `confirm that ${subject} leads`, problem: reason },
+    {
+      hint: ["see all nodes: ", proa`cluster status`],
+    },
+  );
+  const isCutShort = !isOtherLeader && client.remainingMs() === 0 && isShortTimeout(context.globals.timeoutMs);
+  throw isCutShort ? withShortTimeout(error) : error;
 }
 
 /** Confirms leadership with a linearizable read, which a deposed leader fails or attributes to another leader. */

@@ -6,6 +6,7 @@ import { libraryClient } from "../../client/library.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import type { RequestOf } from "../index.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { isShortTimeout, withShortTimeout } from "../../../src/client/call_errors.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import type { GrantedLease } from "../../../src/wire/mod.ts";
 
@@ -33,14 +34,16 @@ async function renew({ id, once }: RequestOf<"lease keepalive">, context: Contex
     kept.stop();
   }
   end.exitIfSignalled();
-  if (kept === null) throw renewalTimeoutError(id);
+  if (kept === null) throw renewalTimeoutError(id, context);
 }
 
-function renewalTimeoutError(id: number): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot renew lease ${id}: no node responded within --timeout`, {
+function renewalTimeoutError(id: number, { globals }: Context): ProaError {
+  const message = { action: `renew lease ${id}`, problem: "no node responded within --timeout" };
+  const error = new ProaError("UNREACHABLE", message, {
     hint: ["see which nodes are available: ", proa`cluster status`],
     applied: "unknown",
   });
+  return isShortTimeout(globals.timeoutMs) ? withShortTimeout(error) : error;
 }
 
 function report({ id, ttlMs }: GrantedLease, { output }: Context): void {

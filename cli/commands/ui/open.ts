@@ -39,7 +39,7 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
   if (service === null) {
     throw new ProaError(
       "UNREACHABLE",
-      `Cannot open the dashboard: no node responds at ${endpoints.join(", ") || String(dir)}`,
+      { action: "open the dashboard", problem: `no node responds at ${endpoints.join(", ") || String(dir)}` },
       {
         hint: "start a cluster with: proa demo up",
         attempts,

@@ -2,6 +2,7 @@
  * The queue of a lock: keys under the lock's prefix, ordered by creation, each in a session of its owner. The first keys
  * hold the lock. Every other owner watches for the deletion of an earlier key.
  */
+import { isShortTimeout } from "../call_errors.ts";
 import { abortAt } from "../../lib/deadlines.ts";
 import { anySignal } from "../../lib/signals.ts";
 import { pause } from "../../lib/sleep.ts";
@@ -140,10 +141,9 @@ export class QueueEntry {
     const [keys] = await Promise.all([lookup.catch(() => []), this.session.abandon()]);
     const earlier = this.predecessorsIn(keys);
     const by = earlier.length === 0 ? "" : ` by ${describeHolders(lockOf(name, earlier, holders))}`;
-    return new NotAppliedError(
-      "WAIT_TIMEOUT",
-      `Cannot lock ${name}: it was still held after ${limit.timeoutMs} ms${by}`,
-    );
+    const isCutShort = by === "" && isShortTimeout(limit.timeoutMs);
+    const problem = isCutShort ? "the timeout was too short" : `it was still held after ${limit.timeoutMs} ms${by}`;
+    return new NotAppliedError("WAIT_TIMEOUT", `Cannot lock ${name}: ${problem}`);
   }
 
   /** All queue entries at one revision. */

@@ -32,6 +32,8 @@ export interface Call {
 /** Consecutive calls whose deadlines fall into the same millisecond. They share one entry among the deadlines. */
 export interface Expiry {
   readonly deadline: number;
+  /** The timeout of the first call. */
+  readonly timeoutMs: number;
   readonly calls: Call[];
   /** How many of the calls have not ended. */
   openCount: number;

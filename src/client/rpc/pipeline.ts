@@ -8,7 +8,9 @@ import { defaultCommandLimits, onceStatusError, readResult, type RpcResponse, ty
 import {
   closedError,
   corruptResponseError,
+  isShortTimeout,
   noAvailableNodeError,
+  withShortTimeout,
   unknownOutcome,
   unreachable,
 } from "../call_errors.ts";
@@ -78,7 +80,7 @@ export class CallPipeline {
       if (this.closed) return reject(outcomeError(closedError(operation.operationName)));
       const call: Call = {
         operation,
-        expiry: this.expiryAt(Math.ceil(this.options.clock.now() + limits.timeoutMs)),
+        expiry: this.expiryAfter(limits.timeoutMs),
         pin: limits.pin ?? null,
         resolve: resolve as Call["resolve"], // the operation decodes the value
         reject,
@@ -96,9 +98,10 @@ export class CallPipeline {
     });
   }
 
-  private expiryAt(deadline: number): Expiry {
+  private expiryAfter(timeoutMs: number): Expiry {
+    const deadline = Math.ceil(this.options.clock.now() + timeoutMs);
     if (this.latestExpiry?.deadline === deadline) return this.latestExpiry;
-    this.latestExpiry = { deadline, calls: [], openCount: 0 };
+    this.latestExpiry = { deadline, timeoutMs, calls: [], openCount: 0 };
     this.deadlines.add(this.latestExpiry);
     return this.latestExpiry;
   }
@@ -301,9 +304,11 @@ export class CallPipeline {
   }
 
   private expire(call: Call): void {
-    const { operation, rejection } = call;
-    if (this.mayHaveBeenSent(call)) this.fail(call, interruptedWrite(call, "no response in time"));
-    else this.fail(call, rejection ?? noAvailableNodeError(operation.operationName, this.options.router.discovery));
+    if (this.mayHaveBeenSent(call)) return this.fail(call, interruptedWrite(call, "no response in time"));
+    const { discovery } = this.options.router;
+    const error = call.rejection ?? noAvailableNodeError(call.operation.operationName, discovery);
+    const isSilence = error.code === "UNREACHABLE" && (call.phase === "sent" || discovery.mayStillRespond);
+    this.fail(call, isSilence && isShortTimeout(call.expiry.timeoutMs) ? withShortTimeout(error) : error);
   }
 
   private abort(call: Call, signal: AbortSignal): void {
