@@ -16,6 +16,8 @@ export interface Context {
   readonly deadline: number;
   /** For a node: the `Authorization` header with which it joins. Other commands set theirs for the whole process. */
   readonly authorization?: string | undefined;
+  /** The global options with the saved context as it is now. Throws USAGE if that context does not exist. */
+  readonly resolveGlobals?: () => Globals;
 }
 
 /** A command's syntax and help text, without its implementation. */

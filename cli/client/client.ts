@@ -30,16 +30,16 @@ export function adminOf(context: Context): Admin {
   return new Admin(() => clientOf(context));
 }
 
-/** By the output, which the copies of a context share. */
-const choices = new WeakMap<Context["output"], ClusterChoice>();
+/** By the list of endpoints, which can change while a command waits. */
+const choices = new Map<string, ClusterChoice>();
 
 /** All requests of a command go to one cluster. */
 export function clusterChoiceOf(context: Context): ClusterChoice {
-  const { output } = context;
+  const [{ output }, endpoints] = [context, endpointsOf(context)];
   const warn = (endpoint: string): void =>
     output.note(`proa: warning: ${endpoint} belongs to another cluster, and is not used unless most endpoints do`);
-  const choice = choices.get(output) ?? new ClusterChoice(endpointsOf(context), warn);
-  choices.set(output, choice);
+  const choice = choices.get(endpoints.join()) ?? new ClusterChoice(endpoints, warn);
+  choices.set(endpoints.join(), choice);
   return choice;
 }
 

@@ -74,6 +74,7 @@ const implementations: { readonly [Name in CommandName]: () => Promise<Implement
   doctor: async () => (await import("./doctor/run.ts")).runDoctor,
   "wait leader": async () => (await import("./wait/subcommands.ts")).waitForLeader,
   "wait ready": async () => (await import("./wait/subcommands.ts")).waitUntilReady,
+  "wait key": async () => (await import("./wait/subcommands.ts")).waitForKey,
   "wait members": async () => (await import("./wait/subcommands.ts")).waitForMembers,
   "node start": async () => (await import("./node/start.ts")).startNodeWith,
   "node stop": async () => (await import("./node/subcommands.ts")).stopNodeOf,

@@ -25,11 +25,11 @@ export type WithPrefix<Request> = Omit<Request, "prefix"> & { readonly prefix: s
 /** Makes the key the prefix after a lone `--prefix`. Throws USAGE for both, and for a lone `--prefix` without a key. */
 export function keyOrPrefix<
   Request extends { readonly key?: string | undefined; readonly prefix: string | true | undefined },
->(request: Request, subcommand: string): WithPrefix<Request> {
+>(request: Request, subcommand: string, group = "kv"): WithPrefix<Request> {
   const { key, prefix } = request;
   if (prefix !== true && (prefix === undefined || key === undefined)) return { ...request, prefix };
   if (prefix === true && key !== undefined && key !== "") return { ...request, key: undefined, prefix: key };
   const reason = prefix === true ? "--prefix needs a prefix" : "a key and --prefix are mutually exclusive";
-  const hint = `proa kv ${subcommand} --prefix config/ means all keys below config/, and --prefix '' every key`;
-  throw usageError(`kv ${subcommand}`, reason, hint);
+  const hint = `proa ${group} ${subcommand} --prefix config/ means all keys below config/, and --prefix '' every key`;
+  throw usageError(`${group} ${subcommand}`, reason, hint);
 }

@@ -1,6 +1,8 @@
 /** `proa wait`: blocks a script until a cluster condition holds. */
-import { command, required } from "../../parser/command.ts";
-import { memberList } from "../../parser/values.ts";
+import { keyEncoding } from "../../input/key_encoding.ts";
+import { command, flag, option, optional, required } from "../../parser/command.ts";
+import { prefixOption } from "../../parser/key_prefix.ts";
+import { integer, memberList, text } from "../../parser/values.ts";
 
 const leader = command({
   path: ["wait", "leader"],
@@ -37,4 +39,25 @@ const members = command({
   examples: [{ command: "proa wait members 1,2,3,4 --timeout 1m", description: "until node 4 votes" }],
 });
 
-export const waitCommands = [leader, ready, members];
+const key = command({
+  path: ["wait", "key"],
+  inSpace: true,
+  summary: "Wait until a key exists, has a value or is gone, or a prefix has N keys",
+  description:
+    "Returns if the condition holds now, or at any later revision. Outlasts outages, and a cluster that has not " +
+    "started yet. This command has no default timeout, and exits with 124 if --timeout expires.",
+  args: { key: optional(text, "the key; omit it with --prefix") },
+  options: {
+    value: option("text", text, "until the key has exactly this value"),
+    gone: flag("until the key does not exist, or the prefix has no keys"),
+    prefix: prefixOption("wait for keys with this prefix; without a value, the key argument is the prefix"),
+    count: option("number", integer(1), "with --prefix: until there are at least this many keys", { defaultText: "1" }),
+    keyEncoding,
+  },
+  examples: [
+    { command: "proa wait key db/state --value migrated --timeout 10m", description: "until another host is done" },
+    { command: "proa wait key --prefix deploy/42/ --count 3", description: "a barrier for three hosts" },
+  ],
+});
+
+export const waitCommands = [leader, ready, members, key];

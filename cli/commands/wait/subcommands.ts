@@ -1,19 +1,27 @@
-/** The subcommands of `proa wait`, which poll the cluster. */
+/** The subcommands of `proa wait`, which poll the cluster. `wait key` then watches it. */
 import { clientOf, adminOf } from "../../client/client.ts";
 import { attemptsOf, assessHealth, hasQuorumSupport, roleLines } from "../../../src/api/cluster_view.ts";
 import { attemptOf } from "../../../src/api/endpoints.ts";
-import type { Context } from "../../context.ts";
+import { type Context, timeoutMsDefault } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { survey } from "../../client/survey.ts";
 import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
-import { type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
+import { asProaError, type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
+import { configureTls } from "../../client/security.ts";
+import { signIn } from "../../client/sign_in.ts";
+import { argumentBytes } from "../../input/argument_bytes.ts";
+import { keyOrPrefix } from "../../parser/key_prefix.ts";
+import { parseBound, parseKey } from "../../input/key_encoding.ts";
+import { setProcessAuthorization } from "../../../src/client/credentials.ts";
+import { plainHttp, setProcessSecurity } from "../../../src/client/security.ts";
+import type { HttpClient } from "../../../src/client/http/client.ts";
+import { describeCondition } from "../../../src/client/watch/wait_for.ts";
 
 export async function waitForLeader(_request: unknown, context: Context): Promise<void> {
-  const client = clientOf(context);
-  const found = await poll(context, "a leader", async () => {
+  const found = await poll(context, "a leader", async (client, context) => {
     const { reports, silent } = await survey(client, endpointsOf(context));
     const { leader } = assessHealth({ reports, silent });
     if (leader !== null && hasQuorumSupport(leader, reports))
@@ -24,8 +32,7 @@ export async function waitForLeader(_request: unknown, context: Context): Promis
 }
 
 export async function waitUntilReady(_request: unknown, context: Context): Promise<void> {
-  const client = clientOf(context);
-  const found = await poll(context, "a node that is ready", async () => {
+  const found = await poll(context, "a node that is ready", async (client, context) => {
     const results = await client.queryEach(endpointsOf(context), requestOf("GET /readyz", {}), readyTimeoutMs);
     const ready = results.find((result) => result.kind === "answered" && result.response.status === 200);
     if (ready !== undefined) return { done: { ready: true, endpoint: ready.endpoint } };
@@ -41,8 +48,7 @@ export async function waitUntilReady(_request: unknown, context: Context): Promi
 }
 
 export async function waitForMembers({ ids: wanted }: RequestOf<"wait members">, context: Context): Promise<void> {
-  const client = clientOf(context);
-  const found = await poll(context, `the voters ${wanted.join(",")}`, async () => {
+  const found = await poll(context, `the voters ${wanted.join(",")}`, async (client, context) => {
     // A name or host matches only once its node has joined.
     const ids = await adminOf(context)
       .idsOf(wanted)
@@ -65,6 +71,30 @@ export async function waitForMembers({ ids: wanted }: RequestOf<"wait members">,
   context.output.confirmation(found, `voters ${found.voters.join(",")}`);
 }
 
+export async function waitForKey(typed: RequestOf<"wait key">, context: Context): Promise<void> {
+  const { key, prefix, value, count, gone, keyEncoding: encoding } = keyOrPrefix(typed, "key", "wait");
+  const notText = { action: "read --value", hint: "only text can be compared" };
+  const condition = {
+    key: key === undefined ? key : parseKey({ text: key, encoding, verb: "watch" }),
+    prefix: prefix === undefined ? prefix : parseBound({ text: prefix, encoding, verb: "watch" }),
+    value: value === undefined ? value : argumentBytes(value, notText),
+    count,
+    gone,
+  };
+  const deadline = context.globals.timeoutMs === null ? Infinity : context.deadline;
+  const check: Check<{ revision: number; count: number }> = async (client, context) => {
+    const results = await client.queryEach(endpointsOf(context), requestOf("GET /livez", {}), readyTimeoutMs);
+    const attempts = results.flatMap((each) =>
+      each.kind === "failed" && !each.rejection ? attemptOf(each.endpoint, each) : [],
+    );
+    if (attempts.length === results.length) return { seen: [], attempts };
+    using library = (await import("../../client/library.ts")).libraryClient(context);
+    return { done: await library.waitFor(condition, { timeoutMs: Math.max(1, deadline - performance.now()) }) };
+  };
+  const found = await poll(context, describeCondition(condition), check, { deadline, rejectedMsMax: 3000 });
+  context.output.confirmation({ revision: found.revision, count: found.count }, `ok rev=${found.revision}`);
+}
+
 function isUntrusted({ code, attempts }: ProaError): boolean {
   return code === "TLS_FAILED" && attempts.length > 0;
 }
@@ -83,17 +113,43 @@ interface Observation {
   readonly attempts: readonly Attempt[];
 }
 
-type PollResult<T> = { readonly done: T } | Observation;
+type Check<T> = (client: HttpClient, context: Context) => Promise<{ readonly done: T } | Observation>;
 
-/** Polls until the condition holds. Throws WAIT_TIMEOUT at the deadline, with the last observed state. */
-async function poll<T>(context: Context, awaited: string, check: () => Promise<PollResult<T>>): Promise<T> {
-  let last: Observation | undefined;
+/**
+ * Polls until the condition holds. Throws WAIT_TIMEOUT at the deadline, with the last observed state. A new node listens
+ * before it saves its context, so a failure of TLS is final only after `rejectedMsMax`.
+ */
+async function poll<T>(
+  context: Context,
+  awaited: string,
+  check: Check<T>,
+  { deadline, rejectedMsMax } = { deadline: context.deadline, rejectedMsMax: Infinity },
+): Promise<T> {
+  let last: Observation | ProaError | undefined;
+  let rejectedAt = Infinity;
+  const attempt = async (): Promise<Awaited<ReturnType<Check<T>>> | ProaError> => {
+    let isConfigured = false;
+    try {
+      const current = await withCurrentSettings(context);
+      isConfigured = true;
+      const limit = deadline === Infinity ? performance.now() + timeoutMsDefault : deadline;
+      return await check(clientOf(current, { deadline: limit }), current);
+    } catch (thrown) {
+      const error = asProaError(thrown);
+      const isMissing = !isConfigured || error.reason === "unreadable_file";
+      if (!isMissing && error.code !== "TLS_FAILED" && error.reason !== "tls_required") throw error;
+      if (!isMissing) rejectedAt = Math.min(rejectedAt, performance.now());
+      if (performance.now() > (isMissing ? context.deadline : rejectedAt + rejectedMsMax)) throw error;
+      return error;
+    }
+  };
   for (let pause = pollIntervalMs.first; ; pause = Math.min(2 * pause, pollIntervalMs.longest)) {
-    const result = await check();
+    const result = await attempt();
     if ("done" in result) return result.done;
-    const remainingMs = context.deadline - performance.now();
+    const remainingMs = deadline - performance.now();
     if (remainingMs > 0 || last === undefined) last = result; // ignore a poll that the deadline cut short
     if (remainingMs < remainingMsMin) {
+      if (last instanceof ProaError) throw last;
       throw new ProaError("WAIT_TIMEOUT", `Timed out waiting for ${awaited}`, {
         hint: ["see ", proa`cluster status`, ", or wait longer with --timeout 1m"],
         attempts: last.attempts,
@@ -102,6 +158,20 @@ async function poll<T>(context: Context, awaited: string, check: () => Promise<P
     }
     await sleep(Math.min(pause, remainingMs / 2));
   }
+}
+
+/** Reads the saved context and the certificates again, because `node start --init` and `--join` create them. */
+async function withCurrentSettings(context: Context): Promise<Context> {
+  const current = { ...context, globals: context.resolveGlobals?.() ?? context.globals };
+  const { user, token } = current.globals;
+  const isAsBefore = user === context.globals.user && token === context.globals.token;
+  const isAnonymous = user === null && token === undefined;
+  setProcessAuthorization(
+    (isAsBefore ? context.authorization : isAnonymous ? null : await signIn(current, [])) ?? null,
+  );
+  setProcessSecurity(plainHttp);
+  await configureTls(current);
+  return current;
 }
 
 function reasonsOf(body: Uint8Array): string {
