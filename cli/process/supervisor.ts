@@ -147,12 +147,18 @@ export class Supervisor {
     process.exit(ending.status);
   }
 
-  /** Ends this process if a signal has stopped it. `last` is the ending of the job that was running then. */
-  exitIfStopped(last?: Ending): void {
-    if (this.stoppedBy === null) return;
+  /** How to end after a signal has stopped proa; null if none has. `last` is the ending of the job that ran then. */
+  stopEnding(last?: Ending): Ending | null {
+    if (this.stoppedBy === null) return null;
     const { status, signal } = killedBy(constants.signals[this.stoppedBy]);
     // Compatibility (0.3.0): callers expect an exit code, such as 143, unless a shell or the program requires otherwise.
-    this.exit({ status, signal: this.stoppedBy === "SIGINT" || last?.signal === signal ? signal : null });
+    return { status, signal: this.stoppedBy === "SIGINT" || last?.signal === signal ? signal : null };
+  }
+
+  /** Ends this process as {@link stopEnding} says. */
+  exitIfStopped(last?: Ending): void {
+    const ending = this.stopEnding(last);
+    if (ending !== null) this.exit(ending);
   }
 
   /** The guard learns of the job before it starts, so that the job never runs unguarded. */

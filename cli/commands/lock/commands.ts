@@ -1,5 +1,5 @@
 /** `proa lock` runs a program while holding a lock, and `proa locks` lists holders and waiters. */
-import { command, option, optional, optionOr, required, rest } from "../../parser/command.ts";
+import { command, flag, option, optional, optionOr, required, rest } from "../../parser/command.ts";
 import { duration, integer, text } from "../../parser/values.ts";
 
 const lock = command({
@@ -7,12 +7,13 @@ const lock = command({
   inSpace: true,
   summary: "Run a program while holding a lock",
   description:
-    "Acquires the lock in arrival order, runs CMD, and exits with its status (128 + N if it was killed by signal " +
-    "N). Signals are forwarded to CMD, which keeps the terminal. The lock is attached to a lease that is renewed while CMD runs. If a " +
-    "renewal is not confirmed in time, CMD and its children get SIGTERM at 70% of --ttl and SIGKILL at 90%, and " +
-    "proa exits with 4. CMD gets the variables PROA_LOCK_NAME, PROA_LOCK_KEY and PROA_LOCK_TOKEN. The last is a " +
-    "fencing token: it increases with each holder, and protected resources should reject lower tokens. Exits with " +
-    "124 if the lock is not acquired within --timeout. Without --timeout, waits as long as the cluster responds.",
+    "Acquires the lock in arrival order, runs CMD, and exits as CMD did. Signals are forwarded. The lock is " +
+    "released when CMD and its children have ended. It is attached to a lease that is renewed meanwhile. If the " +
+    "lock is deleted, or no renewal is confirmed for 70% of --ttl, CMD and its children get SIGTERM and then " +
+    "SIGKILL, and proa exits with 4. CMD gets the variables PROA_LOCK_NAME, PROA_LOCK_KEY and PROA_LOCK_TOKEN. The " +
+    "last is a fencing token: it increases with each holder, and protected resources should reject lower tokens. " +
+    "Exits with 124 if the lock is not acquired within --timeout. Without --timeout, waits as long as the cluster " +
+    "responds.",
   args: {
     name: required(text, "the name of the lock"),
     cmd: rest(text, "the program and its arguments, after --"),
@@ -23,11 +24,21 @@ const lock = command({
       short: "n",
       defaultText: "1",
     }),
+    noWait: flag("if the lock is held, print nothing and exit with 6, like flock -n"),
+    conflictExitCode: option(
+      "code",
+      integer(0, 255),
+      "exit silently with this code if --no-wait or --timeout gives up",
+      {
+        short: "E",
+      },
+    ),
   },
   timeLimit: "step",
   startsProgram: true,
   examples: [
     { command: "proa lock nightly -- ./backup.sh", description: "one at a time across all machines" },
+    { command: "proa lock sync --no-wait -E 0 -- ./sync.sh", description: "skip this run if another is in progress" },
     { command: "proa lock deploy --timeout 10s -- make deploy", description: "gives up after ten seconds with 124" },
     { command: "proa lock -n 3 workers -- ./work", description: "a semaphore: three at a time" },
   ],

@@ -15,9 +15,12 @@ import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
 import type { Ending } from "../../../src/runtime/launcher.ts";
 
+/** The status of a failed precondition. */
+const heldExitCode = 6;
+
 /** Ends the process as the program has ended. */
 export async function runLocked(request: RequestOf<"lock">, context: Context): Promise<void> {
-  const { name, cmd, ttl: ttlMs, holders } = request;
+  const { name, cmd, ttl: ttlMs, holders, noWait, conflictExitCode } = request;
   const [program] = cmd;
   if (program === undefined) {
     const hint = ["ls", "list", "show", "status", "info"].includes(name)
@@ -25,6 +28,8 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
       : `name it after --, as in proa lock ${quoteWord(name)} -- ./backup.sh`;
     throw usageError("lock", "the program is missing", hint);
   }
+  if (conflictExitCode !== undefined && !noWait && context.globals.timeoutMs === null)
+    throw usageError("lock", "--conflict-exit-code needs --no-wait or --timeout");
   requirePosix("lock", "/bin/sh and process groups to stop the program when the lock is lost");
   const supervisor = await Supervisor.open(context);
   using client = libraryClient(context);
@@ -34,14 +39,20 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
     timeoutMs: context.globals.timeoutMs ?? undefined,
     signal: supervisor.stopped,
     command: publicName(program),
-    onWaiting: (state) => context.output.note(waitingNote(state)),
+    onWaiting: conflictExitCode === undefined ? (state) => context.output.note(waitingNote(state)) : undefined,
     onRenewed: ({ heldUntil }) => supervisor.setDeadline(heldUntil),
   };
   try {
-    const lock = await client.lock(name, options);
+    const lock = await (noWait ? client.tryLock(name, options) : client.lock(name, options));
+    if (lock === null) {
+      context.output.trace(`skipped: the lock ${name} is held`);
+      process.exit(conflictExitCode ?? heldExitCode);
+    }
     supervisor.exit(await runJob({ lock, cmd, supervisor }, context).finally(() => release(lock, context)));
   } catch (error) {
     if (error === supervisor.stopped.reason) supervisor.exitIfStopped();
+    const isStillHeld = error instanceof ProaError && error.code === "WAIT_TIMEOUT";
+    if (isStillHeld && conflictExitCode !== undefined) process.exit(conflictExitCode);
     throw error;
   }
 }

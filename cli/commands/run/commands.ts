@@ -1,17 +1,18 @@
 /** `proa run`: a program with keys as environment variables. */
 import { command, flag, option, optionOr, rest } from "../../parser/command.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
-import { duration, text } from "../../parser/values.ts";
+import { duration, text, timeToLive } from "../../parser/values.ts";
 
 const prefix = prefixOption("the keys to pass; may be repeated, and later prefixes override earlier ones");
 
 const run = command({
   path: ["run"],
   inSpace: true,
-  summary: "Run a program with keys as environment variables",
+  summary: "Run a program with keys as environment variables, or register it under a key",
   description:
     "A variable is named after its key without the prefix, in upper case, with _ for other characters than letters and digits: app/db/host gives DB_HOST. " +
-    "Keys override inherited variables. Signals are forwarded, and proa exits with the program's status. " +
+    "Keys override inherited variables. Signals are forwarded, and proa exits as the program did. " +
+    "With --register, a key exists while the program runs: it is put before the start, put again after an outage or a deletion, and removed at the end. " +
     "With --restart, the program keeps running while the cluster is unreachable or a new key is invalid. --timeout applies to each request.",
   args: { cmd: rest(text, "the program and its arguments, after --") },
   options: {
@@ -25,6 +26,11 @@ const run = command({
     killAfter: optionOr("duration", duration, "10s", "with --restart: the time between SIGTERM and SIGKILL"),
     envPrefix: option("text", text, "prepend this to every variable name"),
     keepCase: flag("do not convert names to upper case"),
+    register: option("key", text, "keep this key while the program runs"),
+    value: option("text", text, "with --register: the value of the key", { defaultText: "the name of this host" }),
+    ttl: option("duration", timeToLive, "with --register: how long the key outlives a crashed host", {
+      defaultText: "15s",
+    }),
   },
   timeLimit: "step",
   startsProgram: true,
@@ -33,6 +39,10 @@ const run = command({
     {
       command: "proa run --prefix common/ --prefix app/ --restart -- ./server",
       description: "restart on every change",
+    },
+    {
+      command: "proa run --register web/a --value 10.0.0.7:80 -- ./server",
+      description: "others find the server under web/",
     },
   ],
 });

@@ -1,4 +1,5 @@
 /** Implements `proa run`. At most one instance of the program runs at a time. */
+import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
@@ -8,7 +9,11 @@ import { Supervisor, variableBytesMax } from "../../process/supervisor.ts";
 import type { RequestOf } from "../index.ts";
 import { mirror } from "../../../src/client/watch/mirror.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { escapeBytes } from "../../output/escape.ts";
+import { argumentBytes } from "../../input/argument_bytes.ts";
+import type { Client } from "../../../src/client/client.ts";
+import type { Registration } from "../../../src/client/leases/registration.ts";
+import { onAbort } from "../../../src/lib/signals.ts";
+import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { utf8Text } from "../../../src/lib/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import type { Ending } from "../../../src/runtime/launcher.ts";
@@ -24,8 +29,7 @@ export async function runWithKeys(request: RunRequest, context: Context): Promis
   const prefixes = checkedPrefixes(request);
   const supervisor = await Supervisor.open(context);
   const client = libraryClient(context);
-  const onEarlyStop = (): void => supervisor.exitIfStopped();
-  supervisor.stopped.addEventListener("abort", onEarlyStop);
+  const cancelEarlyExit = onAbort(supervisor.stopped, () => supervisor.exitIfStopped());
   const sources = await Promise.all(
     prefixes.map(async (prefix) => {
       const states = mirror(client, prefix, undefined);
@@ -44,17 +48,48 @@ export async function runWithKeys(request: RunRequest, context: Context): Promis
     for await (source.items of source.states) program.onChange();
   };
   if (request.restart) Promise.all(sources.map(follow)).catch((error: unknown) => program.fail(error));
-  else client.close();
-  supervisor.stopped.removeEventListener("abort", onEarlyStop);
-  return supervisor.exit(await program.run());
+  cancelEarlyExit();
+  const registration = await register(request, { client, supervisor }, context);
+  if (!request.restart && registration === null) client.close();
+  return supervisor.exit(await program.run().finally(() => unregister(registration, context)));
 }
 
-function checkedPrefixes({ cmd, prefix, envPrefix = "" }: RunRequest): readonly string[] {
+/** Null without --register. */
+async function register(
+  { register: key, value = hostname(), ttl: ttlMs }: RunRequest,
+  { client, supervisor }: { readonly client: Client; readonly supervisor: Supervisor },
+  { output }: Context,
+): Promise<Registration | null> {
+  if (key === undefined) return null;
+  const bytes = (text: string): Uint8Array =>
+    argumentBytes(text, { action: "register the key", hint: "use UTF-8 text" });
+  const onChange = (error: ProaError | null): void =>
+    output.note(error === null ? `proa: registered ${escapeText(key)} again` : `proa: warning: ${error.message}`);
+  return client
+    .register(bytes(key), bytes(value), { ttlMs, signal: supervisor.stopped, onChange })
+    .catch((error: unknown) => {
+      supervisor.exitIfStopped();
+      throw error;
+    });
+}
+
+async function unregister(registration: Registration | null, { output }: Context): Promise<void> {
+  await registration?.release().catch((error: unknown) => {
+    if (!(error instanceof ProaError)) throw error;
+    output.note(`proa: warning: the registered key stays until its lease expires: ${error.message}`);
+  });
+}
+
+function checkedPrefixes(request: RunRequest): readonly string[] {
+  const { cmd, prefix, envPrefix = "", register: key } = request;
   const hint = "for example: proa run --prefix app/ -- ./server";
   if (cmd.length === 0) throw usageError("run", "the program is missing", hint);
   if (/\W/.test(envPrefix)) throw usageError("run", "--env-prefix may have only letters, digits and _");
-  if (prefix.length > 0 && prefix.every((each) => typeof each === "string")) return prefix;
-  throw usageError("run", "--prefix needs a prefix", hint);
+  if (key === undefined && (request.value ?? request.ttl) !== undefined)
+    throw usageError("run", "--value and --ttl need --register");
+  const needsPrefix = key === undefined || request.restart || request.keepCase || envPrefix !== "";
+  if ((prefix.length > 0 || !needsPrefix) && prefix.every((each) => typeof each === "string")) return prefix;
+  throw usageError("run", prefix.length > 0 ? "--prefix needs a prefix" : "--prefix is missing", hint);
 }
 
 class Program {
@@ -75,12 +110,15 @@ class Program {
   /** Resolves once the program has ended for another reason than a restart. */
   async run(): Promise<Ending> {
     const { cmd: command, restart } = this.request;
+    const isUnmarked = !restart && this.request.register === undefined;
+    let ending: Ending | undefined;
     for (;;) {
-      const ending = await this.supervisor.run({ command, variables: this.variables, isUnmarked: !restart });
       if (this.failure !== null) throw this.failure.error;
-      if (!this.isRestarting) return ending;
-      this.supervisor.exitIfStopped(ending);
+      if (ending !== undefined && !this.isRestarting) return ending;
+      const stop = this.supervisor.stopEnding(ending);
+      if (stop !== null) return stop;
       this.isRestarting = false;
+      ending = await this.supervisor.run({ command, variables: this.variables, isUnmarked });
     }
   }
 

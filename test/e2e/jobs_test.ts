@@ -1,0 +1,111 @@
+/** Skipping a held lock, registering a program, and the end of a whole job, in the executable. */
+import { expect, test } from "bun:test";
+import { once } from "node:events";
+import { hostname } from "node:os";
+import { connect } from "../../src/mod.ts";
+import { processIsRunning } from "../../src/host/processes.ts";
+import type { ProcessCluster } from "../cluster/process_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { spawn } from "../helpers/child_process.ts";
+import { until } from "../helpers/until.ts";
+
+const onCluster = shareCluster(1);
+
+/** Starts proa with a shell script as its program. */
+function start(cluster: ProcessCluster, args: readonly string[], script: string) {
+  const env = { PROA_ENDPOINTS: cluster.endpoints };
+  const child = spawn(proaBinary(), [...args, "--", "sh", "-c", script], { env, detached: true });
+  let output = "";
+  for (const stream of [child.stdout, child.stderr]) stream.on("data", (bytes) => (output += String(bytes)));
+  return {
+    child,
+    ended: once(child, "close").then(([code, signal]) => ({ status: code ?? signal, output })),
+    printed: (pattern: RegExp) => until(`the output has ${pattern}`, () => pattern.exec(output)),
+    [Symbol.dispose]: () => void child.kill("SIGKILL"),
+  };
+}
+
+test(
+  "a held lock is skipped silently with the chosen exit code, and other failures keep theirs",
+  onCluster(async (cluster) => {
+    const lock = (flags: string, endpoints = cluster.endpoints) =>
+      cluster.proa(["lock", "sync", ...flags.split(" "), "--", "echo", "ran"], { endpoints });
+    using holder = start(cluster, ["lock", "sync", "--no-wait"], "echo on; read x");
+    await holder.printed(/on/);
+    for (const [flags, status] of [
+      ["--no-wait", 6],
+      ["--no-wait -E 0", 0],
+      ["--no-wait --json --conflict-exit-code 75", 75],
+      ["--timeout 1s -E 75", 75],
+    ] as const)
+      expect([flags, await lock(flags)]).toEqual([flags, { status, stdout: "", stderr: "" }]);
+    expect(await lock("--no-wait -n 2")).toEqual({ status: 0, stdout: "ran\n", stderr: "" });
+    expect((await lock("--no-wait -E 0 --timeout 300ms", "127.0.0.1:1")).status).toBe(3);
+    using unlimited = start(cluster, ["lock", "sync", "-E", "0"], "true");
+    expect((await unlimited.ended).output).toContain("--conflict-exit-code needs --no-wait");
+    holder.child.stdin.end("\n");
+    expect(await holder.ended).toEqual({ status: 0, output: "on\n" });
+    expect(await lock("--no-wait -E 9")).toEqual({ status: 0, stdout: "ran\n", stderr: "" });
+  }),
+);
+
+test(
+  "deleting the key of a lock stops the children that have outlived the program",
+  onCluster(async (cluster) => {
+    using holder = start(cluster, ["lock", "deleted", "--ttl", "10s"], "trap '' TERM; sleep 600 & echo $$ $!");
+    const [, program = 0, child = 0] = (await holder.printed(/(\d+) (\d+)\n/)).map(Number);
+    await until("the program has ended", () => !processIsRunning(program));
+    await cluster.proa(["kv", "del", "--prefix", "/proa/lock/deleted/"]);
+    expect(await holder.ended).toMatchObject({ status: 4, output: expect.stringContaining("its key was deleted") });
+    expect(processIsRunning(child)).toBe(false);
+  }),
+);
+
+test(
+  "a restart waits for the children of the program, and kills them after --kill-after",
+  onCluster(async (cluster) => {
+    await cluster.proa(["kv", "put", "restart/n", "1"]);
+    const script = `[ ! -d /proc/$LAST ] || echo overlaps; (trap '' TERM; exec timeout 600 sh -c 'trap "" TERM; echo "run $N $$"; exec sleep 600') & wait`;
+    const flags = ["--restart", "--debounce", "1ms", "--kill-after", "500ms", "-q"];
+    using running = start(cluster, ["run", "--prefix", "restart/", ...flags], `: \${LAST:=none}; ${script}`);
+    const [, child = ""] = await running.printed(/run 1 (\d+)\n/);
+    await cluster.proa(["kv", "put", "restart/last", child]);
+    expect((await running.printed(/run 1 \d+\n([^]*)run 1 \d+\n/))[1]).toBe("");
+  }),
+);
+
+test(
+  "a registered key exists while the program runs, and returns after a deletion and an outage",
+  onCluster(async (cluster) => {
+    using client = connect({ endpoints: cluster.endpoints.split(","), timeoutMs: 30_000 });
+    const once = ["run", "--register", "web/a", "--", proaBinary(), "kv", "get", "web/a"];
+    expect(await cluster.proa(once)).toEqual({ status: 0, stdout: hostname(), stderr: "" });
+    expect(await client.get("web/a")).toBeNull();
+
+    const flags = ["--register", "web/a", "--value", "10.0.0.7:80", "--ttl", "2s"];
+    using server = start(cluster, ["run", ...flags], "echo on; read x; exit 3");
+    await server.printed(/^on/);
+    await client.delete("web/a");
+    await server.printed(/registered web\/a again/);
+    await cluster.kill(1);
+    await server.printed(/again\n[^]*warning: Cannot keep web\/a registered/);
+    cluster.start(1);
+    await server.printed(/again\n[^]*registered web\/a again/);
+    expect((await client.get("web/a"))?.text).toBe("10.0.0.7:80");
+    server.child.stdin.end("\n");
+    expect((await server.ended).status).toBe(3);
+    expect(await client.get("web/a")).toBeNull();
+  }),
+);
+
+test(
+  "the program does not start if its key cannot be registered, or if a flag has no effect",
+  onCluster(async (cluster) => {
+    const run = (flags: string, endpoints = cluster.endpoints) =>
+      cluster.proa(["run", ...flags.split(" "), "--", "echo", "ran"], { endpoints });
+    expect(await run("--register k --timeout 300ms", "127.0.0.1:1")).toMatchObject({ status: 3, stdout: "" });
+    for (const flags of ["--prefix a/ --value v", "--prefix a/ --ttl 5s", "--register k --restart"])
+      expect([flags, await run(flags)]).toMatchObject([flags, { status: 2, stdout: "" }]);
+  }),
+);
