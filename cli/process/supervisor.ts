@@ -5,6 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { closeSync, constants as fileConstants, openSync } from "node:fs";
 import { constants } from "node:os";
+import { isatty } from "node:tty";
 import type { Context } from "../context.ts";
 import { errorReport } from "../output/error_report.ts";
 import { escapeText } from "../output/escape.ts";
@@ -67,7 +68,7 @@ export class Supervisor {
   private witnessPid = 0;
   /** Resolves to null if the program cannot be started. Null between jobs. */
   private starting: Promise<Job | null> | null = null;
-  private notifyGuard: (() => void) | null = null;
+  private notifyGuard: (() => Promise<void>) | null = null;
   private deadline: number | null = null;
   private killAt: number | null = null;
   private killTimer: NodeJS.Timeout | undefined;
@@ -116,20 +117,20 @@ export class Supervisor {
       const job = await started;
       if (!(job instanceof Job)) return job;
       const ending = await job.ended;
-      this.notifyGuard?.();
+      await this.notifyGuard?.();
       if (program.waitsForChildren === true || this.killAt !== null) await this.drain(job);
       return ending;
     } finally {
       clearTimeout(this.killTimer);
       this.starting = this.notifyGuard = this.killAt = null;
-      this.guard?.write("- - - -\n");
+      await this.guard?.write("- - - -\n"); // at the end of its input, the guard would kill what the job has left
     }
   }
 
   /** Sets the time at which the guard kills the job, on the clock of `performance.now()`. */
   setDeadline(time: number): void {
     this.deadline = time;
-    this.notifyGuard?.();
+    void this.notifyGuard?.();
   }
 
   /** Sends SIGTERM to the running job, and SIGKILL at `killAt`, on the clock of `performance.now()`. */
@@ -170,17 +171,17 @@ export class Supervisor {
     if (this.hasTerminal) await (this.witness ??= this.startWitness());
     const marker = program.isUnmarked === true ? null : randomUUID();
     let job: Job | null = null;
-    this.notifyGuard = () => {
+    this.notifyGuard = async () => {
       const remainingMs = this.deadline === null ? null : Math.max(0, this.deadline - performance.now());
       const seconds = remainingMs === null ? "-" : ((guardTimeFraction * remainingMs) / 1000).toFixed(3);
-      this.guard?.write(`${job === null ? "new" : (job.leader ?? "-")} ${marker ?? "-"} ${seconds} ${folder}\n`);
+      await this.guard?.write(`${job === null ? "new" : (job.leader ?? "-")} ${marker ?? "-"} ${seconds} ${folder}\n`);
     };
-    this.notifyGuard();
+    await this.notifyGuard();
     const variables = { ...program.variables, ...(marker !== null && { PROA_LOCK_GUARD: marker }) };
     const started = await this.launch({ argv: argvOf(command), variables, stdin, isOwnSession });
     if (!("pid" in started)) return started;
     job = new Job(started, { isOwnSession, marker, isHelper: (pid) => pid === this.witnessPid });
-    this.notifyGuard();
+    await this.notifyGuard();
     return job;
   }
 
@@ -245,7 +246,7 @@ export class Supervisor {
   }
 
   private async drain(job: Job): Promise<void> {
-    let noteAt = this.hasTerminal ? performance.now() + noteAfterMs : Infinity;
+    let noteAt = this.hasTerminal && isatty(2) ? performance.now() + noteAfterMs : Infinity;
     await job.drained((pids) => {
       if (performance.now() >= (this.killAt ?? Infinity)) job.signal("SIGKILL");
       if (performance.now() < noteAt || this.killAt !== null) return;

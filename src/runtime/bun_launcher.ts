@@ -67,7 +67,7 @@ export class BunLauncher implements Launcher {
     try {
       const pid = this.spawn(launch, launch.stdin === "pipe" ? reader : launch.stdin);
       const ended = new Promise<Ending>((resolve) => void this.running.set(pid, resolve));
-      const write = (text: string): void => void orNull(() => writeSync(writer, text), "EPIPE");
+      const write = async (text: string): Promise<void> => void orNull(() => writeSync(writer, text), "EPIPE");
       return { pid, ended, write, closeInput: () => closeSync(writer) };
     } finally {
       if (reader !== -1) closeSync(reader);

@@ -27,8 +27,8 @@ export interface Ending {
 export interface Launched {
   readonly pid: number;
   readonly ended: Promise<Ending>;
-  /** Does nothing if the process has closed its input. */
-  write(text: string): void;
+  /** Resolves when the text is in the pipe, or the process has closed its input. */
+  write(text: string): Promise<void>;
   closeInput(): void;
 }
 
@@ -63,7 +63,8 @@ export const portableLauncher: Launcher = {
     });
     await once(child, "spawn");
     const input = child.stdin?.on("error", () => undefined);
-    return { pid: child.pid ?? NaN, ended, write: (text) => void input?.write(text), closeInput: () => input?.end() };
+    const write = (text: string): Promise<void> => new Promise((resolve) => input?.write(text, () => resolve()));
+    return { pid: child.pid ?? NaN, ended, write, closeInput: () => input?.end() };
   },
   endAs({ signal }) {
     const name = raisableSignals.find((each) => constants.signals[each] === signal);
