@@ -4,7 +4,7 @@
  */
 import { fstatSync, statSync } from "node:fs";
 import { writeFully } from "../process/descriptors.ts";
-import { errorCode } from "../../src/lib/system_errors.ts";
+import { errorCode, orNull } from "../../src/lib/system_errors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 export type OutputMode = "table" | "json" | "jsonl";
@@ -30,9 +30,9 @@ function writeOut(bytes: Uint8Array): boolean {
   }
 }
 
-/** Writes text to stderr, all of it; a closed stderr is ignored. */
+/** Writes text to stderr, all of it. A failure is ignored, because a note to a terminal that is gone must not end a job. */
 export function err(text: string): void {
-  writeFully(stderr, bytesOf(text));
+  orNull(() => writeFully(stderr, bytesOf(text)));
 }
 
 /** The warnings that were printed, and their format. Values are parsed before a command has its {@link Output}. */

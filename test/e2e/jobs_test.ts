@@ -8,6 +8,7 @@ import type { ProcessCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { spawn } from "../helpers/child_process.ts";
+import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 
 const onCluster = shareCluster(1);
@@ -102,10 +103,18 @@ test(
 test(
   "the program does not start if its key cannot be registered, or if a flag has no effect",
   onCluster(async (cluster) => {
-    const run = (flags: string, endpoints = cluster.endpoints) =>
+    const tryRun = (flags: string, endpoints = cluster.endpoints) =>
       cluster.proa(["run", ...flags.split(" "), "--", "echo", "ran"], { endpoints });
-    expect(await run("--register k --timeout 300ms", "127.0.0.1:1")).toMatchObject({ status: 3, stdout: "" });
+    expect(await tryRun("--register k --timeout 300ms", "127.0.0.1:1")).toMatchObject({ status: 3, stdout: "" });
     for (const flags of ["--prefix a/ --value v", "--prefix a/ --ttl 5s", "--register k --restart"])
-      expect([flags, await run(flags)]).toMatchObject([flags, { status: 2, stdout: "" }]);
+      expect([flags, await tryRun(flags)]).toMatchObject([flags, { status: 2, stdout: "" }]);
+  }),
+);
+
+test(
+  "a warning that cannot be written, as after a logout, does not end the job",
+  onCluster(async ({ endpoints }) => {
+    const line = `${proaBinary()} run --prefix none/ -e ${endpoints} -- echo ran 2>/dev/full`;
+    expect(await run("sh", ["-c", line])).toEqual({ status: 0, stdout: "ran\n", stderr: "" });
   }),
 );
