@@ -108,6 +108,7 @@ export const status = z.object({
   version: text,
   pid: z.int(),
   uptime_ms: number,
+  time: text.optional().describe("the clock of the node, as ISO 8601"),
   group: number,
   role: z
     .enum(["follower", "preCandidate", "candidate", "leader", "none"])

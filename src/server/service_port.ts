@@ -130,7 +130,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   const watches = newWatches({ name: defaultSpace, id: groupZero });
   const events = new EventStreams({ node, clock, limits });
   const snapshots = new SnapshotStreams({ node, clock, platform, limits });
-  const surveys = new NodeSurveys({ node, clock, access, router });
+  const surveys = new NodeSurveys({ node, clock, access, router, platform });
   const bodies = new BodyReceiver(clock, limits);
   const requests = new RequestCounts();
   const { page = null } = options;

@@ -285,7 +285,7 @@ class RpcSession implements WebSocketReceiver {
 
   private sendStatus(request: RpcRequest, caller: Caller): void {
     const { context } = this.options;
-    const { node, access, router } = context;
+    const { node, access, router, platform } = context;
     access.decide(
       caller,
       (client) => access.authorizeNeed(client, "user"),
@@ -293,7 +293,7 @@ class RpcSession implements WebSocketReceiver {
         if (frameError !== null)
           return this.end(request, failed(deny({ context, caller, label: labels.status }, frameError)));
         const { group } = request;
-        const status = spaceStatus({ node, group, router, access });
+        const status = spaceStatus({ node, group, router, access, platform });
         const { appliedIndex } = router.viewOf(group);
         this.end(request, { kind: "done", body: utf8.encode(JSON.stringify(status)), appliedIndex });
       },

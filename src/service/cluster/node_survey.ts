@@ -10,6 +10,7 @@ import type { Router } from "../routing/router.ts";
 import type { NamedSpace } from "../spaces/served_spaces.ts";
 import { spaceStatus } from "./status_json.ts";
 import type { Json } from "../../api/types.ts";
+import type { Platform } from "../../runtime/platform.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
 
 /**
@@ -43,6 +44,7 @@ interface SurveyDependencies {
   readonly router: Router;
   readonly clock: Clock;
   readonly access: Access;
+  readonly platform: Platform;
 }
 
 /** The most states that are kept: 32 spaces of the largest cluster. A node has a separate status in each space. */
@@ -64,10 +66,10 @@ export class NodeSurveys {
   }
 
   private replyOf(server: Server, space: NamedSpace): NodeReply {
-    const { node, clock, router, access } = this.dependencies;
+    const { node, clock, access } = this.dependencies;
     const { id, service } = server;
     if (id === node.id) {
-      const status = spaceStatus({ node, group: space.id, router, access });
+      const status = spaceStatus({ ...this.dependencies, group: space.id });
       return { id, service, status, reason: null, age_ms: 0 };
     }
     const { status, reason, at } = this.peerStateOf(server, space);

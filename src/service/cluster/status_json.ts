@@ -4,6 +4,7 @@ import type { Access } from "../access/access.ts";
 import { groupZero, type ServedGroup } from "../group.ts";
 import type { Router } from "../routing/router.ts";
 import type { Json } from "../../api/types.ts";
+import type { Platform } from "../../runtime/platform.ts";
 import { snakeCase } from "../../events/mod.ts";
 
 /**
@@ -15,12 +16,13 @@ export function statusJson<S extends ReplicaStatus>(status: S): S & Pick<Json<"s
   return { ...status, transport: { ...status.transport, ...Object.fromEntries(snakeCaseEntries) } };
 }
 
-type StatusSources = ServedGroup & { readonly router: Router; readonly access: Access };
+type StatusSources = ServedGroup & { readonly router: Router; readonly access: Access; readonly platform: Platform };
 
 /** The status of this node in a space. A node that has not caught up reports its progress, and nothing about the store. */
 export function spaceStatus(sources: StatusSources): Json<"status"> {
-  const { node, group, access } = sources;
-  const status = { ...fullStatus(sources), policy_revision: access.rules.revision };
+  const { node, group, access, platform } = sources;
+  const time = new Date(platform.wallTime()).toISOString();
+  const status = { ...fullStatus(sources), time, policy_revision: access.rules.revision };
   if (access.freshness.hasCaughtUp(group)) return status;
   // The fingerprint of the cluster key is a credential, and the policy that protects it may not be applied yet.
   const transport = node.catchUpOf(groupZero) === "behind" ? { ...status.transport, key: null } : status.transport;
