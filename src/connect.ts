@@ -48,6 +48,7 @@ export type { Lock, LockOptions } from "./client/leases/lock.ts";
 export type { LockEntry, LockState } from "./client/leases/lock_entries.ts";
 export type { LocksOptions } from "./client/leases/lock_listing.ts";
 export type { RegisterOptions, Registration } from "./client/leases/registration.ts";
+export type { OncePerOptions, OncePerResult } from "./client/once_per.ts";
 export { NotAppliedError, UnknownOutcomeError } from "./client/outcomes.ts";
 export type { Selection } from "./client/keys/selection.ts";
 export type { Txn, TxnCondition, TxnOutcome, TxnStep, TxnStepResult } from "./client/keys/txn.ts";

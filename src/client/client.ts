@@ -42,6 +42,7 @@ import { register, type RegisterOptions, type Registration } from "./leases/regi
 import { ignoreOutage, LeaseSessions } from "./leases/session.ts";
 import { lockPrefix, locksOf, type LockState } from "./leases/lock_entries.ts";
 import { type LocksOptions, readLockKeys } from "./leases/lock_listing.ts";
+import { type Job, type OncePerOptions, type OncePerResult, runOncePer } from "./once_per.ts";
 import type { Operation } from "./operation.ts";
 import { invalidCall, NotAppliedError, outcomeError } from "./outcomes.ts";
 import { CallPipeline } from "./rpc/pipeline.ts";
@@ -334,6 +335,17 @@ export class Client {
     return register({ key, value }, options, this.sessions);
   }
 
+  /**
+   * Runs `job` under the lock `name`, unless a call has run it in the current period. Periods are multiples of `periodMs`
+   * since 1970 on the cluster's clock. If `job` throws while the lock is held, a later call in the period runs it again.
+   */
+  oncePer<T>(name: string, periodMs: number, job: Job<T>, options: OncePerOptions = {}): Promise<OncePerResult<T>> {
+    const { platform, timeoutMs, closing } = this.sessions;
+    // The node that has just served a read reaches a majority. The first endpoint may not.
+    const overHttp: Client["overHttp"] = (call, read) => this.overHttp(call, read, this.router.endpoint);
+    return runOncePer({ name, periodMs, options, client: this, platform, timeoutMs, closing, overHttp }, job);
+  }
+
   /** Lists the locks, semaphores and elections that are held, with their holders and waiters, sorted by name. */
   async locks(options: LocksOptions = {}): Promise<LockState[]> {
     checkFields(options, shapes.locks, "locks options");
@@ -420,14 +432,15 @@ export class Client {
     return this.overHttp(options, async (http) => (await revisionAt(http, { moment, consistency })).revision);
   }
 
-  /** Runs a read over HTTP. Rejects as all calls do. */
-  private async overHttp<T>(options: CallOptions, read: (http: HttpClient) => Promise<T>): Promise<T> {
+  /** Runs a read over HTTP, trying the endpoint `first` before the others. Rejects as all calls do. */
+  private async overHttp<T>(options: CallOptions, read: (http: HttpClient) => Promise<T>, first?: string): Promise<T> {
+    const endpoints = [...new Set([...(first === undefined ? [] : [first]), ...this.httpOptions.endpoints])];
     const { timeoutMs = this.timeoutMs, signal } = options;
     const closing = AbortSignal.any([this.closing.signal, ...(signal ? [signal] : [])]);
     const deadline = this.clock.now() + checkedTimeout(timeoutMs);
     try {
       closing.throwIfAborted();
-      return await read(new HttpClient({ ...this.httpOptions, closing, deadline }));
+      return await read(new HttpClient({ ...this.httpOptions, endpoints, closing, deadline }));
     } catch (error) {
       signal?.throwIfAborted();
       if (closing.aborted) throw outcomeError(closedError("read"));

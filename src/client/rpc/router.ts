@@ -108,6 +108,11 @@ export class EndpointRouter {
     if (!this.searching) void this.search();
   }
 
+  /** The endpoint of the current route, if there is one. */
+  get endpoint(): string | undefined {
+    return this.current?.endpoint;
+  }
+
   /** The applied index in the latest response of any node. */
   get appliedIndex(): number {
     return this.lastAppliedIndex;

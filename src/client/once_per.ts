@@ -1,0 +1,177 @@
+/**
+ * Runs a job at most once in each period of the cluster's clock. The holder of a lock claims the period in a record
+ * before the job starts, and undoes the claim if the job fails. docs/internals/formats.md describes the record.
+ */
+import { nullIfFailed, proa } from "../lib/errors.ts";
+import { isRecord, parseJson } from "../lib/json.ts";
+import { timeText } from "../lib/moment.ts";
+import { anySignal } from "../lib/signals.ts";
+import { pause } from "../lib/sleep.ts";
+import { checkFields, shapes, wrongType } from "./arguments.ts";
+import type { CallOptions } from "./calls.ts";
+import type { HttpClient } from "./http/client.ts";
+import type { KeyStore } from "./keys/key_store.ts";
+import type { KeyValue } from "./keys/key_value.ts";
+import type { Txn, TxnOutcome } from "./keys/txn.ts";
+import { type Lock, lockKeyPrefix, type LockOptions } from "./leases/lock.ts";
+import type { LeaseSessions } from "./leases/session.ts";
+import { invalidCall, NotAppliedError } from "./outcomes.ts";
+
+/** With `wait: false`, the call skips the job instead of waiting for the lock. */
+export type OncePerOptions = Omit<LockOptions, "holders"> & { readonly wait?: boolean | undefined };
+
+/** `period` is the start of the period. */
+export type Job<T> = (lock: Lock, period: Date) => T | Promise<T>;
+
+/** A job is skipped if the period is claimed, or with `wait: false` if the lock is held. */
+export type OncePerResult<T> =
+  | { readonly ran: true; readonly period: Date; readonly value: T }
+  | { readonly ran: false; readonly period: Date; readonly reason: "claimed" | "held" };
+
+/** The arguments of one call, and the parts of the client that it uses. */
+interface Call extends Pick<LeaseSessions, "platform" | "closing" | "timeoutMs"> {
+  readonly name: string;
+  readonly periodMs: number;
+  readonly options: OncePerOptions;
+  readonly client: KeyStore & {
+    txn(txn: Txn, options: CallOptions): Promise<TxnOutcome>;
+    lock(name: string, options: LockOptions): Promise<Lock>;
+    tryLock(name: string, options: LockOptions): Promise<Lock | null>;
+  };
+  readonly overHttp: <T>(options: CallOptions, read: (http: HttpClient) => Promise<T>) => Promise<T>;
+}
+
+/** The most that a host's clock or a record may be ahead of the cluster without counting as wrong. Milliseconds. */
+const skewMsMax = 60_000;
+/** The pause between attempts to read the clocks of a majority. Milliseconds. */
+const retryMs = 200;
+
+/** See `Client.oncePer`. */
+export async function runOncePer<T>(call: Call, job: Job<T>): Promise<OncePerResult<T>> {
+  const { name, periodMs, options } = call;
+  checkFields(options, { ...shapes.lock, wait: "boolean" }, "oncePer options");
+  if ("holders" in options && (options.holders ?? 1) !== 1)
+    throw invalidCall(`Cannot run ${name} with several holders`);
+  if (typeof job !== "function") throw wrongType("job", "a function", job);
+  if (!(Number.isSafeInteger(periodMs) && periodMs > 0 && periodMs % 1000 === 0))
+    throw invalidCall(`Cannot run ${name}: the period must be one or more whole seconds, not ${periodMs} ms`);
+
+  const arrival = await observe(call);
+  const dueMs = arrival.nowMs + earlyByMs(call, arrival.nowMs);
+  const skipped = { ran: false, period: new Date(dueMs - (dueMs % periodMs)), reason: "claimed" } as const;
+  const isClaimed = (record: KeyValue | null): boolean => claimTime(name, record) >= skipped.period.getTime();
+  if (isClaimed(arrival.record)) return skipped;
+  await pause(call.platform.clock, dueMs - arrival.nowMs, { signal: options.signal, closing: call.closing });
+  const lock = await lockUnless(call, isClaimed);
+  if (typeof lock === "string") return { ...skipped, reason: lock };
+  try {
+    const { record, nowMs } = await observe(call);
+    // The wait for the lock may have lasted into a later period. The periods in between do not run.
+    return isClaimed(record) ? skipped : await claimAndRun(call, job, { lock, record, nowMs: Math.max(nowMs, dueMs) });
+  } finally {
+    await lock.release().catch(nullIfFailed); // the lock expires with its lease, and the job's result counts
+  }
+}
+
+/** The key that records the latest claim. It is outside the queue of the lock, so other users of the lock ignore it. */
+export function periodKey(name: string): string {
+  return lockKeyPrefix(name).slice(0, -1);
+}
+
+/** Reads the record and then the time, so a claim can be in the future only if a clock is or was wrong. */
+async function observe(call: Call): Promise<{ readonly record: KeyValue | null; readonly nowMs: number }> {
+  const [{ name }, { clock }, { timeoutMs = call.timeoutMs, signal }] = [call, call.platform, call.options];
+  for (const deadline = clock.now() + timeoutMs; ; await pause(clock, retryMs, { signal })) {
+    const record = await call.client.get(periodKey(name), { timeoutMs, signal });
+    const nowMs = await call.overHttp({ timeoutMs, signal }, clusterTime);
+    if (nowMs === null && clock.now() < deadline) continue;
+    if (nowMs === null) break;
+    const claimedMs = claimTime(name, record);
+    if (claimedMs <= nowMs + skewMsMax) return { record, nowMs };
+    const problem = `its last run is dated ${timeText(claimedMs)}, but the cluster's clock shows ${timeText(nowMs)}`;
+    const hint = ["if ", proa`doctor`, " finds no wrong clock, delete the record: ", proa`kv del ${periodKey(name)}`];
+    throw new NotAppliedError("PRECONDITION_FAILED", `Cannot run ${name}: ${problem}`, { reason: "future_time", hint });
+  }
+  const hint = ["check that the nodes reach each other's service ports: ", proa`doctor`];
+  throw new NotAppliedError("NO_QUORUM", `Cannot run ${name}: no majority of voters reported their clocks`, { hint });
+}
+
+/** The latest time that the clocks of a majority of voters have reached; null if too few of them respond. */
+async function clusterTime(http: HttpClient): Promise<number | null> {
+  const { asked, nodes } = await http.call("GET /v1/nodes", {}, "read the clocks of the cluster");
+  const voters = nodes.find(({ id }) => id === asked)?.status?.members.voters ?? [];
+  const responses = nodes.filter(({ id, status }) => status !== null && voters.includes(id));
+  const times = responses.flatMap(({ status, age_ms: ageMs }) => (status?.time ? Date.parse(status.time) + ageMs : []));
+  const timeMs = times.sort((a, b) => b - a)[Math.floor(voters.length / 2)];
+  if (timeMs !== undefined || times.length === responses.length) return timeMs ?? null;
+  // Compatibility (0.3.0): the status has no time, so the clock of the node that responds decides.
+  return Date.parse((await http.call("GET /v1/machine", {}, "read the clock of a node")).time);
+}
+
+/** When the latest run began. Periods are compared with this time, so the length of the period may change. */
+function claimTime(name: string, record: KeyValue | null): number {
+  if (record === null) return -Infinity;
+  const fields = parseJson(record.value);
+  const timeMs = isRecord(fields) && typeof fields["claimed_at"] === "string" ? Date.parse(fields["claimed_at"]) : NaN;
+  if (!Number.isNaN(timeMs)) return timeMs;
+  const message = `Cannot run ${name}: the key ${record.keyText} is not the record of a period`;
+  const hint = ["use another name, or delete the key: ", proa`kv del ${record.keyText}`];
+  throw new NotAppliedError("PRECONDITION_FAILED", message, { hint });
+}
+
+/** The time until the next period if this host's clock is slightly ahead and has begun it, as cron has; otherwise 0. */
+function earlyByMs({ periodMs, platform, options }: Call, nowMs: number): number {
+  const [remainingMs, aheadMs] = [periodMs - (nowMs % periodMs), platform.wallTime() - nowMs];
+  const isEarly = remainingMs <= aheadMs && aheadMs <= Math.min(skewMsMax, periodMs / 2);
+  return isEarly && remainingMs < (options.timeoutMs ?? Infinity) ? remainingMs : 0;
+}
+
+/** Acquires the lock, but leaves its queue as soon as another caller claims the period. */
+async function lockUnless({ client, name, options }: Call, isClaimed: (record: KeyValue | null) => boolean) {
+  if (options.wait === false) return (await client.tryLock(name, options)) ?? "held";
+  const waiting = new AbortController();
+  const { signal } = anySignal(waiting.signal, options.signal);
+  const watchRecord = async (): Promise<void> => {
+    for await (const { events } of client.watch({ key: periodKey(name) }, { initial: true, signal }))
+      if (events.some(({ now }) => isClaimed(now))) return waiting.abort();
+  };
+  watchRecord().catch(() => undefined); // the record is read again under the lock
+  try {
+    return await client.lock(name, { ...options, signal });
+  } catch (error) {
+    if (waiting.signal.aborted) return "claimed";
+    throw error;
+  } finally {
+    waiting.abort();
+  }
+}
+
+/** Replaces `record` with a claim of the period of `nowMs`, and runs the job. If either fails, restores `record`. */
+async function claimAndRun<T>(
+  { client, name, periodMs, platform, options, timeoutMs }: Call,
+  job: Job<T>,
+  { lock, record, nowMs }: { readonly lock: Lock; readonly record: KeyValue | null; readonly nowMs: number },
+): Promise<OncePerResult<T>> {
+  const [key, startMs] = [periodKey(name), nowMs - (nowMs % periodMs)];
+  const times = { period: timeText(startMs), period_ms: periodMs, claimed_at: new Date(nowMs).toISOString() };
+  const owner = { ...platform.identity?.(), ...(options.command !== undefined && { command: options.command }) };
+  // The token makes the value unique, so the undo recognizes a claim whose outcome is unknown.
+  const value = JSON.stringify({ ...times, token: lock.token, ...owner });
+  const fence = { key: lock.key, createRevision: lock.token };
+  const whileHeld = (): CallOptions => ({ timeoutMs: Math.max(timeoutMs, lock.heldUntil - platform.clock.now()) });
+  let hasStarted = false;
+  try {
+    const claim = { if: [fence, { key, modRevision: record?.modRevision ?? 0 }], then: [{ put: key, value }] };
+    const { succeeded } = await client.txn(claim, { ...whileHeld(), signal: options.signal });
+    lock.check();
+    if (!succeeded) throw new NotAppliedError("LOCK_LOST", `Cannot run ${name}: its lock or its record was changed`);
+    hasStarted = true;
+    return { ran: true, period: new Date(startMs), value: await job(lock, new Date(startMs)) };
+  } catch (error) {
+    // A job that lost its lock was interrupted at an unknown point, and may still be running.
+    if (hasStarted && lock.lost.aborted) throw error;
+    const then = [record === null ? { delete: key } : { put: key, value: record.value }];
+    await client.txn({ if: [{ key, value }, ...(hasStarted ? [fence] : [])], then }, whileHeld()).catch(nullIfFailed);
+    throw error;
+  }
+}
