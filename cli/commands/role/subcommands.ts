@@ -6,6 +6,7 @@ import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { permissionCells } from "./permission_text.ts";
 import { lockKeyPrefix } from "../../../src/client/leases/lock.ts";
+import { periodKey } from "../../../src/client/once_per.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
@@ -26,8 +27,10 @@ export async function grant({ access: given, ...keys }: RequestOf<"role grant">,
   if (access === undefined)
     throw usageError("role grant", "the access is missing", "specify read, write or readwrite, or --lock NAME");
   checkOneTarget("grant", keys);
-  if (keys.lease === undefined)
-    return change(keys, { grant: [{ access, ...spaceOf(context), ...rangeOf("grant", keys) }] }, context);
+  if (keys.lease === undefined) {
+    const ranges = [rangeOf("grant", keys), ...(keys.lock === undefined ? [] : [{ key: periodKey(keys.lock) }])];
+    return change(keys, { grant: ranges.map((range) => ({ access, ...spaceOf(context), ...range })) }, context);
+  }
   // The administrator has not seen these keys, so the role must not lose the access that it has to one of them.
   const grants = (await leaseKeys(keys.name, keys.lease, context)).map(({ key, granted = access }) => ({
     access: granted === access ? access : "readwrite",
@@ -43,12 +46,22 @@ export async function revoke(keys: PermissionOptions, context: Context): Promise
     keys.lease === undefined
       ? [rangeOf("revoke", keys)]
       : (await leaseKeys(keys.name, keys.lease, context)).map(({ key }) => key);
+  // Compatibility (0.3.0): `--lock` does not grant the record of a period, and a node cannot revoke what a role lacks.
+  const record = keys.lock === undefined ? null : periodKey(keys.lock);
+  if (record !== null && (await rightsInSpace(keys.name, context)).some((right) => right.key === record))
+    ranges.push({ key: record });
   await change(keys, { revoke: ranges.map((range) => ({ ...spaceOf(context), ...range })) }, context);
 }
 
 function checkOneTarget(subcommand: string, { key, prefix, lock, lease }: PermissionOptions): void {
   if ([key ?? prefix, lock, lease].filter((target) => target !== undefined).length > 1)
     throw usageError(`role ${subcommand}`, "--lock, --lease and keys are mutually exclusive");
+}
+
+async function rightsInSpace(role: string, context: Context): Promise<Json<"role">["rights"]> {
+  return (await adminOf(context).role(role)).rights.filter(
+    ({ space }) => space === (context.globals.space ?? "default"),
+  );
 }
 
 /** With more keys on a lease, a permission on their prefix is the better choice. */
@@ -68,8 +81,7 @@ async function leaseKeys(
       hint: ["specify a key or a prefix; to list the keys: ", proa`lease ttl ${id} --keys`],
     });
   }
-  const { rights } = await adminOf(context).role(role);
-  const inSpace = rights.filter(({ space }) => space === (context.globals.space ?? "default"));
+  const inSpace = await rightsInSpace(role, context);
   return keys.map((item) => {
     const bytes = bytesOfJson("key", item) ?? new Uint8Array();
     const right = inSpace.find((each) => Buffer.compare(bytesOfJson("key", each) ?? new Uint8Array(), bytes) === 0);

@@ -36,7 +36,9 @@ export function keyDenial(user: string, first: KeyPermission, denial: Denial): D
   let missing: MissingPermission | null = first;
   for (let round = 0; round < roundsMax && missing !== null && missing.kind !== "root"; round++) {
     const range = rangeToGrant(missing);
-    const needed = [...grants, { ...range, access: missing.access, space: "" }];
+    // A client that reads the record of a period will take the lock next, unless it is an observer of the queue.
+    const willLock = missing.kind === "key" && missing.key.length < range.start.length && !rights.mayRead(range);
+    const needed = [...grants, { ...range, access: willLock ? "write" : missing.access, space: "" }];
     const isMerged = needed.length > grantsMax;
     const merged = needed.filter((grant) => isMerged || isSameRange(grant, range));
     grants = [
@@ -72,6 +74,8 @@ export function asRoot({ users }: Rules): readonly string[] {
 /** A client has another key in the queue of a lock each time, so a grant covers the whole queue. */
 function rangeToGrant(missing: KeyPermission): KeyRange {
   if (missing.kind === "range") return missing.range;
+  const queue = prefixRange(Buffer.concat([missing.key, Uint8Array.of(slash)]));
+  if (lockOfRange(queue) !== null) return queue; // the key is the record of a period, which `--lock` also grants
   const name = lockNameOf(utf8Text(missing.key) ?? "");
   if (name === null) return { start: missing.key, end: successor(missing.key) };
   return prefixRange(missing.key.subarray(0, missing.key.indexOf(slash, lockPrefix.length) + 1));
