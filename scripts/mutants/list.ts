@@ -9,6 +9,7 @@ import { keyLeasesMutants } from "./key_leases.ts";
 import { leaseMutants } from "./leases.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
+import { periodMutants } from "./periods.ts";
 import { regressionMutants } from "./regressions.ts";
 import { replicationMutants } from "./replication.ts";
 import { sessionsMutants } from "./sessions.ts";
@@ -36,4 +37,5 @@ export const mutants: readonly Mutant[] = [
   ...keyLeasesMutants,
   ...regressionMutants,
   ...wholeNodeMutants,
+  ...periodMutants,
 ];

@@ -1,4 +1,5 @@
 /** Key versions as clients see them. A value is fully described by its id and length. */
+import { crc32 } from "../../lib/checksum.ts";
 import type { KeyState } from "../../wire/mod.ts";
 
 /** Identifies a value; 0 means that the key does not exist. */
@@ -35,12 +36,12 @@ export function valueBytes({ value, length }: NamedValue): Uint8Array<ArrayBuffe
   return bytes;
 }
 
-/** The inverse of {@link valueBytes}. Other bytes get the id -1, which no client writes. */
+/** The inverse of {@link valueBytes}. Other bytes get a negative id, which is derived from their checksum. */
 export function namedValue(bytes: Uint8Array): NamedValue {
   let value = 0;
   for (let i = 0; i < valueIdBytes; i++) value = value * 256 + (bytes[i] ?? 0);
-  for (let i = valueIdBytes; i < bytes.length; i++) if (bytes[i] !== bytes[i - valueIdBytes]) value = -1;
-  return { value, length: bytes.length };
+  const isNamed = bytes.every((byte, i) => i < valueIdBytes || byte === bytes[i - valueIdBytes]);
+  return { value: isNamed ? value : -1 - crc32(bytes), length: bytes.length };
 }
 
 export function versionOf({ value, createRevision, modRevision, version, lease }: KeyState): KeyVersion {

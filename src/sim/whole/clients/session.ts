@@ -47,7 +47,7 @@ export class Session {
   readonly random: Random;
   readonly space: string;
   identity: Identity;
-  private readonly machine: ClientMachine;
+  readonly machine: ClientMachine;
   private token: string | null = null;
   private client: Client | null = null;
   private readonly channels = new Map<WholeNode | Host, SimChannel>();

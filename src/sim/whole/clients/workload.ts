@@ -21,6 +21,7 @@ import { contend, etcdLeaderView } from "./etcd_contenders.ts";
 import { emptinessView, Follower, type View, prefixView } from "./follower.ts";
 import { holdLock, keepLease, leaderView } from "./lock_holders.ts";
 import { Operator } from "./operator.ts";
+import { runPeriodicJob } from "./periodic_job.ts";
 import { Session, type SessionOptions } from "./session.ts";
 import { Watcher, watcherKinds } from "./watchers.ts";
 import { asProaError } from "../../../lib/errors.ts";
@@ -65,6 +66,7 @@ export class Workload {
     const { cluster, random, operator } = this;
     if (happens(random, 0.35))
       this.startContest(pick(random, ["lock", "lock", "semaphore", "lease", "etcd", "etcd"] as const));
+    if (happens(random, 0.15)) this.startContest("period");
     if (happens(random, 0.1)) {
       const counter = new Counter();
       for (const name of ["counter 1", "counter 2"])
@@ -163,7 +165,7 @@ export class Workload {
     await cluster.eventually(hasBackup, "U8", () => `no backup was verified in ${ledger.backupTarget}`, backupMsMax);
   }
 
-  private startContest(kind: "lock" | "semaphore" | "lease" | "etcd"): void {
+  private startContest(kind: "lock" | "semaphore" | "lease" | "etcd" | "period"): void {
     const { cluster, random } = this;
     const options = {
       ...asRoot,
@@ -171,20 +173,22 @@ export class Workload {
       timeoutMs: 5000,
       usesToken: kind === "etcd",
     };
+    const spentPeriods = new Set<number>();
     const compete = async (session: Session): Promise<void> => {
       for (; this.isOperating; await session.sleep(waitMs(random, 300))) {
         const draw = new Draws(session, cluster.pickNode(random));
-        const turn =
-          kind === "etcd"
-            ? contend(draw)
-            : kind === "lease"
-              ? keepLease(draw)
-              : holdLock(draw, kind === "lock" ? 1 : 2);
+        const turn = {
+          lock: () => holdLock(draw, 1),
+          semaphore: () => holdLock(draw, 2),
+          lease: () => keepLease(draw),
+          etcd: () => contend(draw),
+          period: () => runPeriodicJob(session, spentPeriods),
+        }[kind]();
         await session.onError(await turn.then(() => null, asProaError));
       }
     };
-    for (let number = { lock: 3, semaphore: 4, lease: 2, etcd: 3 }[kind]; number > 0; number--)
-      this.run(compete(this.newSession(`holder ${number}`, options)));
+    for (let number = { lock: 3, semaphore: 4, lease: 2, etcd: 3, period: 3 }[kind]; number > 0; number--)
+      this.run(compete(this.newSession(`${kind} holder ${number}`, options)));
     if (kind !== "lease" && happens(random, 0.4)) this.follow(kind === "etcd" ? etcdLeaderView : leaderView, options);
   }
 
