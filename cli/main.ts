@@ -2,10 +2,10 @@
 import { commands } from "./commands/index.ts";
 import { runCommand } from "./commands/implementations.ts";
 import { printVersion } from "./commands/version.ts";
-import { createContext, type Environment } from "./context.ts";
+import { createContext, type Environment, type Globals } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
 import { globalsInContext, usesContext } from "./client/contexts.ts";
-import { errorReport } from "./output/error_report.ts";
+import { errorReport, isNegativeAnswer } from "./output/error_report.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { firstSteps, helpPage } from "./parser/help.ts";
 import { usageError } from "./parser/usage_error.ts";
@@ -14,7 +14,7 @@ import { warnOfShadowedNode } from "./client/demo_notice.ts";
 import { configureTls } from "./client/security.ts";
 import { exitOfSignal } from "./process/stop_signals.ts";
 import { unreachable } from "../src/lib/assert.ts";
-import { ProaError } from "../src/lib/errors.ts";
+import { ProaError, unlessFailed } from "../src/lib/errors.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import { setProcessAuthorization } from "../src/client/credentials.ts";
 
@@ -85,7 +85,10 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       };
       const given = resolveGlobals(globals, { ...processContext.env, ...ignoredVariables });
       const isInContext = globals.context !== undefined || usesContext(command.path, input.options);
-      const resolved = isInContext ? globalsInContext(given, processContext.env, globals.context) : given;
+      const resolve = (): Globals =>
+        isInContext ? globalsInContext(given, processContext.env, globals.context) : given;
+      // The node for which a command waits may not have saved its context yet.
+      const resolved = command.path[0] === "wait" ? (unlessFailed(resolve) ?? given) : resolve();
       const space = command.inSpace === true ? resolved.space : null;
       const context = createContext({ ...processContext, commands, globals: { ...resolved, space } });
       for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
@@ -103,9 +106,11 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
           ? await (await import("./client/sign_in.ts")).signIn(context, command.path)
           : undefined;
         if (!isNode && authorization !== undefined) setProcessAuthorization(authorization);
-        return await runCommand(command, input, { ...context, authorization });
+        return await runCommand(command, input, { ...context, authorization, resolveGlobals: resolve });
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
+        const { quiet, mode } = context.output;
+        if (quiet && mode === "table" && isNegativeAnswer(error, command.path)) process.exit(error.exit);
         const { explain } = await import("./client/error_hints.ts");
         const hasTypedEndpoints = globals.endpoints !== undefined;
         throw await explain(error, { ...input, path: command.path, context, isClient: isInContext, hasTypedEndpoints });

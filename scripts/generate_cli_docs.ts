@@ -99,7 +99,15 @@ const exitCodes = `## Exit status
 | 8 | authentication failed or permission denied | fixes credentials |
 | 9 | local resource: port busy, data directory locked or foreign, disk full, corrupt log | calls the operator |
 | 124 | \`--timeout\` expired in a waiting or long-running command | |
-| 130, 143 | ended by SIGINT, SIGTERM | |`;
+| 130, 143 | ended by SIGINT, SIGTERM | |
+
+With \`-q\`, these negative answers print no error. Every other failure, and every error with JSON output, is printed.
+
+| status | command | answer |
+|---|---|---|
+| 5 | \`kv get\`, \`kv history\`, \`kv del\`, \`lease ttl\`, \`lease revoke\`, \`user show\`, \`role show\`, \`space show\`, \`node status\` | it does not exist |
+| 6 | \`kv put\`, \`kv del\`, \`kv txn --must\`, \`lease grant --id\` | the condition is false, or the id is in use |
+| 7 | \`kv diff --exit-code\`, \`leader show --check\` | keys differ, or another node leads |`;
 
 const output = `## Output
 
@@ -121,7 +129,8 @@ status, because the wording of messages can change between versions.
 
 Reads try one endpoint after another until \`--timeout\`. Writes go to a node that reports itself ready. A write is
 retried only if it was not applied, or under a request id that makes it apply at most once. If all endpoints refuse
-the connection, the command fails immediately; use \`proa wait\` to wait for a cluster.`;
+the connection, the command fails immediately; use \`proa wait\` to wait for a cluster. While it waits for a node,
+\`proa wait\` reads the context and the certificates again, so it finds a node that \`--init\` or \`--join\` is still setting up.`;
 
 /** The options that many commands share, each with its name. Of two with the same name, the first is chosen. */
 const commonOptions = new Map<string, OptionOutline>();

@@ -1,7 +1,7 @@
 /** The text that reports a failure, and its exit status. Every failure of every command ends here. */
 import { errorCode, fileErrors } from "../../src/lib/system_errors.ts";
 import { jsonLine } from "./output.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
 
 export interface ErrorReport {
   /** For stderr. */
@@ -20,6 +20,21 @@ export function errorReport(thrown: unknown, json: boolean): ErrorReport {
   const hint = error.hint === undefined ? "" : `hint: ${oneLine(error.hint)}\n`;
   const stack = thrown !== error && error.code === "INTERNAL" ? stackOf(thrown) : "";
   return { text: `proa: error: ${oneLine(error.message)}${tried}\n${hint}${stack}`, exit: error.exit };
+}
+
+/** The commands for which an error is the negative answer to a question or a condition, on which scripts branch. */
+const negativeAnswers: Readonly<Partial<Record<ErrorCode, RegExp>>> = {
+  NOT_FOUND: /^(kv (get|del|history)|(user|role|space) show|node status)$/,
+  LEASE_NOT_FOUND: /^lease (ttl|revoke)$/,
+  LEASE_EXISTS: /^lease grant$/,
+  PRECONDITION_FAILED: /^kv (put|del|txn)$/,
+  CHECK_FAILED: /^kv diff$/,
+};
+
+/** Whether `--quiet` leaves the outcome of the command at `path` to its exit status. */
+export function isNegativeAnswer({ code, reason, subject }: ProaError, path: readonly string[]): boolean {
+  if (path.join(" ") === "leader show") return code === "CHECK_FAILED" && subject !== undefined; // another node leads
+  return reason === undefined && negativeAnswers[code]?.test(path.join(" ")) === true;
 }
 
 /** Codes that never indicate a bug. A write that fails with one of them does not report its path. */

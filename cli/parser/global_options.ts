@@ -33,7 +33,7 @@ export const globalOptions = {
   timeout: option("duration", duration, "how long the whole command may take, such as 150ms, 2s, 5m", {
     defaultText: "5s",
   }),
-  quiet: flag("omit confirmations and notes", "q"),
+  quiet: flag("omit confirmations, notes, and negative answers such as a missing key", "q"),
   verbose: flag("log each contacted endpoint and its response to stderr", "v"),
   color: option("when", choice("auto", "always", "never"), "auto, always or never", { defaultText: "auto" }),
   version: flag("print the version and exit", "V"),

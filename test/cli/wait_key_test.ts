@@ -1,7 +1,7 @@
 /** `proa wait key`, and the outcomes on which scripts branch, as a process against a real node. */
 import { expect, test } from "bun:test";
 import { withSingleNode } from "../cluster/single_node.ts";
-import { proa } from "./proa.ts";
+import { jsonError, proa } from "./proa.ts";
 
 const on = (endpoint: string) => (line: string) => proa(line.split(" "), { env: { PROA_ENDPOINTS: endpoint } });
 
@@ -28,4 +28,34 @@ test("wait key names the last state at its timeout, and rejects contradictory fl
       status: 124,
       stderr: 'proa: error: Timed out waiting for the prefix "b/" to be empty (at revision 2, the count was 1)\n',
     });
+  }));
+
+test("-q leaves a negative answer to the exit status, but not JSON or a failure", () =>
+  withSingleNode(async ({ endpoint, client }) => {
+    const run = on(endpoint);
+    await client.put("k", "text");
+    await client.lease.grant({ id: 7, ttlMs: 600_000 });
+    const answers = {
+      "get none": 5,
+      "del none": 5,
+      "kv history none": 5,
+      "lease ttl 8": 5,
+      "lease revoke 8": 5,
+      "user show none": 5,
+      "role show none": 5,
+      "space show none": 5,
+      "put k v --if-absent": 6,
+      "del k --if-rev 9": 6,
+      "lease grant 1m --id 7": 6,
+      "kv diff k --rev 1 --exit-code": 7,
+      "leader show --check --node 2": 7,
+    };
+    const checks = Object.entries(answers).map(async ([line, status]) =>
+      expect({ line, ...(await run(`${line} -q`)) }).toMatchObject({ line, status, stderr: "" }),
+    );
+    await Promise.all(checks);
+    expect((await run("get none")).stderr).toContain("there is no such key");
+    expect(jsonError((await run("get none -q --json")).stderr)["code"]).toBe("NOT_FOUND");
+    for (const line of ["kv incr k", "put k v --lease 8", "get k --rev 99"])
+      expect((await run(`${line} -q`)).stderr).toStartWith("proa: error: ");
   }));

@@ -52,6 +52,7 @@ export async function checkLeader(node: number | undefined, context: Context): P
     "CHECK_FAILED",
     { action: `confirm that ${subject} leads`, problem: reason },
     {
+      subject: isOtherLeader ? leader : undefined,
       hint: ["see all nodes: ", proa`cluster status`],
     },
   );

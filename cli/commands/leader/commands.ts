@@ -11,7 +11,7 @@ const show = command({
     "should run on one machine: it exits with 0 if a majority confirms the local node as leader, 7 if not, and 3 " +
     "if no local node responds. The local node is the endpoint or member with a loopback address or an address of " +
     "this machine; --node selects another. Leadership can move while a job runs, so use proa lock for mutual " +
-    "exclusion.",
+    "exclusion. With -q, --check prints nothing if another node leads.",
   options: {
     check: flag("exit with 7 unless the node on this machine leads"),
     node: option("node", member, "with --check: this node, wherever it runs"),

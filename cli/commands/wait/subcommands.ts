@@ -13,6 +13,7 @@ import { requestOf } from "../../../src/api/build_request.ts";
 import { configureTls } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
+import { warn } from "../../output/output.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import { parseBound, parseKey } from "../../input/key_encoding.ts";
 import { setProcessAuthorization } from "../../../src/client/credentials.ts";
@@ -87,7 +88,10 @@ export async function waitForKey(typed: RequestOf<"wait key">, context: Context)
     const attempts = results.flatMap((each) =>
       each.kind === "failed" && !each.rejection ? attemptOf(each.endpoint, each) : [],
     );
-    if (attempts.length === results.length) return { seen: [], attempts };
+    if (attempts.length === results.length) {
+      if (deadline === Infinity && performance.now() > context.deadline) warn("no node responds; still waiting");
+      return { seen: [], attempts };
+    }
     using library = (await import("../../client/library.ts")).libraryClient(context);
     return { done: await library.waitFor(condition, { timeoutMs: Math.max(1, deadline - performance.now()) }) };
   };
@@ -140,6 +144,7 @@ async function poll<T>(
       if (!isMissing && error.code !== "TLS_FAILED" && error.reason !== "tls_required") throw error;
       if (!isMissing) rejectedAt = Math.min(rejectedAt, performance.now());
       if (performance.now() > (isMissing ? context.deadline : rejectedAt + rejectedMsMax)) throw error;
+      context.output.trace(error.message);
       return error;
     }
   };

@@ -1,0 +1,35 @@
+/** Jobs of shell scripts on a secure node: waiting for it and for keys, and keeping files current. */
+import { expect, test } from "bun:test";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { until } from "../helpers/until.ts";
+import { type Host, pki, withHosts } from "./host.ts";
+
+const read = (host: Host, name: string): string | null =>
+  existsSync(join(host.home, name)) ? readFileSync(join(host.home, name), "utf8") : null;
+
+/** Starts the waits, and resolves once each has polled or failed. `ended` gives their errors. */
+async function startWaits(host: Host, lines: readonly string[]): Promise<{ ended: Promise<unknown> }> {
+  const waits = lines.map(async (line, at) => {
+    const { status } = await host.run(`proa wait ${line} -v 2>wait${at}`);
+    return status === 0 ? [] : [`${line}: ${read(host, `wait${at}`)?.slice(-400)}`];
+  });
+  await until(() => lines.every((_, at) => read(host, `wait${at}`)));
+  return { ended: Promise.all(waits).then((errors) => errors.flat()) };
+}
+
+test(
+  "every wait finds a node whose context and certificates appear after it began",
+  withHosts(async (a, b) => {
+    const first = await startWaits(a, [
+      ...["ready", "leader", "members 1", "key k --gone"].map((line) => `${line} -e ${a.service}`),
+      `leader -e ${a.service} --cert ${pki}/root.crt`,
+      "key k --gone --context proa",
+    ]);
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    expect(await first.ended).toEqual([]);
+    const second = await startWaits(b, [`members 1,2 -e ${b.service}`, `key k --gone -e ${b.service}`]);
+    await b.start(`PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} --advertise ${b.at}`);
+    expect(await second.ended).toEqual([]);
+  }),
+);
