@@ -48,6 +48,13 @@ describe("proa kv watch", () => {
       expect((await watch("a", "--prefix", "b")).status).toBe(2);
     }));
 
+  test("--initial saves the cursor if --count ends the watch with the last existing key", () =>
+    withNode(async (watch, _, directory) => {
+      const cursor = join(directory, "cursor");
+      expect((await watch("b", "--initial", "--count", "1", "--cursor", cursor)).status).toBe(0);
+      expect(jsonObject(readFileSync(cursor, "utf8"))["revision"]).toBe(5);
+    }));
+
   test("--initial first emits the existing keys, and only once when a cursor is used", () =>
     withNode(async (watch, client, directory) => {
       await client.put("a", "3");

@@ -110,7 +110,8 @@ async function follow(
     else for (const each of wanted) await handler.handle({ ...each, json: jsonOf(each) });
     remaining -= wanted.length;
     if (!isInitial && wanted.length === events.length) cursor?.advanceTo(revision);
-    if (remaining === 0) return;
+    // If the last existing key was the last event, the cursor is saved when the end of the initial state arrives.
+    if (remaining === 0 && !(cursor !== null && isInitial && wanted.length === events.length)) return;
   }
 }
 
