@@ -39,17 +39,8 @@ export function documentTooLarge(): ProaError {
 /** Writes one file for each key into a new or empty directory. Checks all keys before it writes. */
 export function exportDirectory(items: readonly ExportItem[], directory: string): void {
   treeOf(items, (item) => {
-    const isFileName = (name: string): boolean =>
-      !/^\.?$|\0/.test(name) &&
-      !isSkippedName(name) &&
-      Buffer.byteLength(name) <= 255 &&
-      (sep === "/" || !/[\\:]/.test(name));
-    const invalidName = nameOf(item)
-      .split("/")
-      .find((name) => !isFileName(name));
-    if (invalidName === "") throw cannotExport(item, "its path has an empty part; --prefix should end with a slash");
-    if (invalidName !== undefined)
-      throw cannotExport(item, `${JSON.stringify(invalidName)} cannot be used as a file name`);
+    const reason = whyNotAPath(nameOf(item));
+    if (reason !== null) throw cannotExport(item, reason);
     return item.value;
   });
   if (existsSync(directory) && !readdirSync(directory).every(isSkippedName))
@@ -67,6 +58,18 @@ export function exportDirectory(items: readonly ExportItem[], directory: string)
       }
     }
   });
+}
+
+/** Why the part of a key after its prefix cannot name a file inside a directory; null if it can. */
+export function whyNotAPath(path: string): string | null {
+  const isFileName = (name: string): boolean =>
+    !/^\.?$|\0/.test(name) &&
+    !isSkippedName(name) &&
+    Buffer.byteLength(name) <= 255 &&
+    (sep === "/" || !/[\\:]/.test(name));
+  const invalidName = path.split("/").find((name) => !isFileName(name));
+  if (invalidName === "") return "its path has an empty part; --prefix should end with a slash";
+  return invalidName === undefined ? null : `${JSON.stringify(invalidName)} cannot be used as a file name`;
 }
 
 function jsonText(items: readonly ExportItem[]): string {

@@ -1,7 +1,7 @@
 /** Jobs of shell scripts on a secure node: waiting for it and for keys, and keeping files current. */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { until } from "../helpers/until.ts";
 import { type Host, pki, withHosts } from "./host.ts";
 
@@ -31,5 +31,30 @@ test(
     const second = await startWaits(b, [`members 1,2 -e ${b.service}`, `key k --gone -e ${b.service}`]);
     await b.start(`PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} --advertise ${b.at}`);
     expect(await second.ended).toEqual([]);
+  }),
+);
+
+test(
+  "a restricted user waits for keys and keeps files current in a space, across a restore",
+  withHosts(async (a) => {
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    await a.ok(`proa wait ready && proa space create team && proa role add app &&
+      proa role grant app read --prefix app/ --space team && echo secret | proa user add ada --role app &&
+      proa put app/a saved --space team && proa put app/b saved --space team && proa backup save saved &&
+      proa del app/b --space team && proa put app/c later --space team && cp ${pki}/ca.crt .`);
+    const ada = `XDG_CONFIG_HOME=/nowhere PROA_TIMEOUT= proa -e ${a.service} --ca ca.crt --user ada:secret --space team`;
+    await a.fails(`${ada} wait key other`, 8, "ada");
+    await a.fails(`${ada} kv watch --prefix other/ --write denied`, 8, "ada");
+    const wait = a.ok(`${ada} wait key app/b --value saved --timeout 1m`);
+    const watch = a.ok(
+      `${ada} kv watch --prefix app/ --write out --count 2 -q --timeout 1m --exec 'echo $(ls out) >>log'`,
+    );
+    await until(() => read(a, "log"));
+    await a.ok(
+      `proa node stop && rm -r ${dirname(pki)} && proa backup restore saved --id 1 --servers 1,${a.at} --data ${dirname(pki)}`,
+    );
+    await a.start("proa node start");
+    await Promise.all([wait, watch]);
+    expect(read(a, "log")).toBe("a c\na b\n");
   }),
 );

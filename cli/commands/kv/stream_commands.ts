@@ -17,7 +17,9 @@ const watch = command({
     "runs a shell command for each event, one at a time. The command gets the event as JSON on stdin, and the " +
     "variables PROA_EVENT, PROA_REVISION, PROA_KEY_FILE and PROA_VALUE_FILE. PROA_KEY and PROA_VALUE are set if " +
     "they fit in a variable. If the command still fails after --retries, watch exits with 7. Signals are " +
-    "forwarded, and the command is killed if watch is killed. --timeout ends both, with exit status 124.",
+    "forwarded, and the command is killed if watch is killed. --timeout ends both, with exit status 124. " +
+    "--write keeps a file equal to the key, or a directory equal to --prefix. --exec then runs after each batch of " +
+    "changed files, and --count counts batches (docs/guides/keys.md).",
   args: { key: optional(text, "one key; omit it for a range, or for everything") },
   options: {
     prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
@@ -29,7 +31,8 @@ const watch = command({
     prev: flag("include the previous value"),
     count: option("number", integer(1), "end after this many events"),
     cursor: option("path", text, "save the position in this file, and resume from it"),
-    exec: option("command", text, "run this for each event instead of printing it"),
+    write: option("path", pathText, "keep this file, or with --prefix this directory, current"),
+    exec: option("command", text, "run this for each event instead of printing it; with --write, after files change"),
     retries: optionOr("number", integer(0), "0", "with --exec: how often to retry a failed command"),
     retryPause: optionOr("duration", duration, "1s", "with --retries: how long to wait before each try"),
     keyEncoding,
@@ -49,8 +52,8 @@ const watch = command({
       description: "run a command at least once for each put, across restarts",
     },
     {
-      command: `proa kv watch app.toml --initial --retries 5 --exec 'install -m 644 "$PROA_VALUE_FILE" /etc/app.toml'`,
-      description: "mirror a value of any size to a file",
+      command: "proa kv watch --prefix nginx/ --write /etc/nginx/conf.d --exec 'nginx -s reload'",
+      description: "keep files current, and reload after each change",
     },
   ],
 });

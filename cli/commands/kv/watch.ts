@@ -27,7 +27,14 @@ export async function watch(typed: RequestOf<"kv watch">, context: Context): Pro
   const selection = selectionOf(request);
   if (request.initial && request.from !== undefined)
     throw usageError("kv watch", "--initial and --from are mutually exclusive");
-  const { key, keyEncoding } = request;
+  const { key, keyEncoding, write: path } = request;
+  const conflict = (["start", "end", "from", "only", "prev", "cursor"] as const).find(
+    (name) => (request[name] ?? false) !== false,
+  );
+  if (path !== undefined && conflict !== undefined)
+    throw usageError("kv watch", `--write and --${conflict} are mutually exclusive`);
+  if (path !== undefined && (key ?? request.prefix) === undefined)
+    throw usageError("kv watch", "--write needs a key or --prefix");
   if (key?.endsWith("/") === true && (keyEncoding === "text" || keyEncoding === "percent")) {
     const command = kvCommand("watch", { prefix: key, keyEncoding });
     noteCommand(["this watches one key; to watch all keys under the prefix: ", command], context);
@@ -41,12 +48,16 @@ export async function watch(typed: RequestOf<"kv watch">, context: Context): Pro
   const handler = await handlerOf(request, context, timeout);
   using client = libraryClient(context);
   const pin = cursor?.pin ?? new HistoryPin();
-  const from = cursor?.next ?? request.from ?? (request.initial ? null : (await client.revision(pin.add({}))) + 1);
+  const isInitial = request.initial || path !== undefined;
+  const from = cursor?.next ?? request.from ?? (isInitial ? null : (await client.revision(pin.add({}))) + 1);
   if (from !== null) noteStart(from, cursor, context);
   const signals = [timeout, handler?.stopped].filter((signal) => signal !== undefined);
   const signal = AbortSignal.any(signals);
   try {
-    await follow(client, { request, selection, from, signal, cursor, pin, handler }, context);
+    if (path === undefined)
+      return await follow(client, { request, selection, from, signal, cursor, pin, handler }, context);
+    const { keepFilesCurrent } = await import("./watch_write.ts");
+    await keepFilesCurrent(client, { path, selection, count: request.count ?? Infinity, handler, signal }, context);
   } catch (error) {
     if (request.cursor !== undefined && isOtherHistory(error))
       throw error.with({ hint: `delete the cursor ${quoteWord(request.cursor)}, and start again with --initial` });
@@ -66,13 +77,17 @@ function noteStart(from: number, cursor: Cursor | null, context: Context): void 
 }
 
 async function handlerOf(
-  { exec, retries, retryPause }: WatchRequest,
+  { exec, retries, retryPause, write }: WatchRequest,
   context: Context,
   timeout: AbortSignal | undefined,
 ): Promise<EventHandler | null> {
   if (exec !== undefined) {
     const { EventHandler } = await import("./watch_exec.ts");
-    return EventHandler.start({ command: exec, retries, pauseMs: retryPause }, context, timeout);
+    return EventHandler.start(
+      { command: exec, retries, pauseMs: retryPause, isReload: write !== undefined },
+      context,
+      timeout,
+    );
   }
   if (retries === 0) return null;
   throw usageError("kv watch", "--retries needs --exec");
@@ -115,7 +130,7 @@ async function follow(
   }
 }
 
-function selectionOf(request: WatchRequest): WatchSelection {
+function selectionOf(request: WatchRequest): { readonly key: Uint8Array } | { readonly start?: Uint8Array } {
   const selected = keyOrRange(request, "watch");
   if (selected === null || "key" in selected) return selected ?? {};
   return { start: selected.start, ...(selected.end && { end: selected.end }) };

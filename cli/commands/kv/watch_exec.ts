@@ -97,7 +97,7 @@ export class EventHandler {
       if (attempts > retries) {
         const attemptsText = attempts === 1 ? "" : `, after ${attempts} attempts`;
         throw new ProaError("CHECK_FAILED", `The watch stopped: ${failure}${attemptsText}`, {
-          hint: `with --cursor the next run begins with this revision${retries === 0 ? "; --retries tries again" : ""}`,
+          hint: `${this.request.isReload === true ? "the next run reloads again" : "with --cursor the next run begins with this revision"}${retries === 0 ? "; --retries tries again" : ""}`,
         });
       }
       this.context.output.note(`${failure}: trying again in ${pauseMs} ms (${attempts} of ${retries})`);
