@@ -5,6 +5,10 @@ import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { RouteName } from "../api/routes.ts";
 import { checkFields, isCondition, shapes } from "./arguments.ts";
+import type { CallOptions } from "./calls.ts";
+import { closedError } from "./call_errors.ts";
+import { anySignal } from "../lib/signals.ts";
+import { throwIfAborted, unlessAborted } from "../lib/sleep.ts";
 import { outcomeError } from "./outcomes.ts";
 import { servicePortOffset } from "../api/server_list.ts";
 import { supportedLevel } from "../wire/mod.ts";
@@ -13,10 +17,7 @@ import { mapSettings, readSetting, settingsJson } from "../lib/cluster_settings.
 /** A member's id, name, host or address. */
 export type MemberReference = number | string;
 
-export interface AdminCallOptions {
-  /** Default: the timeout of the client. */
-  readonly timeoutMs?: number | undefined;
-}
+export type AdminCallOptions = CallOptions;
 
 export interface MemberChangeOptions extends AdminCallOptions {
   /** Runs the checks and returns the result, but changes nothing. */
@@ -29,8 +30,11 @@ type Voters = { readonly voters?: readonly MemberReference[] | null | undefined 
 
 /** The results are the JSON responses of docs/reference/http.md. Most calls need the role root. */
 export class Admin {
-  /** Use `Client.admin`. `clientFor` returns a client whose deadline starts now. */
-  constructor(private readonly clientFor: (options: Options) => HttpClient) {}
+  /** Use `Client.admin`. `clientFor` returns a client whose deadline starts now, and which stops at `signal`. */
+  constructor(
+    private readonly clientFor: (options: Options) => HttpClient,
+    private readonly closing?: AbortSignal,
+  ) {}
 
   /** The status of the first node that responds. */
   status(options?: Options): Promise<NodeReport> {
@@ -91,18 +95,14 @@ export class Admin {
 
   /** The id of a member. Throws USAGE if a name or host matches no member, or several. */
   async idOf(member: MemberReference, options?: Options): Promise<number> {
-    return typeof member === "number"
-      ? member
-      : memberIdOf(member, (await this.members({ timeoutMs: options?.timeoutMs })).servers);
+    return typeof member === "number" ? member : memberIdOf(member, (await this.members(limitsOf(options))).servers);
   }
 
   /** The ids of distinct members, in ascending order. */
   async idsOf(members: readonly MemberReference[], options?: Options): Promise<readonly number[]> {
     return memberIdsOf(
       members,
-      members.some((member) => typeof member === "string")
-        ? (await this.members({ timeoutMs: options?.timeoutMs })).servers
-        : [],
+      members.some((member) => typeof member === "string") ? (await this.members(limitsOf(options))).servers : [],
     );
   }
 
@@ -233,7 +233,13 @@ export class Admin {
     options: Options = {},
   ): Promise<{ readonly missing: readonly string[] }> {
     const { downloadBackup } = await import("./backup_download.ts");
-    return { missing: await downloadBackup(() => this.clientFor(options), write).catch(rethrow) };
+    const missing = await this.send(options, (limits) =>
+      downloadBackup(
+        () => this.clientFor(limits),
+        (bytes) => unlessAborted(Promise.resolve(write(bytes)), limits.signal),
+      ),
+    );
+    return { missing };
   }
 
   joinTokens(options?: Options): Promise<Json<"joinTokens">> {
@@ -266,16 +272,42 @@ export class Admin {
   ): Promise<ResponseBody<R>> {
     checkFields(
       options,
-      route === "POST /v1/members" ? shapes.memberChange : shapes.admin,
+      route === "POST /v1/members" ? shapes.memberChange : shapes.call,
       "admin options",
       isCondition,
     );
-    return this.clientFor(options).call(route, input, operationName).catch(rethrow);
+    return this.send(options, (limits) => this.clientFor(limits).call(route, input, operationName));
+  }
+
+  private send<T>({ timeoutMs, signal }: Options, work: (limits: Options) => Promise<T>): Promise<T> {
+    const limits = { signal, closing: this.closing, operationName: "administer the cluster" };
+    return runOverHttp(limits, (stopped) => work({ timeoutMs, signal: stopped }));
   }
 }
 
-function rethrow(error: unknown): never {
-  throw error instanceof ProaError ? outcomeError(error) : error;
+/** Runs HTTP requests, which `stopped` must end. Rejects as all calls of the library do. */
+export async function runOverHttp<T>(
+  call: CallOptions & { readonly closing: AbortSignal | undefined; readonly operationName: string },
+  work: (stopped: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const { signal: stopped, unlink } = anySignal(call.signal, call.closing);
+  try {
+    stopped.throwIfAborted();
+    return await work(stopped);
+  } catch (error) {
+    if (stopped.aborted && !(error instanceof ProaError && error.applied === "unknown")) {
+      throwIfAborted(call.signal);
+      throw outcomeError(closedError(call.operationName));
+    }
+    throw error instanceof ProaError ? outcomeError(error) : error;
+  } finally {
+    unlink();
+  }
+}
+
+/** The options of a lookup that precedes a change. */
+function limitsOf({ timeoutMs, signal }: Options = {}): Options {
+  return { timeoutMs, signal };
 }
 
 type Member = Json<"members">["servers"][number];

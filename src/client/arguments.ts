@@ -24,8 +24,7 @@ const read = { ...call, consistency: ["linearizable", "lease", "stale"] } as con
 /** The options of each kind of call. */
 export const shapes = {
   call,
-  admin: { timeoutMs: "number" },
-  memberChange: { timeoutMs: "number", plan: "boolean" },
+  memberChange: { ...call, plan: "boolean" },
   connect: {
     endpoints: "array",
     tls: "object",

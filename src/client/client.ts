@@ -51,7 +51,7 @@ import { processSecurity, type Security } from "./security.ts";
 import { watchWithInitialState } from "./watch/initial_state.ts";
 import { type MirroredState, mirrorNewest } from "./watch/mirror.ts";
 import { type WaitCondition, waitFor, type WaitResult } from "./watch/wait_for.ts";
-import { watchRange, type WatchedRevision } from "./watch/watch.ts";
+import { untilAborted, watchRange, type WatchedRevision } from "./watch/watch.ts";
 import {
   checkedLimit,
   checkedRevision,
@@ -70,15 +70,15 @@ import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
 import { type Update, View } from "./views/view.ts";
-import { Admin } from "./admin.ts";
+import { Admin, runOverHttp } from "./admin.ts";
 import { ClusterChoice } from "./cluster_choice.ts";
-import { closedError } from "./call_errors.ts";
 import { HttpClient, type HttpClientOptions } from "./http/client.ts";
 import { keyHistory, revisionAt } from "./http/kv_requests.ts";
 import { type Platform, randomHex } from "../runtime/platform.ts";
 import { HistoryPin } from "./history_pin.ts";
 import { pageSize } from "../lib/simulation.ts";
 import { TimeBudget } from "../lib/time_budget.ts";
+import { throwIfAborted } from "../lib/sleep.ts";
 import { pagesOf } from "../lib/pages.ts";
 
 /** The number of keys in the pages of a long read. A page is decoded in one step, which takes a few milliseconds. */
@@ -134,10 +134,7 @@ export class Client {
     };
     this.httpOptions = target;
     this.router = new EndpointRouter({ ...target, clock });
-    this.admin = new Admin(({ timeoutMs: limitMs = timeoutMs }) => {
-      if (this.closing.signal.aborted) throw outcomeError(closedError("administer the cluster"));
-      return new HttpClient({ ...target, deadline: clock.now() + checkedTimeout(limitMs) });
-    });
+    this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal);
     this.pipeline = new CallPipeline({
       router: this.router,
       clock,
@@ -249,6 +246,7 @@ export class Client {
       const budget = new TimeBudget(this.clock);
       for (const item of page.items) {
         if (budget.isSpent()) await budget.pause(this.clock);
+        throwIfAborted(signal);
         yield item;
       }
     }
@@ -265,12 +263,13 @@ export class Client {
     const range = rangeToWatch(selection);
     const { previous = false, only = null, progress = false } = options;
     const from = checkedRevision(options.from);
-    const signal = AbortSignal.any([this.closing.signal, ...(options.signal === undefined ? [] : [options.signal])]);
+    const stops = { signal: options.signal, closing: this.closing.signal };
+    const { signal } = stops;
     const { router, clock } = this;
     const newest = (): Promise<number> => this.revision({ signal });
     const pin = HistoryPin.of(options) ?? new HistoryPin();
     const changes = (begin: Promise<number>): AsyncGenerator<WatchedRevision, void, void> =>
-      watchRange({ ...range, previous, only, progress, begin, newest, signal, pin }, { router, clock });
+      watchRange({ ...range, previous, only, progress, begin, newest, pin, ...stops }, { router, clock });
     if (options.initial === true) {
       if (from !== null) throw invalidCall("Cannot watch: from and initial are mutually exclusive");
       const read = (page: KeyRange, revision: number | null): Promise<RangePage> => {
@@ -278,18 +277,13 @@ export class Client {
         return this.run(rangeOperation(query, "linearizable"), pin.add({ signal }));
       };
       const state = only === "delete" ? emptyRange : range; // existing keys are reported as puts
-      return watchWithInitialState({
-        range: state,
-        read,
-        changes: (next) => changes(Promise.resolve(next)),
-        signal,
-        clock,
-      });
+      const rest = (next: number): ReturnType<typeof changes> => changes(Promise.resolve(next));
+      return untilAborted(watchWithInitialState({ range: state, read, changes: rest, clock, ...stops }), signal);
     }
     const begin =
       from === null ? this.revision(pin.add(options)).then((revision) => revision + 1) : Promise.resolve(from);
     begin.catch(() => undefined); // the error is thrown when the first change is read
-    return changes(begin);
+    return untilAborted(changes(begin), signal);
   }
 
   /**
@@ -433,19 +427,16 @@ export class Client {
   }
 
   /** Runs a read over HTTP, trying the endpoint `first` before the others. Rejects as all calls do. */
-  private async overHttp<T>(options: CallOptions, read: (http: HttpClient) => Promise<T>, first?: string): Promise<T> {
+  private overHttp<T>(options: CallOptions, read: (http: HttpClient) => Promise<T>, first?: string): Promise<T> {
+    const call = { signal: options.signal, closing: this.closing.signal, operationName: "read" };
+    return runOverHttp(call, (signal) => read(this.httpClient({ timeoutMs: options.timeoutMs, signal }, first)));
+  }
+
+  /** A client whose deadline starts now. `signal` must include the closing of this client. */
+  private httpClient({ timeoutMs = this.timeoutMs, signal }: CallOptions, first?: string): HttpClient {
     const endpoints = [...new Set([...(first === undefined ? [] : [first]), ...this.httpOptions.endpoints])];
-    const { timeoutMs = this.timeoutMs, signal } = options;
-    const closing = AbortSignal.any([this.closing.signal, ...(signal ? [signal] : [])]);
     const deadline = this.clock.now() + checkedTimeout(timeoutMs);
-    try {
-      closing.throwIfAborted();
-      return await read(new HttpClient({ ...this.httpOptions, endpoints, closing, deadline }));
-    } catch (error) {
-      signal?.throwIfAborted();
-      if (closing.aborted) throw outcomeError(closedError("read"));
-      throw error instanceof ProaError ? outcomeError(error) : error;
-    }
+    return new HttpClient({ ...this.httpOptions, endpoints, deadline, ...(signal && { closing: signal }) });
   }
 }
 

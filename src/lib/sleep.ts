@@ -35,6 +35,21 @@ export function abortReason({ reason }: AbortSignal, what: "call" | "watch"): Er
   return isError(reason) ? reason : new DOMException(`the ${what} was aborted`, "AbortError");
 }
 
+/** Throws the rejection value of an aborted call if `signal` is aborted. */
+export function throwIfAborted(signal: AbortSignal | undefined, what: "call" | "watch" = "call"): void {
+  if (signal?.aborted === true) throw abortReason(signal, what);
+}
+
+/** The result of `work`, unless `signal` is aborted first. The work itself is not cancelled. */
+export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (!signal) return work;
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(abortReason(signal, "call"));
+    void work.then(resolve, reject).finally(onAbort(signal, abort));
+    if (signal.aborted) abort();
+  });
+}
+
 /** The value that `start` passes to `done` within `delayMs`; otherwise null. The work itself is not cancelled. */
 export function within<T>(
   clock: Timers,

@@ -1,5 +1,6 @@
 /** Sends one HTTP request to one endpoint and returns the outcome as a value. Never retries. */
 import { ProaError } from "../../lib/errors.ts";
+import { onAbort } from "../../lib/signals.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import { processSecurity, type Security } from "../security.ts";
 import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "../../runtime/fetch_failure.ts";
@@ -75,7 +76,7 @@ export async function exchange(
   const abort = (): void => controller.abort();
   const cancelTotalTimer = clock.at(startedAt + limits.totalTimeoutMs, abort);
   const cancelHeadersTimer = clock.at(startedAt + limits.headersTimeoutMs, abort);
-  closing?.addEventListener("abort", abort);
+  const stopListening = onAbort(closing, abort);
   try {
     const material = security.materialFor(endpoint);
     const tls = material instanceof Promise ? await material : material;
@@ -123,7 +124,7 @@ export async function exchange(
     const rejection = mayBeCertificate(error) ? await security.explain(endpoint, diagnosisMs) : null;
     return { kind: "failed", ...failure, ...(rejection === null ? {} : { cause: "certificate", rejection }) };
   } finally {
-    closing?.removeEventListener("abort", abort);
+    stopListening();
     cancelHeadersTimer();
     cancelTotalTimer();
   }

@@ -10,7 +10,7 @@ import { percentEncode, displayKey, utf8Text } from "../../lib/key_text.ts";
 import type { KeyValue } from "./key_value.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { HistoryPin, isOtherHistory } from "../history_pin.ts";
-import { pause } from "../../lib/sleep.ts";
+import { pause, unlessAborted } from "../../lib/sleep.ts";
 
 /** Computes the text to store (null: leave the key unchanged) and the result of the update. */
 type Change<T> = (found: KeyValue | null) => Promise<{ readonly text: string | null; readonly value: T }>;
@@ -95,7 +95,7 @@ export class Updater {
     for (let conflicts = 1; ; conflicts++) {
       const pin = new HistoryPin();
       const found = await this.store.get(key, pin.add(limits()));
-      const { text, value } = await change(found);
+      const { text, value } = await unlessAborted(change(found), signal);
       if (text === null || (await replace(this.store, { key, found, value: text }, pin.add(limits()))) !== null)
         return value;
       await pause(this.platform.clock, conflictPauseMs(conflicts, this.platform), { signal, closing: this.closing });

@@ -9,6 +9,7 @@ import type { ClientClock } from "../rpc/router.ts";
 import { VersionedMap } from "./versioned_map.ts";
 import { jsonCodec, ValidationError, type Codec, type Schema } from "./codec.ts";
 import { utf8Text } from "../../lib/key_text.ts";
+import { throwIfAborted, unlessAborted } from "../../lib/sleep.ts";
 import { TimeBudget } from "../../lib/time_budget.ts";
 
 /** A key relative to the prefix of its view, with its decoded value. */
@@ -57,13 +58,14 @@ export class View<Output, Input = Output> {
   /** The value with its revisions; undefined if the key does not exist. */
   async entry(key: string, options?: ReadOptions): Promise<Entry<Output> | undefined> {
     const item = await this.client.store.get(this.full(key), options);
-    return item === null ? undefined : this.entryOf(item);
+    return item === null ? undefined : unlessAborted(this.entryOf(item), options?.signal);
   }
 
   /** Takes the conditions and lease options of `client.put`. */
   async put(key: string, value: Input, options?: PutOptions): Promise<WriteResult | ConditionFailed> {
     const full = bytesOf(this.full(key));
-    return this.client.store.put(full, (await this.codec.encode(full, value)).text, options);
+    const { text } = await unlessAborted(this.codec.encode(full, value), options?.signal);
+    return this.client.store.put(full, text, options);
   }
 
   async delete(key: string, options?: DeleteOptions): Promise<DeleteResult | ConditionFailed> {
@@ -99,7 +101,7 @@ export class View<Output, Input = Output> {
     checkFields(options, shapes.get, "entries options");
     const { timeoutMs, signal, consistency, revision, at } = options;
     const items = this.client.store.scan({ prefix: this.base }, { timeoutMs, signal, consistency, revision, at });
-    for await (const item of items) yield await this.entryOf(item);
+    for await (const item of items) yield await unlessAborted(this.entryOf(item), signal);
   }
 
   /** Yields all values now and after every change. Each map is the state at one revision. */
@@ -123,12 +125,13 @@ export class View<Output, Input = Output> {
         errors.delete(key);
         try {
           if (event.now === null) values.delete(key);
-          else values.set(key, await this.codec.decode(event.now));
+          else values.set(key, await unlessAborted(this.codec.decode(event.now), options.signal));
         } catch (error) {
           if (!(error instanceof ValidationError) || options.onInvalid === undefined) throw error;
           errors.set(key, error);
         }
       }
+      throwIfAborted(options.signal, "watch");
       if (step.initial === true) continue;
       const [error] = errors.values();
       if (error === undefined) yield values instanceof Map ? new Map(values) : values.state();

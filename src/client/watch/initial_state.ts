@@ -13,7 +13,8 @@ export interface StateRequest {
   readonly read: (range: KeyRange, revision: number | null) => Promise<RangePage>;
   /** The changes from a revision on. */
   readonly changes: (from: number) => AsyncGenerator<WatchedRevision, void, void>;
-  readonly signal: AbortSignal;
+  readonly signal: AbortSignal | undefined;
+  readonly closing: AbortSignal;
   readonly clock: ClientClock;
 }
 
@@ -35,13 +36,13 @@ export async function* watchWithInitialState(request: StateRequest): AsyncGenera
 
 /** Retries until a node responds, like a running watch. */
 async function readWithRetry(range: KeyRange, revision: number, request: StateRequest): Promise<RangePage> {
-  const { read, signal, clock } = request;
+  const { read, signal, closing, clock } = request;
   for (let tries = 0; ; tries++) {
     try {
       return await read(range, revision);
     } catch (error) {
-      if (signal.aborted || !isTransient(error)) throw error;
-      await pause(clock, backoffMs(tries + 1), { signal });
+      if (signal?.aborted === true || closing.aborted || !isTransient(error)) throw error;
+      await pause(clock, backoffMs(tries + 1), { signal, closing });
     }
   }
 }

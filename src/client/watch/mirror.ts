@@ -4,6 +4,7 @@ import type { KeyStore } from "../keys/key_store.ts";
 import { percentEncode } from "../../lib/key_text.ts";
 import type { Bytes, KeyValue } from "../keys/key_value.ts";
 import { isTransient, type WatchedRevision } from "./watch.ts";
+import { anySignal } from "../../lib/signals.ts";
 import { mark } from "../../lib/simulation.ts";
 import type { WatchSelection } from "../calls.ts";
 import type { ClientClock } from "../rpc/router.ts";
@@ -59,7 +60,7 @@ export async function* mirrorNewest(
   callerSignal: AbortSignal | undefined,
 ): AsyncGenerator<MirroredState, void, void> {
   const left = new AbortController();
-  const signal = AbortSignal.any([left.signal, ...(callerSignal ? [callerSignal] : [])]);
+  const { signal } = anySignal(left.signal, callerSignal);
   const items = new Map<string, KeyValue>();
   /** `revision` is null while the consumer has seen `items`, or while they are incomplete. */
   const unseen = { revision: null as number | null, failure: null as { error: unknown } | null, wake: (): void => {} };

@@ -2,6 +2,7 @@
 import { ProaError } from "../../lib/errors.ts";
 import { compareBytes } from "../../lib/key_order.ts";
 import { displayKey } from "../../lib/key_text.ts";
+import { anySignal } from "../../lib/signals.ts";
 import { pause } from "../../lib/sleep.ts";
 import { checkFields, isAnyField } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
@@ -40,7 +41,7 @@ export async function waitFor(
   const { key, prefix = "" } = condition;
   let seen = "the timeout expired before the first response";
   const timeout = new AbortController();
-  const signal = AbortSignal.any([timeout.signal, closing, callerSignal ?? closing]);
+  const { signal, unlink } = anySignal(timeout.signal, closing, callerSignal);
   const expire = (): void => timeout.abort(new NotAppliedError("WAIT_TIMEOUT", message, { tried: [seen] }));
   const cancel = timeoutMs === Infinity ? null : clock.at(clock.now() + timeoutMs, expire);
   try {
@@ -67,6 +68,7 @@ export async function waitFor(
     }
   } finally {
     cancel?.();
+    unlink();
   }
 }
 

@@ -18,7 +18,8 @@ import type { ClientClock, Route, EndpointRouter } from "../rpc/router.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 import { TimeBudget } from "../../lib/time_budget.ts";
-import { pause, abortReason } from "../../lib/sleep.ts";
+import { onAbort } from "../../lib/signals.ts";
+import { pause, abortReason, throwIfAborted } from "../../lib/sleep.ts";
 
 /** One key that was changed. */
 export type WatchEvent =
@@ -49,7 +50,9 @@ export interface WatchRequest extends Pick<ChangesQuery, "start" | "end" | "prev
   readonly begin: Promise<number>;
   /** Reads the store's revision linearizably. Rejects with a `ProaError`. */
   readonly newest: () => Promise<number>;
-  readonly signal: AbortSignal;
+  readonly signal: AbortSignal | undefined;
+  /** Aborted when the client is closed. */
+  readonly closing: AbortSignal;
   readonly pin: HistoryPin;
 }
 
@@ -104,6 +107,17 @@ export async function* watchRange(
   }
 }
 
+/** Ends a watch at the first step after `signal` is aborted, even if the watch has received further changes. */
+export async function* untilAborted(
+  steps: AsyncIterable<WatchedRevision>,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<WatchedRevision, void, void> {
+  for await (const step of steps) {
+    throwIfAborted(signal, "watch");
+    yield step;
+  }
+}
+
 /**
  * Called when a node has not reached `from`. Either the node lags, or the store never had that revision, and later
  * changes would be mistaken for the expected ones. Throws FUTURE_REVISION in the second case. Assumes the first case
@@ -138,7 +152,7 @@ async function fetchChanges(
     // A large response on a slow link needs more time than the latency suggests, so the allowance grows with each timeout.
     const travelMs = router.discovery.travelMs + Math.min(jitterMs * 2 ** timeouts, nodeTimeoutMsMax);
     const startedAt = clock.now();
-    const { endpoint, history, outcome } = await pollNode({ query, timeoutMs, travelMs }, request.signal, router);
+    const { endpoint, history, outcome } = await pollNode({ query, timeoutMs, travelMs }, request, router);
     if (!request.pin.allows(history)) throw otherHistoryError("watch");
     request.pin.history = history;
     if (outcome.kind === "done") return decodeChanges(outcome.response.body);
@@ -150,17 +164,20 @@ async function fetchChanges(
   }
 }
 
-/** Polls one node. Rejects with the reason of `signal`, or if every node rejects this client. */
+/** Polls one node. Rejects with the reason of either signal, or if every node rejects this client. */
 function pollNode(
   { query, timeoutMs, travelMs }: { readonly query: Uint8Array; readonly travelMs: number; readonly timeoutMs: number },
-  signal: AbortSignal,
+  { signal, closing }: WatchRequest,
   router: EndpointRouter,
 ): Promise<{ readonly endpoint: string; readonly history: string; readonly outcome: RpcOutcome }> {
   return new Promise((resolve, reject) => {
     const abort = (): void => {
       waiter.isWaiting = false;
-      reject(abortReason(signal, "watch"));
+      stopListening();
+      reject(abortReason(signal?.aborted === true ? signal : closing, "watch"));
     };
+    const cancels = [onAbort(signal, abort), onAbort(closing, abort)];
+    const stopListening = (): void => cancels.forEach((cancel) => cancel());
     const waiter = {
       isWaiting: true,
       onRoute({ endpoint, connection, history }: Route): void {
@@ -168,7 +185,7 @@ function pollNode(
         connection.request(
           { ...header, body: query },
           (outcome) => {
-            signal.removeEventListener("abort", abort);
+            stopListening();
             if ("response" in outcome) router.onResponse(endpoint, outcome.response);
             resolve({ endpoint, history, outcome });
           },
@@ -176,12 +193,11 @@ function pollNode(
         );
       },
       onRejected(error: ProaError): void {
-        signal.removeEventListener("abort", abort);
+        stopListening();
         reject(outcomeError(error));
       },
     };
-    if (signal.aborted) return abort();
-    signal.addEventListener("abort", abort, { once: true });
+    if (signal?.aborted === true || closing.aborted) return abort();
     router.seek(waiter);
   });
 }

@@ -12,6 +12,7 @@ import { parseServerError } from "../../client/http/server_error.ts";
 import { type PeerApiOptions, PeerApi } from "./peer_api.ts";
 import { abortAt } from "../../lib/deadlines.ts";
 import type { FetchResponse } from "../../runtime/platform.ts";
+import { anySignal } from "../../lib/signals.ts";
 import { parseJson } from "../../lib/json.ts";
 
 /** A host of a space may forward a request once more, to its leader. A leader may not. */
@@ -91,7 +92,7 @@ export class PeerHttp extends PeerApi {
           method,
           headers,
           ...(body && { body }),
-          signal: silence === undefined ? signal : AbortSignal.any([signal, silence]),
+          signal: anySignal(signal, silence).signal,
         }),
         action,
       );

@@ -1,0 +1,174 @@
+/** Every public call and iterator of the library obeys its signal at once. All times are virtual. */
+import { expect, test } from "bun:test";
+import "../../src/client/backup_download.ts"; // loading it on demand would take real time
+import { getOperation } from "../../src/client/keys/operations.ts";
+import type { Client, KeptLease } from "../../src/connect.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
+
+type Options = { readonly signal: AbortSignal };
+type Call = (client: Client, options: Options, kept: KeptLease) => Promise<unknown>;
+
+const prefix = "k/";
+const latest = { consistency: "linearizable", revision: null } as const;
+
+/** The name is the method, followed by the variant if it has several. */
+const iterators: Record<string, (client: Client, options: Options) => AsyncGenerator<unknown, void>> = {
+  "client.scan": (client, options) => client.scan({ prefix }, options),
+  "client.watch from": (client, options) => client.watch({ prefix }, { ...options, from: 1 }),
+  "client.watch initial": (client, options) => client.watch({ prefix }, { ...options, initial: true }),
+  "client.mirror": (client, options) => client.mirror({ prefix }, options),
+  "view.entries": (client, options) => client.prefix(prefix).entries(options),
+  "view.follow": (client, options) => client.prefix(prefix).follow(options),
+  "election.observe": (client, options) => client.election("e").observe(options),
+};
+
+/** The arguments of the methods of `client.admin`, before their options. */
+const adminArguments: Record<string, readonly unknown[]> = {
+  ...Object.fromEntries(
+    "status members spaces auth users roles settings backupStatus joinTokens ca".split(" ").map((name) => [name, []]),
+  ),
+  ...Object.fromEntries(
+    "promote removeMember transferLeadership idOf space removeSpace user removeUser role removeRole revokeJoinToken"
+      .split(" ")
+      .map((name) => [name, ["name"]]),
+  ),
+  ...{ setVoters: [["name"]], idsOf: [["name"]], addLearner: [{ id: 9, replicate: "node-9:4001" }] },
+  ...{ createSpace: [{ name: "s" }], changeSpace: ["s", {}], changeUser: ["u", {}], changeRole: ["r", {}] },
+  ...{ signIn: [{ user: "u", password: "p" }], addUser: [{ name: "u", password: "p" }], addRole: [{ name: "r" }] },
+  ...{ setAuth: [true], raiseLevel: [1], changeSettings: [{}], compact: [undefined], saveBackup: [() => undefined] },
+  ...{ createJoinToken: [{}], rotateCa: [{ replace: "all" }] },
+};
+
+const calls: Record<string, Call> = {
+  "client.put": (client, options) => client.put("k", "v", options),
+  "client.get": (client, options) => client.get("k", options),
+  "client.get at": (client, options) => client.get("k", { ...options, at: "1s" }),
+  "client.delete": (client, options) => client.delete("k", options),
+  "client.deleteRange": (client, options) => client.deleteRange({ prefix }, options),
+  "client.txn": (client, options) => client.txn({ then: [{ delete: "k" }] }, options),
+  "client.history": (client, options) => client.history("k", options),
+  "client.history times": (client, options) => client.history("k", { ...options, times: true }),
+  "client.range": (client, options) => client.range({ prefix }, options),
+  "client.revision": (client, options) => client.revision(options),
+  "client.watch": (client, options) => client.watch({ prefix }, options).next(),
+  "client.waitFor": (client, options) => client.waitFor({ key: "k" }, options),
+  "client.lock": (client, options) => client.lock("l", options),
+  "client.tryLock": (client, options) => client.tryLock("l", options),
+  "client.locks": (client, options) => client.locks(options),
+  "client.oncePer": (client, options) => client.oncePer("l", 1000, () => undefined, options),
+  "client.register": (client, options) => client.register("k", "v", options),
+  "client.update": (client, options) => client.update("k", () => "v", options),
+  "client.incr": (client, options) => client.incr("n", 1, options),
+  "client.run": (client, options) => client.run(getOperation(Uint8Array.of(1), latest), options),
+  "lease.grant": (client, options) => client.lease.grant({ ...options, ttlMs: 1000 }),
+  "lease.renew": (client, options) => client.lease.renew(1, options),
+  "lease.revoke": (client, options) => client.lease.revoke(1, options),
+  "lease.timeToLive": (client, options) => client.lease.timeToLive(1, options),
+  "lease.list": (client, options) => client.lease.list(options),
+  "lease.keepAlive": (client, options) => client.lease.keepAlive(1, options),
+  "kept.revoke": (_, options, kept) => kept.revoke(options),
+  "view.get": (client, options) => client.json().get("k", options),
+  "view.entry": (client, options) => client.json().entry("k", options),
+  "view.put": (client, options) => client.json().put("k", 1, options),
+  "view.delete": (client, options) => client.json().delete("k", options),
+  "view.update": (client, options) => client.json().update("k", () => 1, options),
+  "view.incr": (client, options) => client.json().incr("n", 1, options),
+  "election.campaign": (client, options) => client.election("e").campaign("v", options),
+  "election.leader": (client, options) => client.election("e").leader(options),
+};
+for (const [name, iterate] of Object.entries(iterators)) calls[name] = (...args) => iterate(args[0], args[1]).next();
+for (const [name, args] of Object.entries(adminArguments))
+  calls[`admin.${name}`] = ({ admin }, options) => Reflect.get(admin, name).call(admin, ...args, options);
+
+/** Methods that are private, or that send nothing, or that take no signal. */
+const others = [
+  "client.election client.prefix client.json client.close client.pinned client.revisionAt client.overHttp",
+  "client.httpClient admin.call admin.send view.prefix view.json view.full view.entryOf kept.lost kept.ended kept.stop",
+].flatMap((line) => line.split(" "));
+
+async function keptLease(client: Client): Promise<KeptLease> {
+  return client.lease.keepAlive((await client.lease.grant({ ttlMs: 600_000 })).id);
+}
+
+test("the table has every method of the library", () =>
+  inVirtualTime(async ({ client }) => {
+    const { lease, admin } = client;
+    const [view, election, kept] = [client.json(), client.election("e"), await keptLease(client)];
+    const methods = Object.entries({ client, lease, admin, view, election, kept }).flatMap(([owner, object]) =>
+      Object.getOwnPropertyNames(Object.getPrototypeOf(object)).map((name) => `${owner}.${name}`),
+    );
+    const known = new Set([...others, ...Object.keys(calls).map((name) => name.split(" ")[0])]);
+    expect(methods.filter((name) => !known.has(name) && !name.endsWith(".constructor"))).toEqual([]);
+  }));
+
+test("a call whose signal is already aborted rejects with its reason, and changes nothing", () =>
+  inVirtualTime(async ({ client, leader }) => {
+    const [signal, kept] = [AbortSignal.abort(new Error("stop")), await keptLease(client)];
+    const before = leader.node.view(0).appliedIndex;
+    for (const [name, call] of Object.entries(calls))
+      expect([name, await rejection(call(client, { signal }, kept))]).toEqual([name, signal.reason]);
+    await client.revision();
+    expect(leader.node.view(0).appliedIndex).toBe(before);
+  }));
+
+for (const delayMs of [1, 3000]) {
+  test(`a call that has waited ${delayMs} ms for a frozen cluster ends when its signal is aborted`, () =>
+    inVirtualTime(async ({ client, cluster, world }) => {
+      const [stop, kept] = [new AbortController(), await keptLease(client)];
+      for (const id of cluster.ids) cluster.pause(id);
+      const pending = new Set(Object.keys(calls));
+      const errors = Object.entries(calls).map(async ([name, call]) => {
+        const error = await rejection(call(client, { signal: stop.signal }, kept));
+        pending.delete(name);
+        return error === stop.signal.reason || error.code === "OUTCOME_UNKNOWN" ? [] : [`${name}: ${error}`];
+      });
+      await world.sleep(delayMs);
+      stop.abort(new Error("stop"));
+      await world.sleep(1);
+      expect([...pending]).toEqual([]);
+      expect((await Promise.all(errors)).flat()).toEqual([]);
+    }));
+}
+
+test("an iterator that has received further items yields none after its signal is aborted", () =>
+  inVirtualTime(async ({ client, world }) => {
+    const change = async (): Promise<void> => {
+      await client.put(`${prefix}${await client.revision()}`, "v");
+      await (await client.lock("e")).release();
+    };
+    for (const [name, iterate] of Object.entries(iterators)) {
+      for (const steps of [1, 2, 3]) {
+        const stop = new AbortController();
+        for (let count = 0; count < 4; count++) await change();
+        const iterator = iterate(client, { signal: stop.signal });
+        for (let step = 0; step < steps; step++) {
+          await iterator.next();
+          for (let count = 0; count < 3; count++) await change();
+        }
+        await world.sleep(10);
+        stop.abort(new Error("stop"));
+        expect([name, await rejection(iterator.next())]).toEqual([name, stop.signal.reason]);
+      }
+    }
+  }));
+
+test("a call that waits for a function of the program ends when its signal is aborted", () =>
+  inVirtualTime(async ({ client }) => {
+    await client.put("k", "1");
+    const viewOf = (validate: () => Promise<never>) =>
+      client.json({ "~standard": { version: 1, vendor: "test", validate } });
+    const waits: ((hang: () => Promise<never>, options: Options) => Promise<unknown>)[] = [
+      (hang, options) => client.update("k", hang, options),
+      (hang, options) => client.admin.saveBackup(hang, options),
+      (hang, options) => viewOf(hang).get("k", options),
+      (hang, options) => viewOf(hang).put("k", 1, options),
+      (hang, options) => viewOf(hang).entries(options).next(),
+      (hang, options) => viewOf(hang).follow(options).next(),
+    ];
+    for (const wait of waits) {
+      const stop = new AbortController();
+      const hang = (): Promise<never> => new Promise(() => queueMicrotask(() => stop.abort(new Error("stop"))));
+      expect(await rejection(wait(hang, { signal: stop.signal }))).toBe(stop.signal.reason);
+    }
+  }));
