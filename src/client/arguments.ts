@@ -32,6 +32,7 @@ export const shapes = {
     space: "string",
     timeoutMs: "number",
     repeatUnknown: "boolean",
+    onConnectionChange: "function",
   },
   tls: { ca: "checked", cert: "checked", key: "checked", mode: "checked", clientCertificates: "checked" },
   put: { ...call, ifAbsent: "boolean", ifRevision: "number", lease: "number", ttlMs: "number", large: "boolean" },

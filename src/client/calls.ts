@@ -1,4 +1,5 @@
 /** Option and result types of the client library. */
+import type { ProaError } from "../lib/errors.ts";
 import type { Credentials } from "./credentials.ts";
 import type { Bytes } from "./keys/key_value.ts";
 import type { Selection } from "./keys/selection.ts";
@@ -23,6 +24,11 @@ export interface ConnectOptions {
    * applied at most once. If false, such a write fails immediately with an unknown outcome. Default: true.
    */
   readonly repeatUnknown?: boolean;
+  /**
+   * Called with an error when the client has been without a usable node for 3 seconds, and with null when it has found
+   * one again. A client notices both only while a call, a watch or a renewal is in flight.
+   */
+  readonly onConnectionChange?: ((error: ProaError | null) => void) | undefined;
 }
 
 /** Paths of PEM or DER files. Changed files are reloaded and apply to new connections. */

@@ -133,7 +133,7 @@ export class Client {
       closing: this.closing.signal,
     };
     this.httpOptions = target;
-    this.router = new EndpointRouter({ ...target, clock });
+    this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });
     this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal);
     this.pipeline = new CallPipeline({
       router: this.router,

@@ -10,7 +10,8 @@ import { diagnose } from "../http/diagnose.ts";
 import { parseNodeReport, type NodeReport } from "../../api/node_status.ts";
 import type { Security } from "../security.ts";
 import { endpointFailureIn, noResponse, RpcConnection, type RpcOutcome } from "./connection.ts";
-import { leaderUnknown, upgradeFailed } from "../call_errors.ts";
+import { leaderUnknown, noAvailableNodeError, upgradeFailed } from "../call_errors.ts";
+import { outcomeError } from "../outcomes.ts";
 import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { historyOf } from "../history_pin.ts";
@@ -32,6 +33,7 @@ export interface EndpointRouterOptions {
   readonly space?: string | null | undefined;
   /** Aborted when the client is closed. */
   readonly closing: AbortSignal;
+  readonly onConnectionChange?: ((error: ProaError | null) => void) | undefined;
 }
 
 /** Where a request goes. */
@@ -57,6 +59,8 @@ const roundTimeoutMs = { first: 500, longest: 4000 };
 const patienceMs = 2000;
 /** How long to wait for other endpoints to contradict the first node that claims to be leader, in milliseconds. */
 const leaderGraceMs = 20;
+/** A shorter search for a node is no outage: an election or a switch to another node takes that long. Milliseconds. */
+const outageMsMin = 3000;
 
 const statusRequest = {
   kind: "status",
@@ -89,6 +93,8 @@ export class EndpointRouter {
   /** The connections of the current search's status requests. */
   private readonly probes = new Set<RpcConnection>();
   private lastAppliedIndex = 0;
+  /** Null before the first route. `since` is the start of the first failed round after the last route, or Infinity. */
+  private outage: { since: number; isReported: boolean } | null = null;
   private closed = false;
 
   constructor(options: EndpointRouterOptions) {
@@ -156,7 +162,12 @@ export class EndpointRouter {
         failures.set(endpoint, { cause: failure.cause, reason: failure.reason, isTimeout: true });
     const found = await this.discovery.search({
       attemptMs: roundTimeoutMs.first,
-      round: (attemptMs) => this.survey(Math.min(attemptMs, roundTimeoutMs.longest)).catch(asProaError),
+      round: async (attemptMs) => {
+        const startedAt = this.options.clock.now();
+        const best = await this.survey(Math.min(attemptMs, roundTimeoutMs.longest)).catch(asProaError);
+        if (best === null) this.onRoundFailed(startedAt);
+        return best;
+      },
       remainingMs: () => (this.current === null && this.hasWaiters() ? Infinity : 0),
     });
     if (found instanceof ProaError) {
@@ -166,6 +177,18 @@ export class EndpointRouter {
     this.closeProbes();
     this.searching = false;
     this.release();
+  }
+
+  private onRoundFailed(startedAt: number): void {
+    const { outage } = this;
+    if (outage === null || outage.isReported || this.current !== null || this.closed) return;
+    outage.since = Math.min(outage.since, startedAt);
+    outage.isReported = this.options.clock.now() - outage.since >= outageMsMin;
+    if (outage.isReported) this.report(outcomeError(noAvailableNodeError("reach the cluster", this.discovery)));
+  }
+
+  private report(error: ProaError | null): void {
+    queueMicrotask(() => this.options.onConnectionChange?.(error)); // an exception of the program must not end the search
   }
 
   /** Keeps the probe's connection for requests, which saves a handshake, unless a connection is open already. */
@@ -178,6 +201,8 @@ export class EndpointRouter {
       this.connections.set(found.endpoint, connection);
     }
     this.current = { ...found, connection };
+    if (this.outage?.isReported === true) this.report(null);
+    this.outage = { since: Infinity, isReported: false };
     this.lastAppliedIndex = found.report.applied_index;
     this.discovery.measure(found.elapsedMs, { isNewRoute: true });
   }
