@@ -95,6 +95,41 @@ export const wholeNodeMutants: readonly Mutant[] = [
     find: "(queue).length < this.request.holders",
     replace: "(queue).length <= this.request.holders",
   }),
+  mutant("a holder does not watch its key", {
+    file: "src/client/leases/lock_queue.ts",
+    find: "if (item === null || !this.isOwn(item)) session.lose",
+    replace: "if (item !== null && !this.isOwn(item)) session.lose",
+  }),
+  mutant("a holder ignores that its key was detached", {
+    file: "src/client/leases/lock_queue.ts",
+    find: " && lease === this.session.lease.id",
+    replace: "",
+  }),
+  mutant("a release leaves a detached key", {
+    file: "src/client/leases/session.ts",
+    find: "if (deleted !== 1 || this.lost.aborted)",
+    replace: "if (deleted < 0)",
+  }),
+  mutant("a try ignores a client that has just joined", {
+    file: "src/client/leases/lock_queue.ts",
+    find: "createRevision: revision + 1,",
+    replace: "createRevision: revision + 1000,",
+  }),
+  mutant("a try skips a semaphore with a free place", {
+    file: "src/client/leases/lock_queue.ts",
+    find: "if (queue.length >= holders)",
+    replace: "if (queue.length > 0)",
+  }),
+  mutant("a registration leaves its key detached", {
+    file: "src/client/leases/registration.ts",
+    find: " && item.lease !== 0",
+    replace: "",
+  }),
+  mutant("a stopped lease is never reported as lost", {
+    file: "src/client/leases/session.ts",
+    find: "clock.at(this.validity.lostAt, report,",
+    replace: "clock.at(this.validity.lostAt, () => undefined,",
+  }),
   mutant("a write that a snapshot skipped is reported as not applied", {
     file: "src/driver/waiters.ts",
     find: 'first.parts) part.done({ kind: "unknown", reason: "leadershipLost" })',

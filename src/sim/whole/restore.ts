@@ -30,11 +30,14 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   const { library } = survivor;
   const takeLock = () => library.lock("survivor", { ttlMs: 4500, timeoutMs: recoveryMs });
   const savedLock = happens(random, 0.5) ? await takeLock() : null;
+  const register = () => library.register("/survivor", "here", { ttlMs: 4500 });
+  const savedRegistration = happens(random, 0.5) ? await register() : null;
   const backup = await fetchBackup(new Session(cluster, "restorer", asRoot)).catch(asProaError);
   if (backup instanceof ProaError || backup.missing.length > 0) return;
 
   // The restore loses these changes.
   const lock = savedLock ?? (await takeLock());
+  const registration = savedRegistration ?? (await register());
   await makeCall(survivor, plainCall("library", "put"));
   const follower = cluster.mix.isBinary ? null : new Follower(survivor, prefixView(survivor));
   if (follower !== null) cluster.spawn(follower.run());
@@ -53,6 +56,9 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
     "U15",
     () => `a lock or a watch has outlived its cluster: ${watchErrors[0]?.message}`,
   );
+  const isRegistered = () =>
+    registration.error === null && cluster.ledger.of(survivor.space).reference.store.keys.has("/survivor");
+  await cluster.eventually(isRegistered, "U15", () => `a key was not registered again: ${registration.error?.message}`);
   await workload.stop();
   await lock.release().catch(asProaError);
   const { token } = await takeLock();
