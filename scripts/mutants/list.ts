@@ -17,6 +17,7 @@ import { slicesMutants } from "./slices.ts";
 import { snapshotsMutants } from "./snapshots.ts";
 import { transactionsMutants } from "./transactions.ts";
 import { usersMutants } from "./users.ts";
+import { waitMutants } from "./waits.ts";
 import { wholeNodeMutants } from "./whole_nodes.ts";
 
 export const mutants: readonly Mutant[] = [
@@ -38,4 +39,5 @@ export const mutants: readonly Mutant[] = [
   ...regressionMutants,
   ...wholeNodeMutants,
   ...periodMutants,
+  ...waitMutants,
 ];

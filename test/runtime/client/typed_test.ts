@@ -179,3 +179,17 @@ test("an observer sees each leader of an election", () =>
     const second = { value: "two", token: (await waiting).token };
     expect([(await leaders.next()).value, await client.election("e").leader()]).toEqual([second, second]);
   }));
+
+test("waitFor and mirror follow a prefix, and end with their signal", () =>
+  withClients("root", async (client, other) => {
+    const abort = new AbortController();
+    const { signal } = abort;
+    const states = client.mirror({ prefix: "a/" }, { signal });
+    expect((await states.next()).value.items).toEqual([]);
+    const [met, unmet] = [1, 2].map((count) => client.waitFor({ prefix: "a/", count }, { signal }));
+    const { revision } = await other.put("a/1", "v");
+    expect([(await met).revision, (await states.next()).value.revision]).toEqual([revision, revision]);
+    const ends = Promise.all([unmet, states.next()].map(failure));
+    abort.abort(new Error("enough"));
+    expect(await ends).toEqual(["Error: enough", "Error: enough"]);
+  }));

@@ -1,0 +1,23 @@
+/** Bugs in waiting for keys, and in keeping files current. */
+import type { Edit, Mutant, Scenario } from "./mutant.ts";
+
+const [waitFor, writer] = ["src/client/watch/wait_for.ts", "cli/commands/kv/watch_write.ts"];
+const writerTests = "test/cli/watch_write_test.ts";
+
+function mutant(name: string, edit: Edit, scenario?: Scenario): Mutant {
+  return { name: `waits: ${name}`, edits: [edit], ...(scenario === undefined ? { isWhole: true } : { scenario }) };
+}
+
+export const waitMutants: readonly Mutant[] = [
+  mutant("an update counts as a new key", { file: waitFor, find: "now.version === 1", replace: "true" }),
+  mutant(
+    "a written file is never followed by a reload after a crash",
+    { file: writer, find: 'saved["reload"] === true', replace: "false" },
+    { file: writerTests, title: "a reload that failed or was killed" },
+  ),
+  mutant(
+    "a key follows a link out of the directory",
+    { file: writer, find: "status?.isDirectory() === false || ", replace: "" },
+    { file: writerTests, title: "no key leaves the directory" },
+  ),
+];
