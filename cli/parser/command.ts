@@ -128,7 +128,7 @@ export function flag(description: string, short: string | null = null): OptionSp
 export const yesFlag = flag("do not ask for confirmation at a terminal", "y");
 
 interface OptionDetail {
-  readonly short?: string;
+  readonly short?: string | null;
   /** The description of the default in the help. */
   readonly defaultText?: string;
 }
@@ -163,15 +163,8 @@ export function optionOr<T>(
   description: string,
   short: string | null = null,
 ): OptionSpec<T> {
-  return {
-    description,
-    short,
-    placeholder,
-    valueOptional: false,
-    defaultText,
-    words: parse.words ?? [],
-    read: (texts) => parse(texts.at(-1) ?? defaultText),
-  };
+  const spec = option(placeholder, parse, description, { short, defaultText });
+  return { ...spec, read: (texts) => parse(texts.at(-1) ?? defaultText) };
 }
 
 /** An option whose value may be left out, and is then `bareText`; undefined when the option is not given at all. */
@@ -181,18 +174,8 @@ export function optionWithBare<T>(
   bareText: string,
   description: string,
 ): OptionSpec<T | undefined> {
-  return {
-    description,
-    short: null,
-    placeholder,
-    valueOptional: true,
-    defaultText: null,
-    words: parse.words ?? [],
-    read: (texts) => {
-      const last = texts.at(-1);
-      return last === undefined ? undefined : parse(last === "" ? bareText : last);
-    },
-  };
+  const spec = option(placeholder, parse, description);
+  return { ...spec, valueOptional: true, read: (texts) => spec.read(texts.map((text) => text || bareText)) };
 }
 
 /** `ifRev` as it is typed: `if-rev`. */
