@@ -1,13 +1,23 @@
 /** Formats tables: columns aligned by display width, two spaces apart, without trailing spaces. */
 
-/** A title, or a title with its alignment. The default is left. */
-export type Column = string | { readonly title: string; readonly align?: "left" | "right" };
+/** The title of a left-aligned column, or a column from {@link rightAligned}. */
+export type Column = string | { readonly title: string };
+
+/** Columns of numbers, by their titles. */
+export function rightAligned(...titles: readonly string[]): readonly Column[] {
+  return titles.map((title) => ({ title }));
+}
 
 /** The rows under their titles, one line each. The time and the size of the text are linear in the cells. */
 export function table(columns: readonly Column[], rows: readonly (readonly string[])[]): string {
   const titles = columns.map((column) => (typeof column === "string" ? column : column.title));
-  const alignsRight = columns.map((column) => typeof column !== "string" && column.align === "right");
+  const alignsRight = columns.map((column) => typeof column !== "string");
   return aligned([titles, ...rows], alignsRight);
+}
+
+/** The cell of a number that may be unknown. */
+export function numberOrDash(value: number | null): string {
+  return value === null ? "–" : String(value);
 }
 
 /** One line for each name and its value, except for null and empty values. Names take at least `nameWidth` columns. */

@@ -6,7 +6,7 @@ import { errorReport } from "../../cli/output/error_report.ts";
 import { escapeBytes, unescapeText } from "../../cli/output/escape.ts";
 import { helpPage } from "../../cli/parser/help.ts";
 import { parseBound, parseKey } from "../../cli/input/key_encoding.ts";
-import { displayWidth, table } from "../../cli/output/table.ts";
+import { displayWidth, rightAligned, table } from "../../cli/output/table.ts";
 import { readValueArgument } from "../../cli/commands/kv/put.ts";
 import { splitWords } from "../../cli/input/shell_words.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -15,7 +15,7 @@ import { jsonError } from "./proa.ts";
 const utf8 = new TextEncoder();
 
 test("a table aligns its columns and has no trailing whitespace", () => {
-  const columns = [{ title: "ID" }, { title: "COUNT", align: "right" }, { title: "STATE" }] as const;
+  const columns = ["ID", ...rightAligned("COUNT"), "STATE"];
   expect(
     table(columns, [
       ["1", "7", "\u001b[31mgone\u001b[0m"],
@@ -28,7 +28,7 @@ test("a table aligns its columns and has no trailing whitespace", () => {
 
 test("a table has a row for each of the million leases that a space may hold", () => {
   const rows = Array.from({ length: 1_000_000 }, (_, at) => [String(at)]);
-  expect(table([{ title: "LEASE", align: "right" }], rows)).toHaveLength(7 * 1_000_001);
+  expect(table(rightAligned("LEASE"), rows)).toHaveLength(7 * 1_000_001);
 });
 
 test("a very wide cell does not widen the other rows of a table", () => {

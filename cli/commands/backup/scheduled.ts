@@ -1,6 +1,6 @@
 /** Scheduled backups on the command line: their status, their listing, and reading one from its address. */
 import type { Context } from "../../context.ts";
-import { fieldLines, table } from "../../output/table.ts";
+import { fieldLines, rightAligned, table } from "../../output/table.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { openTarget } from "../../../src/service/backup/open_target.ts";
@@ -64,7 +64,7 @@ export async function listAt({ address }: RequestOf<"backup ls">, context: Conte
   }));
   context.output.result({ backups }, () =>
     table(
-      ["NAME", { title: "SIZE", align: "right" }],
+      ["NAME", ...rightAligned("SIZE")],
       backups.map(({ name, bytes }) => [name, sizeText(bytes)]),
     ),
   );

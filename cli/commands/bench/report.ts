@@ -1,6 +1,6 @@
 /** Formats the output of `proa bench`: one line per second, and the result as text or JSON. Does no I/O. */
 import { cpus, release } from "node:os";
-import { fieldLines, table } from "../../output/table.ts";
+import { fieldLines, rightAligned, table } from "../../output/table.ts";
 import type { Histogram } from "../../../src/lib/histogram.ts";
 import type { CheckSummary } from "./history.ts";
 import type { BenchPlan } from "./plan.ts";
@@ -110,7 +110,7 @@ function histogramText(latency: Histogram): string {
     if (count > 0) rows.push([`≤ ${timeText(upTo)}`, percent(share), "#".repeat(Math.round(share * histogramWidth))]);
     before = count;
   }
-  return `\n${table([{ title: "WITHIN", align: "right" }, { title: "SHARE", align: "right" }, ""], rows)}`;
+  return `\n${table([...rightAligned("WITHIN", "SHARE"), ""], rows)}`;
 }
 
 function checkText(check: CheckSummary | null): string {

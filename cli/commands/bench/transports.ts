@@ -6,7 +6,7 @@ import type { Context } from "../../context.ts";
 import { runProa } from "../../../src/host/run_proa.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import { surveyDirectly } from "../../client/survey.ts";
-import { table } from "../../output/table.ts";
+import { rightAligned, table } from "../../output/table.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { parseServerError } from "../../../src/client/http/server_error.ts";
 import { assert } from "../../../src/lib/assert.ts";
@@ -128,14 +128,8 @@ async function highestTerm(endpoints: readonly string[]): Promise<number> {
 
 /** The rows as a table. */
 export function rowsText(op: BenchRequest["op"], rows: readonly TransportRow[]): string {
-  const columns = [
-    "TRANSPORT",
-    { title: "LOSS", align: "right" },
-    { title: op === "mixed" ? "OPS/S" : `${op.toUpperCase()}S/S`, align: "right" },
-    { title: "P50", align: "right" },
-    { title: "P99", align: "right" },
-    { title: "ELECTIONS", align: "right" },
-  ] as const;
+  const rateTitle = op === "mixed" ? "OPS/S" : `${op.toUpperCase()}S/S`;
+  const columns = ["TRANSPORT", ...rightAligned("LOSS", rateTitle, "P50", "P99", "ELECTIONS")];
   const cells = rows.map(({ transport, loss_percent, ops_per_s, p50_us, p99_us, elections }) => [
     transport,
     loss_percent === null ? "–" : `${loss_percent} %`,

@@ -7,7 +7,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { jsonLine, out, stdoutIsTerminal, type Output, type Style } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { survey } from "../../client/survey.ts";
-import { table } from "../../output/table.ts";
+import { numberOrDash, rightAligned, table } from "../../output/table.ts";
 import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
@@ -44,16 +44,7 @@ export function statusText(view: ClusterView, output: Pick<Output, "paint">, isT
       : `quorum ${view.quorum}/${view.voters}`,
     output.paint(styleOfHealth[view.health], humanize(view.health)),
   ].join("   ");
-  const columns = [
-    "NODE",
-    "ROLE",
-    "CLIENT",
-    { title: "MATCH", align: "right" },
-    { title: "APPLIED", align: "right" },
-    { title: "LAG", align: "right" },
-    "RTT",
-    "STATE",
-  ] as const;
+  const columns = ["NODE", "ROLE", "CLIENT", ...rightAligned("MATCH", "APPLIED", "LAG"), "RTT", "STATE"];
   const problems = view.problems.map((problem) => `${output.paint("red", "!")} ${problem}\n`).join("");
   return `${head}\n${table(
     columns,
@@ -105,10 +96,6 @@ function cellsOf(node: NodeRow, output: Pick<Output, "paint">): readonly string[
           humanize(node.state),
         ),
   ];
-}
-
-function numberOrDash(value: number | null): string {
-  return value === null ? "–" : String(value);
 }
 
 const styleOfHealth: Readonly<Record<Health, Style>> = {

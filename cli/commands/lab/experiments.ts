@@ -4,7 +4,7 @@ import type { Experiment } from "./experiment.ts";
 import { catchUp, cutOffLeader, replicate, restartAll, sameAnswer } from "./replication.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { Context } from "../../context.ts";
-import { table } from "../../output/table.ts";
+import { rightAligned, table } from "../../output/table.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
 
@@ -45,7 +45,7 @@ export function listExperiments(_request: unknown, { output }: Context): void {
   else
     output.result({ experiments: rows }, () =>
       table(
-        [{ title: "NR", align: "right" }, "NAME", "WHAT IT SHOWS"],
+        [...rightAligned("NR"), "NAME", "WHAT IT SHOWS"],
         rows.map(({ number, name, title }) => [String(number), name, title]),
       ),
     );

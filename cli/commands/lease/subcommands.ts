@@ -4,7 +4,7 @@ import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonLine, out } from "../../output/output.ts";
-import { table } from "../../output/table.ts";
+import { rightAligned, table } from "../../output/table.ts";
 import type { RequestOf } from "../index.ts";
 import { bytesOfJson } from "../../../src/lib/key_text.ts";
 import { durationText } from "../../../src/lib/duration.ts";
@@ -64,17 +64,10 @@ const noKey: Uint8Array = new Uint8Array();
 /** The maximum page size of a node. */
 const pageMax = 10_000;
 
-const columns = [
-  { title: "LEASE", align: "right" },
-  { title: "TTL", align: "right" },
-  { title: "LEFT", align: "right" },
-  { title: "KEYS", align: "right" },
-] as const;
-
 function leasesText(leases: Json<"leasesPage">["leases"]): string {
   if (leases.length === 0) return "";
   return table(
-    columns,
+    rightAligned("LEASE", "TTL", "LEFT", "KEYS"),
     leases.map((lease) => [
       String(lease.id),
       durationText(lease.ttl_ms),

@@ -1,7 +1,7 @@
 /** The implementation of `proa space`. */
 import type { Context } from "../../context.ts";
 import { requireConfirmation, failAs, canAsk } from "../../input/confirmation.ts";
-import { fieldLines, table } from "../../output/table.ts";
+import { fieldLines, numberOrDash, rightAligned, table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import type { Admin } from "../../../src/client/admin.ts";
@@ -37,17 +37,9 @@ export async function set(options: SpaceOptions, context: Context): Promise<void
 
 export async function ls(_request: unknown, context: Context): Promise<void> {
   const response = await adminOf(context).spaces();
-  const columns = [
-    "SPACE",
-    "LEADER",
-    "VOTERS",
-    { title: "KEYS", align: "right" },
-    { title: "SIZE", align: "right" },
-    { title: "QUOTA", align: "right" },
-  ] as const;
   context.output.result(response, () =>
     table(
-      columns,
+      ["SPACE", "LEADER", "VOTERS", ...rightAligned("KEYS", "SIZE", "QUOTA")],
       response.spaces.map((space) => [
         space.name,
         numberOrDash(space.leader),
@@ -111,8 +103,4 @@ function votersText({ voters, wanted_voters: wanted }: Space): string {
 
 function quotaText({ quota_bytes: quota }: Space): string {
   return quota === null ? "none" : sizeText(quota);
-}
-
-function numberOrDash(value: number | null): string {
-  return value === null ? "–" : String(value);
 }
