@@ -65,6 +65,15 @@ export class InvalidValueError extends Error {
   override readonly name = "InvalidValueError";
 }
 
+/** Parses `text`. If it is not a value, throws the error that `errorOf` makes of the reason. */
+export function parseOrThrow<T>(text: string, parse: Parse<T>, errorOf: (reason: string) => Error): T {
+  try {
+    return parse(text);
+  } catch (error) {
+    throw error instanceof InvalidValueError ? errorOf(error.message) : error;
+  }
+}
+
 export interface ArgumentSpec<T> extends ArgumentOutline {
   /** The value of what was typed: one text, none, or any number, as `arity` says. */
   read(texts: readonly string[]): T;

@@ -1,5 +1,5 @@
 /** Parsers for command-line values: durations, numbers, choices, lists. Their errors state what was expected. */
-import { InvalidValueError, type Parse } from "./command.ts";
+import { InvalidValueError, type Parse, parseOrThrow } from "./command.ts";
 import {
   type EndpointParseResult,
   hasSecureScheme,
@@ -61,12 +61,7 @@ export const byteSize = sizeBetween(1, Infinity);
 export function sizeOr<const W extends string>(word: W): Parse<number | W> {
   return (value) => {
     if (value.toLowerCase() === word) return word;
-    try {
-      return byteSize(value);
-    } catch (error) {
-      if (!(error instanceof InvalidValueError)) throw error;
-      throw new InvalidValueError(`${error.message}, or ${word}`);
-    }
+    return parseOrThrow(value, byteSize, (reason) => new InvalidValueError(`${reason}, or ${word}`));
   };
 }
 

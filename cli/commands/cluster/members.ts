@@ -1,5 +1,5 @@
 /** The `proa cluster` commands that list, add, promote and remove members. */
-import { InvalidValueError } from "../../parser/command.ts";
+import { parseOrThrow } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
 import { isTypedCommand } from "../../input/typed_command.ts";
 import { canAsk, requireConfirmation } from "../../input/confirmation.ts";
@@ -149,14 +149,10 @@ async function confirmRemoval(planned: () => Promise<Change>, yes: boolean, cont
 
 function votersIn(ids: string): readonly MemberReference[] {
   if (ids === "") throw usageError("cluster set-voters", "the list of voters is missing");
-  try {
-    return memberList(ids);
-  } catch (error) {
-    if (!(error instanceof InvalidValueError)) throw error;
-    throw new ProaError("USAGE", `Cannot set the voters ${ids}: ${error.message}`, {
-      hint: ["specify each voter once: ", proa`cluster set-voters 1,2,4`],
-    });
-  }
+  const hint = ["specify each voter once: ", proa`cluster set-voters 1,2,4`];
+  const invalid = (reason: string): ProaError =>
+    new ProaError("USAGE", `Cannot set the voters ${ids}: ${reason}`, { hint });
+  return parseOrThrow(ids, memberList, invalid);
 }
 
 async function currentAsChange(context: Context): Promise<Change> {

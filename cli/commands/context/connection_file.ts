@@ -1,6 +1,6 @@
 /** The connection file: one context as a JSON object, with its certificates inline. It never contains a path. */
 import { contextNameRule, isContextName } from "./context_name.ts";
-import { InvalidValueError } from "../../parser/command.ts";
+import { parseOrThrow } from "../../parser/command.ts";
 import { serviceList } from "../../parser/values.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
@@ -72,11 +72,7 @@ export function parseConnection(text: string, source: string): Connection {
 function endpointsIn(list: unknown, invalid: (reason: string) => ProaError): readonly string[] {
   if (!Array.isArray(list) || list.length === 0 || !list.every((each) => typeof each === "string"))
     throw invalid('"endpoints" must be a list of addresses');
-  try {
-    return serviceList(list.join(","));
-  } catch (error) {
-    throw error instanceof InvalidValueError ? invalid(`"endpoints": ${error.message}`) : error;
-  }
+  return parseOrThrow(list.join(","), serviceList, (reason) => invalid(`"endpoints": ${reason}`));
 }
 
 /** The endpoints and credentials in one line, without secrets. */

@@ -1,6 +1,6 @@
 /** The subcommands that inject and remove faults: pause, resume, partition, delay, drop, heal. */
 import type { Context } from "../../context.ts";
-import { InvalidValueError, type Parse } from "../../parser/command.ts";
+import { type Parse, parseOrThrow } from "../../parser/command.ts";
 import { clusterIn, demoCommand, notRunningError, runningDemo, type Demo } from "./cluster.ts";
 import { changeFaults } from "./fault_updates.ts";
 import { type NodeName, parseGroups, parseLinks } from "./link_arguments.ts";
@@ -69,15 +69,11 @@ export async function partition(
 }
 
 function partitionArgument<T>(text: string, parse: Parse<T>): T {
-  try {
-    return parse(text);
-  } catch (error) {
-    if (!(error instanceof InvalidValueError)) throw error;
-    const typed = text === "" ? "without groups" : `into the groups "${text}"`;
-    throw new ProaError("USAGE", `Cannot partition the nodes ${typed}: ${error.message}`, {
-      hint: "for example: proa demo partition 1/2,3, proa demo partition leader, or proa demo partition --add 1-2",
-    });
-  }
+  const typed = text === "" ? "without groups" : `into the groups "${text}"`;
+  const hint = "for example: proa demo partition 1/2,3, proa demo partition leader, or proa demo partition --add 1-2";
+  const invalid = (reason: string): ProaError =>
+    new ProaError("USAGE", `Cannot partition the nodes ${typed}: ${reason}`, { hint });
+  return parseOrThrow(text, parse, invalid);
 }
 
 type LinkFaultOptions = Omit<RequestOf<"demo drop">, "share">;

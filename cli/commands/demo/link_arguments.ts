@@ -1,5 +1,5 @@
 /** Parses nodes, groups, links and loss rates. Whether the nodes exist is checked later. */
-import { InvalidValueError, type Parse } from "../../parser/command.ts";
+import { InvalidValueError, type Parse, parseOrThrow } from "../../parser/command.ts";
 import { localNodesMax } from "../../../src/api/server_list.ts";
 import { integer, durationBetween } from "../../parser/values.ts";
 
@@ -13,12 +13,8 @@ export const nodeId = integer(1, localNodesMax);
 
 export const nodeOrLeader: Parse<NodeName> = (value) => {
   if (value === "leader") return "leader";
-  try {
-    return nodeId(value);
-  } catch (error) {
-    if (!(error instanceof InvalidValueError)) throw error;
-    throw new InvalidValueError(`expected a node id from 1 to ${localNodesMax}, or leader`);
-  }
+  const expected = `expected a node id from 1 to ${localNodesMax}, or leader`;
+  return parseOrThrow(value, nodeId, () => new InvalidValueError(expected));
 };
 
 /** Groups such as `1/2,3`. */

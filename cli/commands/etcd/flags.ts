@@ -1,7 +1,7 @@
 /** Typed access to etcd's settings. It tracks which settings were read, so that the others can be logged. */
 import { assert } from "../../../src/lib/assert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { InvalidValueError, type Parse } from "../../parser/command.ts";
+import { InvalidValueError, type Parse, parseOrThrow } from "../../parser/command.ts";
 import { flagNames } from "./flag_names.ts";
 import { ambiguityOf, durationMs } from "../../../src/lib/duration.ts";
 
@@ -33,12 +33,9 @@ export class EtcdFlags {
     const given = this.given.findLast((other) => other.name === name);
     if (given === undefined || given.text.trim() === "") return undefined;
     this.used.add(given.source);
-    try {
-      return parse(given.text.trim());
-    } catch (error) {
-      if (!(error instanceof InvalidValueError)) throw error;
-      throw etcdUsageError(`Invalid value ${JSON.stringify(given.text)} for ${given.source}: ${error.message}`);
-    }
+    return parseOrThrow(given.text.trim(), parse, (reason) =>
+      etcdUsageError(`Invalid value ${JSON.stringify(given.text)} for ${given.source}: ${reason}`),
+    );
   }
 
   text(name: string): string | undefined {
