@@ -1,17 +1,16 @@
 /** Detects when a long-running command should stop: on a signal or at `--timeout`. It stops nothing itself. */
 import type { Context } from "../context.ts";
-import { exitOfSignal, type StopSignal, StopSignals } from "./stop_signals.ts";
+import { firstStopSignal } from "./stop_signals.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 
 export class StopCondition {
   private reached = false;
-  private signal: StopSignal | null = null;
+  /** The exit status of the signal that requested the stop. */
+  private signalExit: number | null = null;
   private readonly ended: Promise<null>;
 
   constructor({ globals, deadline }: Pick<Context, "globals" | "deadline">) {
-    const signalled = new StopSignals().first.then((signal) => {
-      this.signal = signal;
-    });
+    const signalled = firstStopSignal().then((exit) => (this.signalExit = exit));
     const timedOut = globals.timeoutMs === null ? [] : [sleep(Math.max(0, deadline - performance.now()))];
     this.ended = Promise.race([signalled, ...timedOut]).then(() => {
       this.reached = true;
@@ -26,7 +25,7 @@ export class StopCondition {
 
   /** Whether a signal requested the stop. */
   get isSignalled(): boolean {
-    return this.signal !== null;
+    return this.signalExit !== null;
   }
 
   /** The result of `work`, or null if the stop comes first. */
@@ -36,6 +35,6 @@ export class StopCondition {
 
   /** If a signal was received, exits with the status for that signal. */
   exitIfSignalled(): void {
-    if (this.signal !== null) process.exit(exitOfSignal[this.signal]);
+    if (this.signalExit !== null) process.exit(this.signalExit);
   }
 }

@@ -1,6 +1,6 @@
 /** `proa demo up`: starts a cluster whose nodes outlive this process. */
 import type { Context } from "../../context.ts";
-import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
+import { firstStopSignal } from "../../process/stop_signals.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
 import { waitFor } from "../../../src/host/wait.ts";
 import { printBanner } from "./banner.ts";
@@ -12,7 +12,7 @@ import type { StartOptions, StartOutcome, StartParameters } from "./start.ts";
 export async function startBackground({ dir, ...options }: StartOptions, context: Context): Promise<void> {
   const cluster = clusterIn(dir, context);
   const deadline = startDeadline(context);
-  const signalled = new StopSignals().first.then((signal) => exitOfSignal[signal]);
+  const signalled = firstStopSignal();
   const lock = await waitFor(deadline, () => (cluster.hasOwner() ? "owned" : cluster.tryLock()));
   if (lock === null) throw lockedError(cluster, context);
   const starting =

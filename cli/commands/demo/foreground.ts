@@ -1,7 +1,7 @@
 /** `proa demo`: a cluster that lives as long as this process, with a prompt on a terminal. */
 import { isatty } from "node:tty";
 import type { Context } from "../../context.ts";
-import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
+import { exitOfSignal, firstStopSignal } from "../../process/stop_signals.ts";
 import { printBanner } from "./banner.ts";
 import { clientEnvironment, clusterIn, demoCommand, startError } from "./cluster.ts";
 import { Prompt } from "../shell/prompt.ts";
@@ -30,8 +30,7 @@ export async function runForeground({ dir, ...options }: StartOptions, context: 
   if (lock === null || (await fileOfRunningCluster(cluster, deadline)) !== null)
     throw alreadyRunningError(cluster, context);
   let prompt: Prompt | null = null;
-  const signals = new StopSignals((signal) => signal !== "SIGINT" || prompt?.interruptsCommand !== true);
-  const signalled = signals.first.then((signal) => exitOfSignal[signal]);
+  const signalled = firstStopSignal((signal) => signal !== "SIGINT" || prompt?.interruptsCommand !== true);
 
   const starting = startNodes(cluster, { ...options, mode: "foreground", deadline }, context);
   const started = await startOrAbort(cluster, starting, signalled);

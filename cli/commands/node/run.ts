@@ -9,7 +9,7 @@ import { err } from "../../output/output.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { productVersion } from "../../version.ts";
 import { serviceManager } from "../../process/service_manager.ts";
-import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
+import { firstStopSignal } from "../../process/stop_signals.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
 import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/store/groups/mod.ts";
@@ -67,7 +67,7 @@ export async function runNode(
     marked,
   );
   // etcd's systemd units treat 143 as a failure.
-  const signals = new StopSignals().first.then((signal) => (etcd === undefined ? exitOfSignal[signal] : 0));
+  const signals = firstStopSignal().then((exit) => (etcd === undefined ? exit : 0));
   const ended = Promise.race(flags.exitWithParent ? [signals, endOfInput().then(() => 0)] : [signals]);
   const isNew = !hasIdentity(data);
   let id = isNew ? (configuration.atStart.id ?? null) : values.id;

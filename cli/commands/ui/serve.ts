@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Context } from "../../context.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
-import { StopSignals } from "../../process/stop_signals.ts";
+import { firstStopSignal } from "../../process/stop_signals.ts";
 import { ownCertificateOf } from "../doctor/examination.ts";
 import { spaceQuery } from "./address.ts";
 import { hasBrowser, openInBrowser } from "./browser.ts";
@@ -47,7 +47,7 @@ export async function serveDashboard(
         output.result(null, () => `A browser signed in. To sign in another one: ${gateway.newSignInUrl(query)}\n`);
     },
   });
-  const stopped = new StopSignals().first;
+  const stopped = firstStopSignal();
   try {
     const url = gateway.newSignInUrl(query);
     redirect = !print && hasBrowser(env) ? writeRedirect(url) : null;
