@@ -6,8 +6,7 @@ import type { Context } from "../../context.ts";
 import { readText } from "../../input/text_file.ts";
 import { escapeControls } from "../../output/escape.ts";
 import type { RequestOf } from "../index.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
-import { quoteLine } from "../../../src/lib/shell_quote.ts";
+import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
 
 /** A CA file may be a whole trust store. Bytes. */
 const fileBytesMax = 8 * 1024 * 1024;
@@ -21,14 +20,7 @@ export function importContext({ file, replace, ...request }: RequestOf<"context 
   changeContexts(context, (all) => {
     if (replace || !all.contexts.has(name))
       return withImportedContext(all, env, { name, endpoints, space, user, password, ca, key, cert });
-    const command = quoteLine([
-      "proa",
-      "context",
-      "import",
-      file,
-      ...(request.name ? ["--name", name] : []),
-      "--replace",
-    ]);
+    const command = hintText(proa`context import ${file} ${request.name ? ["--name", name] : []} --replace`);
     throw new ProaError("ALREADY_EXISTS", `The context ${name} already exists`, {
       hint: `choose another name with --name, or overwrite it${file === "-" ? " with --replace" : `: ${command}`}`,
     });

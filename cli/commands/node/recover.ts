@@ -9,7 +9,7 @@ import { err } from "../../output/output.ts";
 import { commitStatusFields, commitStatusText } from "../../../src/recovery/commit_status.ts";
 import { notePausedBackups } from "../backup/scheduled.ts";
 import { type SpaceSurvivor, type Survivor, isIntact } from "../../../src/recovery/survivor.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { formatServers } from "../../../src/api/server_list.ts";
 import { type MissingSpace, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
@@ -140,16 +140,8 @@ async function confirm(
   output: Context["output"],
 ): Promise<void> {
   const serverFlags = servers === undefined ? [] : ["--servers", formatServers(servers)];
-  const retryCommand = quoteLine([
-    "proa",
-    "node",
-    "recover",
-    "--data",
-    data,
-    ...serverFlags,
-    ...(config === undefined ? [] : ["--config", config]),
-    "--yes",
-  ]);
+  const configFlags = config === undefined ? [] : ["--config", config];
+  const retryCommand = hintText(proa`node recover --data ${data} ${serverFlags} ${configFlags} --yes`);
   const hint = `nothing was changed; to continue anyway: ${retryCommand}`;
   if (!canAsk(output)) {
     const reason = `this needs confirmation: ${risk.replaceAll("\n", "; ")}`;
