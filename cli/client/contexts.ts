@@ -1,5 +1,5 @@
 /** Applies saved contexts to the global options of a command. */
-import type { Environment, Globals } from "../context.ts";
+import type { Context, Environment, Globals } from "../context.ts";
 import { serviceList } from "../parser/values.ts";
 import { givenCredentials, withContext } from "../../src/client/contexts.ts";
 import type { ConnectionSettings } from "../../src/client/contexts.ts";
@@ -44,4 +44,10 @@ export function connectionSettings(
     ...(token !== undefined && { token }),
     space: space ?? undefined,
   };
+}
+
+/** The `name:password` with which the command signs in, even if the password was typed; undefined without a password. */
+export function signedInUser({ authorization }: Pick<Context, "authorization">): string | undefined {
+  const [scheme, encoded = ""] = authorization?.split(" ") ?? [];
+  return scheme === "Basic" ? Buffer.from(encoded, "base64").toString() : undefined;
 }

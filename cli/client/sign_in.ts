@@ -4,6 +4,7 @@
 import type { Context } from "../context.ts";
 import { askPassword } from "../input/password.ts";
 import { authorizationOf } from "../../src/client/credentials.ts";
+import { givenCredentials } from "../../src/client/contexts.ts";
 
 /** Command groups that contact no cluster, or use only public routes. They never prompt for a password. */
 const anonymousCommands: ReadonlySet<string> = new Set([
@@ -25,11 +26,9 @@ export async function signIn({ globals, env }: Context, path: readonly string[])
   const { user } = globals;
   const token = globals.token ?? env["PROA_TOKEN"]?.trim() ?? "";
   if (user === null) return authorizationOf({ token });
-  const colon = user.indexOf(":");
-  const name = colon === -1 ? user : user.slice(0, colon);
+  const { user: name = "", password: givenPassword } = givenCredentials(user, env);
   const isServerStart = path[0] === "node" && path[1] === "start" && !process.argv.includes("--join");
-  const givenPassword = colon === -1 ? env["PROA_PASSWORD"] : user.slice(colon + 1);
   if (givenPassword === undefined && isServerStart) return undefined;
-  const password = givenPassword ?? (await askPassword(`password of ${name}: `, "PROA_PASSWORD"));
+  const password = givenPassword ?? (await askPassword(`password of ${name}: `));
   return authorizationOf({ user: name, password });
 }

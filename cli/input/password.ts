@@ -14,11 +14,11 @@ const lineBytesMax = 64 * 1024;
 
 const [interrupt, endOfInput, erase, eraseOther, eraseLine] = ["\u0003", "\u0004", "\u007f", "\b", "\u0015"];
 
-/** Prompts on the terminal. Without a terminal, throws USAGE naming the variable to use instead. */
-export async function askPassword(question: string, variable: string): Promise<string> {
+/** Prompts on the terminal. Without a terminal, throws USAGE. */
+export async function askPassword(question: string): Promise<string> {
   if (process.stdin.isTTY) return readWithoutEcho(question);
   throw new ProaError("USAGE", "Cannot ask for the password: stdin is not a terminal", {
-    hint: `set it in ${variable}`,
+    hint: "set it in PROA_PASSWORD",
   });
 }
 

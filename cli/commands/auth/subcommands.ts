@@ -5,6 +5,8 @@ import { adminOf } from "../../client/client.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import type { RequestOf } from "../index.ts";
 import { durationText } from "../../../src/lib/duration.ts";
+import { signedInUser } from "../../client/contexts.ts";
+import { givenCredentials } from "../../../src/client/contexts.ts";
 
 export async function enable(_request: unknown, context: Context): Promise<void> {
   context.output.confirmation(await adminOf(context).setAuth(true), "ok every request needs a user");
@@ -42,17 +44,8 @@ export async function token({ ttl }: RequestOf<"auth token">, context: Context):
     });
   if (userArgument === null)
     throw new ProaError("USAGE", "Cannot sign in: no user was given", { hint: proa`auth token --user NAME` });
-  const [user, password] = await credentials(userArgument, context);
+  const { user = "", password = "" } = givenCredentials(signedInUser(context), {});
   const body = { user, password, ...(ttl !== undefined && { ttl: durationText(ttl) }) };
   const response = await adminOf(context).signIn(body);
   context.output.result(response, () => `${response.token}\n`);
-}
-
-/** The name and the password that this process signs in with. */
-async function credentials(userArgument: string, { env }: Context): Promise<readonly [string, string]> {
-  const { processAuthorization } = await import("../../../src/client/credentials.ts");
-  const basic = /^Basic (.*)$/.exec(processAuthorization() ?? "")?.[1] ?? "";
-  const text = Buffer.from(basic, "base64").toString("utf8");
-  const colon = text.indexOf(":");
-  return colon === -1 ? [userArgument, env["PROA_PASSWORD"] ?? ""] : [text.slice(0, colon), text.slice(colon + 1)];
 }

@@ -20,6 +20,8 @@ import { readSigner, signCertificate } from "../../../src/net/tls/ca_files.ts";
 import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
 import { readPemFile } from "../../../src/net/tls/pem.ts";
+import { signedInUser } from "../../client/contexts.ts";
+import { givenCredentials } from "../../../src/client/contexts.ts";
 
 type ExportRequest = RequestOf<"context export">;
 
@@ -88,13 +90,11 @@ async function ownCredentials(
   context: Context,
 ): Promise<Credentials> {
   const { cert, key } = tls === null ? {} : readMaterial(tls);
-  const [scheme, secret = ""] = context.authorization?.split(" ") ?? [];
-  if (scheme === "Basic") {
-    const [user, ...password] = Buffer.from(secret, "base64").toString().split(":");
-    return { cert, key, user, password: withPassword ? password.join(":") : undefined };
-  }
+  const { user, password } = givenCredentials(signedInUser(context), {});
+  if (user !== undefined) return { cert, key, user, password: withPassword ? password : undefined };
   if (withPassword) throw usageError("context export", "--with-password requires a user with a password");
-  return { cert, key, user: scheme === undefined ? undefined : ((await adminOf(context).auth()).user ?? undefined) };
+  if (context.authorization === undefined) return { cert, key };
+  return { cert, key, user: (await adminOf(context).auth()).user ?? undefined };
 }
 
 /** A new certificate if the CA's key is available. Otherwise only the name, and commands ask for the password. */

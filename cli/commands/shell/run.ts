@@ -9,10 +9,10 @@ import { readLines } from "../../input/line_reader.ts";
 import { resolveAliases } from "../../parser/aliases.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import { Prompt, runWords, wordsOf } from "./prompt.ts";
-import { processAuthorization } from "../../../src/client/credentials.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
+import { signedInUser } from "../../client/contexts.ts";
 
 export async function shell(_request: unknown, context: Context): Promise<void> {
   const { commands, runtime, globals, output } = context;
@@ -52,13 +52,13 @@ function rejectOtherCluster(current: string | undefined, words: readonly string[
 
 function environmentOf(context: Context): NodeJS.ProcessEnv {
   const { context: name, output, timeoutMs, quiet, verbose, color } = context.globals;
-  const [scheme, encoded = ""] = processAuthorization()?.split(" ") ?? [];
+  const user = signedInUser(context);
   return {
     ...process.env,
     PROA_ENDPOINTS: endpointsOf(context).join(","),
     ...connectionVariables(context),
     ...(name !== undefined && { PROA_CONTEXT: name }),
-    ...(scheme === "Basic" && { PROA_USER: Buffer.from(encoded, "base64").toString() }), // with the typed password
+    ...(user !== undefined && { PROA_USER: user }),
     ...(timeoutMs !== null && { PROA_TIMEOUT: `${timeoutMs}ms` }),
     PROA_OUTPUT: output,
     PROA_QUIET: String(quiet),

@@ -8,6 +8,7 @@ import { proa, ProaError } from "../../../src/lib/errors.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { adminOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
+import { givenCredentials } from "../../../src/client/contexts.ts";
 
 export async function add(request: RequestOf<"user add">, context: Context): Promise<void> {
   const { name, password } = await passwordOf(request);
@@ -26,11 +27,10 @@ async function passwordOf({
   name: typed,
   noPassword,
 }: RequestOf<"user passwd">): Promise<{ name: string; password: string | null }> {
-  const colon = typed.indexOf(":");
-  const name = colon === -1 ? typed : typed.slice(0, colon);
-  if (noPassword && colon !== -1) throw new ProaError("USAGE", "A password cannot be combined with --no-password");
-  if (noPassword) return { name, password: null };
-  return { name, password: colon === -1 ? await newPassword(name) : typed.slice(colon + 1) };
+  const { user: name = "", password } = givenCredentials(typed, {});
+  if (noPassword && password !== undefined)
+    throw new ProaError("USAGE", "A password cannot be combined with --no-password");
+  return { name, password: noPassword ? null : (password ?? (await newPassword(name))) };
 }
 
 export function grant({ name, role }: RequestOf<"user grant">, context: Context): Promise<void> {
