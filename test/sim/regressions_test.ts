@@ -4,7 +4,6 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { dropStaleMessages } from "../../src/sim/checks/liveness.ts";
 import { operationsByKey } from "../../src/sim/checks/registers.ts";
 import type { DatagramPlan } from "../../src/sim/run/plan.ts";
-import { runUntil } from "../../src/sim/run/simulation.ts";
 import { drawPlan } from "../../src/sim/run/swarm.ts";
 import { Cluster } from "../../src/sim/world/cluster.ts";
 import { defaultLimits } from "../../src/store/groups/mod.ts";
@@ -19,7 +18,7 @@ function newCluster(datagrams: DatagramPlan | null = null): Cluster {
   return cluster;
 }
 
-const settle = (cluster: Cluster) => runUntil(cluster, () => false, cluster.timeline.now + 5000);
+const settle = (cluster: Cluster) => cluster.runUntil(() => false, cluster.timeline.now + 5000);
 
 test("a message that awaits retransmission cannot end a term of the healed cluster", () => {
   const cluster = newCluster({ path: { mtu: 1200, windowBytesMax: 50_000 }, limits: defaultDatagramLimits });
@@ -28,8 +27,8 @@ test("a message that awaits retransmission cannot end a term of the healed clust
   const link = { from: leader.id, to: (leader.id % 3) + 1 };
   const reconnect = cluster.network.cuts.add([link]);
   leader.node?.transferLeader(0, link.to, () => undefined);
-  runUntil(cluster, () => false, cluster.timeline.now + 5);
-  dropStaleMessages(cluster, (condition, deadline) => runUntil(cluster, condition, deadline));
+  cluster.runUntil(() => false, cluster.timeline.now + 5);
+  dropStaleMessages(cluster);
   reconnect();
   settle(cluster);
   expect(cluster.leader?.id).toBe(leader.id);

@@ -1,14 +1,11 @@
 /** Shared by the liveness checks: the healed machines, their leader, and a dedicated client. */
 import type { Random } from "../../lib/random.ts";
-import { type GroupId, type Membership, membersOf, type Millis } from "../../raft/mod.ts";
+import { type GroupId, type Membership, membersOf } from "../../raft/mod.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
 import { noLease } from "../workload/operations.ts";
 import { valueIdBytes } from "../workload/versions.ts";
 import { Requester } from "../workload/requests.ts";
-
-/** Advances time until a condition holds. Returns false if the deadline passes first. */
-export type RunUntil = (condition: () => boolean, deadline: Millis) => boolean;
 
 export interface HealedCluster {
   readonly cluster: Cluster;
@@ -17,7 +14,6 @@ export interface HealedCluster {
   /** The final configuration: no more changes are requested. */
   readonly membership: Membership;
   readonly random: Random;
-  readonly runUntil: RunUntil;
   readonly writer: ProbeWriter;
   /** Advances time until the condition holds, and fails at the bound of the recovery. */
   readonly eventually: (condition: () => boolean, message: string) => void;

@@ -11,13 +11,13 @@ const attemptTimeouts = 4;
 
 /** Requests a transfer to another voter of the core, if any, until an attempt succeeds. The core must have a leader. */
 export function checkTransfer(healed: HealedCluster): void {
-  const { cluster, healthy, membership, random, runUntil } = healed;
+  const { cluster, healthy, membership, random } = healed;
   const { timeline, plan } = cluster;
   const voters = healthy.filter(({ id }) => membership.voters.includes(id));
   if (voters.length < 2) return;
   for (let attempts = 0; attempts < attemptsMax; attempts++) {
     const deadline = timeline.now + attemptTimeouts * plan.limits.electionTimeoutMs;
-    if (!runUntil(() => leaderOf(healthy) !== null, deadline)) continue;
+    if (!cluster.runUntil(() => leaderOf(healthy) !== null, deadline)) continue;
     const leader = leaderOf(healthy);
     const others = voters.filter((host) => host !== leader);
     if (leader !== null && tryTransfer(healed, { leader, target: pick(random, others), deadline })) return;
@@ -43,7 +43,7 @@ function tryTransfer(
     },
     () => (seen.ended = true),
   );
-  healed.runUntil(() => seen.ended, deadline);
+  healed.cluster.runUntil(() => seen.ended, deadline);
   stopWriting();
   return seen.succeeded;
 }

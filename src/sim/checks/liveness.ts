@@ -6,7 +6,7 @@ import type { Random } from "../../lib/random.ts";
 import type { EntryId, Millis, NodeId, Term, GroupId } from "../../raft/mod.ts";
 import { happens, pick, shuffled, streamOf } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { type HealedCluster, leaderOf, membersAmong, ProbeWriter, type RunUntil } from "./healed_cluster.ts";
+import { type HealedCluster, leaderOf, membersAmong, ProbeWriter } from "./healed_cluster.ts";
 import type { Host } from "../world/host.ts";
 import { type Link, linksWhere } from "../world/links.ts";
 import { healthyConditions } from "../world/network.ts";
@@ -21,11 +21,8 @@ const chunkDelayFactor = 4;
 /** How long a healed cluster must remain stable, in election timeouts. */
 const stabilityTimeouts = 3;
 
-/**
- * Heals a majority and checks that it works. `runUntil` advances time until a condition holds, and returns false at the
- * deadline.
- */
-export function checkLiveness(cluster: Cluster, runUntil: RunUntil): void {
+/** Heals a majority and checks that it works. */
+export function checkLiveness(cluster: Cluster): void {
   const { plan, timeline, safety } = cluster;
   const random = streamOf(plan.seed, "liveness");
   const healedHosts = chooseHealthy(cluster, random);
@@ -37,12 +34,12 @@ export function checkLiveness(cluster: Cluster, runUntil: RunUntil): void {
   const eventually = (condition: () => boolean, message: string): void => {
     const names = healedHosts.map(({ id }) => `n${id}`).join(", ");
     check(
-      runUntil(condition, deadline),
+      cluster.runUntil(condition, deadline),
       "I12",
       () => `${message} ${Math.round(boundMs)} ms after ${names} were healed`,
     );
   };
-  const hasLeader = runUntil(() => leaderOf(healedHosts) !== null, deadline);
+  const hasLeader = cluster.runUntil(() => leaderOf(healedHosts) !== null, deadline);
   if (!hasLeader && isDeadEnd(healedHosts)) return;
   eventually(() => leaderOf(healedHosts) !== null, "there is no leader");
   // A membership change that was requested during the faults may only begin now.
@@ -52,14 +49,14 @@ export function checkLiveness(cluster: Cluster, runUntil: RunUntil): void {
   );
   const { membership } = safety.configurations.current;
   const healthy = membersAmong(healedHosts, membership);
-  const healed = { cluster, healthy, membership, random, runUntil, eventually, writer: new ProbeWriter(cluster, 0) };
+  const healed = { cluster, healthy, membership, random, eventually, writer: new ProbeWriter(cluster, 0) };
   checkWrite(healed, 0, healed.writer);
   eventually(() => cluster.groups.of(0).reference.leaseCount === 0, "a lease has not ended");
   checkConvergence(healed, 0);
   const groups = [0, ...checkSpaces(healed)];
   eventually(() => healedHosts.every((host) => host.hasResponded(groups)), "requests are not answered");
   eventually(() => healthy.every((host) => host.disk.isIdle), "a disk has writes in flight");
-  dropStaleMessages(cluster, runUntil);
+  dropStaleMessages(cluster);
   eventually(() => leaderOf(healthy) !== null, "there is no leader");
   const terms = new Map(cluster.up.map(({ id, state }) => [id, state.term]));
   checkTransfer(healed);
@@ -68,9 +65,10 @@ export function checkLiveness(cluster: Cluster, runUntil: RunUntil): void {
 }
 
 /** A message from the time of the faults could still end a term, through no fault of the leader. */
-export function dropStaleMessages({ plan, timeline, network }: Cluster, runUntil: RunUntil): void {
+export function dropStaleMessages(cluster: Cluster): void {
+  const { plan, timeline, network } = cluster;
   // The datagram transport also holds old messages: for one lifetime in its queue and one more in retransmission.
-  if (plan.datagrams !== null) runUntil(() => false, timeline.now + 2 * plan.datagrams.limits.urgentTtlMs);
+  if (plan.datagrams !== null) cluster.runUntil(() => false, timeline.now + 2 * plan.datagrams.limits.urgentTtlMs);
   network.dropAll();
 }
 
@@ -127,7 +125,7 @@ function checkLeaderStability(
   reconnect: () => readonly NodeId[],
   terms: ReadonlyMap<NodeId, Term>,
 ): void {
-  const { cluster, healthy, random, runUntil } = healed;
+  const { cluster, healthy, random } = healed;
   const { ids, network, plan, timeline } = cluster;
   const leader = leaderOf(healthy);
   const term = leader?.state.term;
@@ -140,7 +138,7 @@ function checkLeaderStability(
     reconnected.includes(from) ? !reachable.includes(to) : reconnected.includes(to) && !reachable.includes(from);
   network.cuts.add(linksWhere(ids, isCut));
   const disconnected = leader === null ? null : disconnectFollower(healed, leader);
-  runUntil(() => false, timeline.now + stabilityTimeouts * plan.limits.electionTimeoutMs);
+  cluster.runUntil(() => false, timeline.now + stabilityTimeouts * plan.limits.electionTimeoutMs);
   const others = healthy.filter((host) => host !== disconnected);
   const isStable = leader !== null && leaderOf(others) === leader && leader.state.term === term;
   check(isStable || isAhead, "I12", () => `n${leader?.id} lost term ${term} although a majority heard it all the time`);

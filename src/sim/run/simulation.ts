@@ -15,8 +15,6 @@ import { keyModel, operationsByKey } from "../checks/registers.ts";
 import { drawPlan } from "./swarm.ts";
 import { check, type Failure, failureOf } from "./violation.ts";
 
-/** A run with more events than this is considered never to quiesce. */
-const eventsMax = 1_000_000;
 /** The number of clients for each space other than `default`. */
 const clientsPerSpace = 2;
 /** The limit of the linearizability search for one key, in model steps. */
@@ -96,26 +94,11 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
   };
   startHistoryReaders(cluster, () => isOver);
   const endFaults = startFaults(cluster, plan, coreFaults);
-  runUntil(cluster, () => false, plan.faultsMs);
+  cluster.runUntil(() => false, plan.faultsMs);
   isOver = true;
   endFaults();
-  checkLiveness(cluster, (condition, deadline) => runUntil(cluster, condition, deadline));
+  checkLiveness(cluster);
   run.undecided = checkHistories(cluster);
-}
-
-/** The interval at which a condition is polled. Milliseconds. */
-const pollMs = 5;
-
-/** Advances time until `condition` holds. Returns false if `deadline` passes first. */
-export function runUntil(cluster: Cluster, condition: () => boolean, deadline: Millis): boolean {
-  const { timeline } = cluster;
-  while (!condition()) {
-    if (timeline.now >= deadline) return false;
-    const until = Math.min(deadline, timeline.now + pollMs);
-    while (timeline.step(until))
-      check(timeline.count < eventsMax, "storm", () => `the run did not end after ${eventsMax} events`);
-  }
-  return true;
 }
 
 /** A black-box check of I9: each key's history in each group is linearizable. Returns the number of undecided keys. */

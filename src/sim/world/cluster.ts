@@ -19,6 +19,12 @@ import { Timeline } from "./timeline.ts";
 import { Trace } from "../run/trace.ts";
 import { serverOf } from "./incarnation.ts";
 import type { Store } from "../../store/mod.ts";
+import { check } from "../run/violation.ts";
+
+/** A run with more events than this is considered never to quiesce. */
+export const eventsMax = 1_000_000;
+/** The interval at which a condition is polled. Milliseconds. */
+const pollMs = 5;
 
 export class Cluster implements HostEnvironment {
   clusterId = "70726f615f73696d756c61746f720000";
@@ -74,6 +80,18 @@ export class Cluster implements HostEnvironment {
 
   start(): void {
     for (const host of this.hosts) host.boot();
+  }
+
+  /** Advances time until `condition` holds. Returns false if `deadline` passes first. */
+  runUntil(condition: () => boolean, deadline: number): boolean {
+    const { timeline } = this;
+    while (!condition()) {
+      if (timeline.now >= deadline) return false;
+      const until = Math.min(deadline, timeline.now + pollMs);
+      while (timeline.step(until))
+        check(timeline.count < eventsMax, "storm", () => `the run did not end after ${eventsMax} events`);
+    }
+    return true;
   }
 
   /** Gives the machines, which must be down, empty disks for another cluster. The checkers begin again. */

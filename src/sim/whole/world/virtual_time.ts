@@ -5,9 +5,7 @@ import { eventLoop } from "../../../lib/event_loop.ts";
 import { interceptErrors } from "../../../net/http/failure_boundary.ts";
 import { streamOf } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
-
-/** A run with more events than this is considered never to end. */
-const eventsMax = 1_000_000;
+import { eventsMax } from "../../world/cluster.ts";
 
 /**
  * Runs the events of the timeline until `body` has finished or something fails. All promise callbacks run between two
