@@ -70,7 +70,7 @@ test("the model counts a lease from the first slice of the entry that grants it"
   };
   apply({ kind: "grant", id: 7, ttlMs: 1000 }, 0, 500);
   apply({ kind: "expire", id: 7, renewal: 1 }, 1000, 1000);
-  expect(reference.leaseCount).toBe(0);
+  expect(reference.store.leases.size).toBe(0);
 });
 
 test("a condition on a range is not a read of its first key", () => {

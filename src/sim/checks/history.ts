@@ -36,19 +36,14 @@ export class ClientHistory {
   /** Linearizable reads only. */
   readonly reads: ReadRecord[] = [];
   private time: LogicalTime = 0;
-  /** The highest index that any response so far reflected. */
-  private maxIndex: Index = 0;
+  /** The highest index that any response so far reflected. The response to any later request must reflect it too. */
+  floor: Index = 0;
 
   /** `keys` are all keys that clients use, in order. */
   constructor(
     private readonly reference: Reference,
     private readonly keys: readonly string[],
   ) {}
-
-  /** The response to any later request must reflect at least this index. */
-  get floor(): Index {
-    return this.maxIndex;
-  }
 
   beginWrite(commands: readonly Command[]): WriteRecord {
     const record = {
@@ -76,7 +71,7 @@ export class ClientHistory {
     this.reference.checkWrite(record.commands, response);
     record.returned = ++this.time;
     record.responses = response.responses;
-    this.maxIndex = Math.max(this.maxIndex, response.index);
+    this.floor = Math.max(this.floor, response.index);
   }
 
   /** The write never took effect and never will. */
@@ -101,7 +96,7 @@ export class ClientHistory {
   /** Checks a response that reflects `index` against the `floor` at the time of its request. */
   checkFloor(floor: Index, index: Index): void {
     check(index >= floor, "I9", () => `a read was answered at ${index}, and an earlier response reflected ${floor}`);
-    this.maxIndex = Math.max(this.maxIndex, index);
+    this.floor = Math.max(this.floor, index);
   }
 
   /** The keys that a query asks for, whether they exist or not. */

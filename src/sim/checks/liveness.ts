@@ -51,7 +51,7 @@ export function checkLiveness(cluster: Cluster): void {
   const healthy = membersAmong(healedHosts, membership);
   const healed = { cluster, healthy, membership, random, eventually, writer: new ProbeWriter(cluster, 0) };
   checkWrite(healed, 0, healed.writer);
-  eventually(() => cluster.groups.of(0).reference.leaseCount === 0, "a lease has not ended");
+  eventually(() => cluster.groups.of(0).reference.store.leases.size === 0, "a lease has not ended");
   checkConvergence(healed, 0);
   const groups = [0, ...checkSpaces(healed)];
   eventually(() => healedHosts.every((host) => host.hasResponded(groups)), "requests are not answered");

@@ -96,11 +96,6 @@ export class Reference {
     return position;
   }
 
-  /** How many leases have not ended. */
-  get leaseCount(): number {
-    return this.store.leases.size;
-  }
-
   /** The keys that were deleted with their leases, and their values at that time. */
   get deletedWithLease(): readonly { readonly key: string; readonly value: ValueId }[] {
     const deleted = this.store.changesAfter(0).filter(({ cause }) => cause !== "command");

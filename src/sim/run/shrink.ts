@@ -3,7 +3,7 @@
  * reason. Other seeds are tried at each size, because a failure that is rare with one mix may be immediate with
  * another.
  */
-import type { FaultName, PlanOverrides } from "./plan.ts";
+import type { PlanOverrides } from "./plan.ts";
 import type { RunResult } from "./simulation.ts";
 import { runInMode } from "./modes.ts";
 
@@ -63,14 +63,10 @@ function* smallerThan({ overrides, result }: ShrinkResult): Iterable<RunSize> {
     yield { ...overrides, faults: faults.slice(0, middle) };
     yield { ...overrides, faults: faults.slice(middle) };
   }
-  for (const fault of faults) yield { ...overrides, faults: without(faults, fault) };
+  for (const fault of faults) yield { ...overrides, faults: faults.filter((other) => other !== fault) };
   for (let fewer = 1; fewer < nodes; fewer++) yield { ...overrides, nodes: fewer };
   for (let fewer = 1; fewer < clients; fewer++) yield { ...overrides, clients: fewer };
 }
 
 /** Runs shorter than this add no information. Milliseconds. */
 const shortestMs = 50;
-
-function without(faults: readonly FaultName[], fault: FaultName): readonly FaultName[] {
-  return faults.filter((other) => other !== fault);
-}
