@@ -2,6 +2,7 @@
 import { Output, stdoutIsTerminal, wantsColor, type OutputMode } from "./output/output.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import type { TlsPaths } from "../src/net/tls/credentials.ts";
+import type { Command } from "./parser/command.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -11,50 +12,13 @@ export interface Context {
   readonly globals: Globals;
   readonly output: Output;
   /** All commands, for completion. */
-  readonly commands: readonly CommandOutline[];
+  readonly commands: readonly Command[];
   /** The command's deadline on the clock of `performance.now()`: its start plus `--timeout`, or plus 5 s. */
   readonly deadline: number;
   /** For a node: the `Authorization` header with which it joins. Other commands set theirs for the whole process. */
   readonly authorization?: string | undefined;
   /** The global options with the saved context as it is now. Throws USAGE if that context does not exist. */
   readonly resolveGlobals?: () => Globals;
-}
-
-/** A command's syntax and help text, without its implementation. */
-export interface CommandOutline {
-  /** The words that name it after `proa`. */
-  readonly path: readonly string[];
-  readonly summary: string;
-  readonly description?: string;
-  /** Whether the command accepts --space. */
-  readonly inSpace?: boolean;
-  /** Whether the command parses the words after its name itself. */
-  readonly hasOwnParser?: boolean;
-  readonly args: Readonly<Record<string, ArgumentOutline>>;
-  /** By their names in the code: `ifRev` is `--if-rev`. */
-  readonly options: Readonly<Record<string, OptionOutline>>;
-  readonly examples: readonly { readonly command: string; readonly description: string }[];
-}
-
-export interface ArgumentOutline {
-  readonly description: string;
-  readonly arity: "required" | "optional" | "rest";
-  /** The allowed values, if there are only a few. */
-  readonly words: readonly string[];
-}
-
-export interface OptionOutline {
-  readonly description: string;
-  /** One letter, or null. */
-  readonly short: string | null;
-  /** The name of its value in help; null for a flag. */
-  readonly placeholder: string | null;
-  /** Whether the value may be left out. */
-  readonly valueOptional: boolean;
-  /** The description of the default in the help; null for none. */
-  readonly defaultText: string | null;
-  /** The allowed values, if there are only a few. */
-  readonly words: readonly string[];
 }
 
 /** The global flags after flag > environment > default. */
@@ -89,7 +53,7 @@ export function createContext(options: {
   readonly runtime: Runtime;
   readonly env: Environment;
   readonly globals: Globals;
-  readonly commands: readonly CommandOutline[];
+  readonly commands: readonly Command[];
   readonly startedAt: number;
 }): Context {
   const { runtime, env, globals, commands, startedAt } = options;

@@ -3,8 +3,7 @@ import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { settingNames, settingOf } from "../cli/config/node_settings.ts";
-import type { OptionOutline } from "../cli/context.ts";
-import { type Command, type Example, kebabCase } from "../cli/parser/command.ts";
+import { type Command, type Example, kebabCase, type OptionSpec } from "../cli/parser/command.ts";
 import { commands } from "../cli/commands/index.ts";
 import { environmentVariableOf, globalOptions } from "../cli/parser/global_options.ts";
 import { argumentRows, globalRows, optionRows, summaryOf, usageLine } from "../cli/parser/help.ts";
@@ -133,8 +132,8 @@ the connection, the command fails immediately; use \`proa wait\` to wait for a c
 \`proa wait\` reads the context and the certificates again, so it finds a node that \`--init\` or \`--join\` is still setting up.`;
 
 /** The options that many commands share, each with its name. Of two with the same name, the first is chosen. */
-const commonOptions = new Map<string, OptionOutline>();
-const allOptions = commands.flatMap(({ options }) => Object.entries<OptionOutline>(options));
+const commonOptions = new Map<string, OptionSpec>();
+const allOptions = commands.flatMap(({ options }) => Object.entries<OptionSpec>(options));
 for (const [name, spec] of allOptions) {
   const uses = allOptions.filter(([other, { description }]) => other === name && description === spec.description);
   if (uses.length >= commonUsesMin && !commonOptions.has(name)) commonOptions.set(name, spec);
@@ -178,7 +177,7 @@ function commandSection(command: Command): string {
     .join("\n\n");
 }
 
-function isNodeSetting(name: string, spec: OptionOutline): boolean {
+function isNodeSetting(name: string, spec: OptionSpec): boolean {
   return settingNames.some((setting) => setting === name && settingOf(setting).option === spec);
 }
 

@@ -1,8 +1,9 @@
 /** Makes suggested commands go to the same cluster, space and user as the command that prints them. */
 import { type Hint, type HintPart, hintText, type SuggestedCommand } from "../../src/lib/errors.ts";
-import type { CommandOutline, Context } from "../context.ts";
+import type { Context } from "../context.ts";
 import { connectionFlags } from "./connection_options.ts";
 import { usesContext } from "./contexts.ts";
+import type { Command } from "../parser/command.ts";
 
 /** Prints a note that suggests a command. */
 export function noteCommand(note: Hint, context: Context): void {
@@ -20,11 +21,11 @@ export function withConnection(
   context: Context,
   flags = connectionFlags(context),
 ): SuggestedCommand {
-  const outline = clientCommandOf(command, context);
+  const declared = clientCommandOf(command, context);
   const end = command.includes("--") ? command.indexOf("--") : command.length;
   const given = command.slice(0, end).map((word) => (word === "-e" ? "--endpoints" : word));
-  const added = flags.filter(([flag]) => !given.includes(flag) && (flag !== "--space" || outline?.inSpace === true));
-  return { command: command.toSpliced(end, 0, ...(outline === undefined ? [] : added.flat())) };
+  const added = flags.filter(([flag]) => !given.includes(flag) && (flag !== "--space" || declared?.inSpace === true));
+  return { command: command.toSpliced(end, 0, ...(declared === undefined ? [] : added.flat())) };
 }
 
 /** Marks the name of each client command in a line for a shell, which may also run other programs. */
@@ -38,7 +39,7 @@ export function commandsInLine(line: string, context: Context): Hint {
   return parts.slice(1);
 }
 
-function clientCommandOf([program, ...words]: readonly string[], { commands }: Context): CommandOutline | undefined {
-  const outline = commands.findLast(({ path }) => program === "proa" && path.every((word, at) => words[at] === word));
-  return outline !== undefined && usesContext(outline.path, {}) ? outline : undefined;
+function clientCommandOf([program, ...words]: readonly string[], { commands }: Context): Command | undefined {
+  const declared = commands.findLast(({ path }) => program === "proa" && path.every((word, at) => words[at] === word));
+  return declared !== undefined && usesContext(declared.path, {}) ? declared : undefined;
 }

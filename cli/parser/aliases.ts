@@ -2,8 +2,7 @@
  * Hidden aliases: the former names of commands and options, and synonyms with only one meaning. A command line is
  * rewritten to the current names before it is parsed, so help, completion and hints never show an alias.
  */
-import type { CommandOutline, OptionOutline } from "../context.ts";
-import { kebabCase } from "./command.ts";
+import { type Command, kebabCase, type OptionSpec, type OptionSpecs } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 
 /**
@@ -115,7 +114,7 @@ export function oneWordSynonyms(): ReadonlyMap<string, string> {
 }
 
 /** `argv` with the current names of its command and options. A line without aliases is returned unchanged. */
-export function resolveAliases(argv: readonly string[], table: readonly CommandOutline[]): readonly string[] {
+export function resolveAliases(argv: readonly string[], table: readonly Command[]): readonly string[] {
   const { operands, options, command } = scan(argv, table);
   if (command?.hasOwnParser === true) return argv;
   const alias = aliasOf(
@@ -135,10 +134,10 @@ export function resolveAliases(argv: readonly string[], table: readonly CommandO
 }
 
 /** The positions of the operands, the current names of the long options by position, and the command. */
-function scan(argv: readonly string[], table: readonly CommandOutline[]) {
+function scan(argv: readonly string[], table: readonly Command[]) {
   const operands: number[] = [];
   const options = new Map<number, string>();
-  let command: CommandOutline | undefined;
+  let command: Command | undefined;
   let takesOptions = true;
   for (let at = 0; at < argv.length; at++) {
     const text = argv[at] ?? "";
@@ -157,7 +156,7 @@ function scan(argv: readonly string[], table: readonly CommandOutline[]) {
 }
 
 /** Of several letters, as in `-qe`, the last one can take the next word as its value. */
-function optionOf(text: string, known: Readonly<Record<string, OptionOutline>>): [string, OptionOutline] | undefined {
+function optionOf(text: string, known: OptionSpecs): [string, OptionSpec] | undefined {
   const long = /^--([^=]+)/.exec(text)?.[1];
   const entries = Object.entries(known);
   if (long !== undefined)
@@ -170,7 +169,7 @@ function optionOf(text: string, known: Readonly<Record<string, OptionOutline>>):
 /** The replacement for the first `wordCount` operands. A synonym never hides a command. */
 function aliasOf(
   operands: readonly string[],
-  table: readonly CommandOutline[],
+  table: readonly Command[],
 ): { readonly wordCount: number; readonly words: readonly string[] } | null {
   for (const wordCount of [2, 1]) {
     const typed = operands.slice(0, wordCount);

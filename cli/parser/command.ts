@@ -2,7 +2,6 @@
  * A command is a value in a table, from which the parser, help, manual and completions are derived. This file does not
  * depend on the parser. The type of a command's input is inferred from its specs.
  */
-import type { ArgumentOutline, OptionOutline } from "../context.ts";
 import { assert } from "../../src/lib/assert.ts";
 
 /** The declaration of one command. cli/commands/implementations.ts names the function that runs it. */
@@ -42,8 +41,8 @@ export interface Example {
   readonly description: string;
 }
 
-export type ArgumentSpecs = Readonly<Record<string, ArgumentSpec<unknown>>>;
-export type OptionSpecs = Readonly<Record<string, OptionSpec<unknown>>>;
+export type ArgumentSpecs = Readonly<Record<string, ArgumentSpec>>;
+export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
 
 /** The parsed arguments and options, typed by their specs. */
 export interface Input<A extends ArgumentSpecs, O extends OptionSpecs> {
@@ -74,12 +73,27 @@ export function parseOrThrow<T>(text: string, parse: Parse<T>, errorOf: (reason:
   }
 }
 
-export interface ArgumentSpec<T> extends ArgumentOutline {
+export interface ArgumentSpec<T = unknown> {
+  readonly description: string;
+  readonly arity: "required" | "optional" | "rest";
+  /** The allowed values, if there are only a few. */
+  readonly words: readonly string[];
   /** The value of what was typed: one text, none, or any number, as `arity` says. */
   read(texts: readonly string[]): T;
 }
 
-export interface OptionSpec<T> extends OptionOutline {
+export interface OptionSpec<T = unknown> {
+  readonly description: string;
+  /** One letter, or null. */
+  readonly short: string | null;
+  /** The name of its value in help; null for a flag. */
+  readonly placeholder: string | null;
+  /** Whether the value may be left out. */
+  readonly valueOptional: boolean;
+  /** The description of the default in the help; null for none. */
+  readonly defaultText: string | null;
+  /** The allowed values, if there are only a few. */
+  readonly words: readonly string[];
   /**
    * What happens if the option is given with different values. `accumulate`: `read` uses all of them. `warn`: the last
    * one is used, with a warning. `reject`: a usage error. By default the last one is used, with a warning for a list.

@@ -6,8 +6,7 @@ import { Command as Parser, Option } from "@commander-js/extra-typings";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { resolveAliases } from "./aliases.ts";
 import { InvalidValueError, kebabCase } from "./command.ts";
-import type { ArgumentSpecs, Command, Input, OptionSpecs } from "./command.ts";
-import type { CommandOutline, OptionOutline } from "../context.ts";
+import type { ArgumentSpecs, Command, Input, OptionSpec, OptionSpecs } from "./command.ts";
 import { globalOptions, type GlobalInput } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
 import { adviceFor, correctedCommand, correctionsOf, equivalentCommand, translateOptions } from "./synonyms.ts";
@@ -110,7 +109,7 @@ function routesFor([group, subcommand]: readonly string[], routes: readonly Rout
 }
 
 /** The words that name what `path` means: `kv get` for `get`, and `backup` for the alias `snapshot`. */
-export function fullPath(path: readonly string[], table: readonly CommandOutline[]): readonly string[] {
+export function fullPath(path: readonly string[], table: readonly Command[]): readonly string[] {
   if (path.length === 1 && shortForms.includes(path[0] ?? "")) return ["kv", ...path];
   return resolveAliases(path, table).filter((word) => !word.startsWith("--"));
 }
@@ -188,7 +187,7 @@ function groupOf(root: CommandUnknownOpts, path: readonly string[]): CommandUnkn
 }
 
 /** `-q, --quiet` or `--if-rev <revision>`: how an option is written, for commander and in help. */
-export function optionFlags(name: string, spec: OptionOutline): string {
+export function optionFlags(name: string, spec: OptionSpec): string {
   const short = spec.short === null ? "" : `-${spec.short}, `;
   const value =
     spec.placeholder === null ? "" : spec.valueOptional ? ` [${spec.placeholder}]` : ` <${spec.placeholder}>`;

@@ -1,6 +1,5 @@
 /** Builds help pages from the table of commands: the overview, a group or one command. Prints nothing. */
-import type { CommandOutline, OptionOutline } from "../context.ts";
-import { type Command, kebabCase } from "./command.ts";
+import { type Command, kebabCase, type OptionSpecs } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 import { optionFlags, shortForms } from "./command_line.ts";
 import { columnsMax, pageText, paragraphsOf, type Part, type Row } from "./help_layout.ts";
@@ -50,7 +49,7 @@ export function helpPage(
 }
 
 /** `proa kv put <key> <value> [options]`. */
-export function usageLine(command: CommandOutline): string {
+export function usageLine(command: Command): string {
   const args = Object.entries(command.args).map(([name, { arity }]) => {
     const title = kebabCase(name);
     return arity === "required" ? `<${title}>` : arity === "optional" ? `[${title}]` : `[${title}...]`;
@@ -77,7 +76,7 @@ export function firstSteps(columns: number): string {
 }
 
 /** The output of `help` in `proa shell`: one line for each topic. */
-export function shellHelp(table: readonly CommandOutline[], columns: number): string {
+export function shellHelp(table: readonly Command[], columns: number): string {
   const rows = topicsOf(table).map(({ title, words }): Row => [title.toLowerCase(), words.join(", ")]);
   const parts = [
     "Type a command without the word proa: put a 1, get a, ls, status",
@@ -88,7 +87,7 @@ export function shellHelp(table: readonly CommandOutline[], columns: number): st
 }
 
 /** What the commands that begin with `word` are for. */
-export function summaryOf(word: string, table: readonly CommandOutline[]): string {
+export function summaryOf(word: string, table: readonly Command[]): string {
   return groupSummaries[word] ?? table.find(({ path }) => path.join(" ") === word)?.summary ?? "";
 }
 
@@ -136,7 +135,7 @@ function subcommandRows(commands: readonly Command[]): readonly Row[] {
 }
 
 /** One row for each option. */
-export function optionRows(specs: Readonly<Record<string, OptionOutline>>): readonly Row[] {
+export function optionRows(specs: OptionSpecs): readonly Row[] {
   return Object.entries(specs).map(([name, spec]) => {
     const indent = spec.short === null ? "    " : "";
     const defaultSuffix = spec.defaultText === null || spec.defaultText === "" ? "" : ` (default: ${spec.defaultText})`;
@@ -150,6 +149,6 @@ export function globalRows(): readonly Row[] {
 }
 
 /** One row for each argument. */
-export function argumentRows(command: CommandOutline): readonly Row[] {
+export function argumentRows(command: Command): readonly Row[] {
   return Object.entries(command.args).map(([name, { description }]) => [kebabCase(name), description]);
 }

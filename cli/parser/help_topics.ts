@@ -1,5 +1,5 @@
 /** Sorts the commands into the topics of the overview and of the reference. */
-import type { CommandOutline } from "../context.ts";
+import type { Command } from "./command.ts";
 
 export interface Topic {
   readonly title: string;
@@ -20,7 +20,7 @@ const listed: readonly Topic[] = [
 ];
 
 /** Every first word of `table`, once. A word that no topic lists is under "Other". */
-export function topicsOf(table: readonly CommandOutline[]): readonly Topic[] {
+export function topicsOf(table: readonly Command[]): readonly Topic[] {
   const remaining = new Set(table.map(({ path }) => path[0] ?? ""));
   const topics = listed.map(({ title, words }) => ({ title, words: words.filter((word) => remaining.delete(word)) }));
   return [...topics, { title: "Other", words: [...remaining] }].filter(({ words }) => words.length > 0);

@@ -1,6 +1,5 @@
 /** Parses an incomplete command line: its command, its options, and what its last word must be. */
-import type { ArgumentOutline, CommandOutline, OptionOutline } from "../../context.ts";
-import { kebabCase } from "../../parser/command.ts";
+import { type Command, kebabCase, type OptionSpec, type OptionSpecs } from "../../parser/command.ts";
 import { fullPath } from "../../parser/command_line.ts";
 import { globalOptions } from "../../parser/global_options.ts";
 
@@ -29,10 +28,10 @@ export interface PartialLine {
 }
 
 /** Reads the words before the last one; the first is the one after `proa`. */
-export function parsePartialLine(words: readonly string[], table: readonly CommandOutline[]): PartialLine {
+export function parsePartialLine(words: readonly string[], table: readonly Command[]): PartialLine {
   let path: readonly string[] = [];
   let takesOptions = true;
-  let pendingOption: [name: string, option: OptionOutline] | null = null;
+  let pendingOption: [name: string, option: OptionSpec] | null = null;
   const positionals: string[] = [];
   const options = new Map<string, string[]>();
   const addOption = (name: string, value: string): void =>
@@ -69,18 +68,15 @@ export function parsePartialLine(words: readonly string[], table: readonly Comma
 }
 
 /** All options that a command of this path takes, the global ones too. */
-export function optionsOf(
-  path: readonly string[],
-  table: readonly CommandOutline[],
-): Readonly<Record<string, OptionOutline>> {
+export function optionsOf(path: readonly string[], table: readonly Command[]): OptionSpecs {
   return { ...table.find((each) => isSamePath(each.path, path))?.options, ...globalOptions };
 }
 
 /** Splits `--name=value`, `--name`, `-n` or `-nvalue`. `option` is null for an unknown name. */
 export function readOption(
   word: string,
-  known: Readonly<Record<string, OptionOutline>>,
-): { readonly name: string; readonly value: string | null; readonly option: OptionOutline | null } {
+  known: OptionSpecs,
+): { readonly name: string; readonly value: string | null; readonly option: OptionSpec | null } {
   const [, long, value = null] = /^--([^=]+)(?:=([^]*))?$/.exec(word) ?? [];
   const found = Object.entries(known).find(([name, { short }]) =>
     long === undefined ? short === word[1] : kebabCase(name) === long,
@@ -90,14 +86,14 @@ export function readOption(
   return { name, value: long === undefined && word.length > 2 ? word.slice(2) : value, option };
 }
 
-function slotOfArgument(command: CommandOutline | null, at: number): ValueSlot | null {
-  const args = Object.entries<ArgumentOutline>(command?.args ?? {});
+function slotOfArgument(command: Command | null, at: number): ValueSlot | null {
+  const args = Object.entries(command?.args ?? {});
   const last = args.at(-1);
   const found = args[at] ?? (last?.[1].arity === "rest" ? last : undefined);
   return found === undefined ? null : { name: found[0], title: kebabCase(found[0]), words: found[1].words };
 }
 
-function isCommandPrefix(path: readonly string[], table: readonly CommandOutline[]): boolean {
+function isCommandPrefix(path: readonly string[], table: readonly Command[]): boolean {
   return path[0] === "help" || table.some((each) => path.every((word, at) => each.path[at] === word));
 }
 

@@ -1,6 +1,5 @@
 /** Finds the completions of the last word of a command line. File names are left to the shell. */
-import type { CommandOutline } from "../../context.ts";
-import { kebabCase } from "../../parser/command.ts";
+import { type Command, kebabCase } from "../../parser/command.ts";
 import { shortForms } from "../../parser/command_line.ts";
 import { groupSummaries } from "../../parser/help.ts";
 import { optionsOf, readOption, parsePartialLine, type ValueSlot, type PartialLine } from "./partial_line.ts";
@@ -34,7 +33,7 @@ export const noCompletions: Completions = { kind: "words", words: [], isPartial:
 export async function suggest(
   words: readonly string[],
   prefix: string,
-  { table, lookup }: { readonly table: readonly CommandOutline[]; readonly lookup: ClusterLookup },
+  { table, lookup }: { readonly table: readonly Command[]; readonly lookup: ClusterLookup },
 ): Promise<Completions> {
   const line = parsePartialLine(words, table);
   const { path, slot, takesOptions, isOptionValue } = line;
@@ -66,7 +65,7 @@ function optionWords(known: ReturnType<typeof optionsOf>): readonly Suggestion[]
 }
 
 /** The next word of every command that begins with `path`. */
-function subcommandsOf(path: readonly string[], table: readonly CommandOutline[]): readonly Suggestion[] {
+function subcommandsOf(path: readonly string[], table: readonly Command[]): readonly Suggestion[] {
   const commandPath = path[0] === "help" ? path.slice(1) : path;
   const next = new Map<string, string>();
   for (const command of table) {

@@ -1,8 +1,8 @@
 /** The table of commands as manual pages, in the macros of man(7): one of proa itself, and one for each command and group. */
-import type { CommandOutline } from "../../context.ts";
 import { environmentVariableOf, globalOptions } from "../../parser/global_options.ts";
 import { argumentRows, globalRows, groupSummaries, optionRows, usageLine } from "../../parser/help.ts";
 import type { Row } from "../../parser/help_layout.ts";
+import type { Command } from "../../parser/command.ts";
 
 /** `proa-kv-put`. */
 export function pageName(path: readonly string[]): string {
@@ -10,7 +10,7 @@ export function pageName(path: readonly string[]): string {
 }
 
 /** All pages by their names. */
-export function manualPages(commands: readonly CommandOutline[], version: string): ReadonlyMap<string, string> {
+export function manualPages(commands: readonly Command[], version: string): ReadonlyMap<string, string> {
   const pages = new Map([
     [pageName([]), page({ path: [], version, summary: productSummary, sections: rootSections(commands) })],
   ]);
@@ -37,7 +37,7 @@ type Section = readonly [title: string, text: string];
 
 const seeAlso: Section = ["SEE ALSO", ".BR proa (1)\nfor global options and exit status"];
 
-function rootSections(commands: readonly CommandOutline[]): readonly Section[] {
+function rootSections(commands: readonly Command[]): readonly Section[] {
   const groups = [...new Set(commands.map(({ path }) => path[0] ?? ""))];
   const listed = groups.flatMap((group) => {
     const subcommands = commands.filter(({ path }) => path[0] === group);
@@ -72,7 +72,7 @@ const exitStatus: readonly Row[] = [
   ["124", "timed out"],
 ];
 
-function sectionsOf(command: CommandOutline, commands: readonly CommandOutline[]): readonly Section[] {
+function sectionsOf(command: Command, commands: readonly Command[]): readonly Section[] {
   const subcommands = commands.filter(
     ({ path }) => path.length > command.path.length && command.path.every((word, at) => path[at] === word),
   );
@@ -90,7 +90,7 @@ function sectionsOf(command: CommandOutline, commands: readonly CommandOutline[]
   ];
 }
 
-function linkTo({ path, summary }: CommandOutline): Row {
+function linkTo({ path, summary }: Command): Row {
   return [["proa", ...path].join(" "), summary];
 }
 

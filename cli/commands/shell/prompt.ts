@@ -2,7 +2,6 @@
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { createInterface, type Interface } from "node:readline";
-import type { CommandOutline } from "../../context.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err, out } from "../../output/output.ts";
 import { shellHelp } from "../../parser/help.ts";
@@ -15,10 +14,11 @@ import { assert } from "../../../src/lib/assert.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
 import { unlessFailed } from "../../../src/lib/errors.ts";
 import { splitLine, splitWords } from "../../input/shell_words.ts";
+import type { Command } from "../../parser/command.ts";
 
 export interface PromptOptions {
   /** The available commands. */
-  readonly commands: readonly CommandOutline[];
+  readonly commands: readonly Command[];
   /** The program that runs a command line. */
   readonly self: readonly string[];
   /** The environment of commands, which names the cluster. */
