@@ -1,6 +1,14 @@
 /** `proa lock` runs a program while holding a lock, and `proa locks` lists holders and waiters. */
-import { command, flag, option, optional, optionOr, required, rest } from "../../parser/command.ts";
-import { duration, integer, text } from "../../parser/values.ts";
+import { command, flag, InvalidValueError, option, optional, optionOr, required, rest } from "../../parser/command.ts";
+import { duration, durationBetween, integer, text } from "../../parser/values.ts";
+import { ambiguityOf } from "../../../src/lib/duration.ts";
+
+/** Older options read `1M` as a minute, which would run a monthly job every minute. */
+function period(value: string): number {
+  const ambiguity = ambiguityOf(value);
+  if (ambiguity !== null) throw new InvalidValueError(ambiguity);
+  return durationBetween(1000, 36_500 * 86_400_000)(value);
+}
 
 const lock = command({
   path: ["lock"],
@@ -13,7 +21,8 @@ const lock = command({
     "SIGKILL, and proa exits with 4. CMD gets the variables PROA_LOCK_NAME, PROA_LOCK_KEY and PROA_LOCK_TOKEN. The " +
     "last is a fencing token: it increases with each holder, and protected resources should reject lower tokens. " +
     "Exits with 124 if the lock is not acquired within --timeout. Without --timeout, waits as long as the cluster " +
-    "responds.",
+    "responds.\n\nWith --once-per, CMD runs only if no caller has run it in the current period, and gets the start of " +
+    "the period in PROA_LOCK_PERIOD. Periods count from 1970 on the cluster's clock. A failed run can be repeated.",
   args: {
     name: required(text, "the name of the lock"),
     cmd: rest(text, "the program and its arguments, after --"),
@@ -25,10 +34,11 @@ const lock = command({
       defaultText: "1",
     }),
     noWait: flag("if the lock is held, print nothing and exit with 6, like flock -n"),
+    oncePer: option("duration", period, "run at most once in each period; otherwise print nothing and exit with 0"),
     conflictExitCode: option(
       "code",
       integer(0, 255),
-      "exit silently with this code if --no-wait or --timeout gives up",
+      "the silent exit code if --no-wait, --once-per or --timeout skips CMD",
       {
         short: "E",
       },
@@ -39,6 +49,7 @@ const lock = command({
   examples: [
     { command: "proa lock nightly -- ./backup.sh", description: "one at a time across all machines" },
     { command: "proa lock sync --no-wait -E 0 -- ./sync.sh", description: "skip this run if another is in progress" },
+    { command: "proa lock report --once-per 1h -- ./report.sh", description: "in the crontab of every host" },
     { command: "proa lock deploy --timeout 10s -- make deploy", description: "gives up after ten seconds with 124" },
     { command: "proa lock -n 3 workers -- ./work", description: "a semaphore: three at a time" },
   ],

@@ -11,6 +11,7 @@ import type { RequestOf } from "../index.ts";
 import type { Lock, LockOptions } from "../../../src/client/leases/lock.ts";
 import { describeHolders, type LockState } from "../../../src/client/leases/lock_entries.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { timeText } from "../../../src/lib/moment.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
 import type { Ending } from "../../../src/runtime/launcher.ts";
@@ -20,7 +21,7 @@ const heldExitCode = 6;
 
 /** Ends the process as the program has ended. */
 export async function runLocked(request: RequestOf<"lock">, context: Context): Promise<void> {
-  const { name, cmd, ttl: ttlMs, holders, noWait, conflictExitCode } = request;
+  const { name, cmd, ttl: ttlMs, holders, noWait, oncePer, conflictExitCode } = request;
   const [program] = cmd;
   if (program === undefined) {
     const hint = ["ls", "list", "show", "status", "info"].includes(name)
@@ -28,8 +29,10 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
       : `name it after --, as in proa lock ${quoteWord(name)} -- ./backup.sh`;
     throw usageError("lock", "the program is missing", hint);
   }
-  if (conflictExitCode !== undefined && !noWait && context.globals.timeoutMs === null)
-    throw usageError("lock", "--conflict-exit-code needs --no-wait or --timeout");
+  if (conflictExitCode !== undefined && !noWait && oncePer === undefined && context.globals.timeoutMs === null)
+    throw usageError("lock", "--conflict-exit-code needs --no-wait, --once-per or --timeout");
+  if (oncePer !== undefined && holders !== undefined)
+    throw usageError("lock", "--once-per and --holders are mutually exclusive");
   requirePosix("lock", "/bin/sh and process groups to stop the program when the lock is lost");
   const supervisor = await Supervisor.open(context);
   using client = libraryClient(context);
@@ -42,7 +45,23 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
     onWaiting: conflictExitCode === undefined ? (state) => context.output.note(waitingNote(state)) : undefined,
     onRenewed: ({ heldUntil }) => supervisor.setDeadline(heldUntil),
   };
+  let failure: Ending | undefined;
   try {
+    if (oncePer !== undefined) {
+      const periodic = { ...options, wait: !noWait, onWaiting: undefined }; // cron mails all output
+      const job = async (lock: Lock, period: Date): Promise<Ending> => {
+        const ending = await runJob({ lock, cmd, supervisor, period }, context);
+        if (ending.status === 0) return ending;
+        failure = ending;
+        throw new Error("the program failed, so its period may run again");
+      };
+      const result = await client.oncePer(name, oncePer, job, periodic);
+      if (result.ran) return supervisor.exit(result.value);
+      const reason =
+        result.reason === "held" ? `lock ${name} is held` : `period ${timeText(+result.period)} is claimed`;
+      context.output.trace(`skipped: the ${reason}`);
+      process.exit(conflictExitCode ?? 0);
+    }
     const lock = await (noWait ? client.tryLock(name, options) : client.lock(name, options));
     if (lock === null) {
       context.output.trace(`skipped: the lock ${name} is held`);
@@ -50,6 +69,7 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
     }
     supervisor.exit(await runJob({ lock, cmd, supervisor }, context).finally(() => release(lock, context)));
   } catch (error) {
+    if (failure !== undefined) supervisor.exit(failure);
     if (error === supervisor.stopped.reason) supervisor.exitIfStopped();
     const isStillHeld = error instanceof ProaError && error.code === "WAIT_TIMEOUT";
     if (isStillHeld && conflictExitCode !== undefined) process.exit(conflictExitCode);
@@ -73,11 +93,12 @@ function waitingNote(lock: LockState): string {
 
 /** Throws LOCK_LOST, or the reason of a stop that came before the start. */
 async function runJob(
-  { lock, cmd, supervisor }: { readonly lock: Lock; readonly cmd: readonly string[]; readonly supervisor: Supervisor },
+  { lock, cmd, supervisor, period }: { lock: Lock; cmd: readonly string[]; supervisor: Supervisor; period?: Date },
   context: Context,
 ): Promise<Ending> {
   context.output.trace(`holds ${lock.name}, token ${lock.token}, key ${lock.key}`);
   const variables = { PROA_LOCK_NAME: lock.name, PROA_LOCK_KEY: lock.key, PROA_LOCK_TOKEN: String(lock.token) };
+  if (period !== undefined) Object.assign(variables, { PROA_LOCK_PERIOD: timeText(period.getTime()) });
   lock.lost.addEventListener("abort", () => supervisor.end({ killAt: lock.heldUntil }));
   supervisor.setDeadline(lock.heldUntil);
   supervisor.stopped.throwIfAborted();
