@@ -11,7 +11,16 @@ const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 export async function withMutant<T>(mutant: Mutant, use: (directory: string) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(tmpdir(), "proa-mutant-"));
   try {
-    for (const part of ["src", "cli", "test", "package.json", "deno.json"])
+    for (const part of [
+      "src",
+      "cli",
+      "test",
+      "scripts",
+      "package.json",
+      "package-lock.json",
+      "deno.json",
+      "tsconfig.json",
+    ])
       cpSync(join(root, part), join(directory, part), { recursive: true });
     symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
     for (const edit of mutant.edits) plant(directory, edit);

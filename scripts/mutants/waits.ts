@@ -4,12 +4,16 @@ import type { Edit, Mutant, Scenario } from "./mutant.ts";
 const [waitFor, writer] = ["src/client/watch/wait_for.ts", "cli/commands/kv/watch_write.ts"];
 const writerTests = "test/cli/watch_write_test.ts";
 
-function mutant(name: string, edit: Edit, scenario?: Scenario): Mutant {
-  return { name: `waits: ${name}`, edits: [edit], ...(scenario === undefined ? { isWhole: true } : { scenario }) };
+function mutant(name: string, edit: Edit, scenario: Scenario): Mutant {
+  return { name: `waits: ${name}`, edits: [edit], scenario };
 }
 
 export const waitMutants: readonly Mutant[] = [
-  mutant("an update counts as a new key", { file: waitFor, find: "now.version === 1", replace: "true" }),
+  mutant(
+    "an update counts as a new key",
+    { file: waitFor, find: "now.version === 1", replace: "true" },
+    { file: "test/client/wait_for_test.ts", title: "a state that lasts one revision" },
+  ),
   mutant(
     "a written file is never followed by a reload after a crash",
     { file: writer, find: 'saved["reload"] === true', replace: "false" },
