@@ -4,7 +4,7 @@ import type { Json } from "../api/types.ts";
 import type { NodeSettings } from "./settings.ts";
 import { readIdentity, readStateJson } from "../storage/mod.ts";
 import { joiningPath, serversOf, peerHeadersOf } from "./addresses.ts";
-import { ProaError } from "../lib/errors.ts";
+import { nullIfFailed, ProaError } from "../lib/errors.ts";
 import { sleep, pause } from "../lib/sleep.ts";
 import { requestOf } from "../api/build_request.ts";
 import { parseJson } from "../lib/json.ts";
@@ -138,8 +138,7 @@ async function statusIfRunning(settings: NodeSettings, endpoints: readonly strin
     const running = results.filter(({ kind }) => kind === "answered").map(({ endpoint }) => endpoint);
     return running.length === 0 ? null : await queryCluster(settings, running, surveyTimeoutMs);
   } catch (error) {
-    if (error instanceof ProaError) return null; // The peer connections report a wrong certificate or key.
-    throw error;
+    return nullIfFailed(error); // The peer connections report a wrong certificate or key.
   }
 }
 

@@ -1,7 +1,7 @@
 /** Diagnoses a failed TLS connection. Checks the local files first, and then the server's certificate. */
 import type { X509Certificate } from "node:crypto";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
-import { proa, ProaError } from "../../lib/errors.ts";
+import { asProaError, proa, ProaError } from "../../lib/errors.ts";
 import { checkMaterial, hasSigned, issuerMismatch, invalidityOf } from "./checks.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
@@ -20,8 +20,7 @@ export async function explainFailure(
   try {
     checkMaterial(material, paths, ["client"]);
   } catch (error) {
-    if (error instanceof ProaError) return error;
-    throw error;
+    return asProaError(error);
   }
   const presented = await probeServer(endpoint, withSystemTrust(material), timeoutMs);
   if (presented === "plain") return plaintextServerError(endpoint);

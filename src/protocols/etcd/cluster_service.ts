@@ -1,5 +1,5 @@
 /** The Cluster service of etcd: lists and changes members. */
-import { ProaError } from "../../lib/errors.ts";
+import { nullIfFailed, ProaError } from "../../lib/errors.ts";
 import { addressOfUrl, freeServiceAddress, storedAddresses } from "../../lib/member_url.ts";
 import type { MembershipRequest } from "../../store/groups/mod.ts";
 import { auditChange } from "../../service/access/audit.ts";
@@ -186,9 +186,5 @@ function errorOf(error: unknown, request: MembershipRequest): unknown {
  * a rolling upgrade it is added as a plain learner instead.
  */
 async function tryToRaiseLevel(call: Call): Promise<void> {
-  try {
-    await agreeOnLevel({ ...call, deadline: call.context.clock.now() + 2000 }, featureLevels.etcd);
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-  }
+  await agreeOnLevel({ ...call, deadline: call.context.clock.now() + 2000 }, featureLevels.etcd).catch(nullIfFailed);
 }

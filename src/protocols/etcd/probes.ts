@@ -6,7 +6,7 @@ import { etcdAlarms } from "./alarms.ts";
 import { awaitApplied } from "../../service/call.ts";
 import { ownCaller } from "../../service/access/access.ts";
 import { requestTimeoutMs } from "./store_access.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { asProaError } from "../../lib/errors.ts";
 import { statusOfError } from "./errors.ts";
 
 /** Each check returns why it fails, or null. */
@@ -35,13 +35,9 @@ export const probes: ReadonlyMap<string, Probe> = new Map([
 async function readFailure(service: ServiceContext): Promise<string | null> {
   const reason = await unreadyReason(service);
   if (reason !== null) return reason;
-  try {
-    await awaitApplied({ context: service, caller: ownCaller, deadline: service.clock.now() + requestTimeoutMs });
-    return null;
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    return statusOfError(error)?.message ?? error.message;
-  }
+  const call = { context: service, caller: ownCaller, deadline: service.clock.now() + requestTimeoutMs };
+  const error = await awaitApplied(call).then(() => null, asProaError);
+  return error && (statusOfError(error)?.message ?? error.message);
 }
 
 async function health(service: ServiceContext, query: URLSearchParams): Promise<ServerResponse> {

@@ -6,7 +6,7 @@ import { manualAlarmPrefix } from "../../lib/alarms.ts";
 import { groupZero } from "../../service/group.ts";
 import { ownCaller } from "../../service/access/access.ts";
 import { setManualAlarm } from "../../service/cluster/manual_alarm.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { nullIfFailed } from "../../lib/errors.ts";
 import { tryToCatchUp } from "./catch_up.ts";
 import { etcdError } from "./errors.ts";
 import type { EtcdSettings } from "./settings.ts";
@@ -48,11 +48,7 @@ async function raiseAlarm(context: ServiceContext): Promise<void> {
   const { node, clock } = context;
   if (node.records.get(`${manualAlarmPrefix}${node.id}`) !== null) return;
   const call = { context, caller: ownCaller, deadline: clock.now() + requestTimeoutMs };
-  try {
-    await setManualAlarm(call, { member: node.id, active: true });
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-  }
+  await setManualAlarm(call, { member: node.id, active: true }).catch(nullIfFailed);
   await tryToCatchUp(call);
 }
 

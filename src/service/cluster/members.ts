@@ -1,5 +1,5 @@
 /** Changes the members of the cluster. */
-import { type Hint, invalidRequest, proa, ProaError } from "../../lib/errors.ts";
+import { type Hint, invalidRequest, proa, ProaError, unlessFailed } from "../../lib/errors.ts";
 import { parseServers, addressPattern } from "../../api/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../store/groups/mod.ts";
@@ -118,12 +118,8 @@ export function checkServer({ id, replicate, service }: Server): void {
         `${JSON.stringify(address.slice(0, 100))} is not host:port with a port from 1 to 65535`,
       );
   }
-  try {
-    parseServers(`${id},${replicate},${service}`);
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
+  if (unlessFailed(() => parseServers(`${id},${replicate},${service}`)) === null)
     throw invalidRequest(action, `${replicate} and ${service} are not two different, valid addresses`);
-  }
 }
 
 export function setsOf({ voters, learners }: Membership): MemberSets {

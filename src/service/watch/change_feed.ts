@@ -4,7 +4,7 @@
  * is behind reads the history itself and subscribes once it has caught up.
  */
 import { catchInternalErrors, reportInternalError } from "../../net/http/failure_boundary.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { asProaError, ProaError } from "../../lib/errors.ts";
 import type { Clock } from "../../store/groups/mod.ts";
 import {
   type Change,
@@ -197,7 +197,6 @@ export function changesOrError(body: Uint8Array): ChangesResponse | ProaError {
   try {
     return readChangesResponse(body);
   } catch (error) {
-    if (error instanceof ProaError) return error;
-    throw error;
+    return asProaError(error);
   }
 }
