@@ -1,6 +1,6 @@
 /** Authorization beyond permissions on keys. It is checked before a call has any effect. */
-import type { ProaError } from "../../lib/errors.ts";
-import { authorize, deny } from "../../service/call.ts";
+import { asProaError, type ProaError } from "../../lib/errors.ts";
+import { authorize, type Check, ensureAllowed } from "../../service/call.ts";
 import type { ChangesQuery } from "../../wire/mod.ts";
 import { callOf, type EtcdContext } from "./context.ts";
 import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
@@ -23,13 +23,8 @@ export function keepAuthenticated({ user }: EtcdContext): void {
 /** Why the client may not create this watch; null if it may. A denial is audited. */
 export function authorizeWatch(context: EtcdContext, query: ChangesQuery): Promise<ProaError | null> {
   const { access, space } = context.service;
-  return new Promise((resolve) => {
-    access.decide(
-      context.user,
-      (caller) => access.authorizeQuery(caller, query, space),
-      (denial) => resolve(denial && deny(callOf(context, "etcd watch"), denial)),
-    );
-  });
+  const check: Check = (caller) => access.authorizeQuery(caller, query, space);
+  return ensureAllowed(callOf(context, "etcd watch"), check).then(() => null, asProaError);
 }
 
 /** A new watch on an open stream reads the history, so during a rotation of the CA it waits like a new call. */
