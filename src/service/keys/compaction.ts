@@ -1,11 +1,12 @@
 /** Compacts the history on request. Only the leader knows whether a revision exists yet. */
 import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { readHistoryResponse, readResult, writeCompact, writeHistory, featureLevels } from "../../wire/mod.ts";
-import { type Call, awaitApplied, submit, submitHere } from "../call.ts";
+import { readResult, writeCompact, featureLevels } from "../../wire/mod.ts";
+import { type Call, awaitApplied, submitHere } from "../call.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { groupZero } from "../group.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { listVersions } from "./keys.ts";
 
 /** Discards the versions before a revision. Rejects with FUTURE_REVISION or COMPACTED. */
 export const compactHistory = operation<number, { readonly revision: number; readonly compacted_revision: number }>({
@@ -19,11 +20,14 @@ export const compactHistory = operation<number, { readonly revision: number; rea
   },
 });
 
+/** The response to any history query has the current and the compacted revision. */
+const anyVersion = { key: Uint8Array.of(0), below: null, limit: 1 };
+
 /** Returns the store's revision. Throws FUTURE_REVISION, or COMPACTED if the revision is already compacted. */
 async function compact(call: Call, target: number): Promise<number> {
   // This node may have been deposed, or may not have applied the writes of its predecessor.
   if (target > call.context.node.view(call.context.group).revision) await awaitApplied(call);
-  const { revision, compactedRevision } = await revisionBounds(call);
+  const { revision, compactedRevision } = await listVersions(call, { ...anyVersion, consistency: "stale" });
   if (target > revision)
     throw new ProaError(
       "FUTURE_REVISION",
@@ -36,12 +40,4 @@ async function compact(call: Call, target: number): Promise<number> {
   const retain = call.context.node.view(groupZero).level >= featureLevels.etcd;
   await submitHere(call, written(writeCompact, { revision: target, retain }), readResult);
   return revision;
-}
-
-async function revisionBounds(call: Call): Promise<{ readonly revision: number; readonly compactedRevision: number }> {
-  const body = written(writeHistory, { key: Uint8Array.of(0), below: null, limit: 1 });
-  return submit(call, { kind: "read", consistency: "stale", count: 1, body }, (reader) => {
-    const { revision, compactedRevision } = readHistoryResponse(reader);
-    return { revision, compactedRevision };
-  });
 }

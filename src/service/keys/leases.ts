@@ -43,10 +43,5 @@ export function readLease<T>(
 
 /** Reads one page of the leases, in the order in which they were granted. */
 export function listLeases(call: Call, page: Parameters<typeof writeLeasesQuery>[1]): Promise<LeasesResponse> {
-  return query(
-    call,
-    "linearizable",
-    (writer) => writeLeasesQuery(writer, page),
-    (response) => readLeasesResponse(response),
-  );
+  return query(call, "linearizable", (writer) => writeLeasesQuery(writer, page), readLeasesResponse);
 }
