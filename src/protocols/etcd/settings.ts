@@ -33,36 +33,24 @@ export interface EtcdSettings {
 /** Settings that are left out or undefined take their defaults. */
 export type EtcdOptions = { readonly [Name in keyof EtcdSettings]?: EtcdSettings[Name] | undefined };
 
-export function etcdSettings({
-  name = null,
-  clientUrls = [],
-  peerUrls = [],
-  requestBytesMax = 1.5 * 1024 * 1024,
-  txnOperationsMax = 128,
-  watchProgressMs = 600_000,
-  tokenTtlMs = 3_600_000,
-  learnersMax = Infinity,
-  quotaBytes = 0,
-  backendQuotaBytes = 0,
-  initialMembers = [],
-  hasGateway = true,
-  hasPublicMetrics = false,
-}: EtcdOptions = {}): EtcdSettings {
-  return {
-    name,
-    clientUrls,
-    peerUrls,
-    requestBytesMax,
-    txnOperationsMax,
-    watchProgressMs,
-    tokenTtlMs,
-    learnersMax,
-    quotaBytes,
-    backendQuotaBytes,
-    initialMembers,
-    hasGateway,
-    hasPublicMetrics,
-  };
+const defaults: EtcdSettings = {
+  name: null,
+  clientUrls: [],
+  peerUrls: [],
+  requestBytesMax: 1.5 * 1024 * 1024,
+  txnOperationsMax: 128,
+  watchProgressMs: 600_000,
+  tokenTtlMs: 3_600_000,
+  learnersMax: Infinity,
+  quotaBytes: 0,
+  backendQuotaBytes: 0,
+  initialMembers: [],
+  hasGateway: true,
+  hasPublicMetrics: false,
+};
+
+export function etcdSettings(options: EtcdOptions = {}): EtcdSettings {
+  return { ...defaults, ...Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) };
 }
 
 /** The largest gRPC message that is accepted, and the size of watch fragments. etcd adds the same overhead. Bytes. */
