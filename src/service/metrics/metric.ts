@@ -43,8 +43,8 @@ export interface SpaceReadings {
 export interface Metric<Source = Readings> {
   readonly name: string;
   readonly type: "counter" | "gauge" | "histogram";
-  /** The name ends with it, before `_total`. */
-  readonly unit?: "seconds" | "bytes";
+  /** For OpenMetrics. The tables of proa take it from the end of the name; the metrics of etcd have none. */
+  readonly unit?: string | undefined;
   /** One line, without a full stop. */
   readonly help: string;
   /** The label names in output order. Their values come from a fixed set, or from the cluster's members. */

@@ -7,21 +7,18 @@ const transport: readonly Metric[] = [
   {
     name: "proa_transport_sent_bytes_total",
     type: "counter",
-    unit: "bytes",
     help: "Bytes sent to peers",
     read: ({ status }) => status.transport.bytesSent,
   },
   {
     name: "proa_transport_received_bytes_total",
     type: "counter",
-    unit: "bytes",
     help: "Bytes received from peers",
     read: ({ status }) => status.transport.bytesReceived,
   },
   {
     name: "proa_transport_queue_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Bytes queued for the peer",
     labels: ["peer"],
     read: ({ node }) => node.peers.map(({ id, queuedBytes: value }) => ({ labels: { peer: id }, value })),
@@ -54,7 +51,6 @@ const transport: readonly Metric[] = [
 export const fsyncDuration: Metric<ReplicaReadings> = {
   name: "proa_fsync_duration_seconds",
   type: "histogram",
-  unit: "seconds",
   help: "Time to commit one transaction to the log on disk, with its fsync",
   read: ({ node }) => node.syncs,
 };
@@ -64,42 +60,36 @@ const disk: readonly Metric[] = [
   {
     name: "proa_backup_age_seconds",
     type: "gauge",
-    unit: "seconds",
     help: "Age of the last complete scheduled backup; before the first, the time since backups were scheduled",
     read: ({ backup }) => (typeof backup?.age_ms === "number" ? backup.age_ms / 1000 : null),
   },
   {
     name: "proa_backup_interval_seconds",
     type: "gauge",
-    unit: "seconds",
     help: "The setting backup_interval; absent if no backups are scheduled",
     read: ({ backup }) => (typeof backup?.interval_ms === "number" ? backup.interval_ms / 1000 : null),
   },
   {
     name: "proa_log_size_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Size of the data directory without snapshots",
     read: ofData(({ log }) => log),
   },
   {
     name: "proa_snapshots_size_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Size of the snapshots in the data directory",
     read: ofData(({ snapshots }) => snapshots),
   },
   {
     name: "proa_disk_available_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Free space on the file system of the data directory",
     read: ofData(({ available }) => available),
   },
   {
     name: "proa_disk_size_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "The size of the file system of the data directory",
     read: ofData(({ size }) => size),
   },
@@ -110,21 +100,18 @@ const processes: readonly Metric[] = [
   {
     name: "process_cpu_seconds_total",
     type: "counter",
-    unit: "seconds",
     help: "User and system time of all threads",
     read: ofProcess(({ cpuSeconds }) => cpuSeconds),
   },
   {
     name: "process_resident_memory_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Resident memory size",
     read: ofProcess(({ residentBytes }) => residentBytes),
   },
   {
     name: "process_virtual_memory_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Virtual memory size, on Linux",
     read: ofProcess(({ virtualBytes }) => virtualBytes),
   },
@@ -143,7 +130,6 @@ const processes: readonly Metric[] = [
   {
     name: "process_start_time_seconds",
     type: "gauge",
-    unit: "seconds",
     help: "Unix time at which the process started",
     read: ofProcess(({ startedAt }) => startedAt),
   },
@@ -153,7 +139,6 @@ const certificates: readonly Metric[] = [
   {
     name: "proa_certificate_expiry_time_seconds",
     type: "gauge",
-    unit: "seconds",
     help: "Unix time at which the node certificate or its last CA expires",
     labels: ["kind"],
     read: ({ certificates: used = [] }) =>

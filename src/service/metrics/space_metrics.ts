@@ -70,14 +70,12 @@ const log: readonly Metric<ReplicaReadings>[] = [
   {
     name: "proa_commit_duration_seconds",
     type: "histogram",
-    unit: "seconds",
     help: "Leader only: latency from proposing an entry until a majority has it on disk",
     read: ({ node }) => node.counted.commits,
   },
   {
     name: "proa_apply_duration_seconds",
     type: "histogram",
-    unit: "seconds",
     help: "Time spent applying committed entries in one event loop iteration",
     read: ({ node }) => node.counted.applies,
   },
@@ -146,7 +144,6 @@ const peers: readonly Metric<ReplicaReadings>[] = [
   {
     name: "proa_peer_round_trip_seconds",
     type: "gauge",
-    unit: "seconds",
     help: "Leader only: round-trip time of the latest heartbeat",
     labels: ["peer"],
     read: ofFollowers(({ rtt_ms }) => (rtt_ms === null ? null : rtt_ms / 1000)),
@@ -179,7 +176,6 @@ const store: readonly Metric[] = [
   {
     name: "proa_data_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Size of the current keys and values, which the quota limits",
     read: ({ node }) => node.memory.data,
     readOther: ({ node }) => node.memory.data,
@@ -187,7 +183,6 @@ const store: readonly Metric[] = [
   {
     name: "proa_quota_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Quota of the space; absent if it has none",
     read: () => null,
     readOther: ({ quota }) => (quota === 0 ? null : quota),
@@ -208,21 +203,18 @@ const store: readonly Metric[] = [
   {
     name: "proa_values_memory_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Memory that holds the values of all versions that can be read",
     read: ({ node }) => node.memory.values,
   },
   {
     name: "proa_history_memory_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Memory that a compaction of the whole history would free, values included",
     read: ({ node }) => node.memory.history,
   },
   {
     name: "proa_log_memory_bytes",
     type: "gauge",
-    unit: "bytes",
     help: "Memory that holds the newest entries of the log",
     read: ({ node }) => node.memory.log,
   },

@@ -11,16 +11,20 @@ import { groupMetrics, spaceMetrics } from "./space_metrics.ts";
 /** The only space that has the full set of metrics. */
 const space = "default";
 
-export const metrics: readonly Metric[] = [...spaceMetrics.map(inSpace), ...healthMetrics, ...nodeMetrics];
+export const metrics: readonly Metric[] = withUnits([...spaceMetrics.map(inSpace), ...healthMetrics, ...nodeMetrics]);
 
 /** The metrics of a replica of `proa/raft`. They have the same names and labels, so the same alerts apply. */
-export const replicaMetrics: readonly Metric<ReplicaReadings>[] = [...groupMetrics.map(inSpace), fsyncDuration];
+export const replicaMetrics = withUnits<ReplicaReadings>([...groupMetrics.map(inSpace), fsyncDuration]);
 
 /** The samples of one metric; empty if this node has no value. */
 export function samplesOf<Source>({ read }: Metric<Source>, readings: Source): readonly Sample[] {
   const found = read(readings);
   if (found === null) return [];
   return isList(found) ? found : [{ labels: {}, value: found }];
+}
+
+function withUnits<Source>(table: readonly Metric<Source>[]): readonly Metric<Source>[] {
+  return table.map((metric) => ({ ...metric, unit: /_(seconds|bytes)(?:_total)?$/.exec(metric.name)?.[1] }));
 }
 
 function inSpace<Source extends ReplicaReadings & Pick<Readings, "others">>(metric: Metric<Source>): Metric<Source> {
