@@ -1,31 +1,28 @@
 /** The metrics of one space: its leader, log, requests, peers and stored data. Each has the label `space`. */
-import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
+import { type Metric, type Readings, type ReplicaReadings, type SpaceReadings } from "./metric.ts";
 import type { Sample } from "./sample.ts";
 import { toleratedFailures } from "../../api/cluster_view.ts";
 import { snakeCase } from "../../events/mod.ts";
 
 const leadership: readonly Metric<ReplicaReadings>[] = [
-  {
+  inEverySpace({
     name: "proa_has_leader",
     type: "gauge",
     help: "1 if the node knows a leader, otherwise 0",
     read: ({ status }) => Number(status.leader !== null),
-    readOther: ({ status }) => Number(status.leader !== null),
-  },
-  {
+  }),
+  inEverySpace({
     name: "proa_is_leader",
     type: "gauge",
     help: "1 if the node is the leader, otherwise 0",
     read: ({ status }) => Number(status.role === "leader"),
-    readOther: ({ status }) => Number(status.role === "leader"),
-  },
-  {
+  }),
+  inEverySpace({
     name: "proa_leader_changes_total",
     type: "counter",
     help: "Leader changes seen by the node, including the first election",
     read: ({ node }) => node.counted.leaderChanges,
-    readOther: ({ node }) => node.counted.leaderChanges,
-  },
+  }),
   {
     name: "proa_term",
     type: "gauge",
@@ -38,13 +35,12 @@ const leadership: readonly Metric<ReplicaReadings>[] = [
     help: "Voting members known to the node",
     read: ({ status }) => status.members.voters.length,
   },
-  {
+  inEverySpace({
     name: "proa_failures_tolerated",
     type: "gauge",
     help: "Leader only: how many more voters can fail before quorum is lost",
     read: ({ status }) => toleratedFailures(status),
-    readOther: ({ status }) => toleratedFailures(status),
-  },
+  }),
 ];
 
 const log: readonly Metric<ReplicaReadings>[] = [
@@ -54,13 +50,12 @@ const log: readonly Metric<ReplicaReadings>[] = [
     help: "The last log entry that the node knows to be committed",
     read: ({ status }) => status.commit_index,
   },
-  {
+  inEverySpace({
     name: "proa_applied_index",
     type: "gauge",
     help: "The last log entry that the node has applied",
     read: ({ status }) => status.applied_index,
-    readOther: ({ status }) => status.applied_index,
-  },
+  }),
   {
     name: "proa_snapshot_index",
     type: "gauge",
@@ -82,13 +77,12 @@ const log: readonly Metric<ReplicaReadings>[] = [
 ];
 
 const writes: readonly Metric<ReplicaReadings>[] = [
-  {
+  inEverySpace({
     name: "proa_proposals_pending",
     type: "gauge",
     help: "Leader only: client commands waiting to be committed and applied",
     read: ({ node }) => node.load.pendingWrites,
-    readOther: ({ node }) => node.load.pendingWrites,
-  },
+  }),
   {
     name: "proa_proposals_failed_total",
     type: "counter",
@@ -159,27 +153,24 @@ const peers: readonly Metric<ReplicaReadings>[] = [
 ];
 
 const store: readonly Metric[] = [
-  {
+  inEverySpace({
     name: "proa_revision",
     type: "gauge",
     help: "The revision of the store",
     read: ({ status }) => status.revision,
-    readOther: ({ status }) => status.revision,
-  },
-  {
+  }),
+  inEverySpace({
     name: "proa_keys",
     type: "gauge",
     help: "Number of keys",
     read: ({ status }) => status.key_count,
-    readOther: ({ status }) => status.key_count,
-  },
-  {
+  }),
+  inEverySpace({
     name: "proa_data_bytes",
     type: "gauge",
     help: "Size of the current keys and values, which the quota limits",
     read: ({ node }) => node.memory.data,
-    readOther: ({ node }) => node.memory.data,
-  },
+  }),
   {
     name: "proa_quota_bytes",
     type: "gauge",
@@ -187,13 +178,12 @@ const store: readonly Metric[] = [
     read: () => null,
     readOther: ({ quota }) => (quota === 0 ? null : quota),
   },
-  {
+  inEverySpace({
     name: "proa_leases",
     type: "gauge",
     help: "Number of leases",
     read: ({ node }) => node.load.leases,
-    readOther: ({ node }) => node.load.leases,
-  },
+  }),
   {
     name: "proa_watchers",
     type: "gauge",
@@ -224,6 +214,13 @@ const store: readonly Metric[] = [
 export const groupMetrics = [...leadership, ...log, ...writes, ...peers];
 
 export const spaceMetrics: readonly Metric[] = [...leadership, ...log, ...writes, ...requests, ...peers, ...store];
+
+/** A metric that the other spaces have too. */
+function inEverySpace<Source>(
+  metric: Omit<Metric<Source>, "read"> & { readonly read: (readings: Source | SpaceReadings) => number | null },
+): Metric<Source> {
+  return { ...metric, readOther: metric.read };
+}
 
 function ofFollowers(
   valueOf: (peer: Readings["status"]["peers"][number]) => number | null,
