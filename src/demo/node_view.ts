@@ -30,8 +30,8 @@ function anonymousView(response: HttpResponse | null): NodeView | null {
 }
 
 /** Whether the node can serve a linearizable request now. */
-export async function nodeIsReady(service: string, security?: Security): Promise<boolean> {
-  return (await get(service, "GET /readyz", security))?.status === 200;
+export async function nodeIsReady(service: string): Promise<boolean> {
+  return (await get(service, "GET /readyz"))?.status === 200;
 }
 
 /** Whether the node is ready, or never will be because it was removed from the cluster. */

@@ -24,10 +24,7 @@ export interface Examiner {
 export type ReportRoute = `GET /v1/${"auth" | "backup" | "ca" | "machine" | "spaces"}`;
 
 /** The part of an examination that the nodes provide. The caller adds what it knows of itself. */
-export type Collected = Omit<
-  Examination,
-  "endpoints" | "replicaHashes" | "here" | "ownCertificate" | "version" | "isDemo"
->;
+export type Collected = Omit<Examination, "replicaHashes" | "here" | "ownCertificate" | "isDemo">;
 
 /** The timeout of a report, which may wait for the node's disk. Milliseconds. */
 export const reportTimeoutMs = 1800;

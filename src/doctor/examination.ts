@@ -4,7 +4,6 @@ import type { NodeReport, PeerReport } from "../api/node_status.ts";
 import type { Json } from "../api/types.ts";
 
 export interface Examination extends Survey, Assessment {
-  readonly endpoints: readonly string[];
   /** By node id. Compatibility (0.1.0): a node may provide no report. */
   readonly machines: ReadonlyMap<number, MachineReport>;
   /** Peers that are still missing entries that the leader had at the first survey. */
@@ -29,8 +28,6 @@ export interface Examination extends Survey, Assessment {
   readonly here: string | null;
   /** The doctor's client certificate; null if it has none. */
   readonly ownCertificate: { readonly name: string; readonly from: number; readonly until: number } | null;
-  /** The version of this executable. */
-  readonly version: string;
   /** Whether the cluster is this user's demo. */
   readonly isDemo: boolean;
   /** Whether the cluster was created with `--init`. Known only with the role root. */

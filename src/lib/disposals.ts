@@ -1,5 +1,5 @@
 /** Cleanup actions, run in reverse order. Equivalent to `AsyncDisposableStack`, which Node.js 22 lacks. */
-export class Disposals implements AsyncDisposable {
+export class Disposals {
   private actions: (() => void | Promise<void>)[] = [];
 
   /** Stands in for `await using`, which bundlers pass through by default and Node.js 22 cannot parse. */
@@ -35,9 +35,5 @@ export class Disposals implements AsyncDisposable {
       }
     }
     if (failures.length > 0) throw failures[0];
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.disposeAsync();
   }
 }

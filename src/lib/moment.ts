@@ -109,7 +109,7 @@ export function zonedTimeText(timeMs: number, zone: TimeZone): string {
 }
 
 /** Such as `on 2026-12-18 at 05:00 UTC, 3 days ago`, or `…, in 2 hours`. */
-export function formatInstant(at: Date, now = Date.now()): string {
+export function formatInstant(at: Date): string {
   const [date = "", time = ""] = at.toISOString().split("T");
-  return `on ${date} at ${time.slice(0, 5)} UTC, ${relativeTimeText(at.getTime() - now)}`;
+  return `on ${date} at ${time.slice(0, 5)} UTC, ${relativeTimeText(at.getTime() - Date.now())}`;
 }

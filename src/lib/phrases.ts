@@ -1,13 +1,11 @@
 /** Lists and counts in sentences, for messages, events and the dashboard. */
 
 /** `1`, `1 and 3`, `1, 2 and 3`; `none` for an empty list. */
-export function listText(items: readonly (number | string)[], word = "and"): string {
-  return items.length < 2
-    ? String(items[0] ?? "none")
-    : `${items.slice(0, -1).join(", ")} ${word} ${String(items.at(-1))}`;
+export function listText(items: readonly (number | string)[]): string {
+  return items.length < 2 ? String(items[0] ?? "none") : `${items.slice(0, -1).join(", ")} and ${String(items.at(-1))}`;
 }
 
-/** `node 2`, `nodes 1 and 3`, `node 1 or 3`. */
-export function nodesText(ids: readonly number[], word = "and"): string {
-  return `${ids.length === 1 || word === "or" ? "node" : "nodes"} ${listText(ids, word)}`;
+/** `node 2`, `nodes 1 and 3`. */
+export function nodesText(ids: readonly number[]): string {
+  return `${ids.length === 1 ? "node" : "nodes"} ${listText(ids)}`;
 }

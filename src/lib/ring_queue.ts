@@ -38,16 +38,6 @@ export class RingQueue<T> {
     return value;
   }
 
-  /** Removes and returns the newest element, or undefined when empty. */
-  pop(): T | undefined {
-    if (this.count === 0) return undefined;
-    this.count--;
-    const slot = (this.head + this.count) & (this.slots.length - 1);
-    const value = this.slots[slot];
-    this.slots[slot] = undefined;
-    return value;
-  }
-
   clear(): void {
     this.slots = new Array<T | undefined>(16).fill(undefined);
     this.head = 0;

@@ -6,7 +6,6 @@ import { demoServices, endpointsOf } from "../../client/endpoints.ts";
 import { withPortDiagnosis } from "../../client/replicate_ports.ts";
 import { type LocatedSurvey, survey } from "../../client/survey.ts";
 import type { Context } from "../../context.ts";
-import { productVersion } from "../../version.ts";
 import type { RouteInput } from "../../../src/api/types.ts";
 import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
 import { collect, reportTimeoutMs } from "../../../src/doctor/collect.ts";
@@ -39,7 +38,6 @@ export async function examine(context: Context): Promise<Examination> {
   const replicas = [...located.endpointOf].filter(([report]) => isReplica(report) && !report.removed);
   return {
     ...collected,
-    endpoints,
     replicaHashes: await hashReplicas(
       client,
       new Map(replicas.map(([{ node_id }, at]) => [node_id, at])),
@@ -47,7 +45,6 @@ export async function examine(context: Context): Promise<Examination> {
     ),
     here: machineId(),
     ownCertificate: await ownCertificateOf({ security: processSecurity(), endpoints }),
-    version: productVersion,
     isDemo:
       demo === null
         ? context.globals.endpoints === null && collected.reports.length === 0

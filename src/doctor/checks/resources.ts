@@ -21,7 +21,7 @@ export function resourceFindings(examination: Examination): readonly Finding[] {
   const machines = [...examination.machines];
   return [
     ...groupByMachine(examination, machines.filter(isSlow)).map((group) => slowDiskFinding(examination, group)),
-    ...groupByMachine(examination, machines.filter(isFull)).map((group) => fullDiskFinding(examination, group)),
+    ...groupByMachine(examination, machines.filter(isFull)).map(fullDiskFinding),
     ...groupByMachine(examination, machines.filter(lacksDescriptors)).map((group) =>
       descriptorsFinding(examination, group),
     ),
@@ -72,7 +72,7 @@ function isFull([, { disk }]: NodeMachine): boolean {
   );
 }
 
-function fullDiskFinding(_examination: Examination, { nodes, here, machine, text }: MachineGroup): Finding {
+function fullDiskFinding({ nodes, here, machine, text }: MachineGroup): Finding {
   const { available_bytes: availableBytes = 0, size_bytes: sizeBytes = 0 } = machine.disk ?? {};
   const message = `the disk of ${text} has ${sizeText(availableBytes)} of ${sizeText(sizeBytes)} free: writes are rejected when it is nearly full`;
   const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);

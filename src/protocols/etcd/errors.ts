@@ -37,7 +37,6 @@ const texts = {
   leaseExists: [failedPrecondition, "lease already exists"],
   leaseTtlTooLarge: [outOfRange, "too large lease TTL"],
   notForLearner: [failedPrecondition, "rpc not supported for learner"],
-  memberExists: [failedPrecondition, "member ID already exist"],
   peerUrlExists: [failedPrecondition, "Peer URLs already exists"],
   notEnoughMembers: [failedPrecondition, "re-configuration failed due to not enough started members"],
   memberBadUrls: [invalidArgument, "given member URLs are invalid"],

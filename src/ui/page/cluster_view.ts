@@ -57,7 +57,6 @@ export interface ClusterView {
   readonly health: Health;
   /** The newest commit index that any node knows. */
   readonly commit: number;
-  readonly revision: number;
 }
 
 /** The input of the health model in the replies of `GET /v1/nodes`. */
@@ -100,7 +99,6 @@ export function viewOf(sample: Sample, silentSince: (id: number) => number | nul
     spare: assessment.spare,
     health: { ...headings[view.health], sentence: explanation({ ...context, nodes, links }).join(" ") },
     commit: Math.max(0, ...hosts.map(({ commit_index }) => commit_index)),
-    revision: Math.max(0, ...hosts.map(({ revision = 0 }) => revision)),
   };
 }
 

@@ -94,11 +94,9 @@ async function examine(previous: Diagnosis | null): Promise<Diagnosis | null> {
   const [members, ownCertificate] = await Promise.all([api.getReport("GET /v1/members"), api.getOwnCertificate()]);
   const examination: Examination = {
     ...collected,
-    endpoints: sample.nodes.map(({ service }) => service),
     replicaHashes: [],
     here: null,
     ownCertificate,
-    version: reports[0]?.version ?? "",
     isDemo: isDemo.peek(),
   };
   const hasResources = [...machines.values()].every(({ disk, memory }) => disk !== null && memory !== null);

@@ -17,8 +17,7 @@ const bounds = Array.from({ length: 17 }, (_, at) => 0.125 * 2 ** at);
 export function loadBetween(before: Sample, now: Sample): Load {
   const pairs = now.nodes.flatMap((reply) => {
     const earlier = before.nodes.find(({ id }) => id === reply.id);
-    const pair = earlier === undefined ? null : pairOf({ reply: earlier, at: before.at }, { reply, at: now.at });
-    return pair === null ? [] : [pair];
+    return pairOf(earlier?.status ?? null, reply.status) ?? [];
   });
   const [furthest] = pairs
     .flatMap(({ from: { revision: from }, to: { revision: to }, ms }) =>
@@ -45,11 +44,6 @@ function getsOf(pairs: readonly Pair[]): number {
   );
 }
 
-interface TimedReply {
-  readonly reply: NodeReply;
-  readonly at: number;
-}
-
 type Status = NonNullable<NodeReply["status"]>;
 
 interface Pair {
@@ -59,8 +53,7 @@ interface Pair {
 }
 
 /** A node's status at two times; null if either is missing, or if the node restarted in between. */
-function pairOf(before: TimedReply, now: TimedReply): Pair | null {
-  const [from, to] = [before.reply.status, now.reply.status];
+function pairOf(from: Status | null, to: Status | null): Pair | null {
   if (from === null || to === null || to.uptime_ms <= from.uptime_ms) return null;
   return { from, to, ms: to.uptime_ms - from.uptime_ms };
 }
