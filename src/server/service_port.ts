@@ -13,7 +13,7 @@ import { errorResponse } from "../protocols/rest/request/responses.ts";
 import { parseTarget } from "../protocols/rest/request/target.ts";
 import { serveRoute, awaitCaughtUp, routeOf, routesWith } from "../protocols/rest/routes.ts";
 import { serveInSpace, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
-import { newRpcCounters, type RpcCounters, RpcService } from "../protocols/rpc/rpc.ts";
+import { RpcService } from "../protocols/rpc/rpc.ts";
 import type { HostStatistics } from "../runtime/host_statistics.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { Access } from "../service/access/access.ts";
@@ -88,7 +88,6 @@ export interface Service {
   readonly port: number;
   /** The connection budget, which the other client ports of this node share. */
   readonly connectionLimit: ConnectionLimit;
-  readonly counters: Readonly<RpcCounters>;
   /** Stops accepting store requests. Resolves when the requests in flight have completed. */
   drain(): Promise<void>;
   /** The context of the request handlers, shared with protocols on other ports. */
@@ -181,7 +180,6 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     allowedHosts: options.allowedHosts ?? [],
     servers: () => node.servers,
   });
-  const counters = newRpcCounters();
   const { spareDescriptors = Infinity } = options;
   const { memoryLimitBytes } = options.limits;
   const connectionLimit = newConnectionLimit({ node, clock, logger, access, spareDescriptors, memoryLimitBytes });
@@ -194,7 +192,6 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     webSocket: new RpcService({
       context,
       logger,
-      counters,
       spaceOf: ({ url }) => spaceTargetOf(parseTarget(url).path)?.name ?? null,
     }),
   });
@@ -204,7 +201,6 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   return {
     port: server.port,
     connectionLimit,
-    counters,
     drain: () => router.drain(),
     context,
     async stop() {

@@ -30,6 +30,8 @@ export interface TestNode {
 
 interface Options extends Pick<ServiceOptions, "audit" | "tls"> {
   readonly limits?: Partial<ServiceLimits>;
+  /** Receives the log of the client port. */
+  readonly logger?: ServiceOptions["logger"];
   /** Starts at feature level 0, like a node that was upgraded from 0.1.0. */
   readonly level?: 0;
 }
@@ -66,7 +68,7 @@ export async function startSingleNode({ limits, level, ...options }: Options = {
   );
   if (level !== 0) foundAtCurrentLevel(node, new Promise(() => undefined)); // there are no peers to query
   const service = await createService({
-    ...{ ...options, node, runtime: { serve }, logger, hostname: "127.0.0.1", port: 0 },
+    ...{ logger, ...options, node, runtime: { serve }, hostname: "127.0.0.1", port: 0 },
     platform: systemServicePlatform,
     limits: { ...defaultServiceLimits, ...limits },
     machine: machineOf({ name: "bun", version: "0.0.0" }, { directory: tmpdir(), snapshots: "." }),

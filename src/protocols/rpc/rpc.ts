@@ -38,22 +38,9 @@ const forwardedMax = 10_000;
 /** Enough for a user name of the maximum length. */
 const cachedTokenLengthMax = 256;
 
-/** Cumulative counts of connection errors. */
-export interface RpcCounters {
-  /** Frames that were corrupt or had another version. */
-  framesCorrupt: number;
-  /** Connections that were closed because the client did not read its responses. */
-  slowClientsClosed: number;
-}
-
-export function newRpcCounters(): RpcCounters {
-  return { framesCorrupt: 0, slowClientsClosed: 0 };
-}
-
 export interface RpcServiceOptions {
   readonly context: ServiceContext;
   readonly logger: Logger;
-  readonly counters: RpcCounters;
   /** The space that the path of a handshake names; null for `/rpc` itself. */
   readonly spaceOf: (handshake: ServerRequest) => string | null;
 }
@@ -326,7 +313,6 @@ class RpcSession implements WebSocketReceiver {
       return decodeRequest(frame);
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
-      this.options.counters.framesCorrupt++;
       const requestId = requestIdOf(frame);
       if (requestId === null) this.drop(1007, "a frame that is too short");
       else
@@ -370,7 +356,6 @@ class RpcSession implements WebSocketReceiver {
   /** Disconnects a client that sends requests but reads no responses, which would exhaust memory. */
   private isTooSlow(): boolean {
     if (this.socket.bufferedBytes <= this.options.context.limits.unreadBytesMax) return false;
-    this.options.counters.slowClientsClosed++;
     this.drop(1013, "too many responses are unread");
     return true;
   }

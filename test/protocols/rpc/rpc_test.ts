@@ -24,6 +24,7 @@ import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { until } from "../../helpers/until.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
+import type { Logger } from "../../../src/lib/logger.ts";
 
 const utf8 = new TextEncoder();
 
@@ -253,7 +254,6 @@ test("a malformed frame gets an error if its id is readable, and otherwise close
     expect(new TextDecoder().decode(body)).toContain("Cannot read the frame: unknown version 9");
     socket.send(Uint8Array.of(1, 2, 3));
     expect(await closed).toBe(1007);
-    expect(single.service.counters.framesCorrupt).toBe(2);
   }));
 
 test("a text message or an oversized message closes the connection", () =>
@@ -285,8 +285,18 @@ test("the node keeps serving after randomly corrupted frames", () =>
     });
   }));
 
-test("a client that falls behind is paused, and gets every response when it reads again", () =>
-  withSingleNode({ limits: { unreadBytesMax: 2 * 1024 * 1024 } }, async (single) => {
+/** A logger that collects the close codes of the connections that the node drops. */
+function dropLog(): { readonly logger: Logger; readonly closeCodes: readonly unknown[] } {
+  const closeCodes: unknown[] = [];
+  const log: Logger["log"] = (_, event, fields) => {
+    if (event === "rpc connection dropped") closeCodes.push(fields?.["code"]);
+  };
+  return { logger: { log }, closeCodes };
+}
+
+test("a client that falls behind is paused, and gets every response when it reads again", () => {
+  const { logger, closeCodes } = dropLog();
+  return withSingleNode({ limits: { unreadBytesMax: 2 * 1024 * 1024 }, logger }, async (single) => {
     await withConnection(single, async (connection) => {
       await ask(connection, puts(["large"], "v".repeat(1024 * 1024)));
       const slow = await deafSocket(single.service.port);
@@ -294,12 +304,14 @@ test("a client that falls behind is paused, and gets every response when it read
       expect((await ask(connection, puts(["meanwhile"]))).kind).toBe("done");
       await slow.read(100 * 1024 * 1024);
       slow.destroy();
-      expect(single.service.counters.slowClientsClosed).toBe(0);
+      expect(closeCodes).toEqual([]);
     });
-  }));
+  });
+});
 
-test("a client is dropped if the unread responses to its writes exceed the limit", () =>
-  withSingleNode({ limits: { unreadBytesMax: 32 * 1024 } }, async (single) => {
+test("a client is dropped if the unread responses to its writes exceed the limit", () => {
+  const { logger, closeCodes } = dropLog();
+  return withSingleNode({ limits: { unreadBytesMax: 32 * 1024 }, logger }, async (single) => {
     await withConnection(single, async (connection) => {
       expect((await ask(connection, puts(["large"], "v".repeat(16 * 1024)))).kind).toBe("done");
       const writer = new ByteWriter();
@@ -307,11 +319,12 @@ test("a client is dropped if the unread responses to its writes exceed the limit
       writeTxn(writer, { compare: [], then: writer.take(), else: new Uint8Array() });
       const deaf = await deafSocket(single.service.port);
       for (let i = 0; i < 1500; i++) deaf.send(frame({ ...puts(["x"]), body: writer.peek() }));
-      await until(() => single.service.counters.slowClientsClosed > 0);
+      await until(() => closeCodes.includes(1013));
       deaf.destroy();
       expect((await ask(connection, puts(["after"]))).kind).toBe("done");
     });
-  }));
+  });
+});
 
 test("a read request can contain a range query", () =>
   withSingleNode(async (single) => {
