@@ -55,7 +55,6 @@ const faultyQuorumTimeoutMs = 3000;
 
 export class LocalCluster {
   readonly layout: Layout;
-  private readonly runtime: Pick<Runtime, "nodeEnvironment" | "openSqlite" | "self">;
   private readonly allowsFaults: boolean;
   private readonly children = new Map<number, NodeChild>();
   /** The unread part of each child's log. */
@@ -64,11 +63,10 @@ export class LocalCluster {
   /** `directory` is absolute, and is created at the first start. `allowsFaults` enables fault injection. */
   constructor(
     directory: string,
-    runtime: Pick<Runtime, "nodeEnvironment" | "openSqlite" | "self">,
+    private readonly runtime: Pick<Runtime, "nodeEnvironment" | "openSqlite" | "self">,
     { allowsFaults = false } = {},
   ) {
     this.layout = new Layout(directory);
-    this.runtime = runtime;
     this.allowsFaults = allowsFaults;
   }
 

@@ -8,13 +8,10 @@ const newline = 0x0a;
 
 /** A file that grows at its end. It need not exist yet. */
 export class LogFile {
-  private readonly path: string;
   /** The offset of the first line that has not been returned. */
   private position = 0;
 
-  constructor(path: string) {
-    this.path = path;
-  }
+  constructor(private readonly path: string) {}
 
   /** The last lines of the file, oldest first, at most `count`. */
   lastLines(count: number): readonly string[] {

@@ -57,14 +57,12 @@ const waitingFrameBytes = 4096;
 
 export class RpcService implements WebSocketHandler {
   readonly messageBytesMax: number;
-  private readonly options: RpcServiceOptions;
   /** Shared by all connections, because a response is encoded and sent synchronously. */
   private readonly writer = new ByteWriter(64 * 1024);
   /** The connections whose path names a space. */
   private readonly inSpaces = new Set<RpcSession>();
 
-  constructor(options: RpcServiceOptions) {
-    this.options = options;
+  constructor(private readonly options: RpcServiceOptions) {
     this.messageBytesMax = Math.max(options.context.limits.messageBytesMax, forwardedBytesMax);
     const { node, clock } = options.context;
     let { spaces } = node;
@@ -87,10 +85,6 @@ export class RpcService implements WebSocketHandler {
 
 class RpcSession implements WebSocketReceiver {
   onClosed: () => void = () => undefined;
-  private readonly socket: ServerWebSocket;
-  /** `space` is the space in the connection's path. Frames address it as group 0. */
-  private readonly options: RpcServiceOptions & { readonly caller: Caller; readonly space: string | null };
-  private readonly writer: ByteWriter;
   /** The clients whose requests a node forwards, by delegation token. */
   private readonly forwarded = new BoundedMap<string, Caller>(forwardedMax);
   private readonly anonymous: Caller;
@@ -102,10 +96,12 @@ class RpcSession implements WebSocketReceiver {
   private waitingBytes = 0;
   private closed = false;
 
-  constructor(socket: ServerWebSocket, options: RpcSession["options"], writer: ByteWriter) {
-    this.socket = socket;
-    this.options = options;
-    this.writer = writer;
+  constructor(
+    private readonly socket: ServerWebSocket,
+    /** `space` is the space in the connection's path. Frames address it as group 0. */
+    private readonly options: RpcServiceOptions & { readonly caller: Caller; readonly space: string | null },
+    private readonly writer: ByteWriter,
+  ) {
     this.anonymous = options.context.access.callerOfDelegationToken(null, options.caller);
     this.postponed = new PostponedReads(socket, options.context.limits.unreadBytesMax / 4, (request) => {
       if (!this.closed) this.take(request);

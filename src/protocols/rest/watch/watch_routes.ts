@@ -41,7 +41,7 @@ async function openWatch(exchange: Exchange, query: WatchQuery): Promise<ServerR
   await ensureAllowed(exchange, (caller) =>
     context.access.authorizeQuery(caller, { ...selection, from: position }, context.space),
   );
-  const watch = new Watch({ ...selection, from: position }, { withProgress, state }, exchange);
+  const watch = new Watch({ ...selection, from: position }, state, withProgress, exchange);
   if (request.method !== "HEAD") await watch.begin(); // so a watch that cannot start gets an ordinary error response
   return eventStreamResponse(exchange, () => watch.stream());
 }
@@ -69,10 +69,6 @@ const keepAliveMs = 3000;
 
 /** One stream: its position, and its next event. */
 class Watch {
-  private readonly exchange: Exchange;
-  private readonly withProgress: boolean;
-  private state: WatchState | null;
-  private query: ChangesQuery;
   /** The changes that were read before the stream began. */
   private first: ChangesResponse | null = null;
   private cancelPoll: () => void = () => undefined;
@@ -81,14 +77,11 @@ class Watch {
   private unfinished: number | null = null;
 
   constructor(
-    query: ChangesQuery,
-    { withProgress, state }: { readonly withProgress: boolean; readonly state: WatchState | null },
-    exchange: Exchange,
+    private query: ChangesQuery,
+    private state: WatchState | null,
+    private readonly withProgress: boolean,
+    private readonly exchange: Exchange,
   ) {
-    this.query = query;
-    this.withProgress = withProgress;
-    this.state = state;
-    this.exchange = exchange;
     this.reported = query.from.revision - 1;
   }
 
