@@ -7,7 +7,7 @@ import { type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { lastHop } from "../routing/peer_http.ts";
-import { pause } from "../../lib/sleep.ts";
+import { pause, within } from "../../lib/sleep.ts";
 
 /** The pause between two surveys. */
 export const surveyPauseMs = 50;
@@ -18,23 +18,21 @@ export function ownSpaceVoters(node: NodeService): Promise<SpaceVoters> {
 }
 
 /** Asks all nodes. Resolves as soon as all of `spaces` are confirmed, and within a third of the remaining time. */
-export function surveySpaceVoters(call: Call, spaces = call.context.node.spaces.list): Promise<SpaceVoters> {
+export async function surveySpaceVoters(call: Call, spaces = call.context.node.spaces.list): Promise<SpaceVoters> {
   const { node, clock } = call.context;
   const timeoutMs = remainingMs(call) / 3;
   const confirmed = new Map<GroupId, readonly NodeId[]>();
   const peers = node.servers.filter(({ id }) => id !== node.id);
   const reports = [ownSpaceVoters(node), ...peers.map((peer) => reportOf(call, peer, timeoutMs))];
-  return new Promise((resolve) => {
-    const cancel = clock.at(clock.now() + timeoutMs, () => resolve(new Map(confirmed)));
+  await within<true>(clock, timeoutMs, (done) => {
     let waiting = reports.length;
     const add = (report: SpaceVoters): void => {
       for (const [group, voters] of report) confirmed.set(group, voters);
-      if (--waiting > 0 && !spaces.every(({ id }) => confirmed.has(id))) return;
-      cancel();
-      resolve(new Map(confirmed));
+      if (--waiting === 0 || spaces.every(({ id }) => confirmed.has(id))) done(true);
     };
     for (const report of reports) detach(report.then(add));
   });
+  return new Map(confirmed); // a copy, because late reports are still added
 }
 
 /** Waits until the selected spaces have the voters that they should have. Returns the names of those that do not in time. */
