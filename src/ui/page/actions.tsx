@@ -7,6 +7,7 @@ import { recordUserAction } from "./events.ts";
 import { healAll, leaderActions, linkActions, nodeActions, type Action } from "./action_definitions.ts";
 import { demoAccess, latest, displayedTime, selected } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
+import { ErrorNotice } from "./form.tsx";
 
 /** The command of the action that was last hovered or focused. */
 const previewedCommand = signal<string | null>(null);
@@ -127,11 +128,7 @@ function ActionButtons({ actions }: { readonly actions: readonly Action[] }): JS
         <CommandLine text={`proa ${shown.command}`} />
         <span>{runningCommand.value === shown.command ? "Running…" : shown.effect}</span>
       </p>
-      {failure.value !== null && (
-        <p class="small error" role="alert">
-          {failure.value}
-        </p>
-      )}
+      <ErrorNotice text={failure.value} />
     </>
   );
 }

@@ -5,7 +5,7 @@ import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { type Bytes, hexDump, fromUint8Array, toUint8Array, displayText, valueOf } from "./bytes.ts";
-import { ErrorNotice, KeyForm, writeErrorText } from "./key_form.tsx";
+import { KeyForm, writeErrorText } from "./key_form.tsx";
 import { history, isConditional, loadHistory, mode, readError, writeError } from "./key_selection.ts";
 import { leaseExpiries, refresh, rows } from "./key_state.ts";
 import { pastTime, selectedKey } from "./location.ts";
@@ -14,6 +14,7 @@ import { duration, integer, moment } from "./texts.ts";
 import { sizeText } from "../../lib/size.ts";
 import { lockApiOf } from "../../client/leases/lock_entries.ts";
 import { utf8Text } from "../../lib/key_text.ts";
+import { ErrorNotice } from "./form.tsx";
 
 /** The maximum number of bytes shown of a value. */
 const shownBytesMax = 16 * 1024;
@@ -134,7 +135,7 @@ function CurrentVersion({
         </button>
         {guard}
       </div>
-      <ErrorNotice />
+      <ErrorNotice text={writeError.value} />
     </>
   );
 }
@@ -167,7 +168,7 @@ function DeletedVersion({ name, revision }: { readonly name: Bytes; readonly rev
           </button>
         )}
       </div>
-      <ErrorNotice />
+      <ErrorNotice text={writeError.value} />
     </>
   );
 }

@@ -11,6 +11,7 @@ import { withLineEndings } from "./line_endings.ts";
 import type { Version } from "./shapes.ts";
 import { jsonError, syntaxOf } from "./value_syntax.ts";
 import { utf8Text } from "../../lib/key_text.ts";
+import { ErrorNotice, fieldOf, submitTo } from "./form.tsx";
 
 type Encoding = "text" | "base64" | "file";
 
@@ -38,14 +39,11 @@ export function KeyForm({
   const syntax = encoding === "text" ? syntaxOf(edited?.key ?? "", text) : "text";
   const syntaxError = useMemo(() => (syntax === "json" ? jsonError(text) : null), [syntax, text]);
   const lease = edited?.version.lease ?? 0;
-  const send = async (event: SubmitEvent): Promise<void> => {
-    event.preventDefault();
-    const { currentTarget: form } = event;
-    if (!(form instanceof HTMLFormElement)) return;
-    writeError.value = await put(new FormData(form), { edited, encoding, text: withLineEndings(text, original ?? "") });
+  const send = async (form: FormData): Promise<void> => {
+    writeError.value = await put(form, { edited, encoding, text: withLineEndings(text, original ?? "") });
   };
   return (
-    <form class="form" onSubmit={(event) => void send(event)}>
+    <form class="form" onSubmit={submitTo(send)}>
       {edited === undefined && (
         <label>
           Key
@@ -109,7 +107,7 @@ export function KeyForm({
           </label>
         )}
       </div>
-      <ErrorNotice />
+      <ErrorNotice text={writeError.value} />
     </form>
   );
 }
@@ -123,14 +121,10 @@ async function put(
     text,
   }: { readonly edited: EditTarget | undefined; readonly encoding: Encoding; readonly text: string },
 ): Promise<string | null> {
-  const field = (name: string): string => {
-    const found = form.get(name);
-    return typeof found === "string" ? found : "";
-  };
   const value = await valueIn(form, encoding, text);
   if (value === null) return "The value is not valid base64";
-  const key = edited?.key ?? bytesOfText(field("key"));
-  const ttl = field("ttl").trim();
+  const key = edited?.key ?? bytesOfText(fieldOf(form, "key"));
+  const ttl = fieldOf(form, "ttl").trim();
   const lease = edited?.version.lease ?? 0;
   const expected =
     edited === undefined
@@ -162,14 +156,6 @@ async function valueIn(form: FormData, encoding: Encoding, typed: string): Promi
   } catch {
     return null;
   }
-}
-
-export function ErrorNotice(): JSX.Element | null {
-  return writeError.value === null ? null : (
-    <p class="small error" role="alert">
-      {writeError.value}
-    </p>
-  );
 }
 
 export function writeErrorText(response: api.ApiResponse<unknown> & { readonly ok: false }): string {

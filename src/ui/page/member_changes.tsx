@@ -10,6 +10,7 @@ import { diagnosis } from "./diagnosis.ts";
 import { session } from "./session.ts";
 import { knownServices } from "./state.ts";
 import { list, moment } from "./texts.ts";
+import { fieldOf, submitTo } from "./form.tsx";
 
 interface Plan {
   readonly change: Json<"memberChange">;
@@ -189,20 +190,14 @@ function effectText({ before, after }: Json<"memberChangeResult">): string {
 
 function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element {
   const free = Math.max(0, ...taken) + 1;
-  const send = (event: SubmitEvent): void => {
-    event.preventDefault();
-    if (!(event.currentTarget instanceof HTMLFormElement)) return;
-    const form = new FormData(event.currentTarget);
-    const field = (name: string): string => {
-      const value = form.get(name);
-      return typeof value === "string" ? value.trim() : "";
-    };
+  const send = (form: FormData): void => {
+    const field = (name: string): string => fieldOf(form, name).trim();
     const [id, replicate, service] = [Number(field("id")), field("replicate"), field("service")];
     const add = { id, replicate, service: service === "" ? defaultClientAddress(replicate) : service };
     void previewChange({ add }, `add ${id} ${replicate} --learner`);
   };
   return (
-    <form class="form inset" onSubmit={send}>
+    <form class="form inset" onSubmit={submitTo(send)}>
       <div class="row">
         <label>
           Id

@@ -7,6 +7,7 @@ import { CommandLine } from "./command_line.tsx";
 import { gatewayRejection } from "./gateway.ts";
 import { setSession } from "./session.ts";
 import { rejectionCode } from "./state.ts";
+import { ErrorNotice, fieldOf, submitTo } from "./form.tsx";
 
 const signInError = signal<string | null>(null);
 const isBusy = signal(false);
@@ -64,12 +65,8 @@ export function Rejection({ reason }: { readonly reason: string }): JSX.Element 
 }
 
 function PasswordForm(): JSX.Element {
-  const send = async (event: SubmitEvent): Promise<void> => {
-    event.preventDefault();
-    if (!(event.currentTarget instanceof HTMLFormElement)) return;
-    const form = new FormData(event.currentTarget);
-    const [user, password] = [form.get("user"), form.get("password")];
-    if (typeof user !== "string" || typeof password !== "string") return;
+  const send = async (form: FormData): Promise<void> => {
+    const [user, password] = [fieldOf(form, "user"), fieldOf(form, "password")];
     isBusy.value = true;
     const response = await call("POST /v1/auth/token", { body: { user, password, ttl: "12h" } }, { isSignIn: true });
     isBusy.value = false;
@@ -77,7 +74,7 @@ function PasswordForm(): JSX.Element {
     if (response.ok) setSession({ user: response.value.user, token: response.value.token });
   };
   return (
-    <form class="panel form sign-in" onSubmit={(event) => void send(event)}>
+    <form class="panel form sign-in" onSubmit={submitTo(send)}>
       <div>
         <h1>Sign in</h1>
         <p class="dim">This cluster requires authentication.</p>
@@ -90,11 +87,7 @@ function PasswordForm(): JSX.Element {
         Password
         <input name="password" type="password" required autocomplete="current-password" />
       </label>
-      {signInError.value !== null && (
-        <p class="small error" role="alert">
-          {signInError.value}
-        </p>
-      )}
+      <ErrorNotice text={signInError.value} />
       <button class="main" disabled={isBusy.value}>
         Sign in
       </button>
