@@ -4,11 +4,16 @@ import {
   LeaseGrantRequest,
   LeaseGrantResponse,
   LeaseRevokeRequest,
-  LeaseRevokeResponse,
   LockRequest,
   LockResponse,
 } from "../../src/protocols/etcd/proto/cluster_messages.ts";
-import { PutRequest, PutResponse, WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
+import {
+  HeaderOnlyResponse,
+  PutRequest,
+  PutResponse,
+  WatchRequest,
+  WatchResponse,
+} from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { bytes, EtcdClient, text } from "../protocols/etcd/etcd_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
@@ -70,7 +75,7 @@ test("when the leader is killed, each watch sees every event once and in order, 
         const revoke = (): Promise<unknown> =>
           insist(() =>
             client
-              .call("etcdserverpb.Lease/LeaseRevoke", [LeaseRevokeRequest, LeaseRevokeResponse], { ID })
+              .call("etcdserverpb.Lease/LeaseRevoke", [LeaseRevokeRequest, HeaderOnlyResponse], { ID })
               .catch((error: unknown) => {
                 if (!String(error).includes("lease not found")) throw error;
               }),

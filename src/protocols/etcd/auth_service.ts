@@ -25,8 +25,6 @@ import {
   AuthStatusResponse,
   ChangePasswordRequest,
   NameRequest,
-  EmptyMessage,
-  HeaderOnlyResponse,
   type Permission,
   permissionTypes,
   RoleGetResponse,
@@ -42,6 +40,7 @@ import {
 import type { Fields, MessageType } from "./proto/schema.ts";
 import { type UnaryHandler, type Rpc, unary, type UnaryRpc } from "./rpc.ts";
 import { changeRecords } from "../../service/cluster/records.ts";
+import { EmptyMessage, HeaderOnlyResponse } from "./proto/kv_messages.ts";
 
 const accesses = ["read", "write", "readwrite"] as const;
 const rootName = "root";

@@ -15,15 +15,12 @@ import {
   MemberAddRequest,
   MemberAddResponse,
   MemberListRequest,
-  MemberListResponse,
   MemberPromoteRequest,
-  MemberPromoteResponse,
   MemberRemoveRequest,
-  MemberRemoveResponse,
+  MembersResponse,
   MemberUpdateRequest,
-  MemberUpdateResponse,
 } from "./proto/cluster_messages.ts";
-import type { Id } from "./proto/schema.ts";
+import type { Id, MessageOf } from "./proto/schema.ts";
 import { asDiagnostic, type Rpc, unary } from "./rpc.ts";
 import { type Call, afterChange } from "../../service/call.ts";
 import { agreeOnLevel } from "../../service/cluster/level.ts";
@@ -33,14 +30,10 @@ const idMax = 0xffff_ffff;
 /** Membership is independent of the store's revision, so these responses carry no revision. */
 const noRevision = 0;
 
+type Members = MessageOf<typeof MembersResponse>;
+
 export function clusterService(members: EtcdMembers): readonly Rpc[] {
-  const change = async (
-    context: EtcdContext,
-    request: MembershipRequest,
-  ): Promise<{
-    readonly header: ReturnType<typeof headerOf>;
-    readonly members: Awaited<ReturnType<EtcdMembers["list"]>>;
-  }> => {
+  const change = async (context: EtcdContext, request: MembershipRequest): Promise<Members> => {
     try {
       await changeMembers(clusterCallOf(context), { request, plan: false });
     } catch (error) {
@@ -51,7 +44,7 @@ export function clusterService(members: EtcdMembers): readonly Rpc[] {
       await afterChange(newestRecords(clusterCallOf(context)));
     return { header: headerOf(context, noRevision), members: await members.list() };
   };
-  const update = async (context: EtcdContext, id: number, fields: MemberRecord): ReturnType<typeof change> => {
+  const update = async (context: EtcdContext, id: number, fields: MemberRecord): Promise<Members> => {
     await members.update(rootCallOf(context), id, (record) => ({ ...record, ...fields }));
     await afterChange(newestRecords(clusterCallOf(context)));
     return { header: headerOf(context, noRevision), members: await members.list() };
@@ -61,7 +54,7 @@ export function clusterService(members: EtcdMembers): readonly Rpc[] {
       unary(
         ["/etcdserverpb.Cluster/MemberList", "/v3/cluster/member/list"],
         MemberListRequest,
-        MemberListResponse,
+        MembersResponse,
         async ({ linearizable }, { context }) => {
           if (linearizable) await newestRecords(clusterCallOf(context));
           return { header: headerOf(context, noRevision), members: await members.list() };
@@ -89,7 +82,7 @@ export function clusterService(members: EtcdMembers): readonly Rpc[] {
     unary(
       ["/etcdserverpb.Cluster/MemberRemove", "/v3/cluster/member/remove"],
       MemberRemoveRequest,
-      MemberRemoveResponse,
+      MembersResponse,
       async ({ ID }, { context }) => {
         await ensureRoot(context);
         try {
@@ -103,7 +96,7 @@ export function clusterService(members: EtcdMembers): readonly Rpc[] {
     unary(
       ["/etcdserverpb.Cluster/MemberPromote", "/v3/cluster/member/promote"],
       MemberPromoteRequest,
-      MemberPromoteResponse,
+      MembersResponse,
       async ({ ID }, { context }) => {
         await ensureRoot(context);
         const member = (await members.list()).find((other) => other.ID === ID);
@@ -116,7 +109,7 @@ export function clusterService(members: EtcdMembers): readonly Rpc[] {
     unary(
       ["/etcdserverpb.Cluster/MemberUpdate", "/v3/cluster/member/update"],
       MemberUpdateRequest,
-      MemberUpdateResponse,
+      MembersResponse,
       async ({ ID, peerURLs }, { context }) => {
         const list = await checkPeerUrls(context, members, { ID, peerURLs });
         if (!list.some((member) => member.ID === ID)) throw etcdError("memberNotFound");

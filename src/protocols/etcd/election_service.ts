@@ -15,11 +15,9 @@ import {
   LeaderRequest,
   LeaderResponse,
   ProclaimRequest,
-  ProclaimResponse,
   ResignRequest,
-  ResignResponse,
 } from "./proto/cluster_messages.ts";
-import type { KeyValue } from "./proto/kv_messages.ts";
+import { HeaderOnlyResponse, type KeyValue } from "./proto/kv_messages.ts";
 import type { MessageOf } from "./proto/schema.ts";
 import { keepAuthenticated } from "./permission.ts";
 import { listWaiters, enqueue, toUnknownError, ClientLiveness, queueCall, queueOf, waitForTurn } from "./queue_keys.ts";
@@ -47,7 +45,7 @@ export function electionService(): readonly Rpc[] {
     queueCall(
       ["/v3electionpb.Election/Proclaim", "/v3/election/proclaim"],
       ProclaimRequest,
-      ProclaimResponse,
+      HeaderOnlyResponse,
       async ({ leader, value }, { context }) => {
         const revision = await writeAsLeader(context, requireLeaderKey(leader), value);
         if (revision === null) throw electionError("not leader");
@@ -68,7 +66,7 @@ export function electionService(): readonly Rpc[] {
     queueCall(
       ["/v3electionpb.Election/Resign", "/v3/election/resign"],
       ResignRequest,
-      ResignResponse,
+      HeaderOnlyResponse,
       async ({ leader }, { context }) => {
         const revision = await writeAsLeader(context, requireLeaderKey(leader), null);
         return { header: headerOf(context, revision ?? undefined) };

@@ -23,9 +23,9 @@ import { keyValuesIn, resolveLeaseIds } from "./lease_ids.ts";
 import { ensureRoot } from "./permission.ts";
 import {
   CompactionRequest,
-  CompactionResponse,
   DeleteRangeRequest,
   DeleteRangeResponse,
+  HeaderOnlyResponse,
   type KeyValue,
   PutRequest,
   PutResponse,
@@ -74,7 +74,7 @@ export function kvService(): readonly Rpc[] {
   const compaction = unary(
     ["/etcdserverpb.KV/Compact", "/v3/kv/compaction"],
     CompactionRequest,
-    CompactionResponse,
+    HeaderOnlyResponse,
     async (request, { context }) => ({ header: headerOf(context, await compact(context, request.revision)) }),
   );
   const rangeStream = serverStream(["/etcdserverpb.KV/RangeStream"], RangeRequest, RangeStreamResponse, rangeParts);

@@ -24,10 +24,8 @@ import {
   LeaseGrantResponse,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
-  LeaseLeasesRequest,
   LeaseLeasesResponse,
   LeaseRevokeRequest,
-  LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from "./proto/cluster_messages.ts";
@@ -36,6 +34,7 @@ import { type Rpc, streaming, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { joinPages, pagesOf } from "../../lib/pages.ts";
+import { EmptyMessage, HeaderOnlyResponse } from "./proto/kv_messages.ts";
 
 /** As in etcd, shorter TTLs are raised to this value, because such a lease would expire during an election. Seconds. */
 const ttlMin = 2;
@@ -57,7 +56,7 @@ export function leaseService(): readonly Rpc[] {
     unary(
       ["/etcdserverpb.Lease/LeaseRevoke", "/v3/lease/revoke", "/v3/kv/lease/revoke"],
       LeaseRevokeRequest,
-      LeaseRevokeResponse,
+      HeaderOnlyResponse,
       async ({ ID }, { context }) => {
         const id = requireLeaseId(ID);
         const { revision } = done(await context.store.run((writer) => writeLease(writer, { kind: "revoke", id })));
@@ -76,7 +75,7 @@ export function leaseService(): readonly Rpc[] {
     ),
     unary(
       ["/etcdserverpb.Lease/LeaseLeases", "/v3/lease/leases", "/v3/kv/lease/leases"],
-      LeaseLeasesRequest,
+      EmptyMessage,
       LeaseLeasesResponse,
       async (_, { context }) => ({ header: headerOf(context), leases: await allLeases(context) }),
     ),

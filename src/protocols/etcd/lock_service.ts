@@ -3,11 +3,12 @@ import { headerOf } from "./context.ts";
 import { EtcdError } from "./errors.ts";
 import { noBytes } from "./key_values.ts";
 import { deleteKeys } from "./kv_service.ts";
-import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "./proto/cluster_messages.ts";
+import { LockRequest, LockResponse, UnlockRequest } from "./proto/cluster_messages.ts";
 import { enqueue, ClientLiveness, queueCall, waitForTurn } from "./queue_keys.ts";
 import type { Rpc } from "./rpc.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { mark } from "../../lib/simulation.ts";
+import { HeaderOnlyResponse } from "./proto/kv_messages.ts";
 
 export function lockService(): readonly Rpc[] {
   return [
@@ -26,7 +27,7 @@ export function lockService(): readonly Rpc[] {
     queueCall(
       ["/v3lockpb.Lock/Unlock", "/v3/lock/unlock"],
       UnlockRequest,
-      UnlockResponse,
+      HeaderOnlyResponse,
       async ({ key }, { context }) => {
         const { revision } = await deleteKeys(context.store, { key, range_end: noBytes, prev_kv: false });
         return { header: headerOf(context, revision) };

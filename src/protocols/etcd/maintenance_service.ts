@@ -7,19 +7,13 @@ import type { Compactions } from "./compactions.ts";
 import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { EtcdError, etcdError } from "./errors.ts";
 import {
-  DefragmentRequest,
-  DefragmentResponse,
   DowngradeRequest,
   DowngradeResponse,
   HashKVRequest,
   HashKVResponse,
-  HashRequest,
   HashResponse,
   MoveLeaderRequest,
-  MoveLeaderResponse,
-  SnapshotRequest,
   SnapshotResponse,
-  StatusRequest,
   StatusResponse,
 } from "./proto/cluster_messages.ts";
 import type { MessageOf } from "./proto/schema.ts";
@@ -33,6 +27,7 @@ import { alarmRpc, alarmText, etcdAlarms } from "./alarms.ts";
 import { serverStream } from "./server_stream.ts";
 import { snapshotParts } from "./snapshot_stream.ts";
 import { etcdVersion, reportedQuota, etcdClusterVersion } from "./settings.ts";
+import { EmptyMessage, HeaderOnlyResponse } from "./proto/kv_messages.ts";
 
 /** The reported size of an empty store. etcdctl divides by the size. Bytes. */
 const sizeMin = 4096;
@@ -47,7 +42,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
     asDiagnostic(
       unary(
         ["/etcdserverpb.Maintenance/Status", "/v3/maintenance/status"],
-        StatusRequest,
+        EmptyMessage,
         StatusResponse,
         async (_, { context }) => statusOf(context),
       ),
@@ -56,8 +51,8 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
     // The memory of deleted values is reused at once, and the log releases its pages during compaction.
     unary(
       ["/etcdserverpb.Maintenance/Defragment", "/v3/maintenance/defragment"],
-      DefragmentRequest,
-      DefragmentResponse,
+      EmptyMessage,
+      HeaderOnlyResponse,
       async (_, { context }) => {
         await ensureRoot(context);
         return {};
@@ -65,7 +60,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
     ),
     unary(
       ["/etcdserverpb.Maintenance/Hash", "/v3/maintenance/hash"],
-      HashRequest,
+      EmptyMessage,
       HashResponse,
       async (_, { context }) => {
         const { revision, ...found } = await hashAt(context, compactions, 0);
@@ -84,7 +79,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
     unary(
       ["/etcdserverpb.Maintenance/MoveLeader", "/v3/maintenance/transfer-leadership"],
       MoveLeaderRequest,
-      MoveLeaderResponse,
+      HeaderOnlyResponse,
       async ({ targetID }, { context }) => {
         await ensureRoot(context);
         await moveLeader(context, Number(targetID));
@@ -103,7 +98,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
     ),
     serverStream(
       ["/etcdserverpb.Maintenance/Snapshot", "/v3/maintenance/snapshot"],
-      SnapshotRequest,
+      EmptyMessage,
       SnapshotResponse,
       snapshotParts,
     ),

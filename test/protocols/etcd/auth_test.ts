@@ -9,8 +9,6 @@ import {
   AuthStatusResponse,
   ChangePasswordRequest,
   NameRequest,
-  EmptyMessage,
-  HeaderOnlyResponse,
   RoleGetResponse,
   RoleGrantRequest,
   RoleRequest,
@@ -21,8 +19,13 @@ import {
   UserListResponse,
   UserRevokeRoleRequest,
 } from "../../../src/protocols/etcd/proto/auth_messages.ts";
-import { SnapshotRequest, SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
-import { WatchRequest, WatchResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import { SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
+import {
+  EmptyMessage,
+  HeaderOnlyResponse,
+  WatchRequest,
+  WatchResponse,
+} from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { bytes, type EtcdClient, onEtcd, text, withEtcdNode, withEtcdCluster } from "./etcd_cluster.ts";
 import { is, opGet, put, range, txn } from "./kv_calls.ts";
 import { enableUsers } from "./more_calls.ts";
@@ -157,7 +160,7 @@ test("users authenticate to get a token, and their roles determine their access"
 
       const wrong = await client.withMetadata({ token: "wrong" });
       expect(await ask(wrong, "UserList")).toBe("invalid auth token");
-      const snapshot = wrong.open("etcdserverpb.Maintenance/Snapshot", [SnapshotRequest, SnapshotResponse]);
+      const snapshot = wrong.open("etcdserverpb.Maintenance/Snapshot", [EmptyMessage, SnapshotResponse]);
       snapshot.send({});
       await expect(snapshot.next()).rejects.toThrow("invalid auth token");
       wrong.close();

@@ -1,12 +1,13 @@
 /** A follower can lag behind the changes that were acknowledged. Its responses must include those changes. */
 import { expect, test } from "bun:test";
-import { SnapshotRequest, SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
+import { SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import { type EtcdClient, text, withEtcdCluster } from "./etcd_cluster.ts";
 import { put } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
+import { EmptyMessage } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 
 async function snapshotOf(client: EtcdClient): Promise<string> {
-  const stream = client.open("etcdserverpb.Maintenance/Snapshot", [SnapshotRequest, SnapshotResponse]);
+  const stream = client.open("etcdserverpb.Maintenance/Snapshot", [EmptyMessage, SnapshotResponse]);
   stream.send({});
   for (let contents = ""; ;) {
     const { blob, remaining_bytes } = await stream.next();

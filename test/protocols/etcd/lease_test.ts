@@ -9,31 +9,27 @@ import {
   LeaseGrantResponse,
   LeaseKeepAliveRequest,
   LeaseKeepAliveResponse,
-  LeaseLeasesRequest,
   LeaseLeasesResponse,
   LeaseRevokeRequest,
-  LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
   LockRequest,
   LockResponse,
   ProclaimRequest,
-  ProclaimResponse,
   ResignRequest,
-  ResignResponse,
   UnlockRequest,
-  UnlockResponse,
 } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import type { Id } from "../../../src/protocols/etcd/proto/schema.ts";
 import { grpcCodes } from "../../../src/net/http2/mod.ts";
 import type { EtcdClient } from "./etcd_cluster.ts";
 import { bytes, onEtcd, text } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
+import { EmptyMessage, HeaderOnlyResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 
 const grant = (client: EtcdClient, TTL: number, ID: Id = 0) =>
   client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL, ID });
 const revoke = (client: EtcdClient, ID: Id) =>
-  client.call("etcdserverpb.Lease/LeaseRevoke", [LeaseRevokeRequest, LeaseRevokeResponse], { ID });
+  client.call("etcdserverpb.Lease/LeaseRevoke", [LeaseRevokeRequest, HeaderOnlyResponse], { ID });
 const timeToLive = (client: EtcdClient, ID: Id) =>
   client.call("etcdserverpb.Lease/LeaseTimeToLive", [LeaseTimeToLiveRequest, LeaseTimeToLiveResponse], {
     ID,
@@ -49,7 +45,7 @@ test("a lease can be granted and inspected, and revoking it deletes its keys", (
     const shown = await timeToLive(client, ID);
     expect([shown.ID, shown.grantedTTL, shown.keys.map(text).sort()]).toEqual([ID, 60, ["l1", "l2"]]);
     expect(shown.TTL > 50 && shown.TTL <= 60).toBe(true);
-    const types = [LeaseLeasesRequest, LeaseLeasesResponse] as const;
+    const types = [EmptyMessage, LeaseLeasesResponse] as const;
     const { leases } = await client.call("etcdserverpb.Lease/LeaseLeases", types, {});
     expect(leases.map((lease) => lease.ID)).toContain(ID);
     await revoke(client, ID);
@@ -105,7 +101,7 @@ test("a lock has one holder and passes to the next waiter on unlock", () =>
       (thrown: unknown) => thrown,
     );
     expect(error).toMatchObject({ code: grpcCodes.unknown, message: "etcdserver: requested lease not found" });
-    await client.call("v3lockpb.Lock/Unlock", [UnlockRequest, UnlockResponse], { key: first.key });
+    await client.call("v3lockpb.Lock/Unlock", [UnlockRequest, HeaderOnlyResponse], { key: first.key });
     expect(text((await second).key)).not.toBe(text(first.key));
   }));
 
@@ -123,12 +119,12 @@ test("an election has one leader, which can proclaim and resign", () =>
     const first = await campaign("ada");
     const second = campaign("ben");
     expect(text((await observed.next()).kv?.value)).toBe("ada");
-    const types = [ProclaimRequest, ProclaimResponse] as const;
+    const types = [ProclaimRequest, HeaderOnlyResponse] as const;
     await client.call("v3electionpb.Election/Proclaim", types, { leader: first.leader, value: bytes("ada again") });
     expect(text((await observed.next()).kv?.value)).toBe("ada again");
     const { value, lease } = (await leader()).kv;
     expect([text(value), lease]).toEqual(["ada again", first.leader.lease]);
-    await client.call("v3electionpb.Election/Resign", [ResignRequest, ResignResponse], { leader: first.leader });
+    await client.call("v3electionpb.Election/Resign", [ResignRequest, HeaderOnlyResponse], { leader: first.leader });
     await second;
     expect(text((await observed.next()).kv?.value)).toBe("ben");
     await expect(

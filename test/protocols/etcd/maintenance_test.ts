@@ -7,27 +7,24 @@ import {
   MemberAddRequest,
   MemberAddResponse,
   MemberListRequest,
-  MemberListResponse,
   MemberPromoteRequest,
-  MemberPromoteResponse,
   MemberRemoveRequest,
-  MemberRemoveResponse,
+  MembersResponse,
   MoveLeaderRequest,
-  MoveLeaderResponse,
-  StatusRequest,
   StatusResponse,
 } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import { type EtcdClient, onEtcd, withEtcdCluster } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
+import { EmptyMessage, HeaderOnlyResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 
 const list = (client: EtcdClient) =>
-  client.call("etcdserverpb.Cluster/MemberList", [MemberListRequest, MemberListResponse], {});
+  client.call("etcdserverpb.Cluster/MemberList", [MemberListRequest, MembersResponse], {});
 
 test("Status describes the node, and HashKV hashes the store at a revision", () =>
   onEtcd(async (client) => {
     const { revision } = await put(client, "a", "1");
-    const status = await client.call("etcdserverpb.Maintenance/Status", [StatusRequest, StatusResponse], {});
+    const status = await client.call("etcdserverpb.Maintenance/Status", [EmptyMessage, StatusResponse], {});
     const [member] = (await list(client)).members;
     expect(status).toMatchObject({ leader: member?.ID, isLearner: false, errors: [] });
     expect(status.header).toMatchObject({ revision, member_id: member?.ID });
@@ -44,11 +41,11 @@ test("MoveLeader and member changes reject unknown members and invalid peer URLs
   onEtcd(async (client) => {
     const [member] = (await list(client)).members;
     const move = (targetID: number | bigint) =>
-      client.call("etcdserverpb.Maintenance/MoveLeader", [MoveLeaderRequest, MoveLeaderResponse], { targetID });
+      client.call("etcdserverpb.Maintenance/MoveLeader", [MoveLeaderRequest, HeaderOnlyResponse], { targetID });
     await move(member?.ID ?? 0);
     await expect(move(99)).rejects.toThrow("etcdserver: bad leader transferee");
-    const removal = [MemberRemoveRequest, MemberRemoveResponse] as const;
-    const promotion = [MemberPromoteRequest, MemberPromoteResponse] as const;
+    const removal = [MemberRemoveRequest, MembersResponse] as const;
+    const promotion = [MemberPromoteRequest, MembersResponse] as const;
     for (const ID of [0, 99, 2n ** 62n]) {
       const missing = "etcdserver: member not found";
       await expect(client.call("etcdserverpb.Cluster/MemberRemove", removal, { ID })).rejects.toThrow(missing);
@@ -77,10 +74,10 @@ test("an unstarted learner has no name, cannot be promoted, and can be removed o
     expect(member).toMatchObject({ name: "", peerURLs: request.peerURLs, clientURLs: [], isLearner: true });
     const ID = member?.ID ?? 0;
     await expect(
-      client.call("etcdserverpb.Cluster/MemberPromote", [MemberPromoteRequest, MemberPromoteResponse], { ID }),
+      client.call("etcdserverpb.Cluster/MemberPromote", [MemberPromoteRequest, MembersResponse], { ID }),
     ).rejects.toThrow("etcdserver: can only promote a learner member which is in sync with leader");
     const remove = () =>
-      client.call("etcdserverpb.Cluster/MemberRemove", [MemberRemoveRequest, MemberRemoveResponse], { ID });
+      client.call("etcdserverpb.Cluster/MemberRemove", [MemberRemoveRequest, MembersResponse], { ID });
     expect((await remove()).members).toHaveLength(1);
     await expect(remove()).rejects.toThrow("etcdserver: member not found");
   }));

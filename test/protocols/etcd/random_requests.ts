@@ -2,9 +2,9 @@
 import {
   type Compare,
   CompactionRequest,
-  CompactionResponse,
   DeleteRangeRequest,
   DeleteRangeResponse,
+  HeaderOnlyResponse,
   PutRequest,
   PutResponse,
   RangeRequest,
@@ -59,7 +59,7 @@ export class RandomRequests {
     if (kind < 12) return ["DeleteRange", [DeleteRangeRequest, DeleteRangeResponse], this.deletion()];
     if (kind < 19) return ["Txn", [TxnRequest, TxnResponse], this.txn(0)];
     const revision = Math.max(2, this.revision - this.random.integer(0, 5));
-    return ["Compact", [CompactionRequest, CompactionResponse], { revision, physical: true }];
+    return ["Compact", [CompactionRequest, HeaderOnlyResponse], { revision, physical: true }];
   }
 
   private pick<T>(list: readonly T[]): T {

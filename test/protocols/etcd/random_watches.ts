@@ -4,8 +4,8 @@ import { seededRandom } from "../../../src/lib/random.ts";
 import { jsonOfMessage } from "../../../src/protocols/etcd/proto/json.ts";
 import {
   CompactionRequest,
-  CompactionResponse,
   Event,
+  HeaderOnlyResponse,
   type KeyValue,
   RangeRequest,
   RangeResponse,
@@ -49,7 +49,7 @@ export async function randomWatches(
   const compact = async (revision: number): Promise<void> => {
     if (revision <= Math.max(1, compacted)) return;
     compacted = revision;
-    await pick(roots).call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], {
+    await pick(roots).call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], {
       revision,
       physical: true,
     });

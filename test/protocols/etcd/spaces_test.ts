@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { LeaseGrantRequest, LeaseGrantResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import {
   CompactionRequest,
-  CompactionResponse,
+  HeaderOnlyResponse,
   WatchRequest,
   WatchResponse,
 } from "../../../src/protocols/etcd/proto/kv_messages.ts";
@@ -37,7 +37,7 @@ test("each space has its own keys, leases and revisions, even via a node that do
       watch.send({ progress_request: {} });
       expect(await watch.next()).toMatchObject({ watch_id: -1, header: { revision: revision + 3 } });
       watch.cancel();
-      await client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], { revision });
+      await client.call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], { revision });
       await client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL: 60, ID: 0 });
       expect((await range(client, "k")).found).toBe("k=txn");
       const gateway = await fetch(`${url}/v3/kv/range`, {

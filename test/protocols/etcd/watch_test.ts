@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import {
   CompactionRequest,
-  CompactionResponse,
+  HeaderOnlyResponse,
   type WatchCreateRequest,
   WatchRequest,
   WatchResponse,
@@ -90,7 +90,7 @@ test("a watch that starts before the compact revision is cancelled and reports t
     const { revision } = await put(client, "c", "1");
     const second = await put(client, "c", "2");
     await put(client, "c", "3");
-    await client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], {
+    await client.call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], {
       revision: second.revision,
     });
     const stream = watches(client);
@@ -139,7 +139,7 @@ test(
 );
 
 const compact = (client: EtcdClient, revision: number): Promise<unknown> =>
-  client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], { revision });
+  client.call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], { revision });
 
 test("a watch that starts at the compact revision receives the deletes of that revision", () =>
   withEtcdCluster(async (client) => {

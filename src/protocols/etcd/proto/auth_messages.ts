@@ -2,8 +2,6 @@
 import { header } from "./kv_messages.ts";
 import { bool, bytes, enumeration, int64, many, message, type MessageOf, one, string } from "./schema.ts";
 
-export const EmptyMessage = message({});
-export const HeaderOnlyResponse = message({ header });
 export const AuthStatusResponse = message({ header, enabled: bool(2), authRevision: int64(3) });
 export const AuthenticateRequest = message({ name: string(1), password: string(2) });
 export const AuthenticateResponse = message({ header, token: string(2) });

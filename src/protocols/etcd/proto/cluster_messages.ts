@@ -5,7 +5,6 @@ import { bool, bytes, enumeration, id, int64, many, message, type MessageOf, one
 export const LeaseGrantRequest = message({ TTL: int64(1), ID: id(2) });
 export const LeaseGrantResponse = message({ header, ID: id(2), TTL: int64(3), error: string(4) });
 export const LeaseRevokeRequest = message({ ID: id(1) });
-export const LeaseRevokeResponse = message({ header });
 export const LeaseKeepAliveRequest = message({ ID: id(1) });
 export const LeaseKeepAliveResponse = message({ header, ID: id(2), TTL: int64(3) });
 export const LeaseTimeToLiveRequest = message({ ID: id(1), keys: bool(2) });
@@ -16,7 +15,6 @@ export const LeaseTimeToLiveResponse = message({
   grantedTTL: int64(4),
   keys: many(bytes(5)),
 });
-export const LeaseLeasesRequest = message({});
 const LeaseStatus = message({ ID: id(1) });
 export const LeaseLeasesResponse = message({ header, leases: many(one(2, () => LeaseStatus)) });
 
@@ -28,17 +26,14 @@ export const Member = message({
   isLearner: bool(5),
 });
 export type Member = MessageOf<typeof Member>;
-const members = many(one(2, () => Member));
+/** The response to MemberRemove, MemberUpdate, MemberList and MemberPromote. */
+export const MembersResponse = message({ header, members: many(one(2, () => Member)) });
 export const MemberAddRequest = message({ peerURLs: many(string(1)), isLearner: bool(2) });
 export const MemberAddResponse = message({ header, member: one(2, () => Member), members: many(one(3, () => Member)) });
 export const MemberRemoveRequest = message({ ID: id(1) });
-export const MemberRemoveResponse = message({ header, members });
 export const MemberUpdateRequest = message({ ID: id(1), peerURLs: many(string(2)) });
-export const MemberUpdateResponse = message({ header, members });
 export const MemberListRequest = message({ linearizable: bool(1) });
-export const MemberListResponse = message({ header, members });
 export const MemberPromoteRequest = message({ ID: id(1) });
-export const MemberPromoteResponse = message({ header, members });
 
 export const alarmTypes = ["NONE", "NOSPACE", "CORRUPT"] as const;
 export const AlarmRequest = message({
@@ -49,7 +44,6 @@ export const AlarmRequest = message({
 const AlarmMember = message({ memberID: id(1), alarm: enumeration(2, alarmTypes) });
 export const AlarmResponse = message({ header, alarms: many(one(2, () => AlarmMember)) });
 const DowngradeInfo = message({ enabled: bool(1), targetVersion: string(2) });
-export const StatusRequest = message({});
 export const StatusResponse = message({
   header,
   version: string(2),
@@ -65,16 +59,11 @@ export const StatusResponse = message({
   dbSizeQuota: int64(12),
   downgradeInfo: one(13, () => DowngradeInfo),
 });
-export const DefragmentRequest = message({});
-export const DefragmentResponse = message({ header });
-export const HashRequest = message({});
 export const HashResponse = message({ header, hash: uint32(2) });
 export const HashKVRequest = message({ revision: int64(1) });
 export const HashKVResponse = message({ header, hash: uint32(2), compact_revision: int64(3), hash_revision: int64(4) });
-export const SnapshotRequest = message({});
 export const SnapshotResponse = message({ header, remaining_bytes: int64(2), blob: bytes(3), version: string(4) });
 export const MoveLeaderRequest = message({ targetID: id(1) });
-export const MoveLeaderResponse = message({ header });
 export const DowngradeRequest = message({
   action: enumeration(1, ["VALIDATE", "ENABLE", "CANCEL"]),
   version: string(2),
@@ -84,7 +73,6 @@ export const DowngradeResponse = message({ header, version: string(2) });
 export const LockRequest = message({ name: bytes(1), lease: id(2) });
 export const LockResponse = message({ header, key: bytes(2) });
 export const UnlockRequest = message({ key: bytes(1) });
-export const UnlockResponse = message({ header });
 
 export const LeaderKey = message({ name: bytes(1), key: bytes(2), rev: int64(3), lease: id(4) });
 export type LeaderKey = MessageOf<typeof LeaderKey>;
@@ -93,6 +81,4 @@ export const CampaignResponse = message({ header, leader: one(2, () => LeaderKey
 export const LeaderRequest = message({ name: bytes(1) });
 export const LeaderResponse = message({ header, kv: one(2, () => KeyValue) });
 export const ResignRequest = message({ leader: one(1, () => LeaderKey) });
-export const ResignResponse = message({ header });
 export const ProclaimRequest = message({ leader: one(1, () => LeaderKey), value: bytes(2) });
-export const ProclaimResponse = message({ header });

@@ -24,6 +24,10 @@ export type ResponseHeader = MessageOf<typeof ResponseHeader>;
 /** The first field of every response. */
 export const header = one(1, () => ResponseHeader);
 
+/** etcd has a separate name for each request without fields, and for each response that has only the header. */
+export const EmptyMessage = message({});
+export const HeaderOnlyResponse = message({ header });
+
 export const KeyValue = message({
   key: bytes(1),
   create_revision: int64(2),
@@ -147,7 +151,6 @@ export const TxnResponse: MessageType<{
 });
 
 export const CompactionRequest = message({ revision: int64(1), physical: bool(2) });
-export const CompactionResponse = message({ header });
 
 export const eventTypes = ["PUT", "DELETE"] as const;
 export const Event = message({
