@@ -3,7 +3,7 @@ import type { Source } from "./formats.ts";
 import { readFileSync } from "node:fs";
 import process from "node:process";
 import { Readable } from "node:stream";
-import type { Pair } from "./pair.ts";
+import { leasedPair, type Pair } from "./pair.ts";
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -33,10 +33,10 @@ const pageBytesTarget = 8 * 1024 * 1024;
 /** The delay before reconnecting to the server. Milliseconds. */
 const reconnectDelayMs = 500;
 
-/** A change of one key. The value is null for a delete. */
+/** A change of one key. `put` is null for a delete. */
 export interface EtcdChange {
   readonly key: Uint8Array;
-  readonly value: Uint8Array | null;
+  readonly put: Pair | null;
 }
 
 interface EtcdAddress {
@@ -133,7 +133,7 @@ export class EtcdSource implements Source {
       if (canceled) throw watchCanceledError(this.address, compact_revision);
       const last = events.at(-1)?.kv?.mod_revision;
       yield events.flatMap(({ type, kv }) =>
-        kv === null ? [] : [{ key: kv.key, value: type === 0 ? kv.value : null }],
+        kv === null ? [] : [{ key: kv.key, put: type === 0 ? pairOf(kv, 0) : null }],
       );
       this.revision = last ?? this.revision;
     }
@@ -147,7 +147,7 @@ export class EtcdSource implements Source {
 const watchDefaults = { progress_notify: false, filters: [], prev_kv: false, watch_id: 0, fragment: false };
 
 function pairOf({ key, value, lease }: KeyValue, line: number): Pair {
-  return { line, command: { key, value, ifRevision: null }, dropped: lease === 0 ? null : "lease" };
+  return leasedPair({ key, value, ifRevision: null }, { line, lease: Number(lease) });
 }
 
 function parseAddress(address: string): EtcdAddress {

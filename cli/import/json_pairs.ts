@@ -7,7 +7,7 @@ import { ExportFrame } from "./export_frame.ts";
 import { readTextOfJson } from "./json_text.ts";
 import type { JsonPiece } from "./json_splitter.ts";
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
-import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
+import { badLine, leasedPair, pairOf, type Gap, type Pair } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, utf8Text } from "../../src/lib/key_text.ts";
 import type { JsonFormat } from "./formats.ts";
@@ -234,7 +234,7 @@ function etcdPair(value: Fields, line: number): Pair {
   rejectUnknownFields(value, ["key", "value", "lease", "create_revision", "mod_revision", "version"], line);
   const key = base64Field(value, "key", line);
   const command = { key, value: base64Field(value, "value", line), ifRevision: null };
-  return { line, command, dropped: Number(value["lease"] ?? 0) === 0 ? null : "lease" };
+  return leasedPair(command, { line, lease: Number(value["lease"] ?? 0) });
 }
 
 const consulFields = "key value flags lockindex createindex modifyindex session namespace partition".split(" ");

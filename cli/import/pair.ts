@@ -1,6 +1,7 @@
 /** One key to import, the common result of all formats: a put of `kv batch`, and its position in the input. */
 import { escapeControls } from "../output/escape.ts";
 import { putCommandOf } from "../../src/client/keys/batch_operations.ts";
+import { lockApiOf } from "../../src/client/leases/lock_entries.ts";
 import { type Hint, proa, ProaError } from "../../src/lib/errors.ts";
 import type { PutCommand } from "../../src/wire/mod.ts";
 import { warn } from "../output/output.ts";
@@ -9,8 +10,8 @@ export interface Pair {
   /** The line on which it begins, from 1; 0 if the format has no line for it. */
   readonly line: number;
   readonly command: PutCommand;
-  /** An attribute of the key in the file that cannot be carried over to another cluster. */
-  readonly dropped: "lease" | "flags" | null;
+  /** An attribute of the key in the file that cannot be carried over. The key of a lock is dropped as a whole. */
+  readonly dropped: "lease" | "flags" | "lock" | null;
 }
 
 /** Evidence in the input that it lacks keys or values of the store that it comes from. */
@@ -50,8 +51,13 @@ export function pairOf(fields: Fields, line: number): Pair {
     if (put[name] === undefined && put[`${name}_b64`] === undefined)
       throw badLine(line, `it has neither ${name} nor ${name}_b64`);
   }
-  const isLeased = typeof lease === "number" && lease > 0;
-  return { line, command: commandOf(put, line), dropped: isLeased ? "lease" : null };
+  return leasedPair(commandOf(put, line), { line, lease: typeof lease === "number" ? lease : 0 });
+}
+
+/** The pair for a key that has `lease` in its source; 0 is none. */
+export function leasedPair(command: PutCommand, { line, lease }: Readonly<Record<"line" | "lease", number>>): Pair {
+  const isLock = lockApiOf({ key: command.key, lease }) !== null;
+  return { line, command, dropped: isLock ? "lock" : lease === 0 ? null : "lease" };
 }
 
 function commandOf(put: Fields, line: number): PutCommand {

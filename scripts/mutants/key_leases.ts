@@ -1,5 +1,5 @@
 /** Bugs in the leases that keys are attached to: when they end, and what goes with them. */
-import { mutant, type Mutant } from "./mutant.ts";
+import { type Edit, mutant, type Mutant } from "./mutant.ts";
 
 export const keyLeasesMutants: readonly Mutant[] = [
   mutant("a lease of keys ends before its time", {
@@ -27,4 +27,23 @@ export const keyLeasesMutants: readonly Mutant[] = [
     find: "      this.reschedule(dueTimers, now);\n",
     replace: "      if (now < 0) this.reschedule(dueTimers, now);\n",
   }),
+  lockEntryMutant("a revert changes the entry of a lock", "a revert neither", {
+    file: "src/client/keys/revert.ts",
+    find: "if (changesLock(change)) {",
+    replace: "if (change.key.length === 0) {",
+  }),
+  lockEntryMutant("an import overwrites a live entry of an etcd lock", "an import neither", {
+    file: "cli/commands/kv/import.ts",
+    find: "lockApiOf({ key, lease }) !== null",
+    replace: "lockApiOf({ key, lease: 0 }) !== null",
+  }),
+  lockEntryMutant("a range delete misses the locks after the first page", "a large range", {
+    file: "cli/commands/kv/del_range.ts",
+    find: "return inRange.filter(isEntry)",
+    replace: "return entries.filter(isEntry)",
+  }),
 ];
+
+function lockEntryMutant(name: string, title: string, edit: Edit): Mutant {
+  return { ...mutant(name, edit), scenario: { file: "test/e2e/lock_entries_test.ts", title } };
+}

@@ -15,6 +15,7 @@ import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
+import { lockApiOf } from "../../../src/client/leases/lock_entries.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { versionJson } from "../../../src/client/watch/event_json.ts";
 
@@ -37,12 +38,23 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const write = (text: string): void => (file === null ? print(text, format, context) : file.append(Buffer.from(text)));
   using client = libraryClient(context);
   const revision = request.rev ?? (await client.revision());
-  const scan = { items: client.scan({ prefix }, { revision }), prefix, revision };
+  let [locks, leased] = [0, 0];
+  async function* withoutLocks(): AsyncGenerator<KeyValue> {
+    for await (const item of client.scan({ prefix }, { revision })) {
+      const isLock = lockApiOf(item) !== null; // an import of an entry would block its lock forever
+      if (isLock) locks++;
+      else if (item.lease !== 0) leased++;
+      if (!isLock) yield item;
+    }
+  }
+  const scan = { items: withoutLocks(), prefix, revision };
   const keys = await (format === "jsonl" ? writeLines(scan, write) : writeDocument(scan, { format, path }, write));
   if (file instanceof AtomicFile) file.commit();
   else file?.close();
-  if (path !== "-")
-    context.output.confirmation({ exported: keys, format, revision }, `exported ${keys} keys rev=${revision}`);
+  const result = { exported: keys, locks: locks || undefined, format, revision };
+  if (path !== "-") context.output.confirmation(result, `exported ${keys} keys rev=${revision}`);
+  if (locks > 0) context.output.note(`omitted ${locks} keys of locks`);
+  if (leased > 0 && format !== "jsonl") context.output.note(`${leased} keys have a lease, which an import drops`);
   if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");
 }
 

@@ -5,7 +5,7 @@ import type { Context } from "../../context.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { directorySource } from "../../import/directory.ts";
 import { parseBound } from "../../input/key_encoding.ts";
-import { out } from "../../output/output.ts";
+import { out, warn } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import { badLine, type Pair } from "../../import/pair.ts";
@@ -31,7 +31,7 @@ import { lockApiOf } from "../../../src/client/leases/lock_entries.ts";
 
 export type ImportRequest = WithPrefix<RequestOf<"kv import">>;
 
-interface Item {
+interface Item extends Pair {
   readonly operation: Operation<CommandResult>;
 }
 
@@ -39,8 +39,8 @@ interface Item {
 interface Progress {
   imported: number;
   skipped: number;
-  /** Keys that were attached to a lease, or had flags, in the store they come from. */
-  readonly dropped: Record<"lease" | "flags", number>;
+  /** Keys that were written without their lease or flags, and keys of locks, which were skipped. */
+  readonly dropped: Record<NonNullable<Pair["dropped"]>, number>;
   revision: number | null;
 }
 
@@ -209,12 +209,13 @@ async function synchronize(
 
 async function run(source: Source, request: ImportRequest, context: Context): Promise<Progress> {
   noteSkippedLines(source, context);
-  const progress: Progress = { imported: 0, skipped: 0, dropped: { lease: 0, flags: 0 }, revision: null };
+  const progress: Progress = { imported: 0, skipped: 0, dropped: { lease: 0, flags: 0, lock: 0 }, revision: null };
   const repeated = new RepeatedKeys();
+  let suspect: Pair | undefined;
   using client = libraryClient(context);
   try {
     for await (const pairs of source.pairs()) {
-      for (const { dropped } of pairs) if (dropped !== null) progress.dropped[dropped]++;
+      suspect ??= pairs.find(mayBeLockEntry);
       repeated.add(pairs);
       for (const part of splitAtDuplicates(pairs)) {
         for (const items of runsOf(part.map((pair) => itemOf(pair, request)))) await write(client, items, progress);
@@ -224,7 +225,14 @@ async function run(source: Source, request: ImportRequest, context: Context): Pr
     throw error instanceof ProaError ? withProgress(error, progress) : error;
   }
   if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
+  if (suspect !== undefined)
+    warn(`${escapeBytes(suspect.command.key)} looks like the entry of an etcd lock; without a lease it never expires`);
   return progress;
+}
+
+/** Compatibility (0.3.0): exports include the entries of locks, and only JSON lines show their leases. */
+function mayBeLockEntry({ command: { key, value, ttlMs }, dropped }: Pair): boolean {
+  return value.length === 0 && dropped === null && ttlMs === undefined && /\/[\da-f]{11,16}$/.test(keyText(key));
 }
 
 function report(
@@ -237,9 +245,10 @@ function report(
     (deleted === undefined ? "" : `, deleted ${deleted}`);
   const at = revision === null ? {} : { revision };
   context.output.confirmation(
-    { imported, skipped, deleted, ...(dropped.lease > 0 && { unleased: dropped.lease }), ...at },
+    { imported, skipped, deleted, unleased: dropped.lease || undefined, locks: dropped.lock || undefined, ...at },
     revision === null ? text : `${text} rev=${revision}`,
   );
+  if (dropped.lock > 0) context.output.note(`skipped ${dropped.lock} keys of locks`);
   if (dropped.lease > 0) context.output.note(`${dropped.lease} keys had a lease, and were imported without it`);
   if (dropped.flags > 0) context.output.note(`${dropped.flags} keys had flags, which proa does not keep`);
 }
@@ -250,20 +259,50 @@ function commandOf({ command }: Pair, { ifAbsent }: ImportRequest): Pair["comman
 
 function itemOf(pair: Pair, request: ImportRequest): Item {
   const action = pair.line === 0 ? `import the key "${displayKey(pair.command.key)}"` : `import line ${pair.line}`;
-  return { operation: putOperation(commandOf(pair, request), { large: true, action }) };
+  return { ...pair, operation: putOperation(commandOf(pair, request), { large: true, action }) };
 }
 
 async function write(client: Client, run: readonly Item[], progress: Progress): Promise<void> {
-  for (const result of await Promise.all(run.map(({ operation }) => runWithRetries(client, operation)))) {
-    progress.revision = Math.max(progress.revision ?? 0, result.revision);
-    if (result.status === "ok") progress.imported++;
-    else progress.skipped++;
+  const keys = run.map(({ command }) => command.key);
+  const stored = await leasedVersions(client, keys);
+  const items = run.map((item, at) => overStored(item, stored[at]));
+  const results = await Promise.all(
+    items.map(async (item) =>
+      item === null || item.dropped === "lock" ? null : runWithRetries(client, item.operation),
+    ),
+  );
+  for (const [at, result] of results.entries()) {
+    const [isWritten, dropped = null] = [result?.status === "ok", items[at]?.dropped];
+    if (result !== null) progress.revision = Math.max(progress.revision ?? 0, result.revision);
+    progress[isWritten ? "imported" : "skipped"]++;
+    if (dropped !== null && (isWritten || dropped === "lock")) progress.dropped[dropped]++;
   }
 }
 
-/**
- * The maximum number of attempts for a put whose outcome is unknown. A retry is safe because it writes the same value.
- */
+/** The stored versions of the keys that have a lease, otherwise null. An import needs no read permission. */
+export async function leasedVersions(
+  client: Client,
+  keys: readonly Uint8Array[],
+): Promise<readonly (KeyValue | null)[]> {
+  try {
+    if (keys.length > 1 && (await client.lease.list({ limit: 1 })).count === 0) return []; // saves a read for each key
+    return await Promise.all(keys.map((key) => client.get(key).then((stored) => (stored?.lease ? stored : null))));
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    if (error.code === "FORBIDDEN") return [];
+    throw error.action === undefined ? error : error.with({ message: { action: "import", problem: error.problem } });
+  }
+}
+
+/** Adds to `dropped` what a write over `stored` would harm. Null if the write would only remove the key's lease. */
+export function overStored<P extends Pair>(pair: P, stored: KeyValue | null = null): P | null {
+  const [{ key, value, ttlMs }, lease] = [pair.command, stored?.lease ?? 0];
+  if (pair.dropped === "lock" || lockApiOf({ key, lease }) !== null) return { ...pair, dropped: "lock" };
+  if (stored === null || lease === 0 || ttlMs !== undefined) return pair;
+  return Buffer.compare(stored.value, value) === 0 ? null : { ...pair, dropped: "lease" };
+}
+
+/** The maximum number of attempts for a put whose outcome is unknown. A retry writes the same value, so it is safe. */
 const attemptsMax = 5;
 
 export async function runWithRetries(client: Client, operation: Operation<CommandResult>): Promise<CommandResult> {
@@ -287,7 +326,7 @@ function withProgress(error: ProaError, { imported, skipped }: Progress): ProaEr
 interface Plan {
   /** The revision at which the store was read. */
   readonly revision: number;
-  /** The pairs that change something. */
+  /** The pairs that change something, and the keys of locks, which are only counted. */
   readonly writes: readonly Pair[];
   /** Keys under the prefix that the input does not have. */
   readonly extra: readonly KeyValue[];
@@ -315,18 +354,16 @@ async function planImport(client: Client, pairs: readonly Pair[], deletePrefix: 
     if (ifRevision === null || (!winners.has(name) && ifRevision === (stored.get(name)?.modRevision ?? 0)))
       winners.set(name, pair);
   }
-  const writes = [...winners.values()].filter(({ command }) => {
-    const item = stored.get(keyText(command.key));
-    return item?.lease !== 0 || command.ttlMs !== undefined || Buffer.compare(item.value, command.value) !== 0;
+  const writes = [...winners.values()].flatMap((pair) => {
+    const [{ value, ttlMs }, item] = [pair.command, stored.get(keyText(pair.command.key))];
+    const isSame = item?.lease === 0 && ttlMs === undefined && Buffer.compare(item.value, value) === 0;
+    return isSame ? [] : (overStored(pair, item) ?? []);
   });
   const listed = new Set(pairs.map(({ command }) => keyText(command.key)));
   const extra = [...stored.values()].filter((item) => !listed.has(keyText(item.key)) && lockApiOf(item) === null);
+  const written = writes.filter(({ dropped }) => dropped !== "lock").map(({ command }) => command);
   const changes = [
-    ...writes.map(({ command }) => ({
-      key: command.key,
-      before: stored.get(keyText(command.key)) ?? null,
-      after: command,
-    })),
+    ...written.map((after) => ({ key: after.key, before: stored.get(keyText(after.key)) ?? null, after })),
     ...extra.map((item) => ({ key: item.key, before: item, after: null })),
   ];
   return { revision, writes, extra, changes: changes.sort((a, b) => Buffer.compare(a.key, b.key)) };

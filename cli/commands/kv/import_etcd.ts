@@ -1,10 +1,12 @@
 /** `proa kv import --from etcd URL`: imports the keys of a running etcd and, with `--follow`, all later changes. */
 import type { Context } from "../../context.ts";
 import { type EtcdChange, EtcdSource } from "../../import/etcd_server.ts";
+import { warn } from "../../output/output.ts";
 import { libraryClient } from "../../client/library.ts";
-import { importSource, type ImportRequest, runWithRetries } from "./import.ts";
+import { importSource, type ImportRequest, leasedVersions, overStored, runWithRetries } from "./import.ts";
 import { deleteOperation, putOperation, rangeOperation } from "../../../src/client/keys/operations.ts";
 import type { Client } from "../../../src/client/client.ts";
+import { lockApiOf } from "../../../src/client/leases/lock_entries.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { isTransient } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -70,7 +72,7 @@ async function deleteExtraKeys(client: Client, { start, end }: KeyRange, kept: R
   for (let from = start; ;) {
     const query = { start: from, end, limit: pageKeys, keysOnly: true, revision: null };
     const { items, next } = await client.run(rangeOperation(query, "linearizable"));
-    const others = items.filter(({ key }) => !kept.has(keyText(key)));
+    const others = items.filter((item) => !kept.has(keyText(item.key)) && lockApiOf(item) === null);
     await Promise.all(others.map(({ key }) => runWithRetries(client, deleteOperation({ key, ifRevision: null }))));
     deleted += others.length;
     if (next === null) return deleted;
@@ -89,9 +91,7 @@ async function followChanges(source: EtcdSource, context: Context): Promise<void
   for await (const changes of source.changes(onUnavailable)) {
     // Only the last change of each key is written, so the writes can run concurrently.
     const last = new Map(changes.map((change) => [keyText(change.key), change]));
-    await Promise.all(
-      [...last.values()].map((change) => retryUntilApplied(client, operationOf(change), onUnavailable)),
-    );
+    await Promise.all([...last.values()].map((change) => retryUntilApplied(client, change, onUnavailable)));
     isReported = false;
   }
 }
@@ -99,13 +99,12 @@ async function followChanges(source: EtcdSource, context: Context): Promise<void
 /** Retries while the cluster is unreachable or has no leader, or the outcome is unknown. */
 async function retryUntilApplied(
   client: Client,
-  operation: ReturnType<typeof operationOf>,
+  change: EtcdChange,
   onUnavailable: (reason: ProaError) => void,
 ): Promise<void> {
   for (let attempts = 1; ; attempts++) {
     try {
-      await runWithRetries(client, operation);
-      return;
+      return await apply(client, change);
     } catch (error) {
       if (!(error instanceof ProaError) || !(isTransient(error) || error instanceof UnknownOutcomeError)) throw error;
       if (attempts === 1) onUnavailable(error);
@@ -114,8 +113,13 @@ async function retryUntilApplied(
   }
 }
 
-function operationOf({ key, value }: EtcdChange): ReturnType<typeof putOperation> {
-  return value === null
-    ? deleteOperation({ key, ifRevision: null })
-    : putOperation({ key, value, ifRevision: null }, { large: true });
+async function apply(client: Client, { key, put }: EtcdChange): Promise<void> {
+  const [stored] = await leasedVersions(client, [key]);
+  if (put === null && lockApiOf(stored ?? { key, lease: 0 }) === null)
+    await runWithRetries(client, deleteOperation({ key, ifRevision: null }));
+  const pair = put && overStored(put, stored);
+  if (pair === null) return;
+  if (pair.dropped === "lock") return warn("the keys of locks are not imported");
+  if (pair.dropped === "lease") warn("a key that has a lease is imported without its lease");
+  await runWithRetries(client, putOperation(pair.command, { large: true }));
 }
