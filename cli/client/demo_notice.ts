@@ -1,7 +1,7 @@
 /** Warns when a command goes to the demo although another server listens on a default port. */
 import { defaultEndpoints } from "../../src/api/endpoints.ts";
 import type { Context } from "../context.ts";
-import { demoServices } from "./endpoints.ts";
+import { demoServices } from "../../src/demo/demo_services.ts";
 
 /** Loopback connects or refuses at once, unless a firewall drops the packet. */
 const connectTimeoutMs = 200;

@@ -10,11 +10,5 @@ export function endpointsOf(context: Context): readonly string[] {
 
 /** The endpoints from `--endpoints` or PROA_ENDPOINTS; null if neither is set. */
 export function explicitEndpoints({ globals }: Pick<Context, "globals">): readonly string[] | null {
-  return globals.endpoints?.map(withoutScheme) ?? null;
+  return globals.endpoints?.map((endpoint) => endpoint.replace(/^https:\/\//, "")) ?? null;
 }
-
-function withoutScheme(endpoint: string): string {
-  return endpoint.replace(/^https:\/\//, "");
-}
-
-export { demoServices };

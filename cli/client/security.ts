@@ -1,11 +1,12 @@
 /**
  * Decides whether a command uses TLS: it does with certificate files, `https://` endpoints, or a demo that uses TLS.
  */
-import { demoServices, explicitEndpoints } from "./endpoints.ts";
+import { explicitEndpoints } from "./endpoints.ts";
 import type { Context } from "../context.ts";
 import { hasSecureScheme } from "../../src/api/endpoints.ts";
 import { demoDirectory, demoTlsPaths } from "../../src/demo/paths.ts";
 import type { TlsPaths } from "../../src/net/tls/credentials.ts";
+import { demoServices } from "../../src/demo/demo_services.ts";
 
 const noFiles: TlsPaths = { ca: null, cert: null, key: null };
 

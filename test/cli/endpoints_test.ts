@@ -5,11 +5,11 @@ import { dirname, join } from "node:path";
 import { explain } from "../../cli/client/error_hints.ts";
 import type { Context } from "../../cli/context.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { demoServices } from "../../cli/client/endpoints.ts";
 import { demoDirectory, demoEndpointsFile } from "../../src/demo/paths.ts";
 import { desertedEndpoint } from "../client/foreign_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { proa } from "./proa.ts";
+import { demoServices } from "../../src/demo/demo_services.ts";
 
 test("the demo stores its state according to the XDG specification", () => {
   expect(demoDirectory({ HOME: "/u" })).toBe(join("/u", ".local", "state", "proa", "demo"));

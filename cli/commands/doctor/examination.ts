@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { clientOf } from "../../client/client.ts";
 import { attemptsOf, leaderOf, type Survey } from "../../../src/api/cluster_view.ts";
-import { demoServices, endpointsOf } from "../../client/endpoints.ts";
+import { endpointsOf } from "../../client/endpoints.ts";
 import { withPortDiagnosis } from "../../client/replicate_ports.ts";
 import { type LocatedSurvey, survey } from "../../client/survey.ts";
 import type { Context } from "../../context.ts";
@@ -14,6 +14,7 @@ import { type Examination, isReplica, type ReplicaHash } from "../../../src/doct
 import { processSecurity, type Security } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
+import { demoServices } from "../../../src/demo/demo_services.ts";
 
 /** Throws if no node responds because the endpoints are not client ports. */
 export async function examine(context: Context): Promise<Examination> {

@@ -1,4 +1,5 @@
 /** Runs experiments of `proa lab` in sequence on one cluster, and prints their verdicts. */
+import { once } from "node:events";
 import { createInterface } from "node:readline/promises";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { Context } from "../../context.ts";
@@ -159,9 +160,6 @@ async function outcomeOf({ run }: Experiment, lab: Lab): Promise<Outcome> {
 async function waitForEnter(): Promise<void> {
   err("  press Enter ");
   const lines = createInterface({ input: process.stdin });
-  await Promise.race([
-    new Promise((resolve) => lines.once("line", resolve)),
-    new Promise((resolve) => lines.once("close", resolve)),
-  ]);
+  await Promise.race([once(lines, "line"), once(lines, "close")]);
   lines.close();
 }

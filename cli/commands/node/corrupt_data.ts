@@ -9,6 +9,7 @@ import { openSnapshotFiles, snapshotsDirectory, closingAfter } from "../../../sr
 
 /** Adds the commands that recover from an error that has stopped the node. The Raft core and its driver name none. */
 export function explainDataError(error: unknown, data: string): unknown {
+  // Corrupt network input is dropped on arrival, so this error came from the node's own disk.
   if (error instanceof CorruptError) return explainCorruption(error, data);
   if (error instanceof DirectoryRejectedError) {
     const { hintParts, subject: id = 0, unusedId } = error;

@@ -224,7 +224,6 @@ function crashOnUncaughtError(
   process.on("unhandledRejection", crash);
 }
 
-/** A CorruptError that gets this far came from the node's own disk: corrupt network input is dropped on arrival. */
 /** Resolves at the end of stdin. The input is discarded. */
 function endOfInput(): Promise<void> {
   return new Promise((resolve) => {
