@@ -13,12 +13,9 @@ import { readTokenFile } from "../token/subcommands.ts";
 import type { AdministratorAccess, ManagedOptions } from "../../../src/server/settings.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
+import type { RequestOf } from "../index.ts";
 
-export interface ManagedFlags {
-  readonly token: string | undefined;
-  readonly tokenFile: string | undefined;
-  readonly newCa: boolean;
-}
+export type ManagedFlags = Pick<RequestOf<"node start">, "token" | "tokenFile" | "newCa">;
 
 export function managedOptions(
   values: NodeValues,
