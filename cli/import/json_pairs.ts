@@ -2,15 +2,15 @@
  * Reads keys and values from JSON: lines or lists of records, etcdctl or consul output, or one object whose names are
  * keys.
  */
-import { DumpPages } from "./dump_pages.ts";
 import { ExportFrame } from "./export_frame.ts";
-import { readTextOfJson } from "./json_text.ts";
-import type { JsonPiece } from "./json_splitter.ts";
+import { parseStrict, parseWithComments, readTextOfJson } from "./json_text.ts";
+import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, leasedPair, pairOf, type Gap, type Pair } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
-import { base64Decode, utf8Text } from "../../src/lib/key_text.ts";
-import type { JsonFormat } from "./formats.ts";
+import { base64Decode, bytesOfJson, percentDecode, utf8Text } from "../../src/lib/key_text.ts";
+import { firstInvalidLine, notUtf8 } from "../../src/lib/text_encoding.ts";
+import type { JsonFormat, Source } from "./formats.ts";
 import { visitNames } from "../input/json_names.ts";
 import { nullNotes } from "./tree.ts";
 import { keyText } from "../../src/wire/mod.ts";
@@ -18,7 +18,7 @@ import { keyText } from "../../src/wire/mod.ts";
 type Fields = Readonly<Record<string, unknown>>;
 
 /** An object of the input, with its text as strict JSON. */
-export interface ParsedPiece extends Omit<JsonPiece, "bytes"> {
+interface ParsedPiece extends Omit<JsonPiece, "bytes"> {
   readonly value: Fields;
   readonly text: string;
 }
@@ -30,8 +30,11 @@ interface KeyedObject {
 
 const emptyObject: KeyedObject = { names: new Set(), pairs: [] };
 
-/** Parses pieces of JSON in order. */
-export class JsonReader {
+/** Streams the keys of JSON input: splits it into values, and parses and interprets each value. */
+export class JsonSource implements Source {
+  readonly titleLines = 0;
+  private readonly splitter: JsonSplitter;
+  private keys = 0;
   private readonly frame = new ExportFrame();
   /** The keys that were skipped because their value is null. */
   private readonly nulls: string[] = [];
@@ -50,7 +53,11 @@ export class JsonReader {
   private latest = emptyObject;
 
   /** If `from` is null, each record's format is detected from its fields. */
-  constructor(private readonly from: JsonFormat | null) {
+  constructor(
+    private readonly chunks: AsyncIterable<Uint8Array>,
+    private readonly from: JsonFormat | null,
+  ) {
+    this.splitter = new JsonSplitter(from !== "json");
     this.form = from ?? "proa";
   }
 
@@ -69,8 +76,32 @@ export class JsonReader {
     return this.pages.gap ?? this.otherGap;
   }
 
+  async *pairs(): AsyncGenerator<readonly Pair[], void, void> {
+    for await (const chunk of this.chunks) yield await this.parse(this.splitter.push(chunk));
+    const unfinished = this.splitter.unfinishedObject();
+    if (unfinished !== null) {
+      const { rejectEarlyError } = await import("./json_comments.ts");
+      rejectEarlyError(new TextDecoder().decode(unfinished.bytes), unfinished.line);
+    }
+    yield await this.parse(this.splitter.finish());
+    yield this.finish();
+  }
+
+  private async parse(pieces: readonly JsonPiece[]): Promise<readonly Pair[]> {
+    const pairs: Pair[] = [];
+    for (const { bytes, line, position } of pieces) {
+      const text = utf8Text(bytes);
+      if (text === null) throw badLine(line + firstInvalidLine(bytes) - 1, `it ${notUtf8}`);
+      const parsed = parseStrict(text, line) ?? (text.startsWith("{") ? await parseWithComments(text, line) : null);
+      if (parsed === null || !isRecord(parsed.value)) throw badLine(line, "it is not a JSON object");
+      for (const pair of this.push({ value: parsed.value, text: parsed.text, line, position })) pairs.push(pair);
+    }
+    this.keys += pairs.length;
+    return pairs;
+  }
+
   /** The pairs up to `piece`, in order. The pairs of `piece` itself may be returned by the next call. Throws USAGE. */
-  protected push(piece: ParsedPiece): readonly Pair[] {
+  private push(piece: ParsedPiece): readonly Pair[] {
     const { latest } = this;
     const { value } = piece;
     const read = this.read(piece);
@@ -167,7 +198,7 @@ export class JsonReader {
   }
 
   /** The remaining pairs. Throws USAGE if the input is incomplete. */
-  protected finish(keys: number): readonly Pair[] {
+  private finish(): readonly Pair[] {
     const withoutValue = this.withoutValue ?? [];
     const [first] = withoutValue;
     if (first !== undefined) {
@@ -175,7 +206,7 @@ export class JsonReader {
       if (this.from === null) throw badLine(first.line, reason, "omit --keys-only; --from etcd imports empty values");
       this.otherGap ??= { line: first.line, reason };
     }
-    this.frame.check(keys);
+    this.frame.check(this.keys);
     return [...withoutValue, ...this.latest.pairs, ...this.guard.finish()];
   }
 }
@@ -271,6 +302,52 @@ function memberPairs(value: Fields, text: string, firstLine: number): readonly P
     if (path.length === 1 && members[key] !== null) pairs.push(pairOf({ key, value: members[key] }, line));
   });
   return pairs;
+}
+
+/** A response that announced more keys. */
+interface OpenPage extends Gap {
+  /** How many keys etcd left out; null if the response has no count. */
+  readonly remaining: number | null;
+  /** The key at which proa continues, percent-encoded. */
+  readonly next: unknown;
+}
+
+/** Follows the responses of `etcdctl get` and `proa kv ls --json`, to find out whether a dump lacks keys. */
+class DumpPages {
+  private keys = 0;
+  private firstKey: Uint8Array | null = null;
+  private open: OpenPage | null = null;
+  /** An earlier response that the following response did not continue. */
+  private abandoned: Gap | null = null;
+
+  /** Null if no response so far lacks keys. */
+  get gap(): Gap | null {
+    return this.abandoned ?? this.open;
+  }
+
+  /** Counts an element of `kvs`. */
+  addKey(record: Fields): void {
+    if (this.keys++ === 0) this.firstKey = bytesOfJson("key", record);
+  }
+
+  /** Takes the other fields of the response, after its keys. etcd's HTTP gateway writes numbers as strings. */
+  endPage({ more, count, next }: Fields, line: number): void {
+    const { keys, open } = this;
+    const total = count === undefined ? null : Number(count);
+    if (open !== null && !this.continues(open, total)) this.abandoned ??= open;
+    const remaining = total === null ? null : total - keys;
+    const isShort = remaining !== null && remaining > 0;
+    const reason = isShort ? `the dump holds ${keys} of ${total} keys` : "the dump says that more keys follow";
+    this.open = isShort || more === true ? { line, reason, remaining, next } : null;
+    [this.keys, this.firstKey] = [0, null];
+  }
+
+  private continues({ remaining, next }: OpenPage, total: number | null): boolean {
+    // With --from-key, a page may repeat the last key of the previous page.
+    if (remaining !== null) return total === remaining || total === remaining + 1;
+    const start = typeof next === "string" ? percentDecode(next) : null;
+    return start !== null && Buffer.compare(this.firstKey ?? start, start) >= 0;
+  }
 }
 
 /** How many records are held back before the decision. */

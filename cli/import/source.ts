@@ -2,7 +2,7 @@
 import type { JsonFormat, DocumentFormat, ImportFormat, Source } from "./formats.ts";
 import { formatOfFileName, isIniOrToml, isJson } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
-import { JsonSource } from "./json_source.ts";
+import { JsonSource } from "./json_pairs.ts";
 import { badLine, type Gap, type Pair } from "./pair.ts";
 import {
   indexColumnCount,
