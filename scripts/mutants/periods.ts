@@ -11,7 +11,7 @@ export const periodMutants: readonly Mutant[] = [
   ),
   mutant(
     "the host's clock decides",
-    "await call.overHttp({ timeoutMs, signal }, clusterTime)",
+    "await call.overHttp({ timeoutMs, signal }, (http) => clusterTime(http, claimedMs - skewMsMax))",
     "call.platform.wallTime()",
   ),
   mutant("an early host does not wait for its period", "dueMs - arrival.nowMs,", "0,"),
@@ -34,7 +34,7 @@ export const periodMutants: readonly Mutant[] = [
     "if (!hasStarted || lock.lost.aborted)",
     "whose response was lost",
   ),
-  mutant("the latest clock decides", "[Math.floor(voters.length / 2)]", "[0]", "outvoted while another node is down"),
+  mutant("the latest clock decides", "medians.findLast(", "medians.find(", "outvoted while another node is down"),
 ];
 
 function mutant(name: string, find: string, replace: string, title?: string): Mutant {

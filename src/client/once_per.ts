@@ -83,10 +83,10 @@ async function observe(call: Call): Promise<{ readonly record: KeyValue | null; 
   const [{ name }, { clock }, { timeoutMs = call.timeoutMs, signal }] = [call, call.platform, call.options];
   for (const deadline = clock.now() + timeoutMs; ; await pause(clock, retryMs, { signal })) {
     const record = await call.client.get(periodKey(name), { timeoutMs, signal });
-    const nowMs = await call.overHttp({ timeoutMs, signal }, clusterTime);
+    const claimedMs = claimTime(name, record);
+    const nowMs = await call.overHttp({ timeoutMs, signal }, (http) => clusterTime(http, claimedMs - skewMsMax));
     if (nowMs === null && clock.now() < deadline) continue;
     if (nowMs === null) break;
-    const claimedMs = claimTime(name, record);
     if (claimedMs <= nowMs + skewMsMax) return { record, nowMs };
     const problem = `its last run is dated ${timeText(claimedMs)}, but the cluster's clock shows ${timeText(nowMs)}`;
     const hint = ["if ", proa`doctor`, " finds no wrong clock, delete the record: ", proa`kv del ${periodKey(name)}`];
@@ -96,14 +96,19 @@ async function observe(call: Call): Promise<{ readonly record: KeyValue | null; 
   throw new NotAppliedError("NO_QUORUM", `Cannot run ${name}: no majority of voters reported their clocks`, { hint });
 }
 
-/** The latest time that the clocks of a majority of voters have reached; null if too few of them respond. */
-async function clusterTime(http: HttpClient): Promise<number | null> {
+/**
+ * The median of the voters' clocks; null unless a majority responds. The others count as behind, so that one wrong clock
+ * never claims a future period. They count as ahead only if the median would otherwise precede `earliestMs`.
+ */
+async function clusterTime(http: HttpClient, earliestMs: number): Promise<number | null> {
   const { asked, nodes } = await http.call("GET /v1/nodes", {}, "read the clocks of the cluster");
   const voters = nodes.find(({ id }) => id === asked)?.status?.members.voters ?? [];
   const responses = nodes.filter(({ id, status }) => status !== null && voters.includes(id));
   const times = responses.flatMap(({ status, age_ms: ageMs }) => (status?.time ? Date.parse(status.time) + ageMs : []));
-  const timeMs = times.sort((a, b) => b - a)[Math.floor(voters.length / 2)];
-  if (timeMs !== undefined || times.length === responses.length) return timeMs ?? null;
+  const majority = Math.floor(voters.length / 2) + 1;
+  const medians = times.sort((a, b) => b - a).slice(times.length - majority, majority);
+  if (times.length >= majority) return medians.findLast((timeMs) => timeMs >= earliestMs) ?? medians[0] ?? null;
+  if (times.length === responses.length) return null;
   // Compatibility (0.3.0): the status has no time, so the clock of the node that responds decides.
   return Date.parse((await http.call("GET /v1/machine", {}, "read the clock of a node")).time);
 }

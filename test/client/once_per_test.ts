@@ -230,6 +230,16 @@ test("a clock that is ahead is outvoted while another node is down", () =>
     expect(await client.oncePer("job", hourMs, succeed)).toEqual(ranIn(0));
   }));
 
+test("a clock that is behind the last run is ignored while another node is down", () =>
+  inVirtualTime(async (scene) => {
+    const { client, cluster, leader, follower } = scene;
+    await client.oncePer("job", hourMs, succeed);
+    cluster.kill(follower.id);
+    setTime(scene, hourMs + minuteMs);
+    leader.wallOffsetMs = -yearMs;
+    expect(await client.oncePer("job", hourMs, succeed)).toEqual(ranIn(1));
+  }));
+
 test("the clock of a node that reaches no other service port is not trusted", () =>
   inVirtualTime(async ({ client, cluster, follower, other }) => {
     for (const { id } of [follower, other]) await cluster.setHandlers(id, null);
