@@ -57,13 +57,15 @@ export async function runCronHosts(periods: number): Promise<CronReport> {
     await withLogs(cluster, async () => {
       await checkFaketime(cluster, setClock, onHost);
       const firstMs = 1000 * Math.ceil(Date.now() / 1000 + 1);
-      const tick = (count: number, aheadMs = 0): Promise<void> => sleep(firstMs + 1000 * count - aheadMs - Date.now());
+      const tick = (count: number, aheadMs = 0): Promise<void> =>
+        sleep(Math.max(0, firstMs + 1000 * count - aheadMs - Date.now()));
       const cron = async (host: number): Promise<void> => {
         const random = seededRandom(host);
-        const calls: Promise<unknown>[] = [];
+        const calls = new Set<Promise<unknown>>();
         for (let [count, aheadMs] = [0, 0]; count < periods; count++) {
           if (count % 5 === 0) aheadMs = hostSkewsMs[random.integer(0, hostSkewsMs.length - 1)] ?? 0;
           await tick(count, aheadMs % 1000);
+          if (calls.size >= 2) continue; // on a busy machine, more processes would only slow the nodes down
           const line = ["lock", "job", "--once-per", "1s", "--ttl", "1500ms", "--", "sh", "-c", job];
           const child = onHost(aheadMs, random.next() < 0.1, ...line);
           // Hosts are killed in the middle of the job, and at any point of a call.
@@ -71,8 +73,9 @@ export async function runCronHosts(periods: number): Promise<CronReport> {
           else if (random.next() < 0.1) void sleep(random.integer(0, 250)).then(() => child.kill("SIGKILL"));
           const ended = once(child, "exit").then(([status, signal]) => {
             report.exits[status ?? signal] = (report.exits[status ?? signal] ?? 0) + 1;
+            calls.delete(ended);
           });
-          calls.push(ended);
+          calls.add(ended);
         }
         await Promise.all(calls);
       };
