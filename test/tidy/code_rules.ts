@@ -86,6 +86,7 @@ function problemOf(path: string, node: ts.Node): string | null {
   return (
     problemOfTypes(node) ??
     ownRename(path, node) ??
+    weakSignal(path, node) ??
     spreadArguments(path, node) ??
     (runtimeFiles.test(path) ? null : runtimeName(node)) ??
     (pure.test(path) ? impurity(node) : null) ??
@@ -122,6 +123,12 @@ const renamesFiles = /^src\/(lib\/atomic_file\.ts|storage\/|recovery\/backup\.ts
 function ownRename(path: string, node: ts.Node): string | null {
   const isRename = ts.isImportSpecifier(node) && /^rename(Sync)?$/.test((node.propertyName ?? node.name).text);
   return isRename && !renamesFiles.test(path) ? "files are replaced through src/lib/atomic_file.ts" : null;
+}
+
+function weakSignal(path: string, node: ts.Node): string | null {
+  const isAny =
+    ts.isPropertyAccessExpression(node) && node.name.text === "any" && isGlobal(node.expression, "AbortSignal");
+  return isAny && /^(cli|src(?!\/ui))\//.test(path) ? "Node.js holds the sources weakly; use anySignal" : null;
 }
 
 function runtimeName(node: ts.Node): string | null {

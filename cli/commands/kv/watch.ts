@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
-import { libraryClient } from "../../client/library.ts";
+import { longRunningClient } from "../../client/library.ts";
 import { limitBlocking } from "../../process/descriptors.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { jsonLine, out } from "../../output/output.ts";
@@ -18,6 +18,7 @@ import { eventJson } from "../../../src/client/watch/event_json.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { HistoryPin, isOtherHistory } from "../../../src/client/history_pin.ts";
+import { anySignal } from "../../../src/lib/signals.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 
 type WatchRequest = WithPrefix<RequestOf<"kv watch">>;
@@ -46,13 +47,12 @@ export async function watch(typed: RequestOf<"kv watch">, context: Context): Pro
   // Signals are not handled while a write to a pipe blocks.
   if (timeoutMs !== null) limitBlocking(context.deadline, timeoutError);
   const handler = await handlerOf(request, context, timeout);
-  using client = libraryClient(context);
+  using client = longRunningClient(context);
   const pin = cursor?.pin ?? new HistoryPin();
   const isInitial = request.initial || path !== undefined;
   const from = cursor?.next ?? request.from ?? (isInitial ? null : (await client.revision(pin.add({}))) + 1);
   if (from !== null) noteStart(from, cursor, context);
-  const signals = [timeout, handler?.stopped].filter((signal) => signal !== undefined);
-  const signal = AbortSignal.any(signals);
+  const { signal } = anySignal(timeout, handler?.stopped);
   try {
     if (path === undefined)
       return await follow(client, { request, selection, from, signal, cursor, pin, handler }, context);

@@ -2,7 +2,7 @@
 import { once as nextEvent } from "node:events";
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
-import { libraryClient } from "../../client/library.ts";
+import { longRunningClient } from "../../client/library.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import type { RequestOf } from "../index.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
@@ -20,7 +20,7 @@ export async function keepalive(request: RequestOf<"lease keepalive">, context: 
 }
 
 async function renew({ id, once }: RequestOf<"lease keepalive">, context: Context): Promise<void> {
-  using client = libraryClient(context);
+  using client = longRunningClient(context);
   const onRenewed = (lease: GrantedLease): void => report(lease, context);
   if (once) {
     onRenewed(await client.lease.renew(id));

@@ -1,7 +1,7 @@
 /** Implements `proa run`. At most one instance of the program runs at a time. */
 import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
-import { libraryClient } from "../../client/library.ts";
+import { longRunningClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -28,7 +28,7 @@ const environmentBytesMax = 768 * 1024;
 export async function runWithKeys(request: RunRequest, context: Context): Promise<never> {
   const prefixes = checkedPrefixes(request);
   const supervisor = await Supervisor.open(context);
-  const client = libraryClient(context);
+  const client = longRunningClient(context);
   const cancelEarlyExit = onAbort(supervisor.stopped, () => supervisor.exitIfStopped());
   const sources = await Promise.all(
     prefixes.map(async (prefix) => {

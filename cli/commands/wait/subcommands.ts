@@ -92,7 +92,7 @@ export async function waitForKey(typed: RequestOf<"wait key">, context: Context)
       if (deadline === Infinity && performance.now() > context.deadline) warn("no node responds; still waiting");
       return { seen: [], attempts };
     }
-    using library = (await import("../../client/library.ts")).libraryClient(context);
+    using library = (await import("../../client/library.ts")).longRunningClient(context);
     return { done: await library.waitFor(condition, { timeoutMs: Math.max(1, deadline - performance.now()) }) };
   };
   const found = await poll(context, describeCondition(condition), check, { deadline, rejectedMsMax: 3000 });
