@@ -22,7 +22,10 @@ type StatusSources = ServedGroup & { readonly router: Router; readonly access: A
 export function spaceStatus(sources: StatusSources): Json<"status"> {
   const { node, group, access, platform } = sources;
   const time = new Date(platform.wallTime()).toISOString();
-  const status = { ...fullStatus(sources), time, policy_revision: access.rules.revision };
+  const full = fullStatus(sources);
+  // The store of another space knows only the level that its image format needs.
+  const level = { ...full.level, agreed: node.view(groupZero).level };
+  const status = { ...full, level, time, policy_revision: access.rules.revision };
   if (access.freshness.hasCaughtUp(group)) return status;
   // The fingerprint of the cluster key is a credential, and the policy that protects it may not be applied yet.
   const transport = node.catchUpOf(groupZero) === "behind" ? { ...status.transport, key: null } : status.transport;
