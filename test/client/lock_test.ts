@@ -131,3 +131,18 @@ test("a waiting client that loses its lease goes to the end of the queue", () =>
     expect((await unlucky)?.token).toBeGreaterThan(second.token);
     await (await unlucky)?.release();
   }));
+
+test("a waiter keeps its place when the history that it watches is compacted", () =>
+  inVirtualTime(async ({ client, world, newSession }) => {
+    const held = await client.lock("c", { ttlMs });
+    const waiting = newSession().library.lock("c", { ttlMs });
+    await world.sleep(1000);
+    const token = (await client.locks())[0]?.waiters[0]?.token;
+    const resume = world.clients.at(-1)?.pause();
+    await world.sleep(10_000); // its polls end
+    await held.release();
+    await client.put("later", "v");
+    await client.admin.compact();
+    resume?.();
+    expect((await waiting).token).toBe(token ?? 0);
+  }));

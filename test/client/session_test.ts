@@ -100,6 +100,17 @@ test("a detached key is deleted although its holder never releases the lock, or 
     expect(await remains(client)).toEqual({ keys: 0, leases: 0 });
   }));
 
+test("a lock that has expired because its permission was withdrawn is released without an error", () =>
+  inVirtualTime(async (scene) => {
+    const { root, user } = await restrictedClient(scene, "/proa/lock/l/");
+    const lock = await user.lock("l", { ttlMs: 2000 });
+    await root.admin.changeUser("app", { revoke: ["app"] });
+    await until(async () => (await remains(root)).leases === 0);
+    expect(lock.lost.aborted).toBe(true);
+    await lock.release();
+    for (const client of [root, user]) client.close();
+  }));
+
 test("a waiter whose entry was detached or replaced joins the queue again", () =>
   inVirtualTime(async ({ client }) => {
     const first = await client.lock("l", { ttlMs });
@@ -132,6 +143,26 @@ for (const level of [undefined, 0] as const) {
       for (const each of clients) each.close();
     }));
 }
+
+test("in a space, the loser of two tries never enters the queue", () =>
+  inVirtualTime(async (scene) => {
+    await scene.client.admin.createSpace({ name: "team" });
+    using client = newClient(scene, { space: "team" });
+    const revision = await client.revision();
+    const tries = await Promise.all([client.tryLock("l", { ttlMs }), client.tryLock("l", { ttlMs })]);
+    expect([tries.filter((lock) => lock !== null).length, await client.revision()]).toEqual([1, revision + 1]);
+  }));
+
+test("a registration that is released while it waits for a new lease ends", () =>
+  inVirtualTime(async ({ client, cluster, world }) => {
+    const registration = await client.register("k", "v", { ttlMs: 1000 });
+    for (const id of cluster.ids) cluster.kill(id);
+    await world.sleep(5000);
+    await rejection(registration.release());
+    for (const id of cluster.ids) cluster.start(id);
+    await world.sleep(20_000);
+    expect(await remains(client)).toEqual({ keys: 0, leases: 0 });
+  }));
 
 test("a try reports an unreachable cluster, not a held lock", () =>
   inVirtualTime(async ({ client, cluster }) => {

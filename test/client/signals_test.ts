@@ -131,6 +131,18 @@ for (const delayMs of [1, 3000]) {
     }));
 }
 
+test("a waiter that cannot leave its queue still ends when its signal is aborted", () =>
+  inVirtualTime(async ({ client, cluster, world }) => {
+    const [stop, queued, ended] = [new AbortController(), Promise.withResolvers(), [] as unknown[]];
+    await client.lock("l");
+    client.lock("l", { signal: stop.signal, onWaiting: queued.resolve }).catch((error) => ended.push(error));
+    await queued.promise;
+    for (const id of cluster.ids) cluster.pause(id);
+    stop.abort(new Error("stop"));
+    await world.sleep(501);
+    expect(ended).toEqual([stop.signal.reason]);
+  }));
+
 test("an iterator that has received further items yields none after its signal is aborted", () =>
   inVirtualTime(async ({ client, world }) => {
     const change = async (): Promise<void> => {

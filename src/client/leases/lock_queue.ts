@@ -8,10 +8,12 @@ import { anySignal } from "../../lib/signals.ts";
 import { pause } from "../../lib/sleep.ts";
 import { featureLevels } from "../../wire/mod.ts";
 import type { CallOptions } from "../calls.ts";
+import { isOtherHistory } from "../history_pin.ts";
 import { bytesOf, type Bytes, type KeyValue } from "../keys/key_value.ts";
 import { putOperation } from "../keys/operations.ts";
 import { txnOperation } from "../keys/txn.ts";
 import { NotAppliedError } from "../outcomes.ts";
+import { backoffMs } from "../retry.ts";
 import { describeHolders, lockOf, type LockState } from "./lock_entries.ts";
 import { lockKeyOf, readLockKeys } from "./lock_listing.ts";
 import { isPassing, type LeaseSession, type LeaseSessions } from "./session.ts";
@@ -39,6 +41,8 @@ export class QueueEntry {
   readonly key: string;
   /** The create revision of the key; 0 until the key exists. */
   token = 0;
+  /** Cleared after its one call. */
+  private onWaiting: LockRequest["onWaiting"];
 
   constructor(
     readonly session: LeaseSession,
@@ -46,6 +50,7 @@ export class QueueEntry {
     private readonly sessions: LeaseSessions,
   ) {
     this.key = `${request.prefix}${session.lease.id}`;
+    this.onWaiting = request.onWaiting;
   }
 
   /** Joins the end of the queue. Returns false if that took so long that the lease has already expired. */
@@ -83,31 +88,46 @@ export class QueueEntry {
   /** Waits in the queue. Rejects at the limit. */
   async waitForTurn(): Promise<Turn> {
     const { session } = this;
-    const { client, clock } = this.sessions;
-    const { name, prefix, holders, limit } = this.request;
+    const { clock } = this.sessions;
+    const { limit } = this.request;
     const timeout = limit.deadline === Infinity ? null : abortAt(clock, limit.deadline);
     const { signal, unlink } = anySignal(limit.signal, timeout?.signal, session.ended);
     try {
-      for (let { onWaiting } = this.request; ; onWaiting = undefined) {
-        const timeoutMs = Math.max(1, session.validity.lostAt - clock.now());
-        const { queue, revision } = await this.queue({ signal, timeoutMs, keysOnly: onWaiting === undefined });
-        const turn = this.turnIn(queue);
+      for (;;) {
+        const turn = await this.awaitDeletion(signal).catch(async (error: unknown) => {
+          if (signal.aborted || isOtherHistory(error) || !isPassing(error)) throw error;
+          await pause(clock, backoffMs(1), { signal }); // the entry keeps its place while its session lasts
+          return "taken" as const;
+        });
         if (turn !== "taken") return turn;
-        onWaiting?.(lockOf(name, queue.map(lockKeyOf), holders));
-        // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
-        const watched = holders === 1 ? { key: lastOf(this.predecessorsIn(queue)).key } : { prefix };
-        const changes = client.watch(watched, session.pin.add({ from: revision + 1, only: "delete", signal }));
-        for await (const { events } of changes) if (events.length > 0) break;
       }
     } catch (error) {
       limit.signal?.throwIfAborted();
       if (timeout?.signal.aborted === true) throw await this.timeoutError();
-      if (session.ended.aborted || isPassing(error)) return "lost";
+      if (session.ended.aborted) return "lost";
       throw error;
     } finally {
       timeout?.cancel();
       unlink();
     }
+  }
+
+  /** Reads the queue. If the lock is taken, returns only after an earlier entry was deleted. */
+  private async awaitDeletion(signal: AbortSignal): Promise<Turn> {
+    const { session, onWaiting } = this;
+    const { client, clock } = this.sessions;
+    const { name, prefix, holders } = this.request;
+    const timeoutMs = Math.max(1, session.validity.lostAt - clock.now());
+    const { queue, revision } = await this.queue({ signal, timeoutMs, keysOnly: onWaiting === undefined });
+    const turn = this.turnIn(queue);
+    if (turn !== "taken") return turn;
+    this.onWaiting = undefined;
+    onWaiting?.(lockOf(name, queue.map(lockKeyOf), holders));
+    // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
+    const watched = holders === 1 ? { key: lastOf(this.predecessorsIn(queue)).key } : { prefix };
+    const changes = client.watch(watched, session.pin.add({ from: revision + 1, only: "delete", signal }));
+    for await (const { events } of changes) if (events.length > 0) break;
+    return turn;
   }
 
   /** Ends the session when its key is deleted or detached: the next client may then take the lock, or none ever. */

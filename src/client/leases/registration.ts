@@ -93,16 +93,20 @@ export class Registration {
       await this.session.watchKey(this.request.key, (item) => this.restore(item), onError);
       const loss: unknown = this.session.lost.reason;
       if (loss instanceof ProaError && this.failure === null) this.report(loss);
-      if (signal.aborted) return unlink();
+      if (this.isStopped()) return unlink();
       try {
         this.session = await this.request.grant({ signal });
-        if (this.releasing.signal.aborted) await this.session.abandon();
+        if (this.isStopped()) await this.session.abandon();
       } catch (error) {
         if (error instanceof ProaError) onError(error);
-        else if (error !== signal.reason) throw error;
+        else if (!this.isStopped()) throw error;
         await pause(this.sessions.clock, retryDelayMs(error), { closing: signal });
       }
     }
+  }
+
+  private isStopped(): boolean {
+    return this.releasing.signal.aborted || this.sessions.closing.aborted;
   }
 
   /** Puts the key again unless `item` is the registered state or belongs to another client. */

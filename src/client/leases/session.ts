@@ -273,7 +273,12 @@ export class LeaseSession {
     if (this.ownKey === null) return;
     const { key, createRevision, isShared } = this.ownKey;
     const isOwn = [{ key, createRevision }, ...(isShared ? [{ key, lease: 0 }] : [])];
-    await this.sessions.client.run(txnOperation({ if: isOwn, then: [{ delete: key }] }), options);
+    await this.sessions.client
+      .run(txnOperation({ if: isOwn, then: [{ delete: key }] }), options)
+      .catch((error: unknown) => {
+        // The usual case is a session that has expired with its key because its permission was withdrawn.
+        if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
+      });
   }
 
   /** A restored copy of the key would stay for a TTL. Unless revisions were skipped, it may be another client's. */
