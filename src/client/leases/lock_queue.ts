@@ -125,7 +125,7 @@ export class QueueEntry {
     onWaiting?.(lockOf(name, queue.map(lockKeyOf), holders));
     // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
     const watched = holders === 1 ? { key: lastOf(this.predecessorsIn(queue)).key } : { prefix };
-    const changes = client.watch(watched, session.pin.add({ from: revision + 1, only: "delete", signal }));
+    const changes = client.watch(watched, session.pin.add({ from: revision + 1, only: "delete", signal } as const));
     for await (const { events } of changes) if (events.length > 0) break;
     return turn;
   }
