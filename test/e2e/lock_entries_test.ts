@@ -166,6 +166,8 @@ lockTest("an import of the same value keeps the lease of a key, and another valu
 lockTest("an import warns of a key that may be an entry from a format without leases", async ({ sh }) => {
   const said = await sh(`echo 'old/${longId.toString(16)}: ""' | proa kv import`);
   expect(said).toContain(`old/${longId.toString(16)} looks like the entry of an etcd lock`);
+  for (const key of [`jobs/service/${longId.toString(16)}`, "events/1700000000000"])
+    expect(await sh(`echo '${key}: ""' | proa kv import`)).not.toContain("warning");
 });
 
 lockTest("a revert neither deletes a live entry nor restores a released entry", async (scene) => {
@@ -235,6 +237,16 @@ lockTest("a large range is deleted in one revision around a long queue, without 
   await Promise.all(ids.map((id) => put(`q/m/${id.toString(16)}x`)));
   expect(await sh("proa del --prefix q/")).toContain("select a smaller range");
   expect((await client.range({ prefix: "q/" })).items.length).toBe(260);
+});
+
+lockTest("an edit keeps an entry on its lease, as does the command in its hint", async ({ client, sh }) => {
+  const key = "jobs/campaign/-1388";
+  const { lease } = (await client.get(key)) ?? {};
+  await sh(`EDITOR='echo you >' proa kv edit ${key}`);
+  expect(await client.get(key)).toMatchObject({ text: "you", lease });
+  const failed = await sh(`TMPDIR=$PWD EDITOR='f() { echo us > $1; false; }; f' proa kv edit ${key}`);
+  await sh(/proa kv put .*/.exec(failed)?.[0] ?? "");
+  expect(await client.get(key)).toMatchObject({ text: "us", lease });
 });
 
 lockTest("a user without read permission can still import and delete", async ({ sh }) => {

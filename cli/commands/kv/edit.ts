@@ -45,7 +45,7 @@ export async function edit(request: RequestOf<"kv edit">, context: Context): Pro
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     orNull(() => truncateSync(path, value.length)); // drops the editor's newline; on a full disk, a rewrite would lose the text
-    const put = kvCommand("put", request, [], [`@${path}`]);
+    const put = kvCommand("put", request, found?.lease ? ["--lease", found.lease] : [], [`@${path}`]);
     let hint = [`your text is kept in ${path} and can overwrite the key: `, put];
     if (isLargeValue(value) && (error.code === "TOO_LARGE" || value.length > commandHardLimits.valueBytesMax)) {
       hint = [`your text is kept in ${path}; shorten it to 1 MiB, and overwrite the key: `, put];

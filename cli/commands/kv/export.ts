@@ -38,12 +38,12 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const write = (text: string): void => (file === null ? print(text, format, context) : file.append(Buffer.from(text)));
   using client = libraryClient(context);
   const revision = request.rev ?? (await client.revision());
-  let [locks, leased] = [0, 0];
+  let [locks, unleased] = [0, 0];
   async function* withoutLocks(): AsyncGenerator<KeyValue> {
     for await (const item of client.scan({ prefix }, { revision })) {
       const isLock = lockApiOf(item) !== null; // an import of an entry would block its lock forever
       if (isLock) locks++;
-      else if (item.lease !== 0) leased++;
+      else if (item.lease !== 0 && format !== "jsonl") unleased++;
       if (!isLock) yield item;
     }
   }
@@ -51,10 +51,10 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const keys = await (format === "jsonl" ? writeLines(scan, write) : writeDocument(scan, { format, path }, write));
   if (file instanceof AtomicFile) file.commit();
   else file?.close();
-  const result = { exported: keys, locks: locks || undefined, format, revision };
+  const result = { exported: keys, locks: locks || undefined, unleased: unleased || undefined, format, revision };
   if (path !== "-") context.output.confirmation(result, `exported ${keys} keys rev=${revision}`);
   if (locks > 0) context.output.note(`omitted ${locks} keys of locks`);
-  if (leased > 0 && format !== "jsonl") context.output.note(`${leased} keys have a lease, which an import drops`);
+  if (unleased > 0) context.output.note(`${unleased} keys have a lease, which an import drops`);
   if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");
 }
 

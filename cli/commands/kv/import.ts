@@ -42,6 +42,8 @@ interface Progress {
   /** Keys that were written without their lease or flags, and keys of locks, which were skipped. */
   readonly dropped: Record<NonNullable<Pair["dropped"]>, number>;
   revision: number | null;
+  /** The first written key that may be the entry of a lock. */
+  suspect?: Uint8Array | undefined;
 }
 
 export async function importFile(request: ImportRequest, context: Context): Promise<void> {
@@ -211,11 +213,9 @@ async function run(source: Source, request: ImportRequest, context: Context): Pr
   noteSkippedLines(source, context);
   const progress: Progress = { imported: 0, skipped: 0, dropped: { lease: 0, flags: 0, lock: 0 }, revision: null };
   const repeated = new RepeatedKeys();
-  let suspect: Pair | undefined;
   using client = libraryClient(context);
   try {
     for await (const pairs of source.pairs()) {
-      suspect ??= pairs.find(mayBeLockEntry);
       repeated.add(pairs);
       for (const part of splitAtDuplicates(pairs)) {
         for (const items of runsOf(part.map((pair) => itemOf(pair, request)))) await write(client, items, progress);
@@ -225,18 +225,11 @@ async function run(source: Source, request: ImportRequest, context: Context): Pr
     throw error instanceof ProaError ? withProgress(error, progress) : error;
   }
   if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
-  if (suspect !== undefined)
-    warn(`${escapeBytes(suspect.command.key)} looks like the entry of an etcd lock; without a lease it never expires`);
   return progress;
 }
 
-/** Compatibility (0.3.0): exports include the entries of locks, and only JSON lines show their leases. */
-function mayBeLockEntry({ command: { key, value, ttlMs }, dropped }: Pair): boolean {
-  return value.length === 0 && dropped === null && ttlMs === undefined && /\/[\da-f]{11,16}$/.test(keyText(key));
-}
-
 function report(
-  { imported, skipped, deleted, dropped, revision }: Progress & { readonly deleted?: number },
+  { imported, skipped, deleted, dropped, revision, suspect }: Progress & { readonly deleted?: number },
   context: Context,
 ): void {
   const text =
@@ -248,6 +241,7 @@ function report(
     { imported, skipped, deleted, unleased: dropped.lease || undefined, locks: dropped.lock || undefined, ...at },
     revision === null ? text : `${text} rev=${revision}`,
   );
+  if (suspect) warn(`${escapeBytes(suspect)} looks like the entry of an etcd lock; without a lease it never expires`);
   if (dropped.lock > 0) context.output.note(`skipped ${dropped.lock} keys of locks`);
   if (dropped.lease > 0) context.output.note(`${dropped.lease} keys had a lease, and were imported without it`);
   if (dropped.flags > 0) context.output.note(`${dropped.flags} keys had flags, which proa does not keep`);
@@ -265,18 +259,21 @@ function itemOf(pair: Pair, request: ImportRequest): Item {
 async function write(client: Client, run: readonly Item[], progress: Progress): Promise<void> {
   const keys = run.map(({ command }) => command.key);
   const stored = await leasedVersions(client, keys);
-  const items = run.map((item, at) => overStored(item, stored[at]));
-  const results = await Promise.all(
-    items.map(async (item) =>
-      item === null || item.dropped === "lock" ? null : runWithRetries(client, item.operation),
-    ),
-  );
-  for (const [at, result] of results.entries()) {
-    const [isWritten, dropped = null] = [result?.status === "ok", items[at]?.dropped];
-    if (result !== null) progress.revision = Math.max(progress.revision ?? 0, result.revision);
-    progress[isWritten ? "imported" : "skipped"]++;
-    if (dropped !== null && (isWritten || dropped === "lock")) progress.dropped[dropped]++;
-  }
+  const changes = run.flatMap((item, at) => overStored(item, stored[at]) ?? []);
+  const items = changes.filter(({ dropped }) => dropped !== "lock");
+  progress.dropped.lock += changes.length - items.length;
+  const results = await Promise.all(items.map(({ operation }) => runWithRetries(client, operation)));
+  for (const { revision } of results) progress.revision = Math.max(progress.revision ?? 0, revision);
+  const written = items.filter((_, at) => results[at]?.status === "ok");
+  for (const { dropped } of written) if (dropped !== null) progress.dropped[dropped]++;
+  progress.suspect ??= written.find(mayBeLockEntry)?.command.key;
+  progress.imported += written.length;
+  progress.skipped += run.length - written.length;
+}
+
+/** Compatibility (0.3.0): exports include the entries of locks, and only JSON lines show their leases. */
+function mayBeLockEntry({ command: { key, value, ttlMs }, dropped }: Pair): boolean {
+  return value.length === 0 && !dropped && ttlMs === undefined && /\/(?!\d+$)[\da-f]{11,16}$/.test(keyText(key));
 }
 
 /** The stored versions of the keys that have a lease, otherwise null. An import needs no read permission. */
