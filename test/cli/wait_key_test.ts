@@ -1,5 +1,6 @@
 /** `proa wait key`, and the outcomes on which scripts branch, as a process against a real node. */
 import { expect, test } from "bun:test";
+import { desertedEndpoint } from "../client/foreign_server.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { jsonError, proa } from "./proa.ts";
 
@@ -59,3 +60,10 @@ test("-q leaves a negative answer to the exit status, but not JSON or a failure"
     for (const line of ["kv incr k", "put k v --lease 8", "get k --rev 99"])
       expect((await run(`${line} -q`)).stderr).toStartWith("proa: error: ");
   }));
+
+test("a wait ends at once if a certificate exists but cannot be read, and at its timeout if it stays missing", async () => {
+  const run = on(await desertedEndpoint());
+  expect((await run("wait leader --ca / --timeout 1h")).status).toBe(8);
+  expect((await run("wait leader --ca /nowhere/ca.crt --timeout 200ms")).status).toBe(8);
+  expect((await run("wait leader --context nowhere --timeout 200ms")).status).toBe(2);
+});

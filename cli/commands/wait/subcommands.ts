@@ -7,6 +7,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { survey } from "../../client/survey.ts";
 import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
+import { hasCode } from "../../../src/lib/system_errors.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { asProaError, type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
@@ -140,8 +141,10 @@ async function poll<T>(
       return await check(clientOf(current, { deadline: limit }), current);
     } catch (thrown) {
       const error = asProaError(thrown);
-      const isMissing = !isConfigured || error.reason === "unreadable_file";
-      if (!isMissing && error.code !== "TLS_FAILED" && error.reason !== "tls_required") throw error;
+      const isMissing = !isConfigured || hasCode(error.cause, "ENOENT");
+      const isRejected =
+        error.code === "TLS_FAILED" ? error.reason !== "unreadable_file" : error.reason === "tls_required";
+      if (!isMissing && !isRejected) throw error;
       if (!isMissing) rejectedAt = Math.min(rejectedAt, performance.now());
       if (performance.now() > (isMissing ? context.deadline : rejectedAt + rejectedMsMax)) throw error;
       context.output.trace(error.message);
