@@ -26,7 +26,7 @@ export interface Program {
   readonly stdin?: number;
   /** Whether to wait for the processes that outlive the program. A job that {@link Supervisor.end} stops always does. */
   readonly waitsForChildren?: boolean;
-  /** Whether to omit the variable by which the guard finds orphans at a terminal. */
+  /** Whether to omit the variable by which the guard finds orphans at a terminal, and a program whose id it lacks. */
   readonly isUnmarked?: boolean;
   /** A temporary folder, which the guard removes if proa is killed. */
   readonly folder?: string;
@@ -162,7 +162,7 @@ export class Supervisor {
     if (ending !== null) this.exit(ending);
   }
 
-  /** The guard learns of the job before it starts, so that the job never runs unguarded. */
+  /** The guard learns of the job before it starts, so that a marked job never runs unguarded. */
   private async start(program: Program): Promise<Job | Ending> {
     const { command, stdin = 0, folder = "-" } = program;
     const isOwnSession = isPosix && !this.hasTerminal;

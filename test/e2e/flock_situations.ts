@@ -2,9 +2,10 @@
  * The situations in which proa is compared with flock(1). Each is a bash script in an empty folder, in which `$W` runs
  * a program under the lock. docs/reference/jobs.md lists every situation with the same title.
  *
- * A program signals with `echo >ready`, and waits with `read <go`; both are named pipes. `state` prints whether the
- * lock is held. `terminal` runs its argument on a pseudo-terminal. `$SETTLE` takes and releases another lock, which
- * takes longer than a wrong reaction would.
+ * A program signals with `echo >ready`, and waits with `read <go`; both are named pipes. The script reads `ready` on
+ * descriptor 7. `./idle` signals and then sleeps; a shell could lose a SIGINT between the two. `state` prints whether
+ * the lock is held. `terminal` runs its argument on a pseudo-terminal. `$SETTLE` takes and releases another lock,
+ * which takes longer than a wrong reaction would.
  */
 
 export interface Situation {
@@ -25,7 +26,7 @@ const waitStatus = `perl -e 'system @ARGV; print "exit ", $? >> 8, " signal ", $
 const orphan = `sh -c 'while [ -d /proc/$0 ]; do sleep 0.01; done; echo >ready; read x <go; echo child ends' $$`;
 /** Prints the state of the lock after the program has ended, and again after its child has ended. */
 const holdsForChild = (start: string): string =>
-  `cat >job <<'END'\n${start}\nEND\n$W sh job & read <ready; $SETTLE; state; echo >go; wait; $W true; state`;
+  `cat >job <<'END'\n${start}\nEND\n$W sh job & read <&7; $SETTLE; state; echo >go; wait; $W true; state`;
 const held = "held\nchild ends\nfree";
 
 export const situations: readonly Situation[] = [
@@ -112,39 +113,39 @@ export const situations: readonly Situation[] = [
   {
     title: "SIGHUP under `nohup`",
     script: `set -m; nohup $W sh -c 'echo >ready; read x <go; echo done' & set +m
-      read <ready; kill -HUP -$!; $SETTLE; echo >go; wait $!; echo $?`,
+      read <&7; kill -HUP -$!; $SETTLE; echo >go; wait $!; echo $?`,
     flock: "done\n0",
   },
   {
     title: "Ctrl-C ends a loop in a script",
-    script: `set -m; bash -c 'for i in 1 2; do echo $i; $W sh -c "echo >ready; exec sleep 600"; done' & set +m
-      read <ready; kill -INT -$!; wait $!; echo $?`,
+    script: `set -m; bash -c 'for i in 1 2; do echo $i; $W ./idle; done' & set +m
+      read <&7; kill -INT -$!; wait $!; echo $?`,
     flock: "1\n130",
   },
   {
     title: "SIGTERM to the process group, as from `timeout` or systemd",
     script: `set -m; $W sh -c 'trap "echo cleans up; exit" TERM; echo >ready; read x <&8' 8<>go & set +m
-      read <ready; kill -TERM -$!; wait`,
+      read <&7; kill -TERM -$!; wait`,
     flock: "cleans up",
   },
   {
     title: "SIGTERM to the command alone",
     script: `$W sh -c 'trap "echo cleans up; exit 3" TERM; echo >ready; read x <&8; echo runs on' 8<>go &
-      read <ready; kill -TERM $!; wait $!; echo $?; echo 1<>go`,
+      read <&7; kill -TERM $!; wait $!; echo $?; echo 1<>go`,
     flock: "143\nruns on",
     proa: "cleans up\n3",
   },
   {
     title: "SIGUSR1 and similar signals to the command alone",
     script: `exec 8<>go 2>/dev/null; for s in USR1 USR2 ALRM ABRT; do
-      $W sh -c "trap 'echo $s; exit' $s; echo >ready; read x <&8" & read <ready; kill -$s $!; wait $!; [ $? -lt 128 ] || echo >&8; done`,
+      $W sh -c "trap 'echo $s; exit' $s; echo >ready; read x <&8" & read <&7; kill -$s $!; wait $!; [ $? -lt 128 ] || echo >&8; done`,
     flock: "",
     proa: "USR1\nUSR2\nALRM\nABRT",
   },
   {
     title: "SIGKILL to the command",
     script: `exec 8<>go 2>/dev/null; $W sh -c 'timeout 600 sh -c "echo >ready; read x <&8; echo runs on"; :' &
-      read <ready; kill -KILL $!; wait; case $W in flock*) echo >&8 ;; esac`,
+      read <&7; $SETTLE; kill -KILL $!; wait; case $W in flock*) echo >&8 ;; esac`,
     flock: "runs on",
     proa: "",
   },
@@ -168,14 +169,14 @@ export const situations: readonly Situation[] = [
   },
   {
     title: "The command returns while a child still runs",
-    script: `cat >job <<'END'\n${orphan} &\nEND\n{ $W sh job; echo returns; } & read <ready; $SETTLE; echo >go; wait`,
+    script: `cat >job <<'END'\n${orphan} &\nEND\n{ $W sh job; echo returns; } & read <&7; $SETTLE; echo >go; wait`,
     flock: "returns\nchild ends",
     proa: "child ends\nreturns",
     isLockOnly: true,
   },
   {
     title: "A daemon, started with `setsid`",
-    script: `$W sh -c 'setsid sh -c "echo >ready; read x <go" &'; read <ready; state; echo >go`,
+    script: `$W sh -c 'setsid sh -c "echo >ready; read x <go" &'; read <&7; state; echo >go`,
     flock: "held",
     proa: "free",
     isLockOnly: true,
@@ -187,13 +188,13 @@ export const situations: readonly Situation[] = [
   },
   {
     title: "A prompt on `/dev/tty`",
-    script: `{ read <ready; echo secret; } | terminal '$W sh -c "echo >ready; read w </dev/tty; echo got \\$w" </dev/null'`,
+    script: `{ read <&7; echo secret; } | terminal '$W sh -c "echo >ready; read w </dev/tty; echo got \\$w" </dev/null'`,
     flock: "secret\ngot secret",
   },
   {
     title: "Ctrl-C at a terminal",
-    script: `cat >job <<'END'\ntrap 'echo interrupted >>seen' INT; sh -c 'echo >ready; exec sleep 600'; $SETTLE\nEND
-      { read <ready; printf '\\3'; read <go; } | terminal 'trap : INT; $W sh job; flock lock true; echo >go' >/dev/null; cat seen`,
+    script: `cat >job <<'END'\ntrap 'echo interrupted >>seen' INT; ./idle; $SETTLE\nEND
+      { read <&7; printf '\\3'; read <go; } | terminal 'trap : INT; $W sh job; flock lock true; echo >go' >/dev/null; cat seen`,
     flock: "interrupted",
   },
   {
@@ -214,7 +215,7 @@ export const situations: readonly Situation[] = [
   },
   {
     title: "Output to `>(…)` at a terminal",
-    script: `terminal '$W echo ran > >(cat >out; echo >ready); read <ready'; cat out`,
+    script: `terminal '$W echo ran > >(cat >out; echo >ready); read <&7'; cat out`,
     flock: "ran",
   },
   {

@@ -17,6 +17,8 @@ const isHeld = (name: string): string => `${binary} locks ${name} -q | grep -q h
 
 const prelude = `
 mkfifo ready go
+exec 7<>ready
+echo '#!/usr/bin/perl' >idle; echo 'open F, ">ready"; print F "\\n"; close F; sleep 600' >>idle; chmod +x idle
 state() { if eval "$IS_HELD"; then echo held; else echo free; fi; }
 terminal() { SHELL=/bin/bash script -qec "$1" /dev/null | tr -d '\\r'; }
 `;
