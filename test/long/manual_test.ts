@@ -9,13 +9,17 @@ import { PATH } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
-/** `setup` creates the state that a page assumes. runbook_test.ts and raft_examples_test.ts run the two tutorials. */
+/**
+ * `setup` creates the state that a page assumes. With `isScript`, the commands share one shell and have no terminal.
+ * runbook_test.ts and raft_examples_test.ts run the two tutorials.
+ */
 const pages = [
   { page: "etcd.md" },
   { page: "reference/http.md" },
   { page: "reference/limits.md" },
   { page: "guides/keys.md", setup: "export PROA_EDITOR='sed -i s/80/8080/'" },
-  { page: "guides/scripts.md" },
+  { page: "guides/recipes.md", isScript: true },
+  { page: "reference/scripts.md" },
   { page: "guides/contexts.md", setup: "proa cert ca && proa cert client ada" },
   {
     page: "guides/importing.md",
@@ -33,7 +37,7 @@ const pages = [
 
 const reason = missing(["script", "curl", "etcdctl"]);
 
-for (const { page, setup = "true", nodes = 1 } of pages) {
+for (const { page, setup = "true", nodes = 1, isScript = false } of pages) {
   test.skipIf(reason !== null)(`the examples in docs/${page} print their documented output${leftOut(reason)}`, () =>
     withDemo(async (demo) => {
       const etcdPort = await freePort();
@@ -47,7 +51,9 @@ for (const { page, setup = "true", nodes = 1 } of pages) {
       const steps = [...text.matchAll(/^```console\n([^]*?)^```/gm)].flatMap(([, block]) => stepsOf(block));
       expect(steps.length).toBeGreaterThan(0);
       const lines = steps.flatMap(({ command, expected }) => [
-        `$ script -qc ${quoteWord(command)} /dev/null | tr -d '\\r'`,
+        isScript
+          ? `$ ${command.replaceAll("\n", "\n> ")}`
+          : `$ script -qc ${quoteWord(command)} /dev/null | tr -d '\\r'`,
         ...expected,
       ]);
       const transcript = join(demo.home, "transcript");
@@ -62,3 +68,10 @@ for (const { page, setup = "true", nodes = 1 } of pages) {
     }),
   );
 }
+
+test("every recipe has fewer than 20 lines, and shows output", () => {
+  const [, ...recipes] = readFileSync(join(import.meta.dirname, "../../docs/guides/recipes.md"), "utf8").split(/^## /m);
+  const showsOutput = (recipe: string): boolean => /^\$ .*\n[^$`>]/m.test(recipe);
+  expect(recipes).toHaveLength(8);
+  expect(recipes.filter((recipe) => recipe.trim().split("\n").length >= 20 || !showsOutput(recipe))).toEqual([]);
+});

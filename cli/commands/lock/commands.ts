@@ -21,7 +21,7 @@ const lock = command({
     "SIGKILL, and proa exits with 4. CMD gets the variables PROA_LOCK_NAME, PROA_LOCK_KEY and PROA_LOCK_TOKEN. The " +
     "last is a fencing token: it increases with each holder, and protected resources should reject lower tokens. " +
     "Exits with 124 if the lock is not acquired within --timeout. Without --timeout, waits as long as the cluster " +
-    "responds.\n\nWith --once-per, CMD runs only if no caller has run it in the current period, and gets the start of " +
+    "responds. With --once-per, CMD runs only if no caller has run it in the current period, and gets the start of " +
     "the period in PROA_LOCK_PERIOD. Periods count from 1970 on the cluster's clock. A failed run can be repeated.",
   args: {
     name: required(text, "the name of the lock"),
