@@ -34,6 +34,7 @@ export const bunRuntime: Runtime = {
 };
 
 async function openLauncher(): Promise<Launcher> {
+  const { portableLauncher } = await import("./launcher.ts");
   const native = process.platform === "linux" ? await import("./bun_launcher.ts") : null;
-  return (native && orNull(() => new native.BunLauncher())) ?? (await import("./launcher.ts")).portableLauncher;
+  return (native && orNull(() => new native.BunLauncher())) ?? portableLauncher;
 }
