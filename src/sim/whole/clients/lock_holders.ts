@@ -114,10 +114,11 @@ async function keepRegistered(draw: Draws): Promise<void> {
   const value = textOf(valueBytes(own));
   const registration = await library.register(key, value, { ttlMs: random.integer(1000, 2000) });
   const found = () => reference.store.keys.get(key);
+  const isRejected = (): boolean => registration.error !== null && registration.error.code !== "LEASE_LOST";
   for (let rounds = random.integer(0, 3); rounds > 0; rounds--) {
     await session.sleep(waitMs(random, 300));
-    if (cluster.isCalm(space)) await awaitSoon(draw, () => (found()?.lease ?? 0) !== 0, "did not register again");
     await removeKey(draw, { key, createRevision: found()?.createRevision ?? 1 }, "none");
+    await awaitSoon(draw, () => (found()?.lease ?? 0) !== 0 || isRejected(), "did not register again");
   }
   await registration.release();
   check(!matches(own, found() ?? {}), "U6", () => `${key} exists after its release`);
