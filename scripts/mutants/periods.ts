@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 export const periodMutants: readonly Mutant[] = [
-  mutant("a claim at the very start of a period does not count", ">= skipped.period", "> skipped.period"),
+  mutant("a claim is compared with the arrival, not with the period", ">= skipped.period.getTime()", ">= dueMs"),
   mutant(
     "the record is not read again under the lock",
     "isClaimed(record) ? skipped :",
