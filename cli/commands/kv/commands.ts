@@ -122,7 +122,7 @@ const del = command({
   description:
     "A range is deleted atomically, in one revision. At a terminal, proa asks before deleting every key, and " +
     "prints the command that undoes the deletion of a range. Exits with 5 if there is nothing to delete, unless " +
-    "--ignore-missing is given.",
+    "--ignore-missing is given. Deleting a range keeps the entries of etcd locks.",
   args: { key: keyOrRange },
   options: {
     ifRev,

@@ -63,7 +63,7 @@ const exportKeys = command({
   inSpace: true,
   summary: "Export keys as JSON lines, nested JSON, YAML, .env or files",
   description:
-    "Reads all keys at one revision, without their history or leases. The default format, jsonl, holds any " +
+    "Reads all keys at one revision, without history, leases or locks. The default format, jsonl, holds any " +
     "bytes and ends with a key count, so an import detects truncation. The other formats omit --prefix from the " +
     "names, and fail with the name of a key that they cannot hold. Import nested JSON with --flatten.",
   args: { path: optional(pathText, "the file or directory to write; default: stdout") },
