@@ -27,7 +27,7 @@ export type * from "./outcomes.ts";
 export type { ReplicaPorts } from "./ports.ts";
 export type { ReadRequest } from "./read_queue.ts";
 export type * from "./requests.ts";
-export { type PeerStatus, type ReplicaStatus, replicaStatus, type StatusSources } from "./status.ts";
+export { type ReplicaStatus, replicaStatus, type StatusSources } from "./status.ts";
 export { DirectoryRejectedError, Turns } from "./turns.ts";
 export { VoterCheck } from "./voter_check.ts";
 export type { MembershipChangeOptions } from "./membership_changes.ts";

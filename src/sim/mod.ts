@@ -13,9 +13,8 @@
  *
  * A run depends only on its seed and its {@link PlanOverrides}, so every run is reproducible.
  */
-export { type FaultName, faultNames, type Plan, type PlanOverrides, wholeFaultNames } from "./run/plan.ts";
+export { type FaultName, faultNames, type PlanOverrides, wholeFaultNames } from "./run/plan.ts";
 export { type RunResult, runSeed } from "./run/simulation.ts";
 export { runInMode } from "./run/modes.ts";
-export { shrink, type ShrinkResult } from "./run/shrink.ts";
-export type { Failure } from "./run/violation.ts";
+export { shrink } from "./run/shrink.ts";
 export { checkLinearizability, type Model, type Operation } from "./checks/linearizability.ts";

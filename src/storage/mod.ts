@@ -20,7 +20,7 @@ export {
 } from "./directory_lock.ts";
 export { decodeIdentity, encodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";
-export { checkDirectory, type CheckedGroup, type LogReport } from "./log_check.ts";
+export { checkDirectory } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
 export * from "./files.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";

@@ -28,7 +28,7 @@ export type { LeaseClock } from "./lease_queries.ts";
 export type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 export type { LongRead } from "./long_read.ts";
 export type { CursorRange, RangeCursor } from "./range_cursor.ts";
-export { type ClusterRecord, Records, recordsBytesMax } from "./records.ts";
+export { Records } from "./records.ts";
 export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";
 export * from "./store.ts";

@@ -21,9 +21,6 @@ import { noBytes, rejection, retainedBytes, shortText } from "./common_fields.ts
 /** The space that holds all keys until other spaces are created. */
 export const defaultSpace = "default";
 
-/** The type of access to the keys of a range. */
-export type Access = Right["access"];
-
 /** One permission of a role: access to one key range in one space. */
 export type Right = ValueOf<typeof storedRight>;
 export const storedRight = fields({

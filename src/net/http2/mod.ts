@@ -4,16 +4,7 @@
  * `hpack_*` and `huffman` handle headers. `grpc` dispatches calls to methods, which see a `unary_call` or a
  * `stream_call`. `plain_request` serves all other requests.
  */
-export type { Http2Limits } from "./connection.ts";
-export {
-  type CallHead,
-  type GrpcCall,
-  type GrpcMethod,
-  type GrpcReceiver,
-  type StreamGrpcCall,
-  type UnaryGrpcCall,
-  type WriteMessage,
-} from "./grpc_call.ts";
+export type { CallHead, GrpcCall, GrpcMethod, GrpcReceiver, StreamGrpcCall, UnaryGrpcCall } from "./grpc_call.ts";
 export { GrpcHandler } from "./grpc.ts";
 export { MessageReader, prefixBytes } from "./message_reader.ts";
 export { grpcCodes, type GrpcStatus } from "./status.ts";

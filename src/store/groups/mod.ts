@@ -11,12 +11,10 @@
  */
 export type { LeaseIndex, RangeCursor } from "../mod.ts";
 export type {
-  CatchUpState,
   Clock,
   Consistency,
   MembershipOutcome,
   MembershipRequest,
-  PeerStatus,
   ReadOutcome,
   Rejection,
   RejectionReason,
@@ -27,12 +25,12 @@ export type {
 } from "../../driver/mod.ts";
 export type { Retention } from "./compactor.ts";
 export type { NodeConfig } from "./config.ts";
-export { type NodeHealth, noopHealth } from "./health.ts";
+export type { NodeHealth } from "./health.ts";
 export type { NodeMetrics } from "./metrics.ts";
 export { Node } from "./node.ts";
 export { defaultLimits, type NodeLimits, smallMemoryLimits } from "./options.ts";
 export type { NodePorts } from "./ports.ts";
-export type { Blocker, GuardedChange, GuardedOutcome } from "./removals.ts";
+export type { GuardedOutcome } from "./removals.ts";
 export type { GroupView, NodeService, OpenImage } from "./service.ts";
 export type { SpaceVoters } from "./space_reconciler.ts";
 export type { NodeStatus } from "./status.ts";
