@@ -4,7 +4,7 @@
  * | topic | file |
  * |---|---|
  * | the node and its settings | `node.ts`, `ports.ts`, `config.ts`, `options.ts` |
- * | the interface for the service layer | `service.ts`, `status.ts`, `metrics.ts` |
+ * | the interface for the service layer | `service.ts`, `status.ts` |
  * | the store as the driver's state machine | `store_machine.ts` |
  * | compaction and lease expiry | `compactor.ts`, `lease_expiry.ts` |
  * | one group per space | `hosted_groups.ts`, `leader_balancer.ts`, `space_reconciler.ts`, `node_heartbeats.ts` |
@@ -26,12 +26,11 @@ export type {
 export type { Retention } from "./compactor.ts";
 export type { NodeConfig } from "./config.ts";
 export type { NodeHealth } from "./health.ts";
-export type { NodeMetrics } from "./metrics.ts";
 export { Node } from "./node.ts";
 export { defaultLimits, type NodeLimits, smallMemoryLimits } from "./options.ts";
 export type { NodePorts } from "./ports.ts";
 export type { GuardedOutcome } from "./removals.ts";
-export type { GroupView, NodeService, OpenImage } from "./service.ts";
+export type { GroupView, NodeMetrics, NodeService, OpenImage } from "./service.ts";
 export type { SpaceVoters } from "./space_reconciler.ts";
 export type { NodeStatus } from "./status.ts";
 export type { PolicyFloor } from "./store_machine.ts";

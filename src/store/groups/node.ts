@@ -17,6 +17,7 @@ import {
   type HostedGroup,
   type MembershipOutcome,
   type MembershipRequest,
+  peerLoads,
   type ReadRequest,
   type TransferOutcome,
   Turns,
@@ -28,11 +29,10 @@ import type { Transport } from "../../transport/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import { type NodeHealth, noopHealth } from "./health.ts";
 import { groupZero, HostedGroups } from "./hosted_groups.ts";
-import { type NodeMetrics, nodeMetrics } from "./metrics.ts";
 import { NodeHeartbeats } from "./node_heartbeats.ts";
 import type { NodePorts } from "./ports.ts";
 import { type GuardedChange, type GuardedOutcome, NodeRemover } from "./removals.ts";
-import type { GroupView, NodeService, OpenImage } from "./service.ts";
+import type { GroupView, NodeMetrics, NodeService, OpenImage } from "./service.ts";
 import { LeaderBalancer } from "./leader_balancer.ts";
 import { SetbackDetector } from "./time_recorder.ts";
 import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
@@ -304,15 +304,16 @@ export class Node implements NodeService {
   metrics(group: GroupId): NodeMetrics {
     const { metrics, pendingWrites, machine, raft } = this.groupOf(group);
     const peers = this.servers.flatMap(({ id }) => (id === this.id ? [] : [id]));
-    return nodeMetrics({
+    const { log, role } = raft.view;
+    return {
       counted: metrics,
       syncs: this.syncs,
       load: { pendingWrites, leases: machine.leases.size },
-      machine: machine.store,
-      raft: raft.view,
-      peers,
-      transport: this.transport,
-    });
+      memory: { ...machine.store.memory, log: log.memoryBytes },
+      changeCounts: machine.store.changeCounts,
+      isReceivingSnapshot: role.kind === "follower" && role.receiving !== null,
+      peers: peerLoads(peers, raft.view, this.transport),
+    };
   }
 
   /** The core's own state, for the invariants of the simulator; not to be changed. */

@@ -1,14 +1,26 @@
 /** The interface of a running node for the service layer. Each callback runs exactly once, possibly synchronously. */
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog } from "../../events/mod.ts";
-import type { CursorRange, ImageSource, LeaseIndex, RangeCursor, Records, Spaces } from "../mod.ts";
+import type {
+  CursorRange,
+  ImageSource,
+  KeyValueStore,
+  LeaseIndex,
+  RangeCursor,
+  Records,
+  Spaces,
+  StoreMemory,
+} from "../mod.ts";
+import type { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
 import type { GroupId, Index, NodeId, Role, Server, Term } from "../../raft/mod.ts";
 import type {
   CatchUpState,
   Consistency,
+  GroupMetrics,
   MembershipOutcome,
   MembershipRequest,
+  PeerLoad,
   ReadOutcome,
   TransferOutcome,
   WriteOutcome,
@@ -16,7 +28,6 @@ import type {
 } from "../../driver/mod.ts";
 import type { SnapshotMeta } from "../../storage/snapshots.ts";
 import type { NodeHealth } from "./health.ts";
-import type { NodeMetrics } from "./metrics.ts";
 import type { GuardedChange, GuardedOutcome } from "./removals.ts";
 import type { SpaceVoters } from "./space_reconciler.ts";
 import type { NodeStatus } from "./status.ts";
@@ -143,4 +154,25 @@ export interface GroupView {
   readonly historyBytes: number;
   /** The total size of the keys and values. */
   readonly bytes: number;
+}
+
+/** The counters and timings of one group, for `GET /metrics`. For the node's state, see status.ts. */
+export interface NodeMetrics {
+  readonly counted: Pick<GroupMetrics, "leaderChanges" | "failedWrites" | "reads" | "commits" | "applies">;
+  /** How long the disk took to sync each transaction, for all groups. */
+  readonly syncs: DurationHistogram;
+  readonly load: GroupLoad;
+  /** Bytes. */
+  readonly memory: StoreMemory & { readonly log: number };
+  readonly changeCounts: KeyValueStore["changeCounts"];
+  readonly isReceivingSnapshot: boolean;
+  /** For each other node. */
+  readonly peers: readonly PeerLoad[];
+}
+
+/** The load and memory use of a group. */
+export interface GroupLoad {
+  /** Commands of clients that wait to be committed and applied. */
+  readonly pendingWrites: number;
+  readonly leases: number;
 }
