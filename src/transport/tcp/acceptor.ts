@@ -5,12 +5,13 @@
  */
 import { createServer, type Socket } from "node:net";
 import { assert } from "../../lib/assert.ts";
-import { CorruptError } from "../../lib/errors.ts";
+import { CorruptError, ProaError } from "../../lib/errors.ts";
+import { portBusyError } from "../../lib/listen_errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { errorCode } from "../../lib/system_errors.ts";
 import type { Message, NodeId } from "../../raft/mod.ts";
 import { PeerFrameReader, type DecodedFrame, type FrameReceiver } from "../../wire/mod.ts";
 import type { TcpAddress } from "./address.ts";
-import { listenError } from "./errors.ts";
 import { AcceptorHandshake, type HandshakeOptions } from "./handshake.ts";
 import type { PeerTls } from "../../net/tls/peer_tls.ts";
 import { sweepMs, type TcpLimits } from "./limits.ts";
@@ -350,4 +351,14 @@ export class Acceptor {
 /** An HTTP method begins with a capital letter. A frame begins with its length, and a key handshake with "p". */
 function isHttp([first = 0]: Uint8Array): boolean {
   return first >= 0x41 && first <= 0x5a;
+}
+
+/** The error when `address` could not be bound. */
+function listenError(cause: Error, { host, port }: TcpAddress): ProaError {
+  const code = errorCode(cause) ?? cause.message;
+  if (code === "EADDRINUSE") return portBusyError(`${host}:${port}`, port, cause);
+  return new ProaError("LOCAL_RESOURCE", `Cannot listen on ${host}:${port}: ${code}`, {
+    hint: "if the advertised address is not local to this machine, set the bind address: --listen 0.0.0.0",
+    cause,
+  });
 }

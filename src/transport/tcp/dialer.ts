@@ -4,11 +4,11 @@
  */
 import { connect, type Socket } from "node:net";
 import type { Logger } from "../../lib/logger.ts";
+import { errorCode } from "../../lib/system_errors.ts";
 import type { Message } from "../../raft/mod.ts";
 import { frameBytesBound } from "../../wire/mod.ts";
 import type { TcpPeer } from "./address.ts";
 import { DialerHandshake, type HandshakeOptions } from "./handshake.ts";
-import { errorCode } from "./errors.ts";
 import type { PeerTls } from "../../net/tls/peer_tls.ts";
 import type { TcpLimits } from "./limits.ts";
 import { isUrgent, SendQueue } from "./send_queue.ts";
@@ -100,9 +100,10 @@ export class Dialer {
     socket.on("connect", () => this.awaitHandshake(socket));
     socket.on(tls === null ? "connect" : "secureConnect", () => this.onConnect(socket));
     this.isSecure = tls !== null;
-    socket.on("error", (error) =>
-      this.disconnect(socket, "syscall" in error && error.syscall === "getaddrinfo" ? "ENOTFOUND" : errorCode(error)),
-    );
+    socket.on("error", (error) => {
+      const isLookup = "syscall" in error && error.syscall === "getaddrinfo";
+      this.disconnect(socket, isLookup ? "ENOTFOUND" : (errorCode(error) ?? error.message));
+    });
     socket.on("end", () => this.disconnect(socket, "hung up", { isOrderly: true }));
     socket.on("close", () => this.disconnect(socket, "closed"));
     socket.on("data", () => this.onAck(socket));
