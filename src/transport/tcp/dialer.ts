@@ -198,10 +198,8 @@ export class Dialer {
   /** Ends a connection to a node with another key. Logged once: it happens again until the configuration is corrected. */
   private reject(socket: Socket): void {
     this.options.counters.framesForeign++;
-    const { id, host, port } = this.options.peer;
     const reason = "it has another cluster key, or belongs to another cluster";
-    if (!this.hasWarned)
-      this.options.logger.log("warn", "peer refused", { peer: id, address: `${host}:${port}`, reason });
+    if (!this.hasWarned) this.log("warn", "peer refused", { reason });
     this.hasWarned = true;
     this.disconnect(socket, reason);
   }
