@@ -76,3 +76,11 @@ export function newTransportCounters(): TransportCounters {
     framesUnfinished: 0,
   };
 }
+
+/**
+ * Whether `message` may overtake others. Messages that carry or probe the log stay in order: a probe of the end of the
+ * window would be rejected if it arrived before the entries in that window.
+ */
+export function isUrgent(message: Message): boolean {
+  return message.kind !== "AppendEntries" && message.kind !== "InstallSnapshot" && message.kind !== "Propose";
+}

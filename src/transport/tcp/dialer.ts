@@ -11,8 +11,8 @@ import type { TcpPeer } from "./address.ts";
 import { DialerHandshake, type HandshakeOptions } from "./handshake.ts";
 import type { PeerTls } from "../../net/tls/peer_tls.ts";
 import type { TcpLimits } from "./limits.ts";
-import { isUrgent, SendQueue } from "./send_queue.ts";
-import type { TransportCounters } from "../transport.ts";
+import { SendQueue } from "./send_queue.ts";
+import { isUrgent, type TransportCounters } from "../transport.ts";
 
 export interface DialerOptions {
   readonly peer: TcpPeer;

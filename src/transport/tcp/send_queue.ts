@@ -7,6 +7,7 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import type { Message } from "../../raft/mod.ts";
 import { payloadsOf, writeFrameStart } from "../../wire/mod.ts";
+import { isUrgent } from "../transport.ts";
 
 /** Payloads up to this size are copied after their header, which is cheaper than a separate write. Bytes. */
 const copiedPayloadBytesMax = 16 * 1024;
@@ -119,12 +120,4 @@ export class SendQueue {
     this.progressMs = performance.now();
     this.writeToSocket();
   };
-}
-
-/**
- * Whether `message` may overtake others. Messages that carry or probe the log stay in order: a probe of the end of the
- * window would be rejected if it arrived before the entries in that window.
- */
-export function isUrgent(message: Message): boolean {
-  return message.kind !== "AppendEntries" && message.kind !== "InstallSnapshot" && message.kind !== "Propose";
 }

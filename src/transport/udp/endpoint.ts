@@ -12,7 +12,7 @@ import { decodeFrame, frameBytesBound, writeFrame } from "../../wire/mod.ts";
 import { readDatagramHead, type Seal, senderOf } from "./datagram.ts";
 import { DatagramLink } from "./link.ts";
 import type { DatagramLimits } from "./limits.ts";
-import type { TransportCounters } from "../transport.ts";
+import { isUrgent, type TransportCounters } from "../transport.ts";
 
 export interface EndpointOptions {
   readonly self: NodeId;
@@ -182,8 +182,9 @@ export class DatagramEndpoint {
       this.writer.reset();
       writeFrame(this.writer, message, clusterId);
       const frame = this.writer.copied();
-      const datagram = maySendNow ? link.sendNow(frame, isBulk(message), now) : null;
-      if (datagram !== null || link.post(frame, isBulk(message), now)) {
+      const isBulk = !isUrgent(message);
+      const datagram = maySendNow ? link.sendNow(frame, isBulk, now) : null;
+      if (datagram !== null || link.post(frame, isBulk, now)) {
         counters.messagesSent++;
         counters.bytesSent += frame.length;
         return datagram;
@@ -212,9 +213,4 @@ export class DatagramEndpoint {
     counters.messagesReceived++;
     onMessage(decoded.message);
   }
-}
-
-/** Whether a message must be delivered in order. All others are delivered as soon as they arrive. */
-function isBulk(message: Message): boolean {
-  return message.kind === "AppendEntries" || message.kind === "InstallSnapshot" || message.kind === "Propose";
 }
