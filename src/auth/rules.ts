@@ -3,7 +3,7 @@
  * Each change creates a policy with the next revision, so decisions under an older policy can be recognized.
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
+import type { ByteWriter } from "../lib/byte_writer.ts";
 import { list, u32 } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { checksumOfWritten, combineChecksums, type PartChecksum } from "../lib/combined_checksum.ts";
@@ -121,12 +121,6 @@ export class Rules {
     return new Rules(revision, state);
   }
 
-  encode(): Uint8Array {
-    const writer = new ByteWriter();
-    for (const write of this.encoders()) write(writer);
-    return writer.take();
-  }
-
   /** Functions that append the encoding part by part: one user or one role each. */
   encoders(): readonly ((writer: ByteWriter) => void)[] {
     const { users, roles } = this.state;
@@ -163,7 +157,7 @@ export class Rules {
     ));
   }
 
-  /** The inverse of {@link encode}. Throws {@link CorruptError}. */
+  /** The inverse of {@link encoders}. Throws {@link CorruptError}. */
   static decode(reader: ByteReader): Rules {
     const revision = reader.u53();
     const head = { enabled: reader.u8() === 1, secret: retainedBytes.read(reader) };

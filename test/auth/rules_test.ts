@@ -16,6 +16,7 @@ import {
   type RulesChange,
   writeRules,
 } from "../../src/wire/mod.ts";
+import { encodeRules } from "./encoded_rules.ts";
 import { thrown } from "../store/driver.ts";
 
 const secret = keyBytes("digest");
@@ -67,12 +68,12 @@ test("random changes produce the checksum of release 0.2.0, and leave earlier po
     const next = rules.after(times(random.integer(1, 2), () => randomChange(random)));
     if (next instanceof Rules) rules = next;
     if (step % 100 !== 0) continue;
-    const encoded = rules.encode();
+    const encoded = encodeRules(rules);
     expect(rules.hashNumbers()).toEqual([rules.revision, crc32(encoded)]);
     kept.push({ rules, encoded });
     if (step % 1000 === 0) rules = Rules.decode(new ByteReader(encoded));
   }
-  for (const { rules: earlier, encoded } of kept) expect(Buffer.compare(earlier.encode(), encoded)).toBe(0);
+  for (const { rules: earlier, encoded } of kept) expect(Buffer.compare(encodeRules(earlier), encoded)).toBe(0);
   expect(rules.hashNumbers()).toEqual([1843, 2321141344]);
 });
 

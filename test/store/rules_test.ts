@@ -19,6 +19,7 @@ import {
   writePut,
   writeRules,
 } from "../../src/wire/mod.ts";
+import { encodeRules } from "../auth/encoded_rules.ts";
 import { get, range } from "./driver.ts";
 
 const app = { space: "default", access: "readwrite", start: keyBytes("app/"), end: keyBytes("app0") } as const;
@@ -156,7 +157,11 @@ test("an image preserves users and roles, and keeps the old format if there are 
   const image = store.image();
   for (let slice = image.next(7); slice !== null; slice = image.next(7)) sink.push(slice);
   sink.finish();
-  expect([copy.level, copy.stateHash(), copy.rules.encode()]).toEqual([1, store.stateHash(), store.rules.encode()]);
+  expect([copy.level, copy.stateHash(), encodeRules(copy.rules)]).toEqual([
+    1,
+    store.stateHash(),
+    encodeRules(store.rules),
+  ]);
   const header = new Store().image().next(8);
   expect([...(header ?? [])].slice(4)).toEqual([0, 0, 0, 2]);
 });
@@ -168,7 +173,7 @@ test("the encoded access policy does not depend on the order of changes", () => 
     return rules;
   };
   const some: readonly RulesChange[] = ["b", "c", "a"].map((name) => ({ kind: "addRole", name }));
-  expect(after(some).encode()).toEqual(after(some.toReversed()).encode());
+  expect(encodeRules(after(some))).toEqual(encodeRules(after(some.toReversed())));
   expect(after(users).after([{ kind: "takeRole", name: "root", role: "root" }])).toEqual({
     reason: "lastRoot",
     name: "root",

@@ -40,11 +40,6 @@ export class GrpcHandler implements Http2Handler {
     this.budget = new InputBudget(options.receivingBytesMax);
   }
 
-  /** The remaining budget for incoming messages. Bytes. */
-  get receivingBytesLeft(): number {
-    return this.budget.bytesLeft;
-  }
-
   request(stream: ResponseStream, headers: readonly HeaderField[]): RequestReceiver {
     const { messageBytesMax } = this.options;
     const cached = stream.client.isEncrypted ? undefined : this.admitted.get(headers);

@@ -63,5 +63,5 @@ test("malformed frames neither crash the server nor leak streams or buffers", ()
   socket?.connection.closed();
   expect(connections).toBeGreaterThan(10);
   expect(open).toBe(0);
-  expect(handler.receivingBytesLeft).toBe(receivingBytesMax);
+  expect(handler.budget.bytesLeft).toBe(receivingBytesMax);
 }, 600_000);

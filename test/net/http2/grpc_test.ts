@@ -40,7 +40,7 @@ async function taken(...parts: readonly Uint8Array[]): Promise<readonly string[]
   await socket.sent();
   socket.send("headers", 1, 4, headers);
   for (const [place, part] of parts.entries()) socket.send("data", 1, place === parts.length - 1 ? 1 : 0, part);
-  expect(handler.receivingBytesLeft).toBe(1000);
+  expect(handler.budget.bytesLeft).toBe(1000);
   return [...seen, ...(await socket.sent())];
 }
 

@@ -74,10 +74,10 @@ test("a paused gRPC stream buffers its input against the budget until the last r
   const { socket, handler } = openGrpc(rpc);
   socket.send("data", 1, 1, twoMessages);
   await resume();
-  expect([seen, handler.receivingBytesLeft]).toEqual([[], 1000 - twoMessages.length]);
+  expect([seen, handler.budget.bytesLeft]).toEqual([[], 1000 - twoMessages.length]);
   await resume();
   await until(() => seen.includes("ended"));
-  expect([seen, handler.receivingBytesLeft]).toEqual([["message 1", "message 2", "ended"], 1000]);
+  expect([seen, handler.budget.bytesLeft]).toEqual([["message 1", "message 2", "ended"], 1000]);
 });
 
 test("a paused gRPC stream reports a cancellation and drops its input", async () => {
@@ -87,7 +87,7 @@ test("a paused gRPC stream reports a cancellation and drops its input", async ()
   socket.send("reset", 1, 0, Uint8Array.of(0, 0, 0, 8));
   await resume();
   await resume();
-  expect([seen, handler.receivingBytesLeft]).toEqual([["cancelled"], 1000]);
+  expect([seen, handler.budget.bytesLeft]).toEqual([["cancelled"], 1000]);
 });
 
 test("a paused JSON stream buffers its input against the budget until the last resume", async () => {
