@@ -36,7 +36,7 @@ const pragmas: readonly (readonly [name: string, value: string | number])[] = [
 ];
 
 /**
- * The key `place` (see {@link placeOf}) is the rowid and needs no separate index, so a small commit writes one page
+ * The key `place` (see `rowKeyOf` in rows.ts) is the rowid and needs no separate index, so a small commit writes one page
  * instead of two. The payload follows the columns that are read with it, so that they precede its overflow pages.
  */
 const entriesTable = `

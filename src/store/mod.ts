@@ -2,13 +2,13 @@
  * The store that entries are applied to, file by file:
  *
  *     store.ts            applies entries and serves queries; state_machine.ts is its interface
- *     application.ts      the commands of one entry, in order; work.ts: slicing of expensive commands
+ *     entry_applier.ts    the commands of one entry, in order; work.ts: slicing of expensive commands
  *     commands.ts         the semantics of each command, with range_delete.ts, txn.ts and lease_commands.ts
- *     reading.ts          the queries of one request, in order
+ *     query_executor.ts   the queries of one request, in order
  *     queries.ts          gets and key history; range_page.ts: listings; changes.ts: watches; lease_queries.ts
  *     long_read.ts        requests that take several slices
  *     range_cursor.ts     ranges of any size, read in place
- *     store_before.ts     what queries see while an entry is applied in slices; keys_before.ts: its keys
+ *     prior_store.ts      what queries see while an entry is applied in slices; prior_keys.ts: its keys
  *
  *     store_state.ts      the replicated state, which consists of:
  *     key_space.ts          keys with their versions; history.ts keeps the changes in order

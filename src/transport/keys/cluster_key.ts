@@ -57,7 +57,7 @@ export class ClusterKey {
 
 /**
  * Encrypts and authenticates datagrams with AES-256-GCM. Each key belongs to one sender, `boot` and receiver, and the
- * datagram number is the nonce. ../udp/series.ts explains why no nonce repeats. The header is authenticated but not
+ * datagram number is the nonce. ../udp/link.ts explains why no nonce repeats. The header is authenticated but not
  * encrypted.
  */
 export class AesGcmSeal implements Seal {

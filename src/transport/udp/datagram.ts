@@ -4,7 +4,7 @@
  * both.
  *
  *     u16 magic   u8 version   u8 seal   16 bytes cluster id   u32 from   u32 to
- *     u64 boot     a random number that identifies the sender's link, see series.ts
+ *     u64 boot     a random number that identifies the sender's link, see link.ts
  *     u64 token    the token that the receiver gave this link; 0 until it has one
  *     u64 number   counts the datagrams under this boot; never repeated
  *     body         sections, see sections.ts
