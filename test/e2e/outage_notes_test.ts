@@ -24,8 +24,10 @@ test("kv watch and run --restart note an outage once each way, but not -q or pro
       ["--", "sh", "-c", "echo started; exec sleep 100"],
     ];
     const noting = [start(...watch), start("run", "--prefix", "app/", "--restart", ...program)];
-    const silent = [start(...watch, "-q"), start("lock", "job", "--ttl", "10m", ...program)];
+    const silent = [start(...watch, "-q")];
     try {
+      await until("the watch has its revision", () => noting.every(({ stdout }) => stdout !== ""));
+      silent.push(start("lock", "job", "--ttl", "10m", ...program));
       await until("the commands run", () => [...noting, ...silent].every(({ stdout }) => stdout !== ""));
       await cluster.kill(1);
       await until("the outage is noted", () => noting.every(({ stderr }) => stderr.includes(lost)));
