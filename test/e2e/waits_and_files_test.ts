@@ -35,6 +35,17 @@ test(
 );
 
 test(
+  "a wait keeps its cluster when another saved context becomes current",
+  withHosts(async (a, b) => {
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    await a.ok(`proa wait ready && proa context add down -e ${b.service} && proa context use down`);
+    const { ended } = await startWaits(a, ["ready --timeout 3s"]);
+    await a.ok("proa context use proa");
+    expect(await ended).toEqual([expect.stringContaining("Timed out waiting")]);
+  }),
+);
+
+test(
   "a restricted user waits for keys and keeps files current in a space, across a restore",
   withHosts(async (a) => {
     await a.start(`proa node start --init --advertise ${a.at}`);
