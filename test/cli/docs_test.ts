@@ -37,7 +37,7 @@ function commandsOf(page: string): readonly string[] {
 test("every command in the README and the manual is a valid proa command", () => {
   const folder = dirname(dirname(manualPath));
   const pages = readdirSync(folder, { recursive: true }).filter(
-    (name) => name.endsWith(".md") && !name.endsWith("cli.md"),
+    (name) => name.endsWith(".md") && !/(cli|recipes)\.md$/.test(name), // manual_test.ts runs the recipes in a shell
   );
   const lines = [join("..", "README.md"), ...pages].flatMap((name) =>
     commandsOf(readFileSync(join(folder, name), "utf8")).map((line) => ({ name, line })),
