@@ -111,10 +111,10 @@ export class Job {
   private isRoot({ pid, parent, group, session, startedAt }: ProcessRow): boolean {
     const { leader } = this;
     if (leader !== null && [pid, group, session].includes(leader)) return true;
-    if (this.options.isOwnSession) return false;
+    if (this.options.isOwnSession || this.options.isHelper(pid)) return false;
     if (this.known.some((each) => each.pid === pid && each.startedAt === startedAt)) return true;
     // An older child, such as the reader in `proa lock … > >(tee log)`, comes from the shell that proa has replaced.
-    if (parent === process.pid && startedAt >= this.startedAt) return !this.options.isHelper(pid);
+    if (parent === process.pid && startedAt >= this.startedAt) return true;
     const { marker } = this.options;
     return marker !== null && orNull(() => readFileSync(`/proc/${pid}/environ`).includes(marker)) === true;
   }

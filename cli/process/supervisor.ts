@@ -229,7 +229,7 @@ export class Supervisor {
     this.withJob(async (job) => {
       // The background processes of a script ignore SIGINT, so a second Ctrl-C would do nothing.
       if (signal === "SIGINT" && !job.isProgramRunning && !this.isIgnored(signal)) return job.signal("SIGTERM");
-      const spareOwnGroup = await reachedGroup;
+      const [spareOwnGroup] = await Promise.all([reachedGroup, this.witness]); // its id tells it from the job
       if (isJobSignal) job.signal(signal, { spareOwnGroup });
       else if (!spareOwnGroup) job.signalProgram(signal);
     });
