@@ -33,7 +33,9 @@ export interface StatusSources {
   readonly options: ReplicaConfig;
   readonly group: GroupId;
   readonly boot: number;
-  readonly uptimeMs: Millis;
+  readonly startedAt: Millis;
+  /** `raft.now` is the time of the last tick or message, which can be a heartbeat ago. */
+  readonly now: Millis;
   readonly raft: Readonly<RaftState>;
   readonly machine: ReplicatedMachine;
   readonly servers: readonly Server[];
@@ -52,7 +54,7 @@ export function replicaStatus(node: StatusSources): ReplicaStatus {
     boot: node.boot,
     version: options.version,
     pid: options.pid,
-    uptime_ms: Math.round(node.uptimeMs),
+    uptime_ms: Math.round(node.now - node.startedAt),
     group: node.group,
     role: raft.role.kind,
     term: raft.term,
@@ -76,13 +78,13 @@ export function replicaStatus(node: StatusSources): ReplicaStatus {
     unreadable: raft.unreadable === null ? null : `entry ${raft.unreadable.index}: ${raft.unreadable.reason}`,
     accepts_strangers: options.acceptsUnauthenticatedPeers?.() ?? false,
     servers: node.servers,
-    peers: peers(raft),
+    peers: peers(node),
     load: { reads: counted.reads, commits: counted.commits.cumulative() },
     transport: { kind: options.transportKind, key: options.clusterKey, ...node.counters },
   };
 }
 
-function peers(raft: Readonly<RaftState>): readonly PeerStatus[] {
+function peers({ raft, now }: StatusSources): readonly PeerStatus[] {
   const { role, log } = raft;
   if (role.kind !== "leader") return [];
   return [...role.progress].map(([id, progress]) => {
@@ -95,7 +97,7 @@ function peers(raft: Readonly<RaftState>): readonly PeerStatus[] {
       rtt_ms: progress.rttMs === null ? null : Math.round(progress.rttMs * 100) / 100,
       state: stateOf(progress),
       active: !progress.isLost,
-      silent_ms: raft.quiescent ? null : Math.max(0, Math.round(raft.now - progress.contactAt)),
+      silent_ms: raft.quiescent ? null : Math.max(0, Math.round(now - progress.contactAt)),
     };
   });
 }
