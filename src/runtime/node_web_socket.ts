@@ -34,6 +34,10 @@ export class NodeWebSocket {
     this.socket?.close();
   }
 
+  terminate(): void {
+    this.socket?.terminate();
+  }
+
   private async open(url: string, options: object): Promise<void> {
     const { WebSocket: Socket } = await withBundledRequire(() => import("ws"));
     if (this.closed) return;

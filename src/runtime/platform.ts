@@ -29,6 +29,8 @@ export interface ClientSocket {
   onclose: ((event: { readonly reason: string }) => void) | null;
   send(data: Uint8Array<ArrayBuffer>): void;
   close(): void;
+  /** Closes without the closing handshake, if the runtime can. */
+  terminate?(): void;
 }
 
 export const systemPlatform: Platform = {

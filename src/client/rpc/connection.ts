@@ -3,7 +3,7 @@
  * request, and tracks whether each may have been sent, which separates "not applied" from "unknown" (rule C2).
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { Deadlines, type Timers } from "../../lib/deadlines.ts";
+import { Deadlines } from "../../lib/deadlines.ts";
 import { type AttemptCause, CorruptError, ProaError } from "../../lib/errors.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
@@ -41,7 +41,7 @@ export interface Interruption {
 export interface RpcConnectionOptions {
   /** `host:port` of a service port. */
   readonly endpoint: string;
-  readonly timers: Timers;
+  readonly timers: Pick<Platform["clock"], "now" | "at">;
   /** Default: the system's. */
   readonly platform?: Platform;
   /** The connect timeout in milliseconds. When it expires, waiting requests count as not sent. */
@@ -63,6 +63,8 @@ export interface RpcConnectionOptions {
 
 /** A timer that is this late shows that the process was stalled, so responses may be waiting unread. Milliseconds. */
 export const stallMs = 250;
+/** How long the closing handshake may take. Milliseconds. */
+const closingMsMax = 500;
 
 export const noResponse = { cause: "timeout", reason: "no response in time" } as const;
 
@@ -242,6 +244,9 @@ export class RpcConnection {
     this.cancelConnectTimer?.();
     this.cancelConnectTimer = null;
     socket?.close();
+    // A frozen node never completes the closing handshake, and the socket would keep the process alive.
+    const { timers } = this.options;
+    if (socket?.terminate) timers.at(timers.now() + closingMsMax, () => socket.terminate?.(), { unref: true });
     for (const call of [...this.calls.values()]) {
       this.finish(call, { kind: call.unsent === null ? "lost" : "notSent", ...interruption });
     }
