@@ -246,7 +246,11 @@ test("a client that closes with release leaves no key and no lease, and its wait
     await owner.lease.keepAlive((await owner.lease.grant({ ttlMs })).id);
     expect(await remains(owner)).toEqual({ keys: 4, leases: 5 });
     await owner[Symbol.asyncDispose]();
-    expect([(await waiting).code, lock.lost.aborted, registration.error]).toEqual(["STOPPING", false, null]);
+    expect([(await waiting).code, lock.lost.aborted, registration.error?.code]).toEqual([
+      "STOPPING",
+      true,
+      "LEASE_LOST",
+    ]);
     expect(await remains(scene.client)).toEqual({ keys: 0, leases: 0 });
     expect((await rejection(owner.get("k"))).code).toBe("STOPPING");
   }));

@@ -94,7 +94,9 @@ export class LeaseSessions {
   /** Releases every session. Rejects with the first failure, after all releases have ended. */
   async releaseAll(): Promise<void> {
     this.stopping.abort();
-    const releases = [...this.open].map((session) => session.release());
+    const sessions = [...this.open];
+    for (const session of sessions) session.lose({ problem: "the client was closed" }); // its owner may still be working
+    const releases = sessions.map((session) => session.release());
     await Promise.allSettled(releases);
     await Promise.all(releases);
   }
