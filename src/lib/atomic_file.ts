@@ -22,8 +22,8 @@ export interface FileOptions {
   readonly isEnforced?: boolean;
   /** A secret inherits no access from a file that any user can read, or that any user could have planted. */
   readonly isSecret?: boolean;
-  /** Gives the temporary file a short, hidden name, which a program that reads the whole directory ignores. */
-  readonly isHidden?: boolean;
+  /** Begins the name of the temporary file, instead of the name of the file itself. */
+  readonly temporaryPrefix?: string;
   /** Skips the syncs, so a power cut may lose the write. */
   readonly isVolatile?: boolean;
   /**
@@ -287,15 +287,14 @@ function targetOf(givenPath: string, options: FileOptions): Target {
   return { ...target, mode: 0o600, access: { owner: status, mode: isExposed ? 0o600 : status.mode & 0o777 } };
 }
 
-function newTarget(path: string, { mode = 0o600, owner, isEnforced, isInternal, isHidden }: FileOptions): Target {
+function newTarget(
+  path: string,
+  { mode = 0o600, owner, isEnforced, isInternal, temporaryPrefix }: FileOptions,
+): Target {
   // Unlike a process id, a random name is also unique among containers that share a volume.
-  const unique =
-    isInternal === true
-      ? ""
-      : `.${Math.random()
-          .toString(36)
-          .slice(2, isHidden === true ? 12 : 8)}`;
-  const temporary = `${isHidden === true ? join(dirname(path), "..proa") : path}${unique}${temporarySuffix}`;
+  const random = Math.random().toString(36);
+  const unique = isInternal === true ? "" : `.${random.slice(2, temporaryPrefix === undefined ? 8 : 12)}`;
+  const temporary = `${temporaryPrefix === undefined ? path : join(dirname(path), temporaryPrefix)}${unique}${temporarySuffix}`;
   const access = { owner, mode: isEnforced === true ? mode : undefined };
   const { O_WRONLY, O_CREAT, O_TRUNC, O_NOFOLLOW, O_EXCL } = fs.constants;
   const flags = O_WRONLY | O_CREAT | (isInternal === true ? O_TRUNC | O_NOFOLLOW : O_EXCL);

@@ -170,3 +170,32 @@ test(
     expect(ends.map(({ status }) => status)).toEqual(lines.map(() => 2));
   }),
 );
+
+test(
+  "the next run removes the temporary files of a killed one, and no others",
+  withScene(async ({ client, watch, at, tree }) => {
+    await putAll(client, { "sub/a": "1" });
+    await watch(once);
+    const id = fs
+      .readdirSync(at("out"))
+      .find((name) => name.startsWith("..proa-watch-"))
+      ?.slice("..proa-watch-".length);
+    for (const name of [`..proa${id}.abcdef.tmp`, `sub/..proa${id}.abcdef.tmp`, "..proa1234.abcdef.tmp"])
+      fs.writeFileSync(at(`out/${name}`), "secret");
+    await watch(once);
+    expect(tree()).toEqual({ "sub/a": "1", "..proa1234.abcdef.tmp": "secret" });
+  }),
+);
+
+test(
+  "a directory that is removed during the watch is written again, and a file in its place is an error",
+  withScene(async ({ client, watch, at, tree }) => {
+    await putAll(client, { a: "1", b: "1" });
+    const running = watch("--prefix app/ --write out --count 2");
+    await until(() => fs.existsSync(at("out/a")) && fs.existsSync(at("out/b")));
+    fs.rmSync(at("out"), { recursive: true });
+    await putAll(client, { a: "2" });
+    expect([(await running).stderr, tree()]).toEqual(["", { a: "2", b: "1" }]);
+    expect((await watch("--prefix app/ --write out/a --count 1")).stderr).toContain("out/a: it is not a directory");
+  }),
+);

@@ -29,7 +29,7 @@ interface WriteRequest {
 }
 
 /** Leaves room for a temporary name within the path limit of macOS. */
-const pathBytesMax = 1000;
+const pathBytesMax = 990;
 
 export async function keepFilesCurrent(client: Client, request: WriteRequest, context: Context): Promise<void> {
   const { path, selection, handler, signal } = request;
@@ -57,10 +57,12 @@ class Files {
   /** The paths under `root` that belong to keys. Those of directories end with a slash. */
   private names: readonly string[] = [];
   /** The versions that are known to be on disk. */
-  private readonly current = new WeakSet<KeyValue>();
+  private current = new WeakSet<KeyValue>();
   private readonly prefix: Uint8Array | null;
   private readonly root: string;
   private readonly recordPath: string;
+  /** Short and hidden, so that a program that reads the whole directory ignores the temporary files. */
+  private readonly temporaryPrefix: string;
 
   constructor(
     private readonly request: WriteRequest,
@@ -69,14 +71,27 @@ class Files {
     const { path, selection } = request;
     this.prefix = "key" in selection ? null : (selection.start ?? null);
     this.root = this.prefix === null ? dirname(path) : path;
-    wrapWriteErrors(
-      this.root,
-      () => fs.mkdirSync(this.root, { recursive: true }),
-      "specify a directory that this user can write",
-    );
+    this.makeRoot();
     // Each watch has its own record, so that two watches of one directory do not remove each other's files.
     const id = crc32(this.prefix ?? Buffer.from(basename(path)), crc32(Buffer.from(this.prefix === null ? "" : space)));
     this.recordPath = join(this.root, `..proa-watch-${id.toString(16)}`);
+    this.temporaryPrefix = `..proa${id.toString(16)}`;
+    this.readRecord();
+    // A run that was killed has left its temporary files, which may hold the values of deleted keys.
+    for (const parent of new Set(["", ...this.names.flatMap(parentsOf)]))
+      for (const name of orNull(() => fs.readdirSync(join(this.root, parent))) ?? [])
+        if (name.startsWith(`${this.temporaryPrefix}.`)) fs.rmSync(join(this.root, parent, name), { force: true });
+  }
+
+  /** Returns whether the directory was missing. */
+  private makeRoot(): boolean {
+    const hint = "specify a directory that this user can write";
+    if (orNull(() => fs.statSync(this.root).isDirectory()) === false)
+      throw new ProaError("LOCAL_RESOURCE", `Cannot write into ${this.root}: it is not a directory`, { hint });
+    return wrapWriteErrors(this.root, () => fs.mkdirSync(this.root, { recursive: true }), hint) !== undefined;
+  }
+
+  private readRecord(): void {
     const status = fs.lstatSync(this.recordPath, { throwIfNoEntry: false });
     if (status === undefined) return;
     const saved = status.isFile() ? parseJson(fs.readFileSync(this.recordPath)) : null;
@@ -90,7 +105,8 @@ class Files {
 
   /** Makes the files equal to `items`. Each change is recorded first, so that a later run can finish it. */
   update(items: readonly KeyValue[]): { readonly written: number; readonly removed: number } {
-    const { prefix, root, request } = this;
+    const { prefix, root, request, temporaryPrefix } = this;
+    if (this.makeRoot()) [this.current, this.names] = [new WeakSet(), []];
     const needsReload = this.needsReload || request.handler !== null;
     const nameOf = ({ key }: KeyValue): string | null => utf8Text(key.subarray(prefix?.length));
     const wanted = new Set(items.map(nameOf).flatMap((name) => (name === null ? [] : [name, ...parentsOf(name)])));
@@ -118,7 +134,7 @@ class Files {
       owned.add(name);
     }
     this.record({ names: [...owned], needsReload: changed.size > 0 ? needsReload : this.needsReload });
-    replaceFiles([...changed].map(([path, content]) => fileContent(path, content)));
+    replaceFiles([...changed].map(([path, content]) => ({ ...fileContent(path, content), temporaryPrefix })));
     return { written: changed.size, removed };
   }
 
@@ -133,7 +149,10 @@ class Files {
     [this.names, this.needsReload] = [names, needsReload];
     const content = jsonLine({ version: 1, reload: needsReload, files: names });
     if (names.length === 0 && !needsReload) fs.rmSync(this.recordPath, { force: true });
-    else replaceFiles([{ path: this.recordPath, content, owner: ownerForFilesIn(this.root), isHidden: true }]);
+    else
+      replaceFiles([
+        { path: this.recordPath, content, owner: ownerForFilesIn(this.root), temporaryPrefix: this.temporaryPrefix },
+      ]);
   }
 
   /** Why `name` cannot be a file, given the disk and the `planned` files; null if it can. */
@@ -177,5 +196,5 @@ function parentsOf(name: string): readonly string[] {
 function fileContent(path: string, content: Uint8Array): FileContent {
   const [directory, isNew] = [fs.statSync(dirname(path)), fs.lstatSync(path, { throwIfNoEntry: false }) === undefined];
   const owner = isNew ? directory : ownerForFilesIn(dirname(path));
-  return { path, content, owner, mode: directory.mode & 0o664, isEnforced: isNew, isHidden: true };
+  return { path, content, owner, mode: directory.mode & 0o664, isEnforced: isNew };
 }
