@@ -30,6 +30,9 @@ test(
     const follow = (line: string): Promise<string> => followGrant(laptop, a, line);
     expect(await follow("proa lock nightly -- true")).toBe("proa role grant app --lock nightly");
     expect(await follow("proa lock 'a b.c' -n 2 --space shop -- true")).toContain("--lock 'a b.c' --space shop");
+    expect(await follow("proa lock once --no-wait -- true")).toBe("proa role grant app --lock once");
+    await laptop.fails("proa wait key denied", 8, "Cannot read denied:");
+    await laptop.ok(`proa leader show --check --node ${JSON.parse(await a.ok("proa leader show --json")).leader}`);
     expect(await follow("proa locks other")).toBe("proa role grant app read --lock other");
     await a.ok(
       "proa lease grant 1h --id 71; proa lease grant 1h --id 72; proa put x 1 --lease 71; proa put y 1 --lease 72",

@@ -63,7 +63,8 @@ export async function checkLeader(node: number | undefined, context: Context): P
 /** Confirms leadership with a linearizable read, which a deposed leader fails or attributes to another leader. */
 async function isConfirmed(endpoint: string, { node_id: id }: NodeReport, context: Context): Promise<boolean> {
   const client = clientOf(context, { endpoints: [endpoint], deadline: context.deadline });
-  const request = requestOf("GET /v1/kv", { query: { limit: 1, keys_only: true } });
+  const none = Uint8Array.of(0); // an empty range needs no permission
+  const request = requestOf("GET /v1/kv", { query: { start: none, end: none, limit: 1, keys_only: true } });
   try {
     const { headers } = await client.read({ ...request, operationName: "ask the leader" });
     return headers.get("X-Proa-Leader") === String(id) && headers.get("X-Proa-Node") === String(id);

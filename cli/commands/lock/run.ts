@@ -10,7 +10,7 @@ import { libraryClient } from "../../client/library.ts";
 import type { RequestOf } from "../index.ts";
 import type { Lock, LockOptions } from "../../../src/client/leases/lock.ts";
 import { describeHolders, type LockState } from "../../../src/client/leases/lock_entries.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { type HintPart, proa, ProaError } from "../../../src/lib/errors.ts";
 import { timeText } from "../../../src/lib/moment.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
@@ -73,8 +73,15 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
     if (error === supervisor.stopped.reason) supervisor.exitIfStopped();
     const isStillHeld = error instanceof ProaError && error.code === "WAIT_TIMEOUT";
     if (isStillHeld && conflictExitCode !== undefined) process.exit(conflictExitCode);
-    throw error;
+    const isDenied = error instanceof ProaError && error.code === "FORBIDDEN";
+    throw isDenied ? error.with({ hint: error.hintParts.map(grantingWrite) }) : error;
   }
+}
+
+/** A call that does not wait reads the queue first, so the node suggests a grant that only permits reading. */
+function grantingWrite(part: HintPart): HintPart {
+  if (typeof part === "string") return part;
+  return { command: part.command.filter((word, at) => word !== "read" || part.command[at + 1] !== "--lock") };
 }
 
 /**

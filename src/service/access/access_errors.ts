@@ -2,7 +2,7 @@
 import type { MissingPermission } from "../../auth/permission_checks.ts";
 import type { Rules } from "../../auth/rules.ts";
 import { type Hint, proa, ProaError } from "../../lib/errors.ts";
-import { prefixEnd } from "../../lib/key_order.ts";
+import { prefixEnd, successor } from "../../lib/key_order.ts";
 import { asRoot, type Denial, keyDenial, leaseDenial } from "./grant_hints.ts";
 import { displayKey } from "../../lib/key_text.ts";
 
@@ -81,6 +81,7 @@ export function forbidden(user: string, missing: MissingPermission, denial: Deni
 
 function formatRange({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | null }): string {
   if (start.length === 0 && (end === null || end.length === 0)) return "all keys";
+  if (end !== null && Buffer.compare(successor(start), end) === 0) return displayKey(start);
   const last = prefixEnd(start);
   if (last !== null && end !== null && Buffer.compare(last, end) === 0)
     return `the keys that begin with ${displayKey(start)}`;
