@@ -226,14 +226,17 @@ describe("kv", () => {
   });
 
   test("del reports how many keys of a range it deleted", async () => {
-    await withServers([readyNode(() => ok({ revision: 9, deleted: 1 }))], async ({ endpoint, requests }) => {
-      expect((await proa(["kv", "del", "a", "-e", endpoint])).stdout).toBe("ok rev=9\n");
-      expect((await proa(["kv", "del", "--prefix", "a", "-e", endpoint])).stdout).toBe("ok rev=9 deleted=1\n");
-      expect(requests.filter((request) => request.startsWith("DELETE"))).toEqual([
-        "DELETE /v1/kv?key=a",
-        "DELETE /v1/kv?start=a&end=b",
-      ]);
-    });
+    await withServers(
+      [readyNode(() => ok({ revision: 9, deleted: 1, kvs: [], more: false }))],
+      async ({ endpoint, requests }) => {
+        expect((await proa(["kv", "del", "a", "-e", endpoint])).stdout).toBe("ok rev=9\n");
+        expect((await proa(["kv", "del", "--prefix", "a", "-e", endpoint])).stdout).toBe("ok rev=9 deleted=1\n");
+        expect(requests.filter((request) => request.startsWith("DELETE"))).toEqual([
+          "DELETE /v1/kv?key=a",
+          "DELETE /v1/kv?start=a&end=b",
+        ]);
+      },
+    );
   });
 
   describe("ls", () => {
