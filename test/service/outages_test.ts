@@ -4,6 +4,7 @@ import { moveToNewAddress } from "../../src/sim/whole/faults.ts";
 import { transferLeader } from "../../src/sim/faults/leadership_faults.ts";
 import { linksBetween } from "../../src/sim/world/links.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { pause } from "../../src/lib/sleep.ts";
 import { asProaError } from "../../src/lib/errors.ts";
 
 const put = { method: "PUT", path: "/v1/kv/k", body: "v" } as const;
@@ -230,4 +231,20 @@ test("a read that waits for a snapshot names the follower as the cause", () =>
     await world.until(() => follower.node?.isInstallingSnapshot(0) === true, 10_000);
     const read = session.http(follower, { method: "GET", path: "/v1/kv/k0", headers: { "x-proa-timeout-ms": "20" } });
     expect(await read.catch(String)).toContain(`node ${follower.id} is still installing a snapshot`);
+  }));
+
+test("the leader reports the silence of a peer up to the present, not up to its last tick", () =>
+  inVirtualTime(async ({ cluster, world, leader, follower, newSession }) => {
+    const { clock } = world.newClient("observer").platform;
+    cluster.kill(follower.id);
+    await pause(clock, 50); // its last message has arrived
+    const session = newSession();
+    const lastContacts = new Set<number>();
+    for (let round = 0; round < 20; round++) {
+      const { body } = await session.http(leader, { method: "GET", path: "/api/status" });
+      const { peers, uptime_ms } = JSON.parse(Buffer.from(body).toString());
+      lastContacts.add(uptime_ms - peers.find(({ id }) => id === follower.id).silent_ms);
+      await pause(clock, 7);
+    }
+    expect(Math.max(...lastContacts) - Math.min(...lastContacts)).toBeLessThanOrEqual(1);
   }));
