@@ -1,5 +1,4 @@
 /** The `Runtime` implementation for Bun. */
-import { orNull } from "../lib/system_errors.ts";
 import { nodeEngineSettings, applyEngineSettings } from "./bun_settings.ts";
 import { openBunSqlite } from "./bun_sqlite.ts";
 import { listenBun, serveBun } from "./bun_tcp.ts";
@@ -35,6 +34,7 @@ export const bunRuntime: Runtime = {
 
 async function openLauncher(): Promise<Launcher> {
   const { portableLauncher } = await import("./launcher.ts");
-  const native = process.platform === "linux" ? await import("./bun_launcher.ts") : null;
-  return (native && orNull(() => new native.BunLauncher())) ?? portableLauncher;
+  if (process.platform !== "linux") return portableLauncher;
+  // It fails without /proc, with an old C library, and under a memory limit that leaves no room for compiled code.
+  return import("./bun_launcher.ts").then(({ BunLauncher }) => new BunLauncher()).catch(() => portableLauncher);
 }
