@@ -3,7 +3,7 @@
  * leaves the job.
  *
  * Without a terminal, the job is a session. The runtimes create a process group only with a new session, which would
- * lose the terminal. At a terminal, the job therefore stays in proa's group. It then consists of the program, the
+ * lose the terminal. At a terminal, and as a part of another job, it therefore stays in proa's group. It then consists of the program, the
  * orphans that proa has adopted or that have the job's marker in their environment, and the descendants of these.
  */
 import { execFileSync } from "node:child_process";
@@ -50,6 +50,7 @@ export class Job {
     program: Launched,
     private readonly options: {
       readonly isOwnSession: boolean;
+      readonly adoptsOrphans: boolean;
       readonly marker: string | null;
       /** Whether a child of proa is one of its own helpers. */
       readonly isHelper: (pid: number) => boolean;
@@ -90,7 +91,7 @@ export class Job {
   async drained(onWaiting: (pids: readonly number[]) => void): Promise<void> {
     await this.ended;
     for (let pauseMs = pollMs.first; ; pauseMs = Math.min(2 * pauseMs, pollMs.longest)) {
-      // A search misses the child of a process that forks and exits during that search.
+      // Unless proa adopts orphans, a search misses a process that forks and exits meanwhile, and its child.
       const pids = (this.members().length > 0 ? this.known : this.members()).map(({ pid }) => pid);
       const hasGroup = tableSource === "none" && this.options.isOwnSession && send(-this.pid, 0);
       if (pids.length === 0 && !hasGroup) return;
@@ -101,7 +102,10 @@ export class Job {
 
   private members(): readonly ProcessRow[] {
     const sessions = [null, this.leader, ...(this.options.isOwnSession ? [] : [ownSession])];
-    const table = processTable().filter(({ session, isZombie }) => sessions.includes(session) && !isZombie);
+    // proa's own zombies count until it reaps them, so a running job always has a member that the search cannot miss.
+    const counts = ({ isZombie, parent }: ProcessRow): boolean =>
+      !isZombie || (this.options.adoptsOrphans && parent === process.pid);
+    const table = processTable().filter((row) => sessions.includes(row.session) && counts(row));
     const members = new Set(table.filter((row) => this.isRoot(row)));
     const children = Map.groupBy(table, ({ parent }) => parent);
     for (const { pid } of members) for (const child of children.get(pid) ?? []) members.add(child);

@@ -24,8 +24,6 @@ export interface Program {
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** Default: proa's standard input. */
   readonly stdin?: number;
-  /** Whether to wait for the processes that outlive the program. A job that {@link Supervisor.end} stops always does. */
-  readonly waitsForChildren?: boolean;
   /** Whether to omit the variable by which the guard finds orphans at a terminal, and a program whose id it lacks. */
   readonly isUnmarked?: boolean;
   /** A temporary folder, which the guard removes if proa is killed. */
@@ -62,7 +60,7 @@ const noteAfterMs = 500;
 export class Supervisor {
   private readonly stopping = new AbortController();
   private stoppedBy: NodeJS.Signals | null = null;
-  private readonly hasTerminal = hasTerminal();
+  private readonly sharesGroup: boolean;
   private guard: Launched | null = null;
   private witness: Promise<Launched | null> | null = null;
   private witnessPid = 0;
@@ -76,18 +74,25 @@ export class Supervisor {
   private constructor(
     private readonly launcher: Launcher,
     private readonly context: Context,
+    private readonly waitsForChildren: boolean,
   ) {
+    // Children that proa does not wait for must stay in the session of an enclosing job, whose lock covers them.
+    const isNested = isPosix && !waitsForChildren && context.env["PROA_LOCK_GUARD"] !== undefined;
+    this.sharesGroup = isNested || hasTerminal();
     const forwarded = isPosix ? [...jobSignals, ...programSignals] : jobSignals;
     for (const signal of forwarded) process.on(signal, () => this.onSignal(signal));
     if (!isPosix) return;
     for (const signal of harmlessSignals) process.on(signal, () => this.withJob((job) => job.signal(signal)));
     // SIGTSTP does not stop the processes of another session.
-    if (!this.hasTerminal && !this.isIgnored("SIGTSTP")) process.on("SIGTSTP", () => void this.suspend());
+    if (!this.sharesGroup && !this.isIgnored("SIGTSTP")) process.on("SIGTSTP", () => void this.suspend());
   }
 
-  /** Takes over the handling of signals. */
-  static async open(context: Context): Promise<Supervisor> {
-    return new Supervisor(await context.runtime.launcher(), context);
+  /**
+   * Takes over the handling of signals. With `waitsForChildren`, every job lasts until the processes that outlive its
+   * program have ended. Otherwise only a job that {@link end} stops does.
+   */
+  static async open(context: Context, { waitsForChildren = false } = {}): Promise<Supervisor> {
+    return new Supervisor(await context.runtime.launcher(), context, waitsForChildren);
   }
 
   /** Aborted by SIGINT, SIGQUIT or SIGTERM, and while no job runs by any signal that would end a process. */
@@ -118,7 +123,7 @@ export class Supervisor {
       if (!(job instanceof Job)) return job;
       const ending = await job.ended;
       await this.notifyGuard?.();
-      if (program.waitsForChildren === true || this.killAt !== null) await this.drain(job);
+      if (this.waitsForChildren || this.killAt !== null) await this.drain(job);
       return ending;
     } finally {
       clearTimeout(this.killTimer);
@@ -164,11 +169,12 @@ export class Supervisor {
 
   /** The guard learns of the job before it starts, so that a marked job never runs unguarded. */
   private async start(program: Program): Promise<Job | Ending> {
+    const { adoptsOrphans } = this.launcher;
     const { command, stdin = 0, folder = "-" } = program;
-    const isOwnSession = isPosix && !this.hasTerminal;
-    const session = String((this.hasTerminal ? ownSession : null) ?? "-");
+    const isOwnSession = isPosix && !this.sharesGroup;
+    const session = String((this.sharesGroup ? ownSession : null) ?? "-");
     if (isPosix) this.guard ??= await this.startShell([guardScript, "proa-guard", tableSource, session], true);
-    if (this.hasTerminal) await (this.witness ??= this.startWitness());
+    if (this.sharesGroup) await (this.witness ??= this.startWitness());
     const marker = program.isUnmarked === true ? null : randomUUID();
     let job: Job | null = null;
     this.notifyGuard = async () => {
@@ -180,7 +186,7 @@ export class Supervisor {
     const variables = { ...program.variables, ...(marker !== null && { PROA_LOCK_GUARD: marker }) };
     const started = await this.launch({ argv: argvOf(command), variables, stdin, isOwnSession });
     if (!("pid" in started)) return started;
-    job = new Job(started, { isOwnSession, marker, isHelper: (pid) => pid === this.witnessPid });
+    job = new Job(started, { isOwnSession, adoptsOrphans, marker, isHelper: (pid) => pid === this.witnessPid });
     await this.notifyGuard();
     return job;
   }
@@ -246,7 +252,7 @@ export class Supervisor {
   }
 
   private async drain(job: Job): Promise<void> {
-    let noteAt = this.hasTerminal && isatty(2) ? performance.now() + noteAfterMs : Infinity;
+    let noteAt = isatty(2) ? performance.now() + noteAfterMs : Infinity;
     await job.drained((pids) => {
       if (performance.now() >= (this.killAt ?? Infinity)) job.signal("SIGKILL");
       if (performance.now() < noteAt || this.killAt !== null) return;

@@ -2,7 +2,7 @@
  * Runs a job at most once in each period of the cluster's clock. The holder of a lock claims the period in a record
  * before the job starts, and undoes the claim if the job fails. docs/internals/formats.md describes the record.
  */
-import { nullIfFailed, proa } from "../lib/errors.ts";
+import { asProaError, nullIfFailed, proa, type ProaError } from "../lib/errors.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
 import { timeText } from "../lib/moment.ts";
 import { anySignal } from "../lib/signals.ts";
@@ -17,8 +17,12 @@ import { type Lock, lockKeyPrefix, type LockOptions } from "./leases/lock.ts";
 import type { LeaseSessions } from "./leases/session.ts";
 import { invalidCall, NotAppliedError } from "./outcomes.ts";
 
-/** With `wait: false`, the call skips the job instead of waiting for the lock. */
-export type OncePerOptions = Omit<LockOptions, "holders"> & { readonly wait?: boolean | undefined };
+export interface OncePerOptions extends Omit<LockOptions, "holders"> {
+  /** With false, the call skips the job instead of waiting for the lock. */
+  readonly wait?: boolean | undefined;
+  /** Called if a claim may stay although its job has failed or has not started. */
+  readonly onUndoFailed?: ((error: ProaError) => void) | undefined;
+}
 
 /** `period` is the start of the period. */
 export type Job<T> = (lock: Lock, period: Date) => T | Promise<T>;
@@ -49,7 +53,7 @@ const retryMs = 200;
 /** See `Client.oncePer`. */
 export async function runOncePer<T>(call: Call, job: Job<T>): Promise<OncePerResult<T>> {
   const { name, periodMs, options } = call;
-  checkFields(options, { ...shapes.lock, wait: "boolean" }, "oncePer options");
+  checkFields(options, { ...shapes.lock, wait: "boolean", onUndoFailed: "function" }, "oncePer options");
   if ("holders" in options && (options.holders ?? 1) !== 1)
     throw invalidCall(`Cannot run ${name} with several holders`);
   if (typeof job !== "function") throw wrongType("job", "a function", job);
@@ -176,7 +180,9 @@ async function claimAndRun<T>(
     // A job that lost its lock was interrupted at an unknown point, and may still be running.
     if (hasStarted && lock.lost.aborted) throw error;
     const then = [record === null ? { delete: key } : { put: key, value: record.value }];
-    await client.txn({ if: [{ key, value }, ...(hasStarted ? [fence] : [])], then }, whileHeld()).catch(nullIfFailed);
+    await client
+      .txn({ if: [{ key, value }, ...(hasStarted ? [fence] : [])], then }, whileHeld())
+      .catch((cause: unknown) => options.onUndoFailed?.(asProaError(cause)));
     throw error;
   }
 }

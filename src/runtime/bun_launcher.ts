@@ -42,6 +42,7 @@ const neverIgnored = new Set(["SIGPIPE", "SIGXFSZ", "SIGCHLD"]);
 
 export class BunLauncher implements Launcher {
   readonly ignoredSignals = readIgnoredSignals();
+  readonly adoptsOrphans = true;
   private readonly arguments = readStrings("/proc/self/cmdline");
   private readonly environment = readStrings("/proc/self/environ");
   private readonly descriptors = readDescriptors();

@@ -35,6 +35,8 @@ export interface Launched {
 export interface Launcher {
   /** The signals that were ignored when this process started, as under nohup. Programs start with the same set. */
   readonly ignoredSignals: ReadonlySet<NodeJS.Signals>;
+  /** Whether the orphans of a program become children of this process, which reaps them between two tasks. */
+  readonly adoptsOrphans: boolean;
   /** Rejects with a system error, such as ENOENT. */
   start(launch: Launch): Promise<Launched>;
   /** Ends this process in the same way, without a core dump. If it returns, the caller exits with the status. */
@@ -46,6 +48,7 @@ const raisableSignals = ["SIGHUP", "SIGINT", "SIGKILL", "SIGALRM", "SIGTERM"] as
 
 export const portableLauncher: Launcher = {
   ignoredSignals: new Set(),
+  adoptsOrphans: false,
   async start({ argv: [program = "", ...args], variables, stdin, isOwnSession }) {
     const isHelper = variables === null;
     const env = Object.entries(isHelper ? { PATH: process.env["PATH"] } : { ...process.env, ...variables });

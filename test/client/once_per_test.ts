@@ -169,11 +169,14 @@ test("a claim whose response was lost is undone, and its job does not start", ()
 test("an outage after the job does not replace the job's own result", async () => {
   for (const job of [fail, succeed])
     await inVirtualTime(async ({ client, cluster }) => {
-      const call = client.oncePer("job", hourMs, () => {
+      const undoErrors: unknown[] = [];
+      const work = (): string => {
         for (const id of cluster.ids) cluster.kill(id);
         return job();
-      });
+      };
+      const call = client.oncePer("job", hourMs, work, { onUndoFailed: (error) => undoErrors.push(error) });
       expect(await call.then(({ ran }) => ran, String)).toBe(job === fail ? "Error: the job failed" : true);
+      expect(undoErrors).toHaveLength(job === fail ? 1 : 0);
     });
 });
 

@@ -168,6 +168,19 @@ export const situations: readonly Situation[] = [
     isLockOnly: true,
   },
   {
+    title: "A chain of processes that each fork and exit",
+    script: `echo 'if [ $1 -gt 0 ]; then sh chain $(($1 - 1)) & else echo last; fi' >chain
+      $W sh chain 200; $W echo next; terminal '$W sh chain 200; $W echo next'`,
+    flock: "last\nnext\nlast\nnext",
+    isLockOnly: true,
+  },
+  {
+    title: "A child of a nested `proa run`",
+    script: holdsForChild(`${orphan} &`).replace("$W sh job", () => "$W $PROA run --register nested -- sh job"),
+    flock: held,
+    isLockOnly: true,
+  },
+  {
     title: "The command returns while a child still runs",
     script: `cat >job <<'END'\n${orphan} &\nEND\n{ $W sh job; echo returns; } & read <&7; $SETTLE; echo >go; wait`,
     flock: "returns\nchild ends",

@@ -29,7 +29,12 @@ async function outputOf(
   cluster: ProcessCluster,
   tool: { W: string; IS_HELD: string },
 ): Promise<string> {
-  const env = { ...tool, PROA_ENDPOINTS: cluster.endpoints, SETTLE: `${binary} lock -q settle -n 100 -- true` };
+  const env = {
+    ...tool,
+    PROA: binary,
+    PROA_ENDPOINTS: cluster.endpoints,
+    SETTLE: `${binary} lock -q settle -n 100 -- true`,
+  };
   let output = "";
   await inTempDirectory(async (cwd) => {
     const { stdout, stderr } = await run("setsid", ["-w", "bash", "-c", prelude + script], { cwd, env });

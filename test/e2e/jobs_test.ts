@@ -118,3 +118,19 @@ test(
     expect(await run("sh", ["-c", line])).toEqual({ status: 0, stdout: "ran\n", stderr: "" });
   }),
 );
+
+test(
+  "a job runs if the runtime cannot call the C library, as under a tight memory limit",
+  onCluster(async ({ endpoints }) => {
+    const env = { PROA_ENDPOINTS: endpoints, BUN_JSC_useJIT: "0" };
+    const done = await run(proaBinary(), ["lock", "portable", "--", "echo", "ran"], { env });
+    expect(done).toEqual({ status: 0, stdout: "ran\n", stderr: "" });
+  }),
+);
+
+test(
+  "the -n of flock gets a hint",
+  onCluster(async (cluster) => {
+    expect((await cluster.proa(["lock", "-n", "job", "--", "true"])).stderr).toContain("--no-wait");
+  }),
+);

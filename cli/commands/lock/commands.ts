@@ -10,6 +10,11 @@ function period(value: string): number {
   return durationBetween(1000, 36_500 * 86_400_000)(value);
 }
 
+function holderCount(value: string): number {
+  if (/^\d+$/.test(value)) return integer(1)(value);
+  throw new InvalidValueError("expected a number of holders; to try the lock once, as flock -n does, use --no-wait");
+}
+
 const lock = command({
   path: ["lock"],
   inSpace: true,
@@ -29,10 +34,15 @@ const lock = command({
   },
   options: {
     ttl: optionOr("duration", duration, "15s", "how long the lock outlives a crashed holder, at least 1s"),
-    holders: option("number", integer(1), "the maximum number of holders; must be the same for all users of the lock", {
-      short: "n",
-      defaultText: "1",
-    }),
+    holders: option(
+      "number",
+      holderCount,
+      "the maximum number of holders; must be the same for all users of the lock",
+      {
+        short: "n",
+        defaultText: "1",
+      },
+    ),
     noWait: flag("if the lock is held, print nothing and exit with 6, like flock -n"),
     oncePer: option("duration", period, "run at most once in each period; otherwise print nothing and exit with 0"),
     conflictExitCode: option(

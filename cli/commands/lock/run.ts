@@ -4,6 +4,7 @@
  */
 import { basename } from "node:path";
 import type { Context } from "../../context.ts";
+import { warn } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { Supervisor } from "../../process/supervisor.ts";
 import { libraryClient } from "../../client/library.ts";
@@ -34,7 +35,7 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
   if (oncePer !== undefined && holders !== undefined)
     throw usageError("lock", "--once-per and --holders are mutually exclusive");
   requirePosix("lock", "/bin/sh and process groups to stop the program when the lock is lost");
-  const supervisor = await Supervisor.open(context);
+  const supervisor = await Supervisor.open(context, { waitsForChildren: true });
   using client = libraryClient(context);
   const options: LockOptions = {
     ttlMs,
@@ -48,7 +49,8 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
   let failure: Ending | undefined;
   try {
     if (oncePer !== undefined) {
-      const periodic = { ...options, wait: !noWait, onWaiting: undefined }; // cron mails all output
+      const onUndoFailed = ({ message }: ProaError): void => warn(`this period will not be retried: ${message}`);
+      const periodic = { ...options, wait: !noWait, onWaiting: undefined, onUndoFailed }; // cron mails all output
       const job = async (lock: Lock, period: Date): Promise<Ending> => {
         const ending = await runJob({ lock, cmd, supervisor, period }, context);
         if (ending.status === 0) return ending;
@@ -70,7 +72,7 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
     supervisor.exit(await runJob({ lock, cmd, supervisor }, context).finally(() => release(lock, context)));
   } catch (error) {
     if (failure !== undefined) supervisor.exit(failure);
-    if (error === supervisor.stopped.reason) supervisor.exitIfStopped();
+    if (!(error instanceof ProaError && error.code === "LOCK_LOST")) supervisor.exitIfStopped();
     const isStillHeld = error instanceof ProaError && error.code === "WAIT_TIMEOUT";
     if (isStillHeld && conflictExitCode !== undefined) process.exit(conflictExitCode);
     const isDenied = error instanceof ProaError && error.code === "FORBIDDEN";
@@ -110,7 +112,7 @@ async function runJob(
   supervisor.setDeadline(lock.heldUntil);
   supervisor.stopped.throwIfAborted();
   lock.check();
-  const ending = await supervisor.run({ command: cmd, variables, waitsForChildren: true });
+  const ending = await supervisor.run({ command: cmd, variables });
   lock.check(); // the program may have been stopped because the lock was lost
   return ending;
 }
