@@ -92,7 +92,8 @@ export class Job {
     await this.ended;
     for (let pauseMs = pollMs.first; ; pauseMs = Math.min(2 * pauseMs, pollMs.longest)) {
       // Unless proa adopts orphans, a search misses a process that forks and exits meanwhile, and its child.
-      const pids = (this.members().length > 0 ? this.known : this.members()).map(({ pid }) => pid);
+      if (this.members().length === 0 && !this.options.adoptsOrphans) this.members();
+      const pids = this.known.map(({ pid }) => pid);
       const hasGroup = tableSource === "none" && this.options.isOwnSession && send(-this.pid, 0);
       if (pids.length === 0 && !hasGroup) return;
       onWaiting(pids);
