@@ -1,7 +1,7 @@
 /** Three hosts that run the same `proa lock --once-per 1s` every second of their own clocks, under kills and wrong clocks. */
 import { expect } from "bun:test";
 import { once } from "node:events";
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { seededRandom } from "../../src/lib/random.ts";
 import { sleep } from "../../src/lib/sleep.ts";
@@ -26,7 +26,8 @@ const yearMs = 365 * 86_400_000;
 /** How far a host's clock may be ahead. */
 const hostSkewsMs = [0, 30, -30, 300, -300, 700, 7_200_100, -7_200_100, 3 * yearMs, -3 * yearMs];
 const nodeSkewsMs = [yearMs, -3_600_000, 2500, -yearMs, 7_200_000, -2500];
-const job = `echo "$PROA_LOCK_PERIOD start" >> runs; echo started; sleep 0.1
+const job = `unset LD_PRELOAD; rm -f ${faketimeFiles("$$").join(" ")}
+  echo "$PROA_LOCK_PERIOD start" >> runs; echo started; sleep 0.1
   if [ "$FAILS" = true ]; then echo "$PROA_LOCK_PERIOD fail" >> runs; exit 42; fi`;
 
 /** Fails if a period runs again without having failed, or lies outside the true duration of the test. */
@@ -74,6 +75,7 @@ export async function runCronHosts(periods: number): Promise<CronReport> {
           const ended = once(child, "exit").then(([status, signal]) => {
             report.exits[status ?? signal] = (report.exits[status ?? signal] ?? 0) + 1;
             calls.delete(ended);
+            for (const path of faketimeFiles(String(child.pid))) rmSync(path, { force: true });
           });
           calls.add(ended);
         }
@@ -134,4 +136,9 @@ async function checkFaketime(
     "exit",
   );
   expect(yearsAhead(JSON.parse(await cluster.ok("get", "owner")).since)).toBe(3);
+}
+
+/** libfaketime leaves these behind, and the program faketime fails if it gets the same process id later. */
+function faketimeFiles(pid: string): readonly string[] {
+  return [`/dev/shm/faketime_shm_${pid}`, `/dev/shm/sem.faketime_sem_${pid}`];
 }
