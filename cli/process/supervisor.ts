@@ -12,7 +12,7 @@ import { escapeText } from "../output/escape.ts";
 import { err } from "../output/output.ts";
 import { guardScript } from "./guard_script.ts";
 import { Job, ownSession, tableSource } from "./job.ts";
-import { shellError, shellLine } from "./process_group.ts";
+import { shellError, shellLine } from "./shell.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { errorCode, fileErrors, orNull } from "../../src/lib/system_errors.ts";
 import { type Ending, killedBy, type Launch, type Launched, type Launcher } from "../../src/runtime/launcher.ts";

@@ -2,7 +2,7 @@
  * Starts the programs that the CLI supervises. This implementation uses `node:child_process`, which passes on only text
  * and the three standard descriptors, and resets all signals. bun_launcher.ts has none of these limits.
  */
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import process from "node:process";
@@ -59,11 +59,7 @@ export const portableLauncher: Launcher = {
       detached: isOwnSession,
       shell: process.platform === "win32",
     });
-    const ended = new Promise<Ending>((resolve) => {
-      child.once("exit", (code, name) =>
-        resolve(name === null ? { status: code ?? 1, signal: null } : killedBy(constants.signals[name])),
-      );
-    });
+    const ended = endingOf(child);
     await once(child, "spawn");
     const input = child.stdin?.on("error", () => undefined);
     const write = (text: string): Promise<void> => new Promise((resolve) => input?.write(text, () => resolve()));
@@ -74,6 +70,15 @@ export const portableLauncher: Launcher = {
     if (name !== undefined && process.platform !== "win32") process.removeAllListeners(name).kill(process.pid, name);
   },
 };
+
+/** Resolves when the child has exited. */
+export function endingOf(child: ChildProcess): Promise<Ending> {
+  return new Promise((resolve) => {
+    child.once("exit", (code, name) =>
+      resolve(name === null ? { status: code ?? 1, signal: null } : killedBy(constants.signals[name])),
+    );
+  });
+}
 
 /** The ending of a process that the signal with this number has killed. */
 export function killedBy(signal: number): Ending {

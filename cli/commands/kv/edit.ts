@@ -1,5 +1,6 @@
 /** Implements `proa kv edit`. The edited text is deleted only after it has been saved in the store. */
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvCommand } from "./hints.ts";
@@ -7,7 +8,8 @@ import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { exitStatusOf, shellLine, startedPid } from "../../process/process_group.ts";
+import { shellError, shellLine } from "../../process/shell.ts";
+import { endingOf } from "../../../src/runtime/launcher.ts";
 import { replace } from "../../../src/client/keys/update.ts";
 import { lockApiOf } from "../../../src/client/leases/lock_entries.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
@@ -72,7 +74,11 @@ async function runEditor(path: string, { env }: Context): Promise<ProaError | nu
   const ignore = (): void => undefined;
   process.on("SIGINT", ignore); // Ctrl-C is meant for the editor
   const child = spawn(`${editor} ${shellLine([path])}`, { shell: true, stdio: "inherit" });
-  const [status] = await Promise.all([exitStatusOf(child), startedPid(child)]);
+  const ended = endingOf(child);
+  await once(child, "spawn").catch((cause: unknown) => {
+    throw shellError(cause);
+  });
+  const { status } = await ended;
   process.off("SIGINT", ignore);
   if (status === 0) return null;
   return new ProaError("CHECK_FAILED", `The editor ${editor} exited with status ${status}: nothing was saved`, {

@@ -8,7 +8,7 @@ import { shellHelp } from "../../parser/help.ts";
 import { terminalColumns } from "../../parser/terminal.ts";
 import { type ClusterLookup, suggest } from "../completion/suggestions.ts";
 import { promptHelp } from "../demo/prompt_help.ts";
-import { exitStatusOf } from "../../process/process_group.ts";
+import { endingOf } from "../../../src/runtime/launcher.ts";
 import { promptVariable } from "../../input/typed_command.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
@@ -181,7 +181,8 @@ export function runWords(
   const [program, ...programArguments] = [...self, ...words];
   assert(program !== undefined, "runtime names no program");
   const variables = { ...env, ...(stdin === "inherit" && { [promptVariable]: String(process.pid) }) };
-  return exitStatusOf(spawn(program, programArguments, { stdio: [stdin, "inherit", "inherit"], env: variables }));
+  const child = spawn(program, programArguments, { stdio: [stdin, "inherit", "inherit"], env: variables });
+  return endingOf(child).then(({ status }) => status);
 }
 
 /** The completions of `line`, and the part of it that they replace. */
