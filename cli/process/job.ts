@@ -3,8 +3,9 @@
  * leaves the job.
  *
  * Without a terminal, the job is a session. The runtimes create a process group only with a new session, which would
- * lose the terminal. At a terminal, and as a part of another job, it therefore stays in proa's group. It then consists of the program, the
- * orphans that proa has adopted or that have the job's marker in their environment, and the descendants of these.
+ * lose the terminal. At a terminal, the job therefore stays in proa's group, as it does inside another job. It then
+ * consists of the program, the orphans that proa has adopted or that have the job's marker in their environment, and
+ * the descendants of these.
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
@@ -78,8 +79,9 @@ export class Job {
 
   /** Signals all members. `spareOwnGroup` omits those in proa's process group. */
   signal(signal: NodeJS.Signals, { spareOwnGroup = false } = {}): void {
-    const members = this.members();
-    const ownGroup = spareOwnGroup ? processTable().find(({ pid }) => pid === process.pid)?.group : undefined;
+    const table = processTable();
+    const members = this.members(table);
+    const ownGroup = spareOwnGroup ? table.find(({ pid }) => pid === process.pid)?.group : undefined;
     // A signal to a group also reaches a process that is being forked.
     const hasGroup = this.options.isOwnSession && send(-this.pid, signal);
     for (const { pid, group } of members)
@@ -101,12 +103,12 @@ export class Job {
     }
   }
 
-  private members(): readonly ProcessRow[] {
+  private members(all = processTable()): readonly ProcessRow[] {
     const sessions = [null, this.leader, ...(this.options.isOwnSession ? [] : [ownSession])];
     // proa's own zombies count until it reaps them, so a running job always has a member that the search cannot miss.
     const counts = ({ isZombie, parent }: ProcessRow): boolean =>
       !isZombie || (this.options.adoptsOrphans && parent === process.pid);
-    const table = processTable().filter((row) => sessions.includes(row.session) && counts(row));
+    const table = all.filter((row) => sessions.includes(row.session) && counts(row));
     const members = new Set(table.filter((row) => this.isRoot(row)));
     const children = Map.groupBy(table, ({ parent }) => parent);
     for (const { pid } of members) for (const child of children.get(pid) ?? []) members.add(child);
