@@ -56,6 +56,8 @@ export interface WatchRequest extends Pick<ChangesQuery, "start" | "end" | "prev
   readonly pin: HistoryPin;
 }
 
+type Steps = AsyncGenerator<WatchedRevision, void, void>;
+
 interface WatchDependencies {
   readonly router: EndpointRouter;
   readonly clock: ClientClock;
@@ -108,14 +110,14 @@ export async function* watchRange(
 }
 
 /** Ends a watch at the first step after `signal` is aborted, even if the watch has received further changes. */
-export async function* untilAborted(
-  steps: AsyncIterable<WatchedRevision>,
-  signal: AbortSignal | undefined,
-): AsyncGenerator<WatchedRevision, void, void> {
-  for await (const step of steps) {
-    throwIfAborted(signal, "watch");
-    yield step;
+export function untilAborted(steps: Steps, signal: AbortSignal | undefined): Steps {
+  async function* checked(): Steps {
+    for await (const step of steps) {
+      throwIfAborted(signal, "watch");
+      yield step;
+    }
   }
+  return signal === undefined ? steps : checked(); // each generator costs promises for every revision
 }
 
 /**
