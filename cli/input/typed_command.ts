@@ -1,6 +1,7 @@
 /** Distinguishes a command that a person typed from one in a script. Under `ssh -t` or `docker run -t`, both have a terminal. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { readProcessStat } from "../../src/host/processes.ts";
 
 /** proa's own prompt passes its process id to its commands in this variable. */
 export const promptVariable = "PROA_PROMPT_PID";
@@ -57,8 +58,7 @@ function inspect(pid: number): ProcessInfo {
 }
 
 function fieldsInProc(pid: number): readonly string[] {
-  const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-  const [, parent = "", group = "", , , foreground = ""] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  const [, parent = "", group = "", , , foreground = ""] = readProcessStat(pid);
   return [parent, group, foreground, ...readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").filter(Boolean)];
 }
 

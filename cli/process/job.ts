@@ -9,6 +9,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { readProcessStat } from "../../src/host/processes.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import { orNull } from "../../src/lib/system_errors.ts";
 import type { Ending, Launched } from "../../src/runtime/launcher.ts";
@@ -144,9 +145,8 @@ function processTable(): ProcessRow[] {
 }
 
 function readRow(pid: number): ProcessRow | null {
-  const stat = tableSource === "proc" && pid > 0 ? orNull(() => readFileSync(`/proc/${pid}/stat`, "latin1")) : null;
-  if (stat === null) return null;
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" "); // the preceding name may contain spaces
+  const fields = tableSource === "proc" && pid > 0 ? orNull(() => readProcessStat(pid)) : null;
+  if (fields === null) return null;
   const [, parent = 0, group = 0, session = 0] = fields.map(Number);
   // A process whose first thread has ended is listed as a zombie while its other threads run.
   const isZombie = fields[0] === "Z" && fields[17] === "1";

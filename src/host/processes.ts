@@ -53,6 +53,11 @@ function isZombie(pid: number): boolean {
 
 /** The state letter of a Linux process; null if the process has exited meanwhile. */
 function stateOf(pid: number): string | null {
-  const stat = orNull(() => readFileSync(`/proc/${pid}/stat`, "latin1"), "ENOENT", "ESRCH");
-  return stat?.charAt(stat.lastIndexOf(")") + 2) ?? null; // the preceding name may contain spaces and parentheses
+  return orNull(() => readProcessStat(pid), "ENOENT", "ESRCH")?.[0] ?? null;
+}
+
+/** The fields of /proc/PID/stat from the state on, which is the third in proc(5). Throws a system error. */
+export function readProcessStat(pid: number): readonly string[] {
+  const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+  return stat.slice(stat.lastIndexOf(")") + 2).split(" "); // the preceding name may contain spaces and parentheses
 }
