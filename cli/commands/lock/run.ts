@@ -9,6 +9,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { Supervisor } from "../../process/supervisor.ts";
 import { libraryClient } from "../../client/library.ts";
 import type { RequestOf } from "../index.ts";
+import type { Client } from "../../../src/client/client.ts";
 import type { Lock, LockOptions } from "../../../src/client/leases/lock.ts";
 import { describeHolders, type LockState } from "../../../src/client/leases/lock_entries.ts";
 import { type HintPart, proa, ProaError } from "../../../src/lib/errors.ts";
@@ -16,6 +17,12 @@ import { timeText } from "../../../src/lib/moment.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
 import type { Ending } from "../../../src/runtime/launcher.ts";
+
+interface LockCall extends Pick<RequestOf<"lock">, "name" | "cmd" | "noWait"> {
+  readonly client: Client;
+  readonly options: LockOptions;
+  readonly supervisor: Supervisor;
+}
 
 /** The status of a failed precondition. */
 const heldExitCode = 6;
@@ -46,37 +53,50 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
     onWaiting: conflictExitCode === undefined ? (state) => context.output.note(waitingNote(state)) : undefined,
     onRenewed: ({ heldUntil }) => supervisor.setDeadline(heldUntil),
   };
-  let failure: Ending | undefined;
+  const call = { client, name, cmd, options, noWait, supervisor };
   try {
-    if (oncePer !== undefined) {
-      const onUndoFailed = ({ message }: ProaError): void => warn(`this period will not be retried: ${message}`);
-      const periodic = { ...options, wait: !noWait, onWaiting: undefined, onUndoFailed }; // cron mails all output
-      const job = async (lock: Lock, period: Date): Promise<Ending> => {
-        const ending = await runJob({ lock, cmd, supervisor, period }, context);
-        if (ending.status === 0) return ending;
-        failure = ending;
-        throw new Error("the program failed, so its period may run again");
-      };
-      const result = await client.oncePer(name, oncePer, job, periodic);
-      if (result.ran) return supervisor.exit(result.value);
-      const reason =
-        result.reason === "held" ? `lock ${name} is held` : `period ${timeText(+result.period)} is claimed`;
-      context.output.trace(`skipped: the ${reason}`);
-      process.exit(conflictExitCode ?? 0);
-    }
-    const lock = await (noWait ? client.tryLock(name, options) : client.lock(name, options));
-    if (lock === null) {
-      context.output.trace(`skipped: the lock ${name} is held`);
-      process.exit(conflictExitCode ?? heldExitCode);
-    }
-    supervisor.exit(await runJob({ lock, cmd, supervisor }, context).finally(() => release(lock, context)));
+    const ending = await (oncePer === undefined ? runUnderLock(call, context) : runOncePer(call, oncePer, context));
+    if (ending !== null) supervisor.exit(ending);
+    process.exit(conflictExitCode ?? (oncePer === undefined ? heldExitCode : 0));
   } catch (error) {
-    if (failure !== undefined) supervisor.exit(failure);
     if (!(error instanceof ProaError && error.code === "LOCK_LOST")) supervisor.exitIfStopped();
     const isStillHeld = error instanceof ProaError && error.code === "WAIT_TIMEOUT";
     if (isStillHeld && conflictExitCode !== undefined) process.exit(conflictExitCode);
     const isDenied = error instanceof ProaError && error.code === "FORBIDDEN";
     throw isDenied ? error.with({ hint: error.hintParts.map(grantingWrite) }) : error;
+  }
+}
+
+/** Null if the job was skipped. */
+async function runUnderLock(call: LockCall, context: Context): Promise<Ending | null> {
+  const { client, name, options } = call;
+  const lock = await (call.noWait ? client.tryLock(name, options) : client.lock(name, options));
+  if (lock !== null) return runJob({ ...call, lock }, context).finally(() => release(lock, context));
+  context.output.trace(`skipped: the lock ${name} is held`);
+  return null;
+}
+
+/** Null if the job was skipped. */
+async function runOncePer(call: LockCall, periodMs: number, context: Context): Promise<Ending | null> {
+  const { client, name, options, noWait } = call;
+  const onUndoFailed = ({ message }: ProaError): void => warn(`this period will not be retried: ${message}`);
+  const periodic = { ...options, wait: !noWait, onWaiting: undefined, onUndoFailed }; // cron mails all output
+  let failure: Ending | undefined;
+  const job = async (lock: Lock, period: Date): Promise<Ending> => {
+    const ending = await runJob({ ...call, lock, period }, context);
+    if (ending.status === 0) return ending;
+    failure = ending;
+    throw new Error("the program failed, so its period may run again");
+  };
+  try {
+    const result = await client.oncePer(name, periodMs, job, periodic);
+    if (result.ran) return result.value;
+    const reason = result.reason === "held" ? `lock ${name} is held` : `period ${timeText(+result.period)} is claimed`;
+    context.output.trace(`skipped: the ${reason}`);
+    return null;
+  } catch (error) {
+    if (failure === undefined) throw error;
+    return failure;
   }
 }
 
@@ -102,7 +122,7 @@ function waitingNote(lock: LockState): string {
 
 /** Throws LOCK_LOST, or the reason of a stop that came before the start. */
 async function runJob(
-  { lock, cmd, supervisor, period }: { lock: Lock; cmd: readonly string[]; supervisor: Supervisor; period?: Date },
+  { lock, cmd, supervisor, period }: LockCall & { readonly lock: Lock; readonly period?: Date },
   context: Context,
 ): Promise<Ending> {
   context.output.trace(`holds ${lock.name}, token ${lock.token}, key ${lock.key}`);
