@@ -155,6 +155,8 @@ siteTest(
     await site.run(proa, "snapshot", "restore", "backup.db", "--data-dir=m2");
     expect(() => mkdirSync(site.path("m2/member/snap"), { recursive: true })).toThrow("ENOTDIR");
     await site.startCluster(proaAsEtcd, [2]);
+    // Storing the address is a change of members, and a second change is rejected while it is in progress.
+    await until("the member has stored its address", () => site.log("m2").includes("has stored this node's address"));
     await site.etcdctl(2, "member", "add", "m3", `--peer-urls=${site.peerUrl(3)}`);
     site.start("m3", [proaAsEtcd, ...site.flags(3, [2, 3]), "--initial-cluster-state=existing"]);
     await until("the member votes", async () => (await site.probe(3, "/readyz")) === "ok\n");
