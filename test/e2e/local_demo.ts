@@ -38,11 +38,7 @@ export interface Foreground {
 
 export class LocalDemo {
   readonly home = mkdtempSync(join(tmpdir(), "proa-demo-"));
-  /**
-   * One of 400 blocks, so that concurrent tests do not take the ports of a node that is down for a restart. The odd
-   * thousands hold peer ports and the even thousands service ports, all below those of `freePorts`.
-   */
-  firstPort = 7001 + 2000 * randomInt(4) + 10 * randomInt(100);
+  firstPort = randomDemoPort();
 
   /** Where the demo of this home lives. */
   get directory(): string {
@@ -60,8 +56,9 @@ export class LocalDemo {
   }
 
   /** Runs a command line, split at blanks. */
-  proa(line: string): Promise<Finished> {
-    return run(proaBinary(), line.split(" "), { env: this.environment }).then(withoutPortWarning);
+  async proa(line: string): Promise<Finished> {
+    const finished = await run(proaBinary(), line.split(" "), { env: this.environment });
+    return { ...finished, stderr: withoutPortWarning(finished.stderr) };
   }
 
   async status(): Promise<DemoStatus> {
@@ -117,9 +114,17 @@ export class Terminal {
   }
 }
 
-/** A concurrent test may hold the default ports. hints_test.ts checks this warning in a network namespace. */
-export function withoutPortWarning(finished: Finished): Finished {
-  return { ...finished, stderr: finished.stderr.replace(/^warning: using the demo at .*\n/, "") };
+/**
+ * One of 400 blocks, so that concurrent tests do not take the ports of a node that is down for a restart. The odd
+ * thousands hold peer ports and the even thousands service ports, all below those of `freePorts`.
+ */
+export function randomDemoPort(): number {
+  return 7001 + 2000 * randomInt(4) + 10 * randomInt(100);
+}
+
+/** A server on this machine may hold the default ports. hints_test.ts checks this warning in a network namespace. */
+export function withoutPortWarning(text: string): string {
+  return text.replace(/^warning: using the demo at .*\n/gm, "");
 }
 
 /** Runs `body` with a demo that is stopped and deleted afterwards. */

@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { runsAllSetups, variants } from "../helpers/all_setups.ts";
-import { withoutPortWarning } from "../e2e/local_demo.ts";
+import { randomDemoPort, withoutPortWarning } from "../e2e/local_demo.ts";
 import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
@@ -200,7 +200,7 @@ async function entryPointsRun({ project, nodes, runConsumer }: Scene): Promise<v
 }
 
 async function commandRuns({ project, nodes }: Scene): Promise<void> {
-  const env = { XDG_STATE_HOME: join(project, "state") };
+  const env = { XDG_STATE_HOME: join(project, "state"), PROA_DEMO_PORT: String(randomDemoPort()) };
   const proaOn =
     (node: string) =>
     (...args: readonly string[]): Promise<Finished> =>
@@ -213,11 +213,8 @@ async function commandRuns({ project, nodes }: Scene): Promise<void> {
   for (const proa of [nodes.oldestNode, ...(runsAllSetups ? [nodes.recent] : [])].map(proaOn)) {
     try {
       expect(await proa("demo", "up", "--nodes", "1", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
-      expect(withoutPortWarning(await proa("kv", "put", "a", "1"))).toEqual({
-        status: 0,
-        stdout: "ok rev=2\n",
-        stderr: "",
-      });
+      const put = await proa("kv", "put", "a", "1");
+      expect([put.status, put.stdout, withoutPortWarning(put.stderr)]).toEqual([0, "ok rev=2\n", ""]);
       expect(await proa("snapshot", "save", "saved")).toMatchObject({ status: 0 });
       expect(await proa("snapshot", "info", "saved")).toMatchObject({ status: 0 });
       rmSync(join(project, "saved"));
