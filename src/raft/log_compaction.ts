@@ -9,15 +9,11 @@ export function restoreSnapshot(state: RaftState, snapshot: SnapshotInfo): void 
   state.snapshot = snapshot;
 }
 
-/** Records a durable snapshot and compacts the log up to `compactTo`. */
+/** Records a durable snapshot, which may replace one of the same index, and compacts the log up to `compactTo`. */
 export function takeSnapshot(state: RaftState, snapshot: SnapshotInfo, compactTo: Index): void {
   const { log } = state;
   assert(snapshot.index <= log.appliedIndex && log.matches(snapshot), "a snapshot holds unapplied entries (rule S1)");
-  const { index = -1 } = state.snapshot ?? {};
-  assert(
-    snapshot.index > index || (snapshot.index === index && state.snapshotIsCorrupt),
-    "a snapshot is older than the last",
-  );
+  assert(snapshot.index >= (state.snapshot?.index ?? 0), "a snapshot is older than the last");
   assert(compactTo <= snapshot.index, "compacted beyond the snapshot (rule S1)");
   assert(snapshot.bytes > 0, "a snapshot is empty");
   state.snapshot = snapshot;

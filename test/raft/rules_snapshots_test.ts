@@ -66,6 +66,15 @@ function untilFirstChunk(cluster: Cluster): void {
   }
 }
 
+test("S1 a snapshot may replace one of the same index, even during a transfer", () => {
+  const cluster = lagging({ chunkBytesMax: 10 });
+  cluster.node(1).takeSnapshot(2);
+  untilFirstChunk(cluster);
+  cluster.node(1).takeSnapshot(0);
+  cluster.run(500);
+  expect(cluster.node(3).applied).toEqual(cluster.node(1).applied);
+});
+
 test("S1 a snapshot covers only applied entries, and compaction never goes beyond the snapshot", () => {
   const cluster = new Cluster({ voters: 3 });
   cluster.elect(1);
