@@ -11,6 +11,7 @@ import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { periodMutants } from "./periods.ts";
 import { regressionMutants } from "./regressions.ts";
+import { repairMutants } from "./repair.ts";
 import { replicationMutants } from "./replication.ts";
 import { sessionsMutants } from "./sessions.ts";
 import { slicesMutants } from "./slices.ts";
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...diskMutants,
   ...answersMutants,
   ...snapshotsMutants,
+  ...repairMutants,
   ...slicesMutants,
   ...leaseMutants,
   ...sessionsMutants,

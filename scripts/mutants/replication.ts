@@ -24,9 +24,8 @@ export const replicationMutants: readonly Mutant[] = [
     },
     {
       file: "src/raft/replication.ts",
-      find: "sendAppend(state, { to, progress, entries: state.log.entries(range) });",
-      replace:
-        'sendAppend(state, { to, progress, entries: progress.state === "probe" ? [] : state.log.entries(range) });',
+      find: "sendAppend(state, { to, progress, entries });",
+      replace: 'sendAppend(state, { to, progress, entries: progress.state === "probe" ? [] : entries });',
     },
   ),
   mutant("heartbeat tells the leader's commit index", {

@@ -63,9 +63,10 @@ export const snapshotsMutants: readonly Mutant[] = [
     },
     {
       file: "src/raft/install_snapshot.ts",
-      find: "return snapshot.index > log.commitIndex && !log.matches(snapshot);",
-      replace: "return snapshot.index > log.commitIndex;",
+      find: "(snapshot.index > log.commitIndex && !log.matches(snapshot))",
+      replace: "snapshot.index > log.commitIndex",
     },
+    { file: "src/raft/install_snapshot.ts", find: "if (log.matches(snapshot)) {", replace: "if (state.needsRepair) {" },
     {
       file: "src/raft/log.ts",
       find: 'assert(!this.matches(snapshot), "dropped a log that contains the last entry of the snapshot");',

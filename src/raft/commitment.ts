@@ -79,7 +79,7 @@ export function committedInTerm(state: RaftState): boolean {
   return state.log.termAt(state.log.commitIndex) === state.term;
 }
 
-/** Raises the commit index of a follower. A snapshot that the log has caught up with is dropped. */
+/** Raises the commit index of a follower. A snapshot that the log has caught up with is dropped, except in a repair. */
 export function commitUpTo(state: RaftState, index: number): void {
   const { log, role } = state;
   if (index > log.commitIndex) {
@@ -87,6 +87,7 @@ export function commitUpTo(state: RaftState, index: number): void {
     log.commitTo(index);
     emitCommitted(state, first, []);
   }
+  if (state.needsRepair) return;
   if (role.kind === "follower" && role.receiving !== null && role.receiving.snapshot.index <= log.commitIndex)
     role.receiving = null;
 }

@@ -8,6 +8,7 @@ import { votersOf } from "./membership.ts";
 import type { AppendEntries, Heartbeat, InstallSnapshot } from "./message.ts";
 import { failReads, sendReadIndex } from "./read_index.ts";
 import { maybeQuiesceFollower } from "./quiescence.ts";
+import { defersCampaign, wakeLeader } from "./repair.ts";
 import type { Follower } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 
@@ -48,6 +49,7 @@ export function stepFollower(
         boot: state.boot,
         round: message.round,
         ...(maybeQuiesceFollower(state, follower, message) && { quiescent: true }),
+        ...(state.needsRepair && { needsRepair: true }),
       });
       return;
     default:
@@ -59,7 +61,9 @@ export function stepFollower(
 export function tickFollower(state: RaftState, follower: Follower): void {
   if (state.now >= state.electionDeadline) {
     state.emit({ kind: "election-timeout", facts: { leader: follower.leader, silentMs: state.leaderlessMs } });
-    if (state.mayCampaign && follower.receiving === null) campaign(state, { transfer: false });
+    if (state.needsRepair) wakeLeader(state);
+    if (state.mayCampaign && follower.receiving === null && !defersCampaign(state))
+      campaign(state, { transfer: false });
     else forgetLeader(state, follower);
     return;
   }

@@ -13,8 +13,8 @@ export function stepInstallSnapshot(state: RaftState, follower: Follower, messag
   const { snapshot, session } = message;
   // The log already has the snapshot's last entry: commit up to it and keep what follows (rule S2).
   if (log.matches(snapshot)) commitUpTo(state, snapshot.index);
-  if (snapshot.index <= log.commitIndex) {
-    assertAgreesWithCommitted(log, snapshot);
+  assertAgreesWithCommitted(log, snapshot);
+  if (snapshot.index <= log.commitIndex && !repairs(state, snapshot)) {
     acknowledge(state, message, log.commitIndex);
     return;
   }
@@ -30,6 +30,11 @@ export function stepInstallSnapshot(state: RaftState, follower: Follower, messag
     if (receiving.bytes === message.bytes) return; // the response depends on whether the snapshot can be installed
   }
   respond(state, message, receiving?.bytes ?? null);
+}
+
+/** Whether this node is corrupt and can replace its state with `snapshot`. The state never moves back (rule S9). */
+function repairs({ needsRepair, log }: RaftState, snapshot: EntryId): boolean {
+  return needsRepair && snapshot.index >= log.handedOutIndex;
 }
 
 /**
@@ -67,13 +72,17 @@ function acknowledge(state: RaftState, to: { readonly from: NodeId; readonly ses
   });
 }
 
-/** Whether `snapshot` is the one that this node is receiving, and holds more than its log. */
-export function canInstall({ role, log }: RaftState, snapshot: EntryId): boolean {
+/** Whether `snapshot` is the one that this node is receiving, and holds more than its log or repairs it. */
+export function canInstall(state: RaftState, snapshot: EntryId): boolean {
+  const { role, log } = state;
   if (role.kind !== "follower" || role.receiving?.snapshot.index !== snapshot.index) return false;
-  return snapshot.index > log.commitIndex && !log.matches(snapshot);
+  return repairs(state, snapshot) || (snapshot.index > log.commitIndex && !log.matches(snapshot));
 }
 
-/** Resets the log to start after the snapshot, with the snapshot's configuration (rule S2). */
+/**
+ * Resets the log to start after the snapshot, with the snapshot's configuration (rule S2). A repair keeps the entries
+ * that follow the snapshot, because this node may have acknowledged them (rule S10).
+ */
 export function install(state: RaftState, snapshot: SnapshotInfo): void {
   const { role, log } = state;
   assert(canInstall(state, snapshot), "installed a snapshot that was not being received");
@@ -84,7 +93,11 @@ export function install(state: RaftState, snapshot: SnapshotInfo): void {
   const { session } = role.receiving;
   const { membership } = state;
   role.receiving = null;
-  log.restart(snapshot);
+  if (log.matches(snapshot)) {
+    commitUpTo(state, snapshot.index);
+    log.skipTo(snapshot.index);
+  } else log.restart(snapshot);
+  state.needsRepair = false;
   state.snapshot = snapshot;
   state.snapshotIsCorrupt = false;
   state.unreadable = null;

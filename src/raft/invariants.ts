@@ -61,7 +61,7 @@ export function checkState(state: Readonly<RaftState>): void {
     assert(progress.nextIndex <= log.lastIndex + 1, "nextIndex lies beyond the log");
     assert(progress.commitIndexSent <= log.commitIndex, "sent a commit index that is not reached");
     assert(
-      (progress.state === "snapshot") === (progress.sending !== null),
+      progress.state === "snapshot" ? progress.sending !== null : progress.sending === null || progress.needsRepair,
       "the snapshot state and the snapshot being sent disagree",
     );
   }

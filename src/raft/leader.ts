@@ -3,6 +3,7 @@ import { hasQuorumContact, quorumContactAt, startRound } from "./heartbeats.ts";
 import { sendTimeoutNow, transferFromRemoved } from "./leadership_transfer.ts";
 import { maybeBind, maybeEndChange } from "./membership_change.ts";
 import { readsDeadline } from "./read_index.ts";
+import { maybeHandOver } from "./repair.ts";
 import { replicateTo } from "./replication.ts";
 import type { Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
@@ -38,6 +39,7 @@ export function tickLeader(state: RaftState, leader: Leader): void {
   if (state.now < leader.heartbeatDeadline) return;
   if (leader.transfer !== null) leader.transfer.isSent = false;
   startRound(state, leader);
+  maybeHandOver(state, leader);
 }
 
 /** The time of the leader's next timer. */

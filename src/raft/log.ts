@@ -43,6 +43,8 @@ export class Log {
   writtenIndex: Index;
   /** The index from which the next write must first truncate the durable log, or null. */
   truncateFrom: Index | null = null;
+  /** The entries whose payloads were found corrupt on disk. They are not read again. */
+  corrupt: readonly Index[] = [];
 
   constructor(
     restored: Restored,
@@ -135,6 +137,7 @@ export class Log {
     assert(index <= this.lastIndex, "nothing to truncate");
     this.terms.truncateFrom(index);
     this.memberships.truncateFrom(index);
+    this.corrupt = this.corrupt.filter((corrupt) => corrupt < index);
     this.lastIndex = index - 1;
     if (index <= this.tailStart) {
       this.tail = [];
@@ -163,7 +166,16 @@ export class Log {
     this.start = { index, term: this.terms.termAt(index) };
     this.terms.compactTo({ compacted: this.start, lastIndex: this.lastIndex });
     this.memberships.compactTo(index);
+    this.corrupt = this.corrupt.filter((corrupt) => corrupt > index);
     this.dropFromTail(index + 1 - this.tailStart);
+  }
+
+  /** A snapshot has replaced the state up to the committed entry `index`. The later entries stay (rule S10). */
+  skipTo(index: Index): void {
+    assert(index >= this.handedOutIndex && index <= this.commitIndex, "skipped to an applied or uncommitted entry");
+    this.handedOutIndex = index;
+    this.appliedIndex = index;
+    this.compactTo(index);
   }
 
   /** Resets the log to start after `snapshot`. The log lacks its last entry, so nothing can be kept (rule S2). */
@@ -176,6 +188,7 @@ export class Log {
     this.start = { index: snapshot.index, term: snapshot.term };
     this.terms.reset(this.start);
     this.memberships.reset(snapshot);
+    this.corrupt = [];
     this.tail = [];
     this.tailStart = snapshot.index + 1;
     this.tailBytes = 0;
@@ -221,8 +234,8 @@ export class Log {
   }
 
   /**
-   * The next committed entries to apply, up to `bytesMax` of payload but at least one. Empty if there are none or
-   * `bytesMax` is 0. `isCopy` is true for entries read from disk.
+   * The next committed entries to apply, up to `bytesMax` of payload but at least one. Empty if there are none, the
+   * next one is corrupt, or `bytesMax` is 0. `isCopy` is true for entries read from disk.
    */
   takeCommitted(bytesMax: number): { readonly entries: readonly Entry[]; readonly isCopy: boolean } {
     if (this.handedOutIndex === this.commitIndex || bytesMax === 0) return nothingCommitted;
@@ -232,6 +245,11 @@ export class Log {
     return { entries, isCopy: from < this.tailStart };
   }
 
+  /** Whether the next entry to apply is corrupt. */
+  get isNextCorrupt(): boolean {
+    return this.corrupt.includes(this.handedOutIndex + 1);
+  }
+
   applied(index: Index): void {
     assert(index >= this.appliedIndex && index <= this.handedOutIndex, "applied what was not handed out");
     this.appliedIndex = index;
@@ -239,14 +257,14 @@ export class Log {
   }
 
   /**
-   * Reads an inclusive range of entries from memory, or from disk if they are older. Returns at least one entry, and at
-   * most about `bytesMax` of payload or a few thousand entries.
+   * Reads an inclusive range of entries from memory, or from disk if they are older. Returns at most about `bytesMax`
+   * of payload or a few thousand entries, and at least one entry unless the first is corrupt.
    */
   entries(range: { readonly from: Index; readonly to: Index; readonly bytesMax: number }): readonly Entry[] {
     const { from, bytesMax } = range;
     assert(from >= this.firstIndex && from <= range.to && range.to <= this.lastIndex, "entries outside the log");
     const to = Math.min(range.to, from + entriesAtOnceMax - 1);
-    if (from < this.tailStart) return this.reader.entries({ from, to: Math.min(to, this.tailStart - 1), bytesMax });
+    if (from < this.tailStart) return this.readStored({ from, to: Math.min(to, this.tailStart - 1), bytesMax });
     const entries: Entry[] = [];
     let bytes = 0;
     for (let index = from; index <= to; index++) {
@@ -256,6 +274,13 @@ export class Log {
       if (entries.length > 0 && bytes > bytesMax) break;
       entries.push(entry);
     }
+    return entries;
+  }
+
+  private readStored(range: Parameters<LogReader["entries"]>[0]): readonly Entry[] {
+    if (this.corrupt.includes(range.from)) return [];
+    const entries = this.reader.entries(range);
+    if (entries.length === 0) this.corrupt = [...this.corrupt, range.from];
     return entries;
   }
 

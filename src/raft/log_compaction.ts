@@ -1,5 +1,6 @@
 /** Log compaction: drops entries that a snapshot covers (§7, thesis §5.1). */
 import { assert } from "../lib/assert.ts";
+import type { Compaction } from "./ready.ts";
 import type { RaftState } from "./state.ts";
 import type { Index, SnapshotInfo } from "./types.ts";
 
@@ -18,7 +19,8 @@ export function takeSnapshot(state: RaftState, snapshot: SnapshotInfo, compactTo
   assert(snapshot.bytes > 0, "a snapshot is empty");
   state.snapshot = snapshot;
   state.snapshotIsCorrupt = false;
-  log.compactTo(Math.max(compactTo, log.compacted.index));
+  // A corrupt entry cannot be sent, so a follower that lacks it needs the snapshot.
+  log.compactTo(Math.max(compactTo, log.compacted.index, ...log.corrupt.filter((index) => index <= snapshot.index)));
   state.compactionDue = true;
   state.emit({
     kind: "snapshot-taken",
@@ -26,6 +28,16 @@ export function takeSnapshot(state: RaftState, snapshot: SnapshotInfo, compactTo
   });
   if (state.role.kind !== "leader") return;
   for (const progress of state.role.progress.values()) progress.onCompacted(log.firstIndex);
+}
+
+/** The change of the log's start and of the snapshot that the next write must record; null if there is none. */
+export function takeCompaction(state: RaftState): Compaction | null {
+  const { snapshot } = state;
+  if (!state.compactionDue || snapshot === null) return null;
+  state.compactionDue = false;
+  const { index, term } = snapshot;
+  const { compacted, memberships } = state.log;
+  return { compacted, membership: memberships.at(compacted.index), snapshot: { index, term } };
 }
 
 /** Restarting a snapshot transfer is expensive, so it outlasts a silence of this many election timeouts. */
@@ -37,7 +49,7 @@ export function neededIndex({ role, now, options }: RaftState): Index {
   let needed = Infinity;
   for (const { contactAt, matchIndex, sending } of role.progress.values()) {
     const silenceMs = options.electionTimeoutMs * (sending === null ? 1 : transferSilenceTimeouts);
-    if (now - contactAt < silenceMs) needed = Math.min(needed, sending?.snapshot.index ?? matchIndex);
+    if (now - contactAt < silenceMs) needed = Math.min(needed, Math.max(sending?.snapshot.index ?? 0, matchIndex));
   }
   return needed;
 }

@@ -137,6 +137,8 @@ export interface HeartbeatResponse extends Envelope {
   readonly kind: "HeartbeatResponse";
   /** Whether the sender is now quiescent. */
   readonly quiescent?: boolean;
+  /** Whether the sender is corrupt and needs a snapshot. Excludes `quiescent`. Only at feature level 7 and above. */
+  readonly needsRepair?: boolean;
   readonly round: number;
   readonly session: number;
   readonly boot: number;

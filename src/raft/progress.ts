@@ -26,8 +26,12 @@ export class Progress {
   /** Whether the single append of `probe` is in flight. */
   probeSent = false;
   readonly inflights: Inflights;
-  /** The snapshot being sent. Non-null exactly when the state is `snapshot`. */
+  /** The snapshot being sent: always in the state `snapshot`, and in the other states only for a repair. */
   sending: ChunkWindow | null = null;
+  /** Whether the follower's latest heartbeat response reported corruption. */
+  needsRepair = false;
+  /** The entry that the snapshot for the current repair attempt must cover; 0 if there is no attempt. */
+  repairIndex: Index = 0;
   /** The commit index that was last sent to the follower. */
   commitIndexSent: Index = 0;
   /** Echoed by the follower. Responses from other sessions are ignored (rule L11). */
@@ -98,6 +102,14 @@ export class Progress {
     // If a later round was acknowledged first, the timed response is lost or late.
     if (round === this.timedRound) this.rttMs = now - this.timedRoundSentAt;
     this.timedRound = 0;
+  }
+
+  /** The follower has installed a snapshot, or has restarted. Ends the transfer of its repair. */
+  endRepair(): void {
+    this.needsRepair = false;
+    this.repairIndex = 0;
+    if (this.state !== "snapshot") this.sending = null;
+    this.resetSnapshotBackoff();
   }
 
   /** Whether sending appends is paused. */
@@ -192,7 +204,7 @@ export class Progress {
     this.matchIndex = 0;
     this.commitIndexSent = 0;
     this.cannotRead = false;
-    this.resetSnapshotBackoff();
+    this.endRepair();
     this.snapshotRetryAt = 0;
     this.becomeProbe(nextIndex);
   }
@@ -209,7 +221,9 @@ export class Progress {
 
   /** Aborts the transfer. The next one uses a new session and starts at offset 0 (rule S5). */
   abortSnapshot(session: number): void {
-    assert(this.state === "snapshot", "gave up a snapshot while none was sent");
+    assert(this.sending !== null, "gave up a snapshot while none was sent");
+    this.sending = null;
+    this.repairIndex = 0;
     this.session = session;
     this.commitIndexSent = 0;
     this.becomeProbe(this.matchIndex + 1);
@@ -255,7 +269,7 @@ export class Progress {
   }
 
   private becomeReplicate(): void {
-    this.resetSnapshotBackoff();
+    if (!this.needsRepair) this.resetSnapshotBackoff();
     this.state = "replicate";
     this.nextIndex = this.matchIndex + 1;
     this.inflights.clear();
@@ -263,8 +277,8 @@ export class Progress {
 
   private becomeProbe(nextIndex: Index): void {
     assert(nextIndex > this.matchIndex, "probes entries that are known to match");
+    if (this.state === "snapshot") this.sending = null;
     this.state = "probe";
-    this.sending = null;
     this.probeSent = false;
     this.nextIndex = nextIndex;
     this.inflights.clear();

@@ -19,7 +19,7 @@ export function mayQuiesce(state: RaftState, leader: Leader): boolean {
   const { quiesceAfterMs = Infinity } = state.options;
   const { log, now, busyAt, membership } = state;
   if (quiesceAfterMs === Infinity || now - busyAt < quiesceAfterMs) return false;
-  if (log.commitIndex < log.lastIndex) return false;
+  if (log.commitIndex < log.lastIndex || state.needsRepair) return false;
   if (leader.transfer !== null || leader.leaving.size > 0 || leader.reads.hasWaiting) return false;
   if (membership.outgoing.length > 0 || !state.isVoter) return false;
   for (const { isLost, matchIndex, commitIndexSent } of leader.progress.values())
@@ -45,6 +45,7 @@ export function maybeQuiesceFollower(
 ): boolean {
   const { log } = state;
   if (!quiescent || log.lastIndex !== commitIndex || log.commitIndex !== commitIndex) return false;
+  if (state.needsRepair) return false;
   if (follower.receiving !== null || follower.readsInFlight.size > 0 || follower.readsWaiting.length > 0) return false;
   state.quiescent = true;
   state.electionDeadline = state.now + quiescentTimeoutMsMin + state.random.integer(0, quiescentTimeoutMsMin);
@@ -52,8 +53,9 @@ export function maybeQuiesceFollower(
 }
 
 /** Whether a message wakes a quiescent node. Late responses to the leader's earlier messages do not. */
-export function shouldWake({ kind }: Message): boolean {
-  return kind !== "HeartbeatResponse" && kind !== "AppendEntriesResponse";
+export function shouldWake(message: Message): boolean {
+  if (message.kind === "HeartbeatResponse") return message.needsRepair === true;
+  return message.kind !== "AppendEntriesResponse";
 }
 
 /** Ends quiescence. Resets the members' contact times, because no responses were expected meanwhile. */

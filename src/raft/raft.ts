@@ -12,7 +12,7 @@ import { onLeaderDown, stepFollower, tickFollower } from "./follower.ts";
 import { canInstall, install, rejectInstall } from "./install_snapshot.ts";
 import { flushLeader, leaderDeadline, tickLeader } from "./leader.ts";
 import { startTransfer, stepTimeoutNow } from "./leadership_transfer.ts";
-import { neededIndex, restoreSnapshot, takeSnapshot } from "./log_compaction.ts";
+import { neededIndex, restoreSnapshot, takeCompaction, takeSnapshot } from "./log_compaction.ts";
 import { Log } from "./log.ts";
 import { changeMembership, planMembership } from "./membership_change.ts";
 import type { MembershipTarget } from "./membership.ts";
@@ -21,7 +21,6 @@ import type { RaftOptions } from "./options.ts";
 import { propose } from "./proposals.ts";
 import { forwardReads, read, stepReadIndex, stepReadIndexResponse } from "./read_index.ts";
 import type {
-  Compaction,
   MembershipPlan,
   MembershipProposal,
   Persist,
@@ -30,6 +29,7 @@ import type {
   SoftState,
   TransferStart,
 } from "./ready.ts";
+import { requestRepair } from "./repair.ts";
 import { stepReplication } from "./replication.ts";
 import {
   handlePreVote,
@@ -369,6 +369,12 @@ export class Raft {
     onSnapshotCorrupted(this.state, snapshot);
   }
 
+  /** The state machine is corrupt. The replica obtains a snapshot from a leader; see src/raft/repair.ts. */
+  requestRepair(now: Millis): void {
+    this.advance(now);
+    requestRepair(this.state);
+  }
+
   /** Whether a fully received snapshot is still needed. Call before the state machine installs it. */
   canInstall(snapshot: EntryId): boolean {
     return canInstall(this.state, snapshot);
@@ -392,8 +398,9 @@ export class Raft {
     const persist = this.takePersist();
     const { messages, reads, chunkRequests, chunks } = state;
     const { entries: committed, isCopy: committedIsCopy } = state.log.takeCommitted(
-      takesCommitted ? state.options.applyBytesMax : 0,
+      takesCommitted && !state.awaitsRepair ? state.options.applyBytesMax : 0,
     );
+    if (state.log.corrupt.length > 0) requestRepair(state);
     const softState = this.takeSoftState();
     if (messages.length > 0) state.messages = [];
     if (reads.length > 0) state.reads = [];
@@ -415,7 +422,8 @@ export class Raft {
 
   /** Whether {@link ready} has more work even without further input. */
   get hasMore(): boolean {
-    return this.state.log.handedOutIndex < this.state.log.commitIndex || this.state.compactionDue;
+    const { log, awaitsRepair, compactionDue } = this.state;
+    return (log.handedOutIndex < log.commitIndex && !awaitsRepair && !log.isNextCorrupt) || compactionDue;
   }
 
   /** How far the log can be compacted without cutting off a responsive follower; Infinity unless leader. */
@@ -441,7 +449,7 @@ export class Raft {
     const sendWhenDurable = state.heldMessages;
     state.heldMessages = [];
     const hardState = dirty ? { term: state.term, vote: state.vote } : null;
-    const compaction = this.takeCompaction();
+    const compaction = takeCompaction(state);
     const { committed } = state.log;
     return {
       group: state.options.group,
@@ -453,16 +461,6 @@ export class Raft {
       committed,
       sendWhenDurable,
     };
-  }
-
-  private takeCompaction(): Compaction | null {
-    const { state } = this;
-    const { snapshot } = state;
-    if (!state.compactionDue || snapshot === null) return null;
-    state.compactionDue = false;
-    const { index, term } = snapshot;
-    const { compacted, memberships } = state.log;
-    return { compacted, membership: memberships.at(compacted.index), snapshot: { index, term } };
   }
 
   private takeSoftState(): SoftState | null {

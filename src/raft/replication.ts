@@ -7,7 +7,7 @@ import { Progress } from "./progress.ts";
 import { confirmReads } from "./read_index.ts";
 import { maybeQuiesce } from "./quiescence.ts";
 import type { Leader } from "./roles.ts";
-import { onChunkResponse, checkSnapshotStall, sendSnapshot } from "./send_snapshot.ts";
+import { onChunkResponse, checkSnapshotStall, sendRepair, sendSnapshot } from "./send_snapshot.ts";
 import type { RaftState } from "./state.ts";
 import type { DirectoryNumber, Entry, NodeId } from "./types.ts";
 
@@ -38,10 +38,13 @@ export function replicateTo(
     sendSnapshot(state, leader, { to, progress });
     return;
   }
+  if (progress.needsRepair) sendRepair(state, { to, progress });
   while (!progress.paused && progress.nextIndex <= state.log.lastIndex) {
     const { nextIndex } = progress;
     const range = { from: nextIndex, to: state.log.lastIndex, bytesMax: state.options.appendBytesMax };
-    sendAppend(state, { to, progress, entries: state.log.entries(range) });
+    const entries = state.log.entries(range);
+    if (entries.length === 0) break; // the entry is corrupt; a probe can still find that the follower has it
+    sendAppend(state, { to, progress, entries });
   }
   if (progress.paused) return;
   const isNotificationDue =
@@ -164,6 +167,10 @@ function onHeartbeatResponse(
   { progress, message }: { progress: Progress; message: HeartbeatResponse },
 ): void {
   if (message.round > leader.round) return; // that round was never sent
+  if (message.round > progress.ackedRound) {
+    if (message.needsRepair === true) progress.needsRepair = true;
+    else if (progress.needsRepair) progress.endRepair();
+  }
   progress.onRoundAcked(message.round, state.now);
   const windowLost = progress.onHeartbeatResponse({ now: state.now, heartbeatMs: state.options.heartbeatMs });
   if (windowLost) sendEmptyAppend(state, { to: message.from, progress });

@@ -99,6 +99,8 @@ export interface Leader {
   readonly proposed: RingQueue<{ readonly index: Index; readonly bytes: number }>;
   proposedBytes: number;
   transfer: Transfer | null;
+  /** The transfers that this leader has started because it is corrupt, and the earliest time of the next. */
+  handover: { readonly attempts: number; readonly retryAt: Millis };
   /**
    * Two samples of the last index, to detect which learners keep up (rule M8). `earlier` is one to two election
    * timeouts old.

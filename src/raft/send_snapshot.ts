@@ -1,6 +1,6 @@
 /**
- * The sender of InstallSnapshot, for followers that need compacted entries (§7, thesis §5.1). The driver owns the
- * snapshot data; the core only decides which bytes to send to whom.
+ * The sender of InstallSnapshot, for followers that need compacted entries (§7, thesis §5.1) or a repair. The driver owns
+ * the snapshot data; the core only decides which bytes to send to whom.
  */
 import { assert } from "../lib/assert.ts";
 import { ChunkWindow } from "./chunk_window.ts";
@@ -22,9 +22,24 @@ export function sendSnapshot(
   if (progress.sending === null) {
     if (state.snapshotIsCorrupt) return; // the driver is making another
     if (state.now < progress.snapshotRetryAt) return;
-    const window = newChunkWindow(state, progress);
-    progress.becomeSnapshot(window);
-    state.emit({ kind: "snapshot-sent", facts: { to, index: window.snapshot.index, bytes: window.snapshot.bytes } });
+    progress.becomeSnapshot(startSending(state, { to, progress }));
+  }
+  sendChunks(state, { to, progress });
+}
+
+/**
+ * Sends a snapshot to a corrupt follower, which keeps receiving entries. The snapshot covers the leader's whole log as of
+ * the report, and thus every entry that the follower has applied or may be unable to read (rule S9).
+ */
+export function sendRepair(
+  state: RaftState,
+  { to, progress }: { readonly to: NodeId; readonly progress: Progress },
+): void {
+  if (progress.sending === null) {
+    if (state.now < progress.snapshotRetryAt) return;
+    if (progress.repairIndex === 0) progress.repairIndex = state.log.lastIndex;
+    if (state.snapshotIsCorrupt || (state.snapshot?.index ?? 0) < progress.repairIndex) return; // see isSnapshotWanted
+    progress.sending = startSending(state, { to, progress });
   }
   sendChunks(state, { to, progress });
 }
@@ -49,9 +64,13 @@ function sendChunks(state: RaftState, { to, progress }: { readonly to: NodeId; r
   }
 }
 
-function newChunkWindow(state: RaftState, progress: Progress): ChunkWindow {
+function startSending(
+  state: RaftState,
+  { to, progress }: { readonly to: NodeId; readonly progress: Progress },
+): ChunkWindow {
   const { snapshot, options, now } = state;
   assert(snapshot !== null, "the log is compacted and there is no snapshot");
+  state.emit({ kind: "snapshot-sent", facts: { to, index: snapshot.index, bytes: snapshot.bytes } });
   return new ChunkWindow(snapshot, {
     chunkBytesMax: options.chunkBytesMax,
     inflightMax: options.inflightChunksMax,
@@ -95,6 +114,11 @@ export function onSnapshotCorrupted(state: RaftState, { index }: EntryId): void 
   const { role } = state;
   if (role.kind !== "leader") return;
   for (const progress of role.progress.values()) {
-    if (progress.sending?.snapshot.index === index) progress.abortSnapshot(++role.sessions);
+    if (progress.sending?.snapshot.index !== index) continue;
+    const session = ++role.sessions;
+    // The next snapshot of a corrupt state machine is likely to fail too.
+    if (state.needsRepair)
+      progress.onSnapshotRejected({ session, now: state.now, waitMs: state.options.electionTimeoutMs });
+    else progress.abortSnapshot(session);
   }
 }

@@ -67,6 +67,8 @@ export class RaftState {
   snapshot: SnapshotInfo | null = null;
   /** Whether that snapshot is corrupt. No snapshot is sent until it is replaced (rule P12). */
   snapshotIsCorrupt = false;
+  /** Whether the state machine or a log payload is corrupt, until a snapshot is installed. See src/raft/repair.ts. */
+  needsRepair = false;
   /** Whether the beginning of the log or the snapshot changed since the last write to storage. */
   compactionDue = false;
   /** Numbers the writes handed to storage. */
@@ -173,6 +175,11 @@ export class RaftState {
   get isDiskStalled(): boolean {
     const hasPendingWrite = this.persistedSeq < this.persistSeq;
     return hasPendingWrite && this.now - this.diskProgressAt >= diskStallTimeouts * this.campaignMs;
+  }
+
+  /** Whether applying is paused, so that the snapshot that repairs this replica is not older than its state (rule S9). */
+  get awaitsRepair(): boolean {
+    return this.needsRepair && this.role.kind === "follower" && this.role.leader !== null;
   }
 
   /** The current heartbeat interval. A follower infers it from the last append, and may be off by one heartbeat. */

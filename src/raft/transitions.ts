@@ -109,6 +109,7 @@ export function becomeLeader(state: RaftState): void {
     proposed: new RingQueue(),
     proposedBytes: 0,
     transfer: null,
+    handover: { attempts: 0, retryAt: state.now },
     pastLastIndex: { earlier: state.log.lastIndex, later: state.log.lastIndex, laterAt: state.now },
   };
   for (const id of membersOf(state.membership)) {

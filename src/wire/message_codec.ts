@@ -9,6 +9,7 @@ import type {
   AppendEntriesResponse,
   EntryId,
   Heartbeat,
+  HeartbeatResponse,
   InstallSnapshot,
   Message,
   MessageKind,
@@ -86,7 +87,6 @@ const outcome: Part<AppendEntriesResponse["outcome"]> = {
  * Compatibility (0.1.0): nodes drop the connection on an additional field, but they echo this field unchanged.
  */
 const sessionRange = 2 ** 32;
-const echoedSession: Part<number> = { ...integer, read: (fields) => fields.integer() % sessionRange };
 
 const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { kind: K }>> } = {
   RequestPreVote: withParts(1, { lastLog: entryId }),
@@ -96,7 +96,7 @@ const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { k
   AppendEntries: { number: 5, hasPayloads: true, write: writeAppendEntries, read: readAppendEntries },
   AppendEntriesResponse: withParts(6, { session: integer, boot: integer, outcome }),
   Heartbeat: { number: 7, write: writeHeartbeat, read: readHeartbeat },
-  HeartbeatResponse: withParts(8, { round: integer, session: echoedSession, boot: integer, quiescent }),
+  HeartbeatResponse: { number: 8, write: writeHeartbeatResponse, read: readHeartbeatResponse },
   ReadIndex: withParts(9, { request: integer, boot: integer, lease: flag }),
   ReadIndexResponse: withParts(10, { request: integer, boot: integer, index: integer, lease: flag }),
   TimeoutNow: withParts(11, {}),
@@ -218,6 +218,22 @@ function readHeartbeat(envelope: Envelope, fields: FieldReader): Heartbeat {
     ...(packed >= sessionRange && { leaseMs: Math.floor(packed / sessionRange) - 1 }),
     ...(quiescent.read(fields) === true && { quiescent: true }),
   };
+}
+
+/** `needsRepair` follows a `quiescent` that is false. Compatibility (0.3.0): both are omitted unless one is true. */
+function writeHeartbeatResponse(fields: Field[], message: HeartbeatResponse): void {
+  fields.push(message.round, message.session, message.boot);
+  if (message.needsRepair === true) fields.push(false, true);
+  else quiescent.write(fields, message.quiescent);
+}
+
+function readHeartbeatResponse(envelope: Envelope, fields: FieldReader): HeartbeatResponse {
+  const [round, session, boot] = [fields.integer(), fields.integer() % sessionRange, fields.integer()];
+  const message = { ...envelope, kind: "HeartbeatResponse", round, session, boot } as const;
+  if (!fields.hasMore) return message;
+  if (fields.flag()) return { ...message, quiescent: true };
+  if (!fields.flag()) throw new CorruptError("a flag that must be omitted when false");
+  return { ...message, needsRepair: true };
 }
 
 /**

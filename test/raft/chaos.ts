@@ -26,16 +26,20 @@ export interface ChaosCounts {
 export interface ChaosOptions {
   readonly seed: number;
   readonly steps: number;
+  /** Whether values and log payloads of a minority become corrupt. The voters then stay the same. */
+  readonly corrupts?: boolean;
   /** Receives the whole history, line by line. */
   readonly trace?: (line: string) => void;
 }
 
 /** How long a mended group may take to elect a leader and to agree, in election timeouts. */
 const healTimeoutsMax = 12;
+/** The same with corrupt nodes, whose handovers and snapshot transfers may be backing off. */
+const repairTimeoutsMax = 100;
 
 /** Does what the seed says and throws when a rule is broken. */
-export function chaos({ seed, steps, trace }: ChaosOptions): ChaosCounts {
-  const run = new ChaosRun(seed, trace);
+export function chaos({ seed, steps, trace, corrupts = false }: ChaosOptions): ChaosCounts {
+  const run = new ChaosRun(seed, trace, corrupts);
   for (let step = 0; step < steps; step++) run.step();
   run.heal();
   return run.counts;
@@ -64,13 +68,15 @@ class ChaosRun {
   private installs = 0;
   /** How likely a node that may take a snapshot does: never, seldom, or all the time. */
   private readonly snapshotChance: number;
+  /** The nodes whose disks corrupt data: a minority of the voters, and the learners. */
+  private readonly corruptible: readonly NodeId[];
 
-  constructor(seed: number, trace: ((line: string) => void) | undefined) {
+  constructor(seed: number, trace: ((line: string) => void) | undefined, corrupts: boolean) {
     this.random = seededRandom(seed);
     const { random } = this;
     this.electionTimeoutMs = this.pick([100, 100, 300]);
     this.cluster = new Cluster({
-      voters: this.pick([1, 2, 3, 3, 3, 4, 5, 5, 5]),
+      voters: this.pick(corrupts ? [3, 3, 4, 5] : [1, 2, 3, 3, 3, 4, 5, 5, 5]),
       learners: random.integer(0, 9) === 0 ? 1 : 0,
       spares: this.pick([0, 0, 1, 2, 3]),
       directories: seed % 2 === 0,
@@ -93,6 +99,8 @@ class ChaosRun {
       },
     });
     this.ids = this.cluster.ids;
+    const { voters, learners } = this.cluster.membership;
+    this.corruptible = corrupts ? [...voters.slice(0, Math.floor((voters.length - 1) / 2)), ...learners] : [];
     this.orderedNetwork = random.next() < 0.3;
     this.snapshotChance = this.pick([0, 0.02, 0.2]);
     const slowDisks = random.next() < 0.7;
@@ -122,6 +130,7 @@ class ChaosRun {
     for (const node of cluster.up) if (node.turnOpen && random.next() < 0.2) node.endTurn();
     const node = cluster.node(this.pick(this.ids));
     if (random.next() < this.snapshotChance) this.snapshot(node);
+    if (this.corruptible.includes(node.id) && random.next() < 0.05) this.corrupt(node);
     const choice = random.integer(0, 99);
     if (choice < 45) this.deliverSome();
     else if (choice < 60) this.advanceTime();
@@ -130,7 +139,7 @@ class ChaosRun {
     else if (choice < 85) this.propose(this.target(node.id));
     else if (choice < 92) cluster.read(this.target(node.id), { lease: choice % 2 === 0 });
     else if (choice < 94) this.transfer(node.id);
-    else if (choice < 98) this.change(node.id);
+    else if (choice < 98 && this.corruptible.length === 0) this.change(node.id);
     else node.turnOpen = true;
   }
 
@@ -144,7 +153,8 @@ class ChaosRun {
       node.autoDisk = true;
       node.complete(node.writes.length);
     }
-    const limitMs = healTimeoutsMax * this.electionTimeoutMs;
+    const limitMs = (this.corruptible.length > 0 ? repairTimeoutsMax : healTimeoutsMax) * this.electionTimeoutMs;
+    for (const node of cluster.up) if (node.hasCorruptValue) node.corruptValue(cluster.now);
     cluster.runUntil(() => this.agreed(), limitMs);
     const leader = cluster.leader;
     assert(leader !== null, "a group that agrees has a leader");
@@ -180,6 +190,7 @@ class ChaosRun {
     if (isJoint(cluster.raft(leader).view.membership)) return false;
     return this.members.every(({ raft: { view } }) => {
       const sameLog = view.log.lastIndex === log.lastIndex && view.log.last.term === log.last.term;
+      if (view.needsRepair) return false;
       return view.term === term && view.leader === leader && sameLog && view.log.commitIndex === log.lastIndex;
     });
   }
@@ -226,6 +237,12 @@ class ChaosRun {
       const due = node.raft.deadline <= cluster.now && node.id !== this.sleeper;
       if (due && random.next() < 0.9) cluster.tick(node.id);
     }
+  }
+
+  private corrupt(node: TestNode): void {
+    const lastIndex = node.durable.terms.length;
+    if (this.random.next() < 0.8) node.corruptEntries.add(lastIndex - this.random.integer(0, 3));
+    else if (node.up) node.corruptValue(this.cluster.now);
   }
 
   private snapshot(node: TestNode): void {

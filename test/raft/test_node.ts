@@ -1,12 +1,13 @@
 /** One core with its disk, carried out as the driver would, and checked after every input. Knows no other node. */
 import { assert } from "../../src/lib/assert.ts";
 import { seededRandom, type Random } from "../../src/lib/random.ts";
-import { checkState, checkStep, Raft, summarizeState } from "../../src/raft/mod.ts";
+import { checkState, checkStep, isSnapshotWanted, Raft, summarizeState } from "../../src/raft/mod.ts";
 import type {
   ChunkRequest,
   Entry,
   Index,
   InstallSnapshot,
+  LogReader,
   Membership,
   Message,
   Millis,
@@ -54,12 +55,20 @@ export class TestNode {
   readonly images = new Map<Index, Image>();
   /** How many of the next snapshots to arrive are found damaged at their end. */
   damagedInstalls = 0;
+  /** The entries whose payloads are corrupt on disk, until they are overwritten or compacted. */
+  readonly corruptEntries = new Set<Index>();
+  /** How often the core has read a corrupt entry. */
+  corruptReads = 0;
+  /** Whether the state machine holds a corrupt value, which makes its snapshots unreadable until one is installed. */
+  hasCorruptValue = false;
   /** What has arrived of the snapshot that is being received. */
   private arrived: Uint8Array[] = [];
   private storage = new MemoryStorage();
   private core: Raft | null = null;
   private before: StateSummary | null = null;
   private commitSeen: Index = 0;
+  /** Whether carrying out the last output gave the core a new input. */
+  private hasReported = false;
   private readonly random: Random;
   private directory: number;
 
@@ -85,7 +94,8 @@ export class TestNode {
   start(now: Millis): void {
     assert(this.core === null, "started a node that runs");
     const restored = this.storage.load(this.options.raft.group, this.options.membership);
-    const reader = this.storage.reader(this.options.raft.group);
+    const stored = this.storage.reader(this.options.raft.group);
+    const reader: LogReader = { entries: (range) => this.untilCorrupt(stored.entries(range)) };
     const { directory } = this;
     this.core = new Raft({ ...this.options.raft, directory }, restored, reader, this.random, now);
     this.before = summarizeState(this.core.view);
@@ -98,6 +108,18 @@ export class TestNode {
     this.applied = this.entriesOf(image.bytes);
     this.core.snapshotRestored(image.info);
     this.before = summarizeState(this.core.view);
+  }
+
+  private untilCorrupt(entries: readonly Entry[]): readonly Entry[] {
+    const position = entries.findIndex(({ index }) => this.corruptEntries.has(index));
+    if (position === 0) this.corruptReads++;
+    return position === -1 ? entries : entries.slice(0, position);
+  }
+
+  /** A read finds a corrupt value. */
+  corruptValue(now: Millis): void {
+    this.hasCorruptValue = true;
+    this.input((raft) => raft.requestRepair(now));
   }
 
   /** Takes a snapshot of all that is applied, and compacts the log but for its last `kept` entries before that. */
@@ -162,12 +184,14 @@ export class TestNode {
     this.turnOpen = false;
     const { raft } = this;
     do {
+      this.hasReported = false;
       const ready = raft.ready();
       this.check(raft);
       if (ready !== null) this.carryOut(raft, ready);
-    } while (raft.hasMore);
+    } while (raft.hasMore || this.hasReported);
     assert(raft.ready() === null, "the core had more to say without a new input");
     if (this.autoDisk) this.complete(this.writes.length);
+    if (isSnapshotWanted(raft.view) || raft.view.snapshotIsCorrupt) this.takeSnapshot(Infinity);
   }
 
   /** The oldest `count` writes become durable, confirmed at once; then what waited for them leaves. */
@@ -198,6 +222,9 @@ export class TestNode {
     }
     if (persist !== null) {
       for (const entry of persist.entries) safety.onEntry(entry, log.termAt(entry.index - 1), raft.view);
+      for (const index of this.corruptEntries) {
+        if (index >= (persist.truncateFrom ?? Infinity) || index < log.firstIndex) this.corruptEntries.delete(index);
+      }
       this.writes.push(persist);
       this.storage.persist([persist]);
       observe({ kind: "write", id: this.id, write: persist });
@@ -211,12 +238,18 @@ export class TestNode {
       this.applied.push(entry);
     }
     if (committed.length > 0) raft.applied(this.applied.length);
-    for (const order of ready.chunkRequests) this.sendChunk(order);
+    for (const order of ready.chunkRequests) this.sendChunk(raft, order);
     for (const chunk of ready.chunks) this.keepChunk(raft, chunk);
     for (const { token, index } of reads) this.onRead(token, index);
   }
 
-  private sendChunk({ message, length }: ChunkRequest): void {
+  private sendChunk(raft: Raft, { message, length }: ChunkRequest): void {
+    if (this.hasCorruptValue) {
+      raft.requestRepair(raft.view.now);
+      raft.snapshotCorrupted(message.snapshot);
+      this.hasReported = true;
+      return;
+    }
     const image = this.images.get(message.snapshot.index);
     assert(image?.bytes.length === message.bytes, "a chunk of a snapshot that is not there");
     this.options.send({ ...message, chunk: image.bytes.slice(message.offset, message.offset + length) });
@@ -235,7 +268,9 @@ export class TestNode {
     }
     const info = { ...snapshot, membership, bytes };
     this.images.set(snapshot.index, { info, bytes: image });
+    assert(snapshot.index >= this.applied.length, "a snapshot moves the state back (S9)");
     this.applied = this.entriesOf(image);
+    this.hasCorruptValue = false;
     raft.install(info);
     this.options.observe({ kind: "install", id: this.id, snapshot });
   }

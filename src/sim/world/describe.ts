@@ -46,7 +46,7 @@ function detail(message: Message): string {
     case "Heartbeat":
       return ` round ${message.round}, commit ${message.commitIndex}`;
     case "HeartbeatResponse":
-      return ` round ${message.round}`;
+      return ` round ${message.round}${message.needsRepair === true ? ", needs repair" : ""}`;
     case "ReadIndex":
       return ` #${message.request}${message.lease ? " with a lease" : ""}`;
     case "ReadIndexResponse":

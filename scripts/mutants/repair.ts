@@ -1,0 +1,44 @@
+/** Bugs in the repair of a replica with a corrupt value or log payload. */
+import type { Edit, Mutant } from "./mutant.ts";
+
+export const repairMutants: readonly Mutant[] = [
+  inCore("a corrupt follower goes on applying", "acknowledges entries during the transfer", {
+    file: "src/raft/raft.ts",
+    find: "takesCommitted && !state.awaitsRepair ?",
+    replace: "takesCommitted ?",
+  }),
+  inCore("an old snapshot repairs a follower", "older than the state repairs nothing", {
+    file: "src/raft/install_snapshot.ts",
+    find: "return needsRepair && snapshot.index >= log.handedOutIndex;",
+    replace: "return needsRepair;",
+  }),
+  inCore("a corrupt follower stays quiescent", "wakes its quiescent leader", {
+    file: "src/raft/follower.ts",
+    find: "if (state.needsRepair) wakeLeader(state);",
+    replace: "",
+  }),
+  inCore("a repair drops acknowledged entries", "keeps the acknowledged entries", {
+    file: "src/raft/install_snapshot.ts",
+    find: "log.skipTo(snapshot.index);",
+    replace: "log.skipTo(snapshot.index); if (log.lastIndex > log.commitIndex) log.truncate(log.commitIndex + 1);",
+  }),
+  inCore("a corrupt leader hands over to a corrupt voter", "hands over to the healthy voter", {
+    file: "src/raft/repair.ts",
+    find: "progress.ackedRound === 0 || progress.needsRepair",
+    replace: "progress.ackedRound === 0",
+  }),
+  inCore("a leader waits for ever on its corrupt entry", "alone holds a corrupt entry", {
+    file: "src/raft/repair.ts",
+    find: "index > log.handedOutIndex",
+    replace: "index > Infinity",
+  }),
+  inCore("a corrupt leader resends failing snapshots at once", "backs off from failing snapshots", {
+    file: "src/raft/progress.ts",
+    find: "if (!this.needsRepair) this.resetSnapshotBackoff();",
+    replace: "this.resetSnapshotBackoff();",
+  }),
+];
+
+function inCore(name: string, title: string, edit: Edit): Mutant {
+  return { name, edits: [edit], scenario: { file: "test/raft/rules_repair_test.ts", title } };
+}
