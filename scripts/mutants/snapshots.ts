@@ -18,7 +18,7 @@ export const snapshotsMutants: readonly Mutant[] = [
   ),
   mutant("old snapshot removed before the new one is recorded", {
     file: "src/driver/snapshotter.ts",
-    find: "this.recording.push({ seq, name });",
+    find: "this.recording.push({ seq, name, releaseFiles, compactedIndex: compaction.compacted.index });",
     replace: "this.ports.store.removeAllBut(this.group, [name]);",
   }),
   mutant("a released store serves reads", {

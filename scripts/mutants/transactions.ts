@@ -9,13 +9,13 @@ export const transactionsMutants: readonly Mutant[] = [
   }),
   mutant("the conditions of a transaction are of a missing key as well", {
     file: "src/store/txn.ts",
-    find: "return row !== noRow && satisfiesRelation(compareBytes(keys.versions.value(row), operand), relation);",
-    replace: "return satisfiesRelation(compareBytes(keys.versions.value(row), operand), relation);",
+    find: "  if (row === noRow) return false;\n",
+    replace: "",
   }),
   mutant("a condition on a range is of its first key alone", {
     file: "src/store/txn.ts",
-    find: "const holds = rows.every((row) => evaluateComparison(keys, row, comparison));",
-    replace: "const holds = rows.slice(0, 1).every((row) => evaluateComparison(keys, row, comparison));",
+    find: "for (const row of rows)",
+    replace: "for (const row of rows.slice(0, 1))",
   }),
   mutant("each change of a transaction is a revision of its own", {
     file: "src/store/txn.ts",

@@ -94,7 +94,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
       this.writes.add(request, done);
       wake();
     };
-    const machine = ports.newMachine({ propose, now: ports.now });
+    const machine = ports.newMachine({ propose, now: ports.now, wake });
     this.machine = machine;
     this.snapshotter = new Snapshotter(options.group, options.limits, {
       store: ports.snapshots,
@@ -102,8 +102,9 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
       random,
       logger,
       now: ports.now,
+      wake,
     });
-    const snapshot = this.snapshotter.restore(restored.snapshot);
+    const snapshot = this.snapshotter.restore(restored);
     const quiesceAfterMs = options.group === 0 ? Infinity : options.limits.quiesceAfterMs; // other groups depend on group 0
     const idleHeartbeatMs = idleHeartbeatMsOf(options.limits);
     const raftOptions = { ...options.limits, ...options, quiesceAfterMs, idleHeartbeatMs, codec: membershipCodec };
@@ -257,6 +258,11 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
     return this.applier.isBehind || this.snapshotter.isLoading;
   }
 
+  /** Whether {@link resumeApply} can make progress in the next loop iteration. */
+  get canApply(): boolean {
+    return this.isApplying && this.machine.isWaiting !== true;
+  }
+
   /** Whether writes wait for their check, which continues in the next loop iteration. */
   get isChecking(): boolean {
     return this.writes.isChecking;
@@ -367,6 +373,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
     this.changes.stop();
     this.transfers.rejectAll();
     this.snapshotter.close();
+    this.machine.onStop?.();
   }
 }
 

@@ -66,12 +66,14 @@ export class HostedGroup<M extends ReplicatedMachine = ReplicatedMachine> implem
     return ready;
   }
 
-  sendChunks({ chunkRequests }: Ready): void {
-    const { snapshotter, raft } = this.group;
-    const messages = chunkRequests
-      .map((request) => snapshotter.read(raft, request))
-      .filter((message) => message !== null);
-    this.ports.transport.send(messages);
+  /** Whether the core has work that the next turn can do. */
+  get hasMore(): boolean {
+    return this.group.raft.hasMore && this.group.machine.isWaiting !== true;
+  }
+
+  sendChunks(requests: Ready["chunkRequests"]): void {
+    const messages = this.group.snapshotter.read(this.group.raft, requests);
+    if (messages.length > 0) this.ports.transport.send(messages);
   }
 
   /** `write` is about to be handed to storage. */

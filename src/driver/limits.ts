@@ -103,7 +103,7 @@ export interface ReplicaLimits {
    */
   readonly snapshotEntries: number;
   /**
-   * The same threshold in payload bytes, raised to the last snapshot's size if that is larger. Snapshots of a store that
+   * The same threshold in payload bytes, raised to the last snapshot's stored size if that is larger. Snapshots of a store that
    * does not grow thus write less than the log, and a start replays at most one and a half times the size of its
    * snapshot.
    */

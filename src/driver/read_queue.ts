@@ -41,6 +41,8 @@ export class ReadQueue {
   private readonly continuation = new RingQueue<PartialRead>();
   /** The long read in progress. It precedes {@link begun}, so that only one read holds partial responses. */
   private running: PartialRead | null = null;
+  /** Reads that wait for values from disk. */
+  private readonly loading = new Set<ReadRequest>();
   private token = 0;
   /** The number of pending reads, and the size of their queries. */
   private count = 0;
@@ -49,6 +51,11 @@ export class ReadQueue {
   /** Whether the queue has reached a limit. */
   isFull({ waitingReadsMax, waitingReadBytesMax }: ReplicaLimits): boolean {
     return this.count >= waitingReadsMax || this.bytes >= waitingReadBytesMax;
+  }
+
+  /** Stale reads bypass the queue unless they wait for the disk. */
+  isLoadingFull(limits: ReplicaLimits): boolean {
+    return this.loading.size > 0 && this.isFull(limits);
   }
 
   add(request: ReadRequest, { lease }: { readonly lease: boolean }): void {
@@ -132,6 +139,18 @@ export class ReadQueue {
     this.track(request);
   }
 
+  addLoading(request: ReadRequest): void {
+    this.loading.add(request);
+    this.track(request);
+  }
+
+  /** Returns false if the read was rejected meanwhile. */
+  takeLoading(request: ReadRequest): boolean {
+    if (!this.loading.delete(request)) return false;
+    this.untrack([request]);
+    return true;
+  }
+
   /** Whether a long read has paused until the next turn. */
   get hasRunning(): boolean {
     return this.running !== null;
@@ -159,6 +178,7 @@ export class ReadQueue {
     for (let read = this.takePartial(); read !== null; read = this.takePartial())
       read.request.done({ kind: "notApplied", reason, leader: null });
     const groups = [
+      [...this.loading],
       this.leased,
       this.arrived,
       ...this.requested.values(),
@@ -168,6 +188,7 @@ export class ReadQueue {
     this.arrived = [];
     this.previousArrivedCount = 0;
     this.requested.clear();
+    this.loading.clear();
     this.confirmed = [];
     this.count = 0;
     this.bytes = 0;

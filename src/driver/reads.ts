@@ -1,6 +1,7 @@
 /** The reads of one group: obtains a read index for each, and serves the read once that index is applied. */
 import { ByteWriter } from "../lib/byte_writer.ts";
-import type { QueryContinuation, ReplicatedMachine } from "./state_machine.ts";
+import { ProaError } from "../lib/errors.ts";
+import type { PendingQuery, QueryContinuation, ReplicatedMachine } from "./state_machine.ts";
 import type { Index, Millis, Raft, ReadState } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import { ReadQueue, type ReadRequest } from "./read_queue.ts";
@@ -29,6 +30,8 @@ export class Reads {
   private readonly queue = new ReadQueue();
   private readonly responses = new ByteWriter(4096);
   private readonly committedAtStart: Index;
+  /** Whether the running long read waits for the disk. */
+  private isRunningBlocked = false;
 
   constructor(
     private readonly limits: ReplicaLimits,
@@ -40,7 +43,8 @@ export class Reads {
   add(request: ReadRequest, consistency: Consistency): void {
     const hasRoom = request.count === 1 || this.turnBytes <= turnBytesMax;
     if (!hasRoom) this.ports.wake();
-    if (consistency === "stale" && this.hasReplayed && hasRoom) this.respond(request);
+    if (consistency === "stale" && this.hasReplayed && hasRoom && !this.queue.isLoadingFull(this.limits))
+      this.respond(request);
     else if (this.queue.isFull(this.limits)) request.done(reject(this.ports.raft.view, "overloaded"));
     else if (consistency === "stale") this.queue.addConfirmed(request, this.committedAtStart);
     else this.queue.add(request, { lease: consistency === "lease" });
@@ -55,13 +59,14 @@ export class Reads {
   }
 
   /** `continuation` continues a query from an earlier turn. */
-  private respond(request: ReadRequest, continuation: QueryContinuation | null = null): void {
+  private respond(request: ReadRequest, continuation: QueryContinuation | null = null, isRunning = false): void {
     const { responses } = this;
     const { raft, machine, onResponded, wake } = this.ports;
     responses.reset();
     const result =
       continuation === null ? (machine.query?.(request.queries, responses) ?? "answered") : continuation(responses);
     this.turnBytes += responses.length;
+    if (typeof result === "object" && "waitsFor" in result) return this.wait(request, result, isRunning);
     if (result === "answered" || typeof result === "object") {
       onResponded(request.count);
       const appliedIndex = result === "answered" ? machine.appliedIndex : result.servedAt;
@@ -74,12 +79,29 @@ export class Reads {
         return this.queue.addConfirmed(request, machine.appliedIndex + 1);
       case "tooLarge":
         return request.done({ ...reject(raft.view, "overloaded"), isTooLarge: true });
+      case "corrupt": {
+        const error = new ProaError("DATA_CORRUPT", `Cannot read: ${machine.corruption?.message}`);
+        return request.done({ ...reject(raft.view, "overloaded"), error });
+      }
       default:
         if (continuation === null && this.queue.isFull(this.limits))
           return request.done(reject(raft.view, "overloaded"));
-        this.queue.addPartial(request, result, { isRunning: continuation !== null });
+        this.queue.addPartial(request, result, { isRunning });
         wake();
     }
+  }
+
+  /** A long read keeps its turn while it waits, so that only one holds partial responses. Other reads wait side by side. */
+  private wait(request: ReadRequest, { waitsFor, next }: PendingQuery, isRunning: boolean): void {
+    const { queue, ports } = this;
+    if (isRunning) queue.addPartial(request, next, { isRunning });
+    else queue.addLoading(request);
+    this.isRunningBlocked ||= isRunning;
+    waitsFor.whenReady(() => {
+      if (isRunning) this.isRunningBlocked = false;
+      else if (queue.takeLoading(request)) this.respond(request, next);
+      ports.wake();
+    });
   }
 
   /** Requests a read index for the new reads, unless it is worth waiting for more. */
@@ -115,8 +137,9 @@ export class Reads {
   resume(): void {
     const { queue } = this;
     this.turnBytes = 0;
+    if (this.isRunningBlocked) return;
     for (let first = queue.takePartial(); first !== null; first = queue.takePartial()) {
-      this.respond(first.request, first.continuation);
+      this.respond(first.request, first.continuation, true);
       this.ports.wake(); // more may be queued
       if (queue.hasRunning || this.turnBytes > longTurnBytesMax) return;
     }

@@ -16,6 +16,7 @@ import type {
   InstallSnapshot,
   Persist,
   Raft,
+  Restored,
   SnapshotInfo,
 } from "../raft/mod.ts";
 import {
@@ -33,6 +34,8 @@ export interface SnapshotterPorts extends ProgressPorts {
   readonly store: SnapshotStore;
   readonly machine: ReplicatedMachine;
   readonly random: Random;
+  /** Schedules another loop iteration. */
+  readonly wake: () => void;
 }
 
 /** A snapshot that is being written, from the state machine. */
@@ -42,6 +45,16 @@ interface SnapshotInProgress {
   readonly image: ImageSource;
   /** The part of the log that it covers and the previous snapshot does not. */
   readonly covered: LogSpan;
+  readonly releaseFiles: ReleaseFiles;
+}
+
+/** See {@link MachineFiles.supersede}. */
+type ReleaseFiles = ((compactedIndex: Index) => void) | undefined;
+
+/** A complete snapshot that storage has not yet recorded. */
+interface NewSnapshot {
+  readonly name: string;
+  readonly releaseFiles: ReleaseFiles;
 }
 
 /** A snapshot that is being received. It has no effect until it is complete. */
@@ -96,23 +109,24 @@ export class Snapshotter {
   private readonly replayProgress: Progress;
   /** The size of the log between the snapshots that were taken since it was last compacted, oldest first. */
   private spans: readonly { readonly after: Index; readonly bytes: number }[] = [];
-  /** The size of the newest snapshot. */
+  /** The size of the newest snapshot as it is sent, and as it is stored. A checkpoint is stored without its values. */
   private imageBytes = 0;
+  private storedBytes = 0;
   /** The current jitter factor on the snapshot thresholds, from 1 to 1.5. */
   private jitterFactor: number;
   /** The index of the snapshot that replaced a corrupt one; 0 if there was none. */
   private repairedIndex: Index = 0;
   /** Complete snapshots that no log write records yet, oldest first. */
-  private unrecorded: readonly string[] = [];
+  private unrecorded: readonly NewSnapshot[] = [];
   /** In-flight writes that record a snapshot, oldest first. */
-  private recording: { readonly seq: number; readonly name: string }[] = [];
+  private recording: (NewSnapshot & { readonly seq: number; readonly compactedIndex: Index })[] = [];
 
   constructor(
     private readonly group: GroupId,
     private readonly limits: ReplicaLimits,
     private readonly ports: SnapshotterPorts,
   ) {
-    this.readers = new SnapshotReaders(group, ports);
+    this.readers = new SnapshotReaders(group, limits.inflightChunksMax, ports);
     this.replayProgress = progressLog(ports, "replaying log", "entries");
     this.logSampler = this.newLogSampler(0);
     this.jitterFactor = this.drawJitter();
@@ -122,13 +136,16 @@ export class Snapshotter {
    * Restores the state machine from the snapshot recorded in storage, and deletes any others left by a crash. Returns
    * null if there is none. Throws {@link CorruptError} if it is corrupt.
    */
-  restore(recorded: EntryId): SnapshotInfo | null {
+  restore({ snapshot: recorded, compacted }: Pick<Restored, "snapshot" | "compacted">): SnapshotInfo | null {
     const { store, machine } = this.ports;
     const { index, term } = recorded;
     const name = this.nameOf(recorded);
     store.removeAllBut(this.group, index === 0 ? [] : [name]);
-    if (index === 0) return null;
-    const reader = store.open(name);
+    const reader = index === 0 ? null : store.open(name);
+    // Files that a crash left go as early as possible, because loading a plain snapshot needs their space.
+    const isCheckpoint = reader !== null && machine.files?.isCheckpoint(reader) === true;
+    if (!isCheckpoint) machine.files?.supersede()(compacted.index);
+    if (reader === null) return null;
     const sink = machine.restore(index);
     const progress = progressLog(this.ports, "loading snapshot", "bytes", { index });
     let loadedBytes = 0;
@@ -138,10 +155,11 @@ export class Snapshotter {
       progress(loadedBytes, reader.bytes);
     });
     sink.finish();
-    const { bytes, meta } = reader;
+    if (isCheckpoint) machine.files.supersede()(compacted.index);
     reader.close();
-    this.resetTo({ index, bytes });
-    return { index, term, membership: meta.membership, bytes };
+    this.resetTo({ index, bytes: reader.bytes });
+    this.imageBytes += sink.externalBytes ?? 0;
+    return { index, term, membership: reader.meta.membership, bytes: this.imageBytes };
   }
 
   onApplied(entry: Entry): void {
@@ -179,9 +197,12 @@ export class Snapshotter {
   work(raft: Raft): boolean {
     this.closeUnused(raft);
     if (this.taking === null && (this.isDue(raft) || raft.view.snapshotIsCorrupt)) this.startTaking(raft);
-    if (this.taking === null) return false;
-    this.takeSlice(raft, this.taking);
-    return true;
+    const { taking } = this;
+    if (taking === null) return false;
+    if (taking.image.isWaiting !== true) this.takeSlice(raft, taking);
+    if (taking.image.isWaiting !== true) return true;
+    taking.image.whenReady?.(this.ports.wake);
+    return false;
   }
 
   private isDue(raft: Raft): boolean {
@@ -191,8 +212,10 @@ export class Snapshotter {
     const { snapshotEntries, snapshotSizeBytes, largeSnapshotBytes } = this.limits;
     const { entries, bytes } = this.sinceSnapshot;
     if (this.isUrgent && entries > 0) return true;
-    const bytesMax = Math.max(snapshotSizeBytes, this.imageBytes);
-    const entriesMax = snapshotEntries * Math.max(1, this.imageBytes / largeSnapshotBytes);
+    const bytesMax = Math.max(snapshotSizeBytes, this.storedBytes);
+    const isRecorded = this.unrecorded.length + this.recording.length === 0;
+    if (isRecorded && this.ports.machine.files?.needsSnapshot(bytesMax) === true) return true;
+    const entriesMax = snapshotEntries * Math.max(1, this.storedBytes / largeSnapshotBytes);
     return entries >= entriesMax * this.jitterFactor || bytes >= bytesMax * this.jitterFactor;
   }
 
@@ -205,11 +228,13 @@ export class Snapshotter {
     const membership = log.memberships.at(index);
     if (membership.voters.length === 0) return; // it is joining, and the log has no configuration yet
     const meta = { group: this.group, index, term: log.termAt(index), membership };
-    this.taking = { meta, writer: store.create(meta), image: machine.snapshot(), covered: this.sinceSnapshot };
+    if (this.readers.names.includes(this.nameOf(meta))) return; // some systems cannot replace an open file
+    const [writer, releaseFiles] = [store.create(meta), machine.files?.supersede()];
+    this.taking = { meta, writer, image: machine.snapshot(), covered: this.sinceSnapshot, releaseFiles };
     this.ports.logger.log("info", "snapshot begins", { index, term: meta.term });
   }
 
-  private takeSlice(raft: Raft, { meta, writer, image, covered }: SnapshotInProgress): void {
+  private takeSlice(raft: Raft, { meta, writer, image, covered, releaseFiles }: SnapshotInProgress): void {
     const { snapshotSliceBytes } = this.limits;
     const paced = Math.min(paceFactor * this.appliedSinceSlice, slicesAtOnceMax * snapshotSliceBytes);
     this.appliedSinceSlice = 0;
@@ -219,12 +244,14 @@ export class Snapshotter {
       return;
     }
     this.taking = null;
+    image.close();
     writer.commit(); // only now may the log be compacted (rule S1)
-    this.unrecorded = [...this.unrecorded, writer.name];
+    this.unrecorded = [...this.unrecorded, { name: writer.name, releaseFiles }];
     const { index, term, membership } = meta;
-    const { bytes } = writer;
+    const bytes = writer.bytes + (image.externalBytes ?? 0);
     if (raft.view.snapshotIsCorrupt) this.repairedIndex = index;
     this.imageBytes = bytes;
+    this.storedBytes = writer.bytes;
     this.jitterFactor = this.drawJitter();
     this.sinceSnapshot = {
       entries: this.sinceSnapshot.entries - covered.entries,
@@ -263,23 +290,20 @@ export class Snapshotter {
   }
 
   /**
-   * The message for `order`; null if the snapshot is corrupt. Service continues: the state machine is intact and is
-   * immediately written to a new snapshot. Throws {@link CorruptError} if that replacement is corrupt too, because the
-   * disk is then unusable.
+   * The messages that are ready, for `requests` and for earlier ones that waited for the disk. If the snapshot is corrupt,
+   * service continues: the state machine is intact and is immediately written to a new snapshot. Throws
+   * {@link CorruptError} if that replacement is corrupt too, because the disk is then unusable.
    */
-  read(raft: Raft, request: ChunkRequest): InstallSnapshot | null {
-    const { snapshot } = request.message;
-    // An order from the same loop iteration.
-    if (raft.view.snapshotIsCorrupt && raft.view.snapshot?.index === snapshot.index) return null;
-    try {
-      return this.readers.read(request);
-    } catch (error) {
-      if (!(error instanceof CorruptError) || snapshot.index === this.repairedIndex) throw error;
+  read(raft: Raft, requests: readonly ChunkRequest[]): readonly InstallSnapshot[] {
+    // A request for a corrupt snapshot is from the same loop iteration.
+    const corruptIndex = raft.view.snapshotIsCorrupt ? raft.view.snapshot?.index : null;
+    const wanted = requests.filter(({ message }) => message.snapshot.index !== corruptIndex);
+    return this.readers.read(wanted, (snapshot, error) => {
+      const isOfValue = this.ports.machine.corruption instanceof CorruptError;
+      if (!isOfValue && snapshot.index === this.repairedIndex) throw error;
       this.ports.logger.log("error", "snapshot damaged", { index: snapshot.index, reason: error.message });
-      this.readers.drop(snapshot);
-      raft.snapshotCorrupted(snapshot);
-      return null;
-    }
+      if (!isOfValue) raft.snapshotCorrupted(snapshot);
+    });
   }
 
   /** Stores a chunk. Returns whether it completed a snapshot that replaced the log. */
@@ -321,11 +345,11 @@ export class Snapshotter {
   private install(raft: Raft, { meta, writer }: IncomingSnapshot, bytes: number): void {
     const { index, term, membership } = meta;
     writer.commit();
-    this.unrecorded = [...this.unrecorded, writer.name];
     this.receiving = null;
     this.abortTaking();
     this.resetTo({ index, bytes });
     this.startLoading(writer.name, index);
+    this.unrecorded = [...this.unrecorded, { name: writer.name, releaseFiles: this.ports.machine.files?.supersede() }];
     raft.install({ index, term, membership, bytes });
     this.ports.logger.log("info", "snapshot installed", { index, term, bytes });
   }
@@ -363,18 +387,21 @@ export class Snapshotter {
   onWrite({ seq, compaction }: Persist): void {
     if (compaction === null) return;
     const name = this.nameOf(compaction.snapshot);
-    this.recording.push({ seq, name });
-    this.unrecorded = this.unrecorded.slice(this.unrecorded.indexOf(name) + 1); // earlier ones will never be recorded
+    const at = this.unrecorded.findLastIndex((snapshot) => snapshot.name === name);
+    const { releaseFiles } = this.unrecorded[at] ?? {};
+    this.recording.push({ seq, name, releaseFiles, compactedIndex: compaction.compacted.index });
+    this.unrecorded = this.unrecorded.slice(at + 1); // earlier ones will never be recorded
   }
 
-  /** Storage confirmed every write up to `seq`. Deletes the snapshots older than the one now recorded. */
+  /** Storage confirmed every write up to `seq`. Deletes what is older than the snapshot now recorded. */
   onPersisted(seq: number): void {
     const [first] = this.recording;
     if (first === undefined || first.seq > seq) return;
     const recorded = this.recording.findLast((record) => record.seq <= seq) ?? first;
     this.recording = this.recording.filter((record) => record.seq > seq);
-    const kept = [recorded, ...this.recording].map(({ name }) => name);
-    this.ports.store.removeAllBut(this.group, [...kept, ...this.unrecorded, ...this.readers.names]);
+    const kept = [recorded, ...this.recording, ...this.unrecorded].map(({ name }) => name);
+    this.ports.store.removeAllBut(this.group, [...kept, ...this.readers.names]);
+    recorded.releaseFiles?.(recorded.compactedIndex);
   }
 
   /** Closes what the core no longer sends or receives. */
@@ -410,7 +437,7 @@ export class Snapshotter {
 
   /** Resets the bookkeeping to the snapshot at `index`, with no knowledge of the earlier log. */
   private resetTo({ index, bytes }: { readonly index: Index; readonly bytes: number }): void {
-    this.imageBytes = bytes;
+    this.imageBytes = this.storedBytes = bytes;
     this.spans = [];
     this.sinceSnapshot = { entries: 0, bytes: 0 };
     this.logSampler = this.newLogSampler(index);

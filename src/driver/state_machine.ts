@@ -1,6 +1,8 @@
 /** The interface between the driver and a replicated state machine. Commands, queries and results are opaque bytes. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
+import type { CorruptError } from "../lib/errors.ts";
 import type { Entry, Index, Millis } from "../raft/mod.ts";
+import type { SnapshotReader } from "../storage/snapshots.ts";
 import type { Propose } from "./requests.ts";
 
 export interface ReplicatedMachine extends MachineHooks {
@@ -9,6 +11,10 @@ export interface ReplicatedMachine extends MachineHooks {
   readonly appliedIndex: Index;
   /** Whether an entry is partly applied. No snapshot starts meanwhile. */
   readonly isApplying: boolean;
+  /** Whether the entry waits for the disk. The machine then wakes its group itself. */
+  readonly isWaiting?: boolean;
+  /** The first stored value that failed its check. It stays set until a snapshot replaces the state. */
+  readonly corruption?: CorruptError | null;
   /** A version of the state, reported in events. */
   readonly revision: number;
   /**
@@ -28,6 +34,29 @@ export interface ReplicatedMachine extends MachineHooks {
   restore(index: Index): ImageSink;
   /** Without it, the old state and the new one are both in memory while the leader's snapshot arrives. */
   readonly inPlace?: InPlaceRestore;
+  /** The files of the current state, if it keeps data outside its snapshots. */
+  readonly files?: MachineFiles | null;
+}
+
+/** A snapshot of a machine with files may be a checkpoint: a local form that refers to those files. */
+export interface MachineFiles {
+  isCheckpoint(snapshot: SnapshotReader): boolean;
+  /** The snapshot data that other nodes receive for a checkpoint. Its `next` throws {@link CorruptError}. */
+  expand(checkpoint: SnapshotReader): ImageSource;
+  /**
+   * Called when a snapshot of the current state begins. The result deletes the files that only older snapshots need, and
+   * is called once storage has recorded this one, with the last entry that the log has dropped.
+   */
+  supersede(): (compactedIndex: Index) => void;
+  /** Whether a snapshot is due, for example because it would release `bytesMin` of files. */
+  needsSnapshot(bytesMin: number): boolean;
+}
+
+/** Work that is held up by the disk. */
+export interface Waiting {
+  readonly isWaiting: boolean;
+  /** Calls `resume` when the work can continue. Only allowed while it is waiting. */
+  whenReady(resume: () => void): void;
 }
 
 /** Lets the driver verify a snapshot as it arrives, release the old state, and only then load the snapshot from disk. */
@@ -54,6 +83,7 @@ export interface MachineHooks {
   /** Called after entries were applied on a leader that has committed an entry of its term. */
   onAppliedAsLeader?(now: Millis): void;
   onTurnEnd?(): void;
+  onStop?(): void;
 }
 
 /** What the driver provides to a machine. */
@@ -62,6 +92,8 @@ export interface MachineContext {
   readonly propose: Propose;
   /** The monotonic clock. Replicated state must not depend on it. */
   readonly now: () => Millis;
+  /** Schedules a turn of the group. */
+  readonly wake: () => void;
 }
 
 /** The layout of an entry's payload (a header followed by commands) and of its results. */
@@ -80,7 +112,9 @@ export interface PayloadFormat {
  * - `needsLeader`: only the leader can respond.
  * - `tooLarge`: the response exceeds its limit.
  * - `unsettled`: the query must be repeated after the entry that is being applied.
+ * - `corrupt`: a stored value failed its check.
  * - A function: the query continues in a later turn.
+ * - `waitsFor`: the query continues with `next` when the disk has responded.
  */
 export type QueryResult =
   | "answered"
@@ -88,12 +122,21 @@ export type QueryResult =
   | "needsLeader"
   | "tooLarge"
   | "unsettled"
-  | QueryContinuation;
+  | "corrupt"
+  | QueryContinuation
+  | PendingQuery;
+
+export interface PendingQuery {
+  readonly waitsFor: Waiting;
+  readonly next: QueryContinuation;
+}
 
 export type QueryContinuation = (responses: ByteWriter) => QueryResult;
 
 /** Snapshot data as a stream. The bytes do not depend on how the stream is sliced (rule S7). */
-export interface ImageSource {
+export interface ImageSource extends Partial<Waiting> {
+  /** For a checkpoint that was read to its end: how much longer its expansion is. Bytes. */
+  readonly externalBytes?: number;
   /** The next slice, of up to `bytesMax` bytes and valid until the next call; null at the end. Empty after a step without output. */
   next(bytesMax: number): Uint8Array | null;
   /** Releases the source. Idempotent, and allowed after the end. */
@@ -102,6 +145,8 @@ export interface ImageSource {
 
 /** Receives snapshot data in slices of any length. A sink may be abandoned without notice. */
 export interface ImageSink {
+  /** As in {@link ImageSource}, after {@link finish}. */
+  readonly externalBytes?: number;
   /** Does not retain `slice`. Throws {@link CorruptError} if the data is corrupt. */
   push(slice: Uint8Array): void;
   /** Replaces the state atomically. Throws {@link CorruptError} and changes nothing if the data is incomplete. */

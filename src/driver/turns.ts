@@ -133,7 +133,7 @@ export class Turns {
     this.processAllReady(groups, now);
     for (const hosted of applying) {
       hosted.group.resumeApply(); // after the messages, so that heartbeats do not wait for it
-      if (hosted.group.raft.hasMore) this.wake(hosted); // the core held back later entries meanwhile
+      if (hosted.hasMore) this.wake(hosted); // the core held back later entries meanwhile
     }
     for (const hosted of groups) this.endTurnOf(hosted);
     this.ports.afterTurn?.(groups);
@@ -186,13 +186,13 @@ export class Turns {
     // Followers write in parallel with the leader, which sends entries before they are on its disk (thesis §10.2.1).
     const messages = messagesOf(outputs);
     if (messages.length > 0) transport.send(piggyback?.(messages, now) ?? messages);
-    for (const { hosted, ready } of outputs) if (ready.chunkRequests.length > 0) hosted.sendChunks(ready);
+    for (const { hosted, ready } of outputs) if (ready.chunkRequests.length > 0) hosted.sendChunks(ready.chunkRequests);
     this.persist(outputs, now);
     for (const { hosted, ready } of outputs) {
       for (const { payload } of ready.committed) this.appliedBytes += payload.length;
       hosted.group.processReady(ready, now);
       hosted.processPersisted(now);
-      if (hosted.group.raft.hasMore) this.wake(hosted);
+      if (hosted.hasMore) this.wake(hosted);
     }
     return outputs.map(({ hosted }) => hosted);
   }
@@ -212,7 +212,8 @@ export class Turns {
   private endTurnOf(hosted: HostedGroup): void {
     const { group, events } = hosted;
     group.resumeReads();
-    if (group.snapshotter.work(group.raft) || group.isApplying || group.isChecking) this.wake(hosted);
+    if (group.snapshotter.work(group.raft) || group.canApply || group.isChecking) this.wake(hosted);
+    hosted.sendChunks([]); // those that waited for the disk
     hosted.noteCommitted();
     group.machine.onTurnEnd?.();
     events.flushSkipped(group.raft.view.term);

@@ -66,6 +66,12 @@ export class ByteWriter {
     this.end += length;
   }
 
+  /** Appends `length` arbitrary bytes, which the caller overwrites later. */
+  skip(length: number): void {
+    this.reserve(length);
+    this.end += length;
+  }
+
   /** The UTF-8 form of `text`, without a length. */
   text(text: string): void {
     this.bytes(utf8.encode(text));

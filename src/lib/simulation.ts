@@ -37,6 +37,8 @@ export const markNames = [
   "router: too many hops",
   "router: write waits for the keys of a lease",
   "store: entry applied in slices",
+  "store: entry waits for the disk",
+  "store: segment reclaimed",
   "watch: changes delivered before a compaction",
   "watch: revision larger than a page",
   "watch: starts at the compacted revision",

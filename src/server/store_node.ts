@@ -1,5 +1,6 @@
 /** Runs the key-value store on the startup sequence. */
 import { randomBytes, randomInt } from "node:crypto";
+import { join } from "node:path";
 import { Node, type NodeConfig, type NodeService } from "../store/groups/mod.ts";
 import type { NodeEnvironment, NodeSettings, StartOptions } from "./settings.ts";
 import { type AttachedApplication, type NodeParts, type Ports, startServer } from "./startup.ts";
@@ -7,10 +8,20 @@ import { ManagedNode, StartAgain } from "./managed/managed_node.ts";
 import { GuardedTransport, HealthMonitor } from "./health/mod.ts";
 import { systemClock, timeOfDay } from "../runtime/system_clock.ts";
 import { seededRandom } from "../lib/random.ts";
-import { Store } from "../store/mod.ts";
+import { Store, ValueCache } from "../store/mod.ts";
 import { foundAtCurrentLevel } from "./founding.ts";
 import { etcdAddressOf } from "./addresses.ts";
-import { DiskSpace, lockOutEtcd, readQuarantine, writeQuarantine } from "../storage/mod.ts";
+import {
+  defaultSegmentLimits,
+  DiskSpace,
+  lockOutEtcd,
+  readQuarantine,
+  SegmentedLog,
+  SegmentFiles,
+  segmentsDirectory,
+  SegmentStore,
+  writeQuarantine,
+} from "../storage/mod.ts";
 import { openClientPorts } from "./client_ports.ts";
 import { removeNodeFile, writeNodeFile } from "../host/node_file.ts";
 import { rootResetTask } from "./root_reset.ts";
@@ -74,11 +85,15 @@ async function attachStore(
   const transport = new GuardedTransport(faultInjection?.transport ?? network);
   running.defer(() => transport.close());
   const nodeConfig: Writable<NodeConfig> = { ...config, limits: settings.limits };
+  const files = new SegmentFiles(join(data, segmentsDirectory), storage);
+  running.defer(() => files.close());
+  const segments = new SegmentStore(files, { ...defaultSegmentLimits, segmentBytes: segmentBytesFor(settings) });
+  const cache = new ValueCache();
   const node = new Node(nodeConfig, {
-    ...{ storage, snapshots, transport, logger, timeOfDay },
+    ...{ storage: new SegmentedLog(storage, segments), snapshots, transport, logger, timeOfDay },
     clock: systemClock,
     random: seededRandom(randomBytes(4).readUInt32BE()),
-    newMachine: () => new Store(randomBytes(4).readInt32BE()),
+    newMachine: (group) => new Store(randomBytes(4).readInt32BE(), { segments: segments.of(group), cache }),
   });
   running.defer(() => node.stop());
   // The monitor must exist before the node's first turn.
@@ -88,6 +103,7 @@ async function attachStore(
     clock: systemClock,
     process: randomInt(2 ** 47),
     disk: new DiskSpace(data),
+    cache,
     shrinkLog: (copyBytesMax) => storage.shrink(copyBytesMax),
     readMemoryLimit: () => (settings.isMemoryLimitDetected === true ? memoryLimit() : settings.memoryLimitBytes),
     collectGarbage: () => runtime.collectGarbage(),
@@ -133,6 +149,11 @@ async function attachStore(
       return { peers: context.router.http, onServing };
     },
   };
+}
+
+/** A segment is deleted only as a whole, so it is small compared with the log between two snapshots. */
+function segmentBytesFor({ limits }: NodeSettings): number {
+  return Math.min(defaultSegmentLimits.segmentBytes, Math.max(256 * 1024, limits.snapshotSizeBytes / 4));
 }
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };

@@ -73,6 +73,15 @@ export class GroupCommitStorage implements Storage {
     return restored;
   }
 
+  get hasSegments(): boolean {
+    return this.store.hasSegments;
+  }
+
+  enableSegments(): void {
+    this.flush();
+    this.store.enableSegments();
+  }
+
   /** See {@link SqliteStorage.shrink}. */
   shrink(copyBytesMax: number): void {
     this.flush();

@@ -5,7 +5,7 @@ import { syncDirectory } from "../lib/atomic_file.ts";
 import { orNull } from "../lib/system_errors.ts";
 
 /** A file of at most this size is freed at once. Bytes. */
-const inlineBytesMax = 32 * 1024 * 1024;
+const defaultInlineBytesMax = 32 * 1024 * 1024;
 /** On ext4, freeing 300 MB at once blocks every write for about 200 ms. Steps of this size block them for 20 ms. */
 const stepBytes = 8 * 1024 * 1024;
 
@@ -13,7 +13,7 @@ const stepBytes = 8 * 1024 * 1024;
  * Removes the name of a file, and returns a function that frees its blocks in the background. Call that function once
  * nothing reads the file any more. Returns null if nothing is left to do.
  */
-export function unlinkLargeFile(path: string): (() => void) | null {
+export function unlinkLargeFile(path: string, { inlineBytesMax = defaultInlineBytesMax } = {}): (() => void) | null {
   const bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   const file = bytes > inlineBytesMax ? orNull(() => openSync(path, "r+")) : null; // a read-only file can still be removed
   try {

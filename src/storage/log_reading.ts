@@ -1,8 +1,10 @@
 /** Log reading shared by all stores: validation, corruption errors and size limits. Does no I/O. */
 import { CorruptError } from "../lib/errors.ts";
 import { release } from "../lib/release.ts";
-import type { Entry, EntryId, GroupId, HardState, Membership, Restored } from "../raft/mod.ts";
+import type { Entry, EntryId, GroupId, HardState, Membership } from "../raft/mod.ts";
 import { newestCommitted } from "./commit_note.ts";
+import { payloadRangeOf } from "./segmented_log.ts";
+import type { LoadedLog } from "./storage.ts";
 import type { Position } from "./write_rules.ts";
 
 /** What a store keeps for a group besides its entries. */
@@ -25,9 +27,9 @@ export function newGroupState(group: GroupId, membership: Membership): GroupStat
 /** What loading a group returns, and the position for its first write. `state` has the new boot count. */
 export function loadedState(
   { hardState, membership, boot, compacted, snapshot }: GroupState,
-  { last, termRuns, memberships }: ReturnType<typeof checkLog>,
+  { last, termRuns, memberships, references }: ReturnType<typeof checkLog>,
   notes: readonly (EntryId | null)[],
-): { readonly restored: Restored; readonly position: Position } {
+): { readonly restored: LoadedLog; readonly position: Position } {
   const committed = newestCommitted(
     notes,
     ({ index, term }) =>
@@ -35,22 +37,26 @@ export function loadedState(
   );
   const restored = { hardState, membership, memberships, boot, compacted, snapshot, termRuns, lastIndex: last.index };
   return {
-    restored: committed === null ? restored : { ...restored, committed },
+    restored: { ...restored, ...(committed !== null && { committed }), ...(references.length > 0 && { references }) },
     position: { seq: 0, hardState, last, compacted, snapshot },
   };
 }
 
 /**
- * Reads `entries` once, in order, and retains only the configurations. The entries must follow the compacted entry
+ * Reads `entries` once, in order, and retains only configurations and references. The entries must follow the compacted entry
  * without a gap, and their terms must never decrease or exceed the stored term (rule P3). Returns the last entry, the
- * runs of terms, and the configurations. Throws {@link CorruptError} with the first index that breaks a rule.
+ * runs of terms, and what it retained. Throws {@link CorruptError} with the first index that breaks a rule.
  */
 export function checkLog(
   context: GroupState,
   entries: Iterable<Entry>,
-): { readonly last: EntryId; readonly termRuns: readonly EntryId[]; readonly memberships: readonly Entry[] } {
+): { readonly last: EntryId; readonly termRuns: readonly EntryId[] } & Record<
+  "memberships" | "references",
+  readonly Entry[]
+> {
   const termRuns: EntryId[] = [];
   const memberships: Entry[] = [];
+  const references: Entry[] = [];
   let last = context.compacted;
   for (const entry of entries) {
     const { index, term } = entry;
@@ -60,10 +66,11 @@ export function checkLog(
       throw corruptEntryError(context.group, index, `term ${term} is above the stored term ${context.hardState.term}`);
     }
     if (entry.kind === "membership") memberships.push(entry);
+    if (payloadRangeOf(entry) !== null) references.push(entry);
     if (termRuns.at(-1)?.term !== term) termRuns.push({ index, term });
     last = { index, term };
   }
-  return { last, termRuns, memberships };
+  return { last, termRuns, memberships, references };
 }
 
 /** Frees each entry's payload when the next entry is requested, so that checking a long log reuses the same memory. */

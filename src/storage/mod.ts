@@ -23,6 +23,7 @@ export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspect
 export { checkDirectory } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
 export * from "./files.ts";
+export { MemorySegments } from "./memory_segments.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
 export { unusedPath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";
@@ -36,6 +37,16 @@ export {
   isNodeFile,
 } from "./restored_directory.ts";
 export * from "./saved_snapshot.ts";
+export { SegmentFiles, segmentsDirectory } from "./segment_files.ts";
+export { SegmentedLog } from "./segmented_log.ts";
+export {
+  defaultSegmentLimits,
+  type SegmentLimits,
+  type SegmentPosition,
+  type SegmentRange,
+  type Segments,
+  SegmentStore,
+} from "./segments.ts";
 export { openSnapshotFiles } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
 

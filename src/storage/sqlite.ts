@@ -12,7 +12,8 @@ import { lockDirectory, type DirectoryLocation, type DirectoryLock } from "./dir
 import { DroppedLogCleaner } from "./dropped_log_cleaner.ts";
 import { checkLog, releasePayloads, loadedState, newGroupState } from "./log_reading.ts";
 import { decodeGroup, encodeEntry, encodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
-import { databaseFile, diskError, openDatabase } from "./sqlite_database.ts";
+import { databaseFile, diskError, formatWithSegments, openDatabase } from "./sqlite_database.ts";
+import { payloadRangeOf } from "./segmented_log.ts";
 import { SqliteEntries } from "./sqlite_entries.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalGauge } from "./wal_gauge.ts";
@@ -65,6 +66,9 @@ export class SqliteStorage implements Storage {
   /** Reports how many entries of a group have been verified while the group is loaded. */
   onVerified: Progress = () => undefined;
 
+  /** Whether the directory may have segments. */
+  hasSegments: boolean;
+
   private readonly path: string;
   private readonly statements: Statements;
   private readonly entries: SqliteEntries;
@@ -94,6 +98,8 @@ export class SqliteStorage implements Storage {
     this.entries = new SqliteEntries(this.statements);
     this.cleaner = new DroppedLogCleaner(this.statements);
     keepWalOnExit(this.database, this.path);
+    this.hasSegments =
+      this.use("read", () => this.statements.selectMeta.get("format"))?.["value"] === `${formatWithSegments}`;
   }
 
   /** What {@link claim} stored; null in a new store. */
@@ -110,6 +116,12 @@ export class SqliteStorage implements Storage {
   /** Durably records the owner of the store. */
   claim(owner: string): void {
     this.use("write to", () => this.statements.replaceMeta.run("owner", owner));
+  }
+
+  /** Durably allows segments. This cannot be undone. */
+  enableSegments(): void {
+    this.use("write to", () => this.statements.replaceMeta.run("format", `${formatWithSegments}`));
+    this.hasSegments = true;
   }
 
   storedGroups(): StoredGroups {
@@ -339,7 +351,7 @@ export class SqliteStorage implements Storage {
   /** Stores all writes in one transaction. Skips the transaction if there is nothing to write. */
   private store(writes: readonly Persist[]): void {
     const hasChanges = writes.some(changesDisk);
-    if (writes.some(({ compaction }) => compaction !== null)) this.database.flushDrive?.(); // the snapshot comes first
+    if (this.database.flushDrive !== undefined && writes.some(refersToFile)) this.database.flushDrive(); // the file comes first
     if (hasChanges) this.statements.begin.run();
     for (const write of writes) this.storeOne(write);
     if (!hasChanges) return;
@@ -414,4 +426,9 @@ export class SqliteStorage implements Storage {
     assert(loaded !== undefined, "a group must be loaded before it is used");
     return loaded;
   }
+}
+
+/** Whether the write records a snapshot or a payload in a segment. */
+function refersToFile({ compaction, entries }: Persist): boolean {
+  return compaction !== null || entries.some((entry) => payloadRangeOf(entry) !== null);
 }

@@ -15,6 +15,8 @@ export const walFrameBytes = 24 + pageBytes;
 
 /** The schema version. A higher number in a file means that a newer build wrote it. */
 const format = 3;
+/** The same schema in a directory that may have segments, which builds up to 0.3.0 must not open. */
+export const formatWithSegments = 4;
 /** The previous schema, which looked up entries through a separate index on group and log index. */
 const formatWithIndex = 2;
 
@@ -186,11 +188,11 @@ function prepareTables(database: SqliteDatabase, directory: string): void {
   const isProaDatabase = database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'meta'").get() !== null;
   if (isProaDatabase) upgradeTables(database);
   const found = isProaDatabase ? formatOf(database) : undefined;
-  if (found === String(format)) return;
+  if (found === String(format) || found === String(formatWithSegments)) return;
   const reason =
     found === undefined
       ? "was not written by proa"
-      : `has format ${String(found)}, but this proa supports only ${format}`;
+      : `has format ${String(found)}, but this proa supports only ${formatWithSegments}`;
   throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} ${reason}`, {
     hint: "start it with the version of proa that wrote it, or choose another directory",
   });

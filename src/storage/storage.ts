@@ -2,12 +2,17 @@
  * The storage interface: one store for all groups of a node. Confirmed writes survive a power failure. A failed write
  * stops the process (rule P7), because retrying on a disk that has failed is unsafe.
  */
-import type { EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
+import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
 
 /** A group to be opened, and its first configuration if the store has never seen it. */
 export interface NewGroup {
   readonly group: GroupId;
   readonly bootstrap: Membership;
+}
+
+export interface LoadedLog extends Restored {
+  /** The stored entries whose payloads are in segments; omitted if there are none. See segmented_log.ts. */
+  readonly references?: readonly Entry[];
 }
 
 /** The groups in a store. */
@@ -25,9 +30,9 @@ export interface Storage {
    * Opens a group and durably increments its boot count. A new group is created with `bootstrap` as its first
    * configuration. Verifies every entry, and throws {@link CorruptError} with the first corrupt index.
    */
-  load(group: GroupId, bootstrap: Membership): Restored;
+  load(group: GroupId, bootstrap: Membership): LoadedLog;
   /** The same for many groups, with one sync for all. */
-  loadAll(groups: readonly NewGroup[]): readonly Restored[];
+  loadAll(groups: readonly NewGroup[]): readonly LoadedLog[];
   /**
    * Deletes all state of `groups`, ordered after earlier writes, and records `at`, the entry of group 0 that removed
    * them. In-flight writes of these groups may never be confirmed. The drop is atomic. `done` is called once it is

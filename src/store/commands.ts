@@ -331,7 +331,7 @@ function put(keys: KeySpace, previous: Row, command: CommandCursor, result: Muta
     result.body = encodeGrantedLease(granted);
   }
   const revision = ++keys.revision;
-  const state = { value: command.valueIn(keys.scratch), revision, lease };
+  const state = { value: keys.putValue(command), revision, lease };
   if (previous === noRow) keys.create(command.keyView(), state);
   else keys.overwrite(previous, state);
   result.modRevision = revision;

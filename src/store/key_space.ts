@@ -5,7 +5,7 @@
 import { assert } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { Scratch } from "../lib/scratch.ts";
-import { type KeyRange, type StoredState, keyText } from "../wire/mod.ts";
+import { type CommandCursor, type KeyRange, type StoredState, keyText } from "../wire/mod.ts";
 import { History } from "./history.ts";
 import { type HistoryView, type KeyView, type PinnedRows, Views } from "./views/mod.ts";
 import {
@@ -24,6 +24,8 @@ import {
   type VersionMetadata,
   type ChecksummedKey,
   upperBound,
+  type ValueReference,
+  type ValueStorage,
   Versions,
 } from "./memory/mod.ts";
 import { Leases } from "./leases.ts";
@@ -40,14 +42,14 @@ export class KeySpace {
   /** The total size of the live keys and their current values. */
   dataBytes = 0;
   readonly changeCounts = { puts: 0, deletes: 0 };
-  readonly versions = new Versions();
-  readonly history = new History(this.versions);
+  readonly versions: Versions;
+  readonly history: History;
   readonly times = new RevisionTimes();
   /** Invariant: a key is attached to the lease that its newest version names, which exists. */
   readonly leases = new Leases();
   compactedKeys = new CompactedKeys();
   /** Scratch buffer for the value of the current put. */
-  readonly scratch = new Scratch();
+  private readonly scratch = new Scratch();
   /** The keys that have a readable version, including a tombstone. */
   readonly table: KeyTable;
   private readonly byBytes = (a: KeyNumber, b: KeyNumber): number => this.table.compare(a, b);
@@ -64,7 +66,9 @@ export class KeySpace {
   private readonly views: Views;
 
   /** `hashSeed` affects only the placement of keys in the hash table. */
-  constructor(hashSeed: number) {
+  constructor(hashSeed: number, storage: ValueStorage | null = null) {
+    this.versions = new Versions(storage);
+    this.history = new History(this.versions);
     this.table = new KeyTable(hashSeed);
     this.views = new Views(this.table, this.versions);
   }
@@ -93,9 +97,14 @@ export class KeySpace {
     return this.leases.aliases.of(lease);
   }
 
-  /** The state of a version, valid until the next call; null for `noRow`. */
+  /** The state of a version for a get, valid until the next call; null for `noRow`. */
   show(row: Row): StoredState | null {
-    return row === noRow ? null : this.versions.show(row);
+    return row === noRow ? null : this.versions.show(row, "get");
+  }
+
+  /** The value of a put, valid until the next call. A large value stays a view, which tells where it is in the payload. */
+  putValue(put: CommandCursor): Uint8Array {
+    return put.restLength < this.versions.largeBytesMin ? put.valueIn(this.scratch) : put.valueView();
   }
 
   /** The key as it was at `revision`, which must not be below the compacted one. */
@@ -332,7 +341,7 @@ export class KeySpace {
   }
 
   /** Adds a live key from an image; it must not be present yet. Call {@link restoreOrder} after the last key. */
-  restoreKey(bytes: Uint8Array, metadata: VersionMetadata, value: Uint8Array): KeyNumber {
+  restoreKey(bytes: Uint8Array, metadata: VersionMetadata, value: Uint8Array | ValueReference): KeyNumber {
     const key = this.table.add(bytes);
     const row = this.versions.restored(this.withChecksum(key), metadata, value);
     this.table.setNewest(key, row);
@@ -369,7 +378,7 @@ export class KeySpace {
   }
 
   /** Adds the version that `change` replaced, from an image. */
-  restoreReplaced(change: Row, metadata: VersionMetadata, value: Uint8Array): Row {
+  restoreReplaced(change: Row, metadata: VersionMetadata, value: Uint8Array | ValueReference): Row {
     const { rows } = this.versions;
     const replaced = this.versions.restored(this.withChecksum(rows.key(change)), metadata, value);
     rows.setPrevious(change, replaced);
@@ -387,7 +396,7 @@ export class KeySpace {
     return this.hash.with([this.revision, this.history.compactedRevision]);
   }
 
-  /** Recomputes {@link stateHash} from the keys and values. Slow; for verification. */
+  /** Recomputes {@link stateHash} from the keys and the values in memory. Slow; for verification. */
   recomputeStateHash(): StateHash {
     const { versions, table } = this;
     const { rows } = versions;
@@ -395,7 +404,7 @@ export class KeySpace {
     for (const key of table.all()) {
       const checksum = crc32(table.bytes(key));
       for (let row = table.newest(key); row !== noRow; row = rows.previous(row))
-        hash.add(recordHash(checksum, versions.state(row)));
+        hash.add(recordHash(checksum, versions.state(row), versions.absentChecksum(row) ?? undefined));
     }
     return hash.with([this.revision, this.history.compactedRevision]);
   }

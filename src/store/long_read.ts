@@ -5,6 +5,8 @@
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { Index } from "../raft/mod.ts";
 import { type ReadStatus, QueryExecutor, type ReadOptions, type ReadSource } from "./query_executor.ts";
+import type { Waiting } from "../driver/mod.ts";
+import type { ValueLoad } from "./memory/mod.ts";
 import { summarizeStore, PriorStore } from "./prior_store.ts";
 import type { StoreState } from "./store_state.ts";
 import { WorkBudget } from "./work.ts";
@@ -25,6 +27,8 @@ interface Attempt {
 export class LongRead {
   private attempt: Attempt | null = null;
   private restarts = 0;
+  /** The values that the last slice lacks, and how that slice ended. */
+  private loading: { readonly load: ValueLoad; readonly outcome: ReadStatus } | null = null;
 
   constructor(
     private readonly queries: Uint8Array,
@@ -37,12 +41,25 @@ export class LongRead {
     return this.attempt?.index ?? this.current()?.appliedIndex ?? 0;
   }
 
-  /** Runs one slice. Call it again while it returns `unfinished`. Only the last call appends to `responses`. */
-  step(responses: ByteWriter, options: ReadOptions): ReadStatus {
+  /**
+   * Runs one slice. Call it again after `unfinished`, and when what it returns has stopped waiting. Only the last call
+   * appends to `responses`.
+   */
+  step(responses: ByteWriter, options: ReadOptions): ReadStatus | Waiting {
+    const outcome = this.loading?.outcome ?? this.runSlice(options);
+    if (this.loading?.load.isWaiting === true) return this.loading.load;
+    if (this.loading !== null && this.loading.load.error !== null) return "corrupt";
+    this.loading = null;
+    if (outcome === "answered" && this.attempt !== null) responses.bytes(this.attempt.responses.peek());
+    return outcome;
+  }
+
+  private runSlice(options: ReadOptions): ReadStatus {
     if (options.budget?.isSpent === true) return "unfinished";
     const current = this.current();
     if (current === null) return "unsettled";
     const { state, isApplying } = current;
+    const { large } = state.keys.versions;
     if (this.attempt !== null && this.attempt.state !== state) return this.restart();
     const isFirst = this.attempt === null;
     const attempt = (this.attempt ??= this.begin(current));
@@ -52,10 +69,13 @@ export class LongRead {
       { state, before, isApplying },
       isUnlimited ? { ...options, budget: new WorkBudget(Infinity) } : options,
     );
-    if (outcome === "unsettled" && !isFirst) return executor.isAtLeaseQuery ? "unfinished" : this.restart();
+    const isPaused = outcome === "unfinished" || (outcome === "unsettled" && !isFirst && executor.isAtLeaseQuery);
+    if (outcome !== "answered" && !isPaused) large?.discardHoles();
+    const load = large?.fill(attempt.responses) ?? null;
+    if (load !== null) this.loading = { load, outcome: isPaused ? "unfinished" : outcome };
+    if (outcome === "unsettled" && !isFirst) return isPaused ? "unfinished" : this.restart();
     // Most reads end long before their revision is compacted, so only a later attempt delays compaction.
     if (outcome === "unfinished" && this.restarts > 0) options.onPage?.(before.summary.revision);
-    if (outcome === "answered") responses.bytes(attempt.responses.peek());
     return outcome;
   }
 

@@ -7,6 +7,8 @@
  *     query_executor.ts   the queries of one request, in order
  *     queries.ts          gets and key history; range_page.ts: listings; changes.ts: watches; lease_queries.ts
  *     long_read.ts        requests that take several slices
+ *     value_prefetch.ts   the values on disk that commands will read
+ *     store_files.ts      checkpoints and segments; reclaimer.ts frees the space of dropped values
  *     range_cursor.ts     ranges of any size, read in place
  *     prior_store.ts      what queries see while an entry is applied in slices; prior_keys.ts: its keys
  *
@@ -27,6 +29,7 @@ export type { ImportedLease, ImportedVersion } from "./imported_state.ts";
 export type { LeaseClock } from "./lease_queries.ts";
 export type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 export type { LongRead } from "./long_read.ts";
+export { ValueCache, type ValueStorage } from "./memory/mod.ts";
 export type { CursorRange, RangeCursor } from "./range_cursor.ts";
 export { Records } from "./records.ts";
 export { Spaces, spacesMax } from "./spaces.ts";

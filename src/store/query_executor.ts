@@ -43,8 +43,9 @@ export interface ReadOptions {
  * - `tooLarge`: the responses exceed their limit.
  * - `unsettled`: a query reads data that the entry being applied is changing. Retry after that entry.
  * - `unfinished`: the budget ran out.
+ * - `corrupt`: a value on disk failed its check.
  */
-export type ReadStatus = "answered" | "needsClock" | "tooLarge" | "unsettled" | "unfinished";
+export type ReadStatus = "answered" | "needsClock" | "tooLarge" | "unsettled" | "unfinished" | "corrupt";
 
 /** What a read sees. */
 export interface ReadSource {

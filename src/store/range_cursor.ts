@@ -3,10 +3,11 @@
  * caller can compute the length of its response. The second pass reads the same versions, even if they were compacted
  * meanwhile. Entries may be applied between any two calls.
  */
+import type { ByteWriter } from "../lib/byte_writer.ts";
 import { successor } from "../lib/key_order.ts";
 import { aliasedIdMin, type KeyRange, type StoredState } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
-import { type KeyLocation, noRow } from "./memory/mod.ts";
+import { type KeyLocation, noRow, type ValueLoad } from "./memory/mod.ts";
 import type { PinnedRows } from "./views/mod.ts";
 
 export interface CursorRange extends KeyRange {
@@ -19,6 +20,9 @@ export interface CursorRange extends KeyRange {
 export type VersionVisitor = (key: KeyLocation, state: StoredState, alias: bigint) => void;
 
 export class RangeCursor {
+  /** Whether the second pass may leave holes for {@link fill}. */
+  hasLargeValues = false;
+  private readonly closeValues: (() => void) | undefined;
   private readonly pinned: PinnedRows;
   /** Compaction can drop an alias between the two passes. */
   private readonly aliases = new Map<number, bigint>();
@@ -32,6 +36,7 @@ export class RangeCursor {
     private readonly onPage: (revision: number) => void,
   ) {
     this.pinned = keys.pinRows();
+    this.closeValues = keys.versions.large?.open();
     this.start = range.start;
   }
 
@@ -46,6 +51,7 @@ export class RangeCursor {
         scan.hasMore = pinned.length === limit;
         if (scan.hasMore) return false;
         pinned.push(row);
+        this.hasLargeValues ||= keys.versions.rows.extent(row) !== 0;
         const state = keys.versions.show(row);
         visit(keys.table.location(key), state, this.aliasOf(state.lease));
       }
@@ -66,9 +72,15 @@ export class RangeCursor {
     return true;
   }
 
+  /** Starts to load the values on disk that the second pass has just written to `writer`. Null if there are none. */
+  fill(writer: ByteWriter): ValueLoad | null {
+    return this.keys.versions.large?.fill(writer) ?? null;
+  }
+
   /** Frees the versions that were compacted while the cursor was open. Idempotent. */
   close(): void {
     this.pinned.close();
+    this.closeValues?.();
   }
 
   private aliasOf(lease: number): bigint {

@@ -50,10 +50,10 @@ export class StateHash {
 }
 
 /** The hash of a key, given by its CRC-32, with its state. */
-export function recordHash(keyChecksum: number, state: KeyState): RecordHash {
+export function recordHash(keyChecksum: number, state: KeyState, valueChecksum = crc32(state.value)): RecordHash {
   const { createRevision, modRevision, version, lease } = state;
   const hashed = { createRevision, modRevision, version, lease, hashHigh: 0, hashLow: 0 };
-  setRecordHash(hashed, keyChecksum, crc32(state.value));
+  setRecordHash(hashed, keyChecksum, valueChecksum);
   return hashed;
 }
 

@@ -1,9 +1,10 @@
 /** The interface of the deterministic state machine to which the entries of the replicated log are applied. */
 import type { Rules } from "../auth/rules.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
+import type { CorruptError } from "../lib/errors.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
-import type { ImageSink, ImageSource } from "../driver/mod.ts";
+import type { ImageSink, ImageSource, PendingQuery, Waiting } from "../driver/mod.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
 import type { CursorRange, RangeCursor } from "./range_cursor.ts";
@@ -11,6 +12,7 @@ import type { ReadStatus, ReadOptions } from "./query_executor.ts";
 import type { Records } from "./records.ts";
 import type { RevisionTimes } from "./revision_times.ts";
 import type { Settings } from "../wire/mod.ts";
+import type { StoreFiles } from "./store_files.ts";
 import type { Spaces } from "./spaces.ts";
 
 export type { ImageSink, ImageSource, ReadStatus, ReadOptions };
@@ -19,8 +21,14 @@ export type { ImageSink, ImageSource, ReadStatus, ReadOptions };
 export interface StoreMemory {
   /** The live keys and their values. Quotas apply to this figure. */
   readonly data: number;
-  /** The values of all readable versions. */
+  /** The memory that holds values, including cached ones. */
   readonly values: number;
+  /** The part of `data` and `history` that is, or can be moved to, disk. 0 below feature level 7. */
+  readonly evictable: number;
+  /** The part of `evictable` that is in memory. */
+  readonly cached: number;
+  /** The segment files, with the log's large payloads and with garbage. */
+  readonly segments: number;
   /** The superseded versions, each counted as its value plus about 84 bytes. */
   readonly history: number;
   /** The buffer of key names, including deleted names that have not been removed yet. It cannot exceed 2 GiB. */
@@ -42,6 +50,12 @@ export interface KeyValueStore {
   readonly applyCost: number;
   /** Whether an entry is partly applied. */
   readonly isApplying: boolean;
+  /** Set while the entry waits for a value from disk. If that value is corrupt, the entry never continues. */
+  readonly awaited: Waiting | null;
+  /** The first value on disk that failed its check, until the state is replaced. */
+  readonly corruption: CorruptError | null;
+  /** The segments of the current state; null if all values stay in memory. */
+  readonly files: StoreFiles | null;
   /** The last applied index. It changes atomically with the state (rule P14). */
   readonly appliedIndex: Index;
   /** 1 when empty; increases by one with each command that changes a key. */
@@ -70,9 +84,13 @@ export interface KeyValueStore {
   readonly changeCounts: Readonly<Record<"puts" | "deletes", number>>;
   /**
    * Serves the concatenated `queries`, appends their responses to `responses`, and reports whether all were served.
-   * Changes no state. Throws {@link CorruptError} if the queries are malformed.
+   * Changes no state. Throws {@link CorruptError} if the queries are malformed. If values must come from disk, the
+   * responses still reflect the state at this call. While too many reads wait for the disk, returns what to wait for
+   * before the next attempt.
    */
-  read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus;
+  read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus | PendingQuery | Waiting;
+  /** Starts to load the values on disk that valid `commands` will probably read. Null if nothing is to wait for. */
+  prefetch(commands: Uint8Array): Waiting | null;
   /** Prepares to serve queries in slices, after {@link read} has returned `unfinished`. */
   longRead(queries: Uint8Array): LongRead;
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */
@@ -103,11 +121,16 @@ export interface KeyValueStore {
    * Each retains replaced data until it is fully read or closed.
    */
   image(): ImageSource;
+  /** Like {@link image}, for this node's own disk: a checkpoint if possible. */
+  snapshot(): ImageSource;
   /**
    * Starts replacing the whole state with an image taken at `appliedIndex`, which must not be below the current applied
-   * index. Nothing changes until {@link ImageSink.finish}, and an attempt can be abandoned without cleanup.
+   * index. Nothing changes until {@link ImageSink.finish}, and an attempt can be abandoned without cleanup. Only
+   * the node that wrote a checkpoint can load it, with `isLocal`.
    */
-  restore(appliedIndex: Index): ImageSink;
+  restore(appliedIndex: Index, options?: { readonly isLocal: boolean }): ImageSink;
+  /** Tells the store the feature level of its cluster. */
+  onLevel(level: number): void;
   /** Like {@link restore}, but only checks the image. It retains neither keys nor values, and changes nothing. */
   verify(appliedIndex: Index): ImageSink;
   /**
@@ -115,4 +138,6 @@ export interface KeyValueStore {
    * revision, the policy and the other summary values stay those of {@link appliedIndex}.
    */
   release(): void;
+  /** Returns the store's share of the cache. Only open images and cursors may be used afterwards. */
+  close(): void;
 }

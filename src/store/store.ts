@@ -1,11 +1,13 @@
 /**
  * The replicated key-value store: the state machine that `commands` entries are applied to, with the revisions of an
- * MVCC store. Keeps every version since the compacted revision, in memory.
+ * MVCC store. Keeps every version since the compacted revision: in memory, except for large values.
  */
 import { Rules } from "../auth/rules.ts";
 import { assert, unreachable } from "../lib/assert.ts";
-import type { ByteWriter } from "../lib/byte_writer.ts";
+import type { PendingQuery, Waiting } from "../driver/mod.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
+import { release } from "../lib/release.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import {
@@ -17,10 +19,13 @@ import {
   type RulesChange,
 } from "../wire/mod.ts";
 import { EntryApplier, applyToKeys, newResult, rejectAllAsOutdated } from "./entry_applier.ts";
-import { ImageRestorer, StoreImage, HashedVersions } from "./images/mod.ts";
+import { HashedVersions, ImageRestorer, ImageStream, RestoredVersions, StoreImage } from "./images/mod.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import { addsData, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
+import type { LargeValues, ValueStorage } from "./memory/mod.ts";
+import { StoreFiles } from "./store_files.ts";
+import { prefetchValues } from "./value_prefetch.ts";
 import { LongRead } from "./long_read.ts";
 import type { ImageSink, ImageSource, ReadStatus, ReadOptions, KeyValueStore, StoreMemory } from "./state_machine.ts";
 import { PriorStore, summarizeStore, type StoreSummary } from "./prior_store.ts";
@@ -32,6 +37,7 @@ import { revisionBefore } from "./skipped_revisions.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 import { commandCost, WorkBudget } from "./work.ts";
+import { featureLevels } from "../wire/mod.ts";
 import { mark } from "../lib/simulation.ts";
 
 /** The factor by which the history may exceed its memory limit while clients are paginating. */
@@ -46,7 +52,10 @@ const slackRevisionsMax = 1000;
 const slackBytesMax = 4 * 1024 * 1024;
 
 export class Store implements KeyValueStore {
+  files: StoreFiles | null = null;
   private state: StoreState;
+  /** The state that {@link restore} is filling. */
+  private restoring: StoreState | null = null;
   private readonly result = newResult();
   private readonly budget = new WorkBudget();
   private lastApplied: Index = 0;
@@ -56,14 +65,36 @@ export class Store implements KeyValueStore {
   /** What remains of the state after {@link release}. */
   private released: StoreSummary | null = null;
 
-  /** `hashSeed` affects only the placement of keys in the hash table. A secret seed prevents hash flooding. */
-  constructor(private readonly hashSeed = 0) {
-    this.state = new StoreState(hashSeed);
+  /** `hashSeed` affects only the placement of keys in the hash table. A secret seed prevents hash flooding. Without `storage`, all values stay in memory. */
+  constructor(
+    private readonly hashSeed = 0,
+    private readonly storage: ValueStorage | null = null,
+  ) {
+    this.state = new StoreState(hashSeed, storage);
+    this.adopt(this.state);
+  }
+
+  private adopt(state: StoreState): void {
+    if (state !== this.state) this.large?.retire();
+    this.state = state;
+    this.files = this.large === null ? null : new StoreFiles(state, this.large);
+  }
+
+  private get large(): LargeValues | null {
+    return this.state.keys.versions.large;
+  }
+
+  get awaited(): Waiting | null {
+    return this.large?.awaited ?? null;
+  }
+
+  get corruption(): CorruptError | null {
+    return this.large?.corruption ?? null;
   }
 
   /** A store with the contents of another system, at log index 1. Throws {@link CorruptError}. */
-  static imported(source: ImportedState): Store {
-    const store = new Store();
+  static imported(source: ImportedState, storage: ValueStorage | null = null): Store {
+    const store = new Store(0, storage);
     importState(store.state, source);
     store.lastApplied = 1;
     return store;
@@ -124,22 +155,35 @@ export class Store implements KeyValueStore {
   }
 
   get memory(): StoreMemory {
-    const { dataBytes, versions, history, table } = this.state.keys;
-    return { data: dataBytes, values: versions.heldBytes, history: history.bytes, names: table.keyBytesHeld };
+    const { dataBytes, versions, history, table } = (this.restoring ?? this.state).keys;
+    const large = this.storage?.segments.isEnabled === true ? versions.large : null;
+    return {
+      ...{ data: dataBytes, values: versions.heldBytes, history: history.bytes, names: table.keyBytesHeld },
+      ...{ evictable: large?.bytes ?? 0, cached: large?.cachedBytes ?? 0, segments: this.storage?.segments.bytes ?? 0 },
+    };
   }
 
-  /** If the entry is corrupt, throws {@link CorruptError} with its index before applying any of it. */
+  /** If the entry is corrupt, throws {@link CorruptError} with its index before applying any of it. A corrupt value is thrown too, and leaves the entry partly applied. The disk must respond at once. */
   apply(entry: Entry, results: ByteWriter | null): void {
-    while (!this.applySlice(entry, results, Infinity));
+    while (!this.applySlice(entry, results, Infinity)) {
+      assert(this.awaited?.isWaiting !== true, "an entry was applied at once on a disk that responds later");
+      if (this.awaited !== null && this.corruption !== null) throw this.corruption;
+    }
   }
 
   applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean {
     assert(entry.index === this.lastApplied + 1, "entry applied out of order");
     assert(this.released === null, "entry applied to a released state");
     switch (entry.kind) {
-      case "commands":
-        if (!this.applyCommands(entry, results, keysMax)) return false;
+      case "commands": {
+        const { large } = this;
+        large?.setSource(entry);
+        const isComplete = this.applyCommands(entry, results, keysMax);
+        large?.setSource(null);
+        large?.trim();
+        if (!isComplete) return false;
         break;
+      }
       case "noop":
         // A new leader may write before it knows the feature level. Such writes must not inherit an old time.
         this.state.keys.times.record(this.state.keys.revision + 1, null);
@@ -176,9 +220,36 @@ export class Store implements KeyValueStore {
     return true;
   }
 
-  read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus {
+  read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus | PendingQuery | Waiting {
     if (this.released !== null) return "unsettled";
-    return new QueryExecutor(queries, responses).run(this.readSource(), options);
+    const { large, lastApplied: servedAt } = this;
+    const start = responses.length;
+    try {
+      const status = new QueryExecutor(queries, responses).run(this.readSource(), options);
+      if (status !== "answered" || large?.hasHoles !== true) return status;
+      if (large.storage.cache.isWaiting) return large.storage.cache;
+      const filled = new ByteWriter(responses.length);
+      filled.bytes(responses.peek());
+      responses.truncate(start);
+      const load = large.fill(filled);
+      assert(load !== null, "the holes of a response were lost");
+      const next = (into: ByteWriter): "corrupt" | { readonly servedAt: Index } => {
+        if (load.error !== null) return "corrupt";
+        into.bytes(filled.peek().subarray(start));
+        release(filled.peek());
+        return { servedAt };
+      };
+      if (load.isWaiting) return { waitsFor: load, next };
+      return next(responses) === "corrupt" ? "corrupt" : "answered";
+    } finally {
+      large?.discardHoles();
+    }
+  }
+
+  prefetch(commands: Uint8Array): Waiting | null {
+    if (this.storage?.cache.isWaiting !== false) return null;
+    const load = prefetchValues(this.state.keys, commands, true);
+    return load?.isWaiting === true ? load : null;
   }
 
   longRead(queries: Uint8Array): LongRead {
@@ -291,36 +362,67 @@ export class Store implements KeyValueStore {
 
   image(): ImageSource {
     assert(!this.isApplying, "image opened while an entry is applied in part");
-    return new StoreImage(this.state, this.lastApplied);
+    return new ImageStream(new StoreImage(this.state, this.lastApplied), this.large);
+  }
+
+  snapshot(): ImageSource {
+    assert(!this.isApplying, "snapshot taken while an entry is applied in part");
+    return this.files?.checkpoint(this.lastApplied) ?? this.image();
   }
 
   verify(appliedIndex: Index): ImageSink {
     const state = new StoreState(this.hashSeed);
-    return new ImageRestorer(appliedIndex, state, new HashedVersions(state.keys));
+    const restorer = new ImageRestorer(appliedIndex, state, new HashedVersions(state.keys));
+    return {
+      push: (slice) => restorer.push(slice),
+      // The level follows the keys in an image. A new node must know it before it loads them.
+      finish: () => this.onLevel(restorer.finish().level),
+    };
+  }
+
+  /** Compatibility (0.3.0): allows segments only once the cluster can no longer be rolled back (rule V5). */
+  onLevel(level: number): void {
+    if (level >= featureLevels.segments) this.storage?.segments.enable();
   }
 
   release(): void {
     this.released = this.summary ?? summarizeStore(this.state);
     this.inFlight = null;
-    this.state = new StoreState(this.hashSeed);
+    this.adopt(new StoreState(this.hashSeed, this.storage));
     this.leaseListener?.onReplaced();
   }
 
-  restore(appliedIndex: Index): ImageSink {
-    const restorer = new ImageRestorer(appliedIndex, new StoreState(this.hashSeed));
+  restore(appliedIndex: Index, { isLocal } = { isLocal: false }): ImageSink {
+    this.restoring?.keys.versions.large?.retire();
+    const state = new StoreState(this.hashSeed, this.storage);
+    if (this.storage !== null) this.restoring = state;
+    const { large } = state.keys.versions;
+    const versions = new RestoredVersions(state.keys);
+    const restorer = new ImageRestorer(appliedIndex, state, versions, isLocal && large !== null);
     return {
-      push: (slice) => restorer.push(slice),
+      push: (slice) => {
+        restorer.push(slice);
+        large?.trim();
+      },
       finish: () => {
-        const state = restorer.finish();
+        restorer.finish();
         assert(appliedIndex >= this.lastApplied, "image older than the store");
-        this.state = state; // atomically with its index (rule P14)
+        this.adopt(state); // atomically with its index (rule P14)
+        if (this.files !== null) this.files.hasPlainSnapshot = versions.hasInlineValues;
         this.inFlight = null; // the image includes the partly applied entry
-        this.released = null;
+        this.released = this.restoring = null;
         state.keys.leases.listener = this.leaseListener;
         this.lastApplied = appliedIndex;
         this.leaseListener?.onReplaced();
       },
+      get externalBytes() {
+        return versions.externalBytes;
+      },
     };
+  }
+
+  close(): void {
+    for (const state of [this.state, this.restoring]) state?.keys.versions.large?.retire();
   }
 }
 

@@ -2,6 +2,7 @@
 import { type Settings, defaultSettings, storedSettings } from "../wire/mod.ts";
 import { Rules } from "../auth/rules.ts";
 import { KeySpace } from "./key_space.ts";
+import type { ValueStorage } from "./memory/mod.ts";
 import { Records } from "./records.ts";
 import { Sessions } from "./sessions.ts";
 import { Spaces } from "./spaces.ts";
@@ -21,8 +22,8 @@ export class StoreState {
   records: Records = Records.none;
 
   /** `hashSeed` affects only the placement of keys in the hash table. */
-  constructor(hashSeed: number) {
-    this.keys = new KeySpace(hashSeed);
+  constructor(hashSeed: number, storage: ValueStorage | null = null) {
+    this.keys = new KeySpace(hashSeed, storage);
   }
 
   /** Equal for equal states: 16 hexadecimal digits. */

@@ -1,6 +1,7 @@
 /** Transactions: evaluates the comparisons and applies one branch in one revision. */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
+import { crc32 } from "../lib/checksum.ts";
 import { compareBytes, successor } from "../lib/key_order.ts";
 import {
   CommandCursor,
@@ -15,6 +16,7 @@ import {
   writeGetResponse,
   writeTxnOperationResult,
   writeTxnCount,
+  writeValue,
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import { deleteRange } from "./range_delete.ts";
@@ -69,9 +71,10 @@ function* evaluateComparisons(keys: KeySpace, compare: readonly Comparison[], bu
   for (const comparison of compare) {
     const { key, end } = comparison;
     if (budget.spendAndCheck(end === undefined ? 1 : seekCost)) yield;
+    const row = end === undefined ? keys.find(key) : noRow;
     const holds =
       end === undefined
-        ? evaluateComparison(keys, keys.find(key), comparison)
+        ? (decideComparison(keys, row, comparison) ?? (yield* compareFromDisk(keys, row, comparison)))
         : yield* evaluateRangeComparison(keys, { start: key, end }, comparison, budget);
     if (!holds) return false;
   }
@@ -90,8 +93,10 @@ function* evaluateRangeComparison(
   for (let { start } = range; ;) {
     const keysMax = isDecidedByFirst ? 1 : Math.ceil(budget.stepLimit / costPerKey);
     const rows = keys.firstRows({ start, end: range.end }, keysMax);
-    if (rows.length === 0 && start === range.start) return evaluateComparison(keys, noRow, comparison);
-    const holds = rows.every((row) => evaluateComparison(keys, row, comparison));
+    if (rows.length === 0 && start === range.start) return decideComparison(keys, noRow, comparison) === true;
+    let holds = true;
+    for (const row of rows)
+      holds &&= decideComparison(keys, row, comparison) ?? (yield* compareFromDisk(keys, row, comparison));
     const last = rows.at(-1);
     const isLast = last === undefined || rows.length < keysMax || isDecidedByFirst;
     if (!isLast) start = successor(keys.table.bytes(keys.versions.rows.key(last)));
@@ -110,11 +115,30 @@ export function isDecidedByFirstKey({ target, operand }: Comparison): boolean {
   return operand === 0 && target !== "lease";
 }
 
-/** Whether a comparison holds for a version. For a missing key, value comparisons fail and numbers are 0. */
-function evaluateComparison(keys: KeySpace, row: Row, { target, relation, operand }: Comparison): boolean {
-  if (typeof operand !== "number")
-    return row !== noRow && satisfiesRelation(compareBytes(keys.versions.value(row), operand), relation);
-  return satisfiesRelation(targetValueOf(keys, row, target) - operand, relation);
+/**
+ * Whether a comparison holds for a version; null if that depends on a value on disk. For a missing key, value
+ * comparisons fail and numbers are 0.
+ */
+export function decideComparison(keys: KeySpace, row: Row, { target, relation, operand }: Comparison): boolean | null {
+  const { versions } = keys;
+  if (typeof operand === "number") return satisfiesRelation(targetValueOf(keys, row, target) - operand, relation);
+  if (row === noRow) return false;
+  const checksum = versions.absentChecksum(row);
+  if (checksum === null) return satisfiesRelation(compareBytes(versions.value(row), operand), relation);
+  const differs = versions.rows.length(row) !== operand.length || checksum !== crc32(operand);
+  return differs && (relation === "=" || relation === "!=") ? relation === "!=" : null;
+}
+
+function* compareFromDisk(keys: KeySpace, row: Row, { relation, operand }: Comparison): Work<boolean> {
+  assert(typeof operand !== "number", "a number was compared with a value");
+  const value = new ByteWriter(0);
+  writeValue(value, keys.versions.show(row));
+  yield* fillHoles(keys, value);
+  return satisfiesRelation(compareBytes(value.peek(), operand), relation);
+}
+
+function* fillHoles({ versions: { large } }: KeySpace, writer: ByteWriter): Work {
+  if (large !== null) yield* large.awaiting(large.fill(writer));
 }
 
 function targetValueOf({ versions: { rows } }: KeySpace, row: Row, target: Comparison["target"]): number {
@@ -188,7 +212,7 @@ class Branch {
     const previous = keys.find(operation.commands, operation.keyStart, operation.keyEnd);
     const revision = this.begin();
     this.changed++;
-    const state = { value: operation.valueIn(keys.scratch), revision, lease: operation.lease };
+    const state = { value: keys.putValue(operation), revision, lease: operation.lease };
     if (previous === noRow) keys.create(operation.keyView(), state);
     else keys.overwrite(previous, state);
     writeTxnOperationResult(this.results, { kind: "put", modRevision: revision });
@@ -209,11 +233,16 @@ class Branch {
       const state = keys.show(keys.find(query.key));
       if (getResponseBytes(state) <= bytesMax) writeGetResponse(results, keys.revision, state);
       budget.spend(copyCost(results.length - start));
+      if (keys.versions.large?.hasHoles === true) yield* fillHoles(keys, results);
     } else if (bytesMax > 0 && query.kind === "range") {
       const measured = new RangePage(query, null, keys.revision);
       while (!measured.fill(keys, budget, bytesMax) && measured.size <= bytesMax) yield;
-      if (measured.size <= bytesMax)
-        for (const page = new RangePage(query, results, keys.revision); !page.fill(keys, budget);) yield;
+      const page = measured.size <= bytesMax ? new RangePage(query, results, keys.revision) : null;
+      for (let isComplete = false; page !== null && !isComplete;) {
+        isComplete = page.fill(keys, budget);
+        yield* fillHoles(keys, results);
+        if (!isComplete) yield;
+      }
     }
     const bytes = results.length - start;
     if (bytes > 0) this.responseBytesLeft -= bytes;

@@ -25,6 +25,8 @@ export const featureLevels = {
   rotation: 5,
   /** The times of revisions, and the setting `history_age`. */
   time: 6,
+  /** Segments and checkpoints in data directories, and the request of a corrupt replica for a snapshot. */
+  segments: 7,
 } as const;
 
 /** The level of this build. */
@@ -38,6 +40,7 @@ const descriptions = [
   "join tokens, scheduled backups, etcd's leases, compaction and member names, and request ids that belong to a user",
   "encrypted backups, daily and weekly retention, and CA rotation",
   "times in the history, and the setting history_age",
+  "values on disk, for data larger than memory",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */

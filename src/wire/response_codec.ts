@@ -40,6 +40,8 @@ export interface KeyState {
   readonly version: number;
   /** The lease that the key is attached to; 0 for none. */
   readonly lease: number;
+  /** Set by the store for a value on disk. Appends a hole of the value's length, which the store fills later. */
+  readonly writeHole?: ((writer: ByteWriter) => void) | undefined;
 }
 
 /** A key's state as the store holds it, with the value in a shared slab. */
@@ -79,7 +81,8 @@ export const keyVersion = codec<KeyState>(
   (writer, state) => {
     writeKeyState(writer, state);
     writer.u32(state.value.length);
-    writer.bytes(state.value);
+    if (state.writeHole === undefined) writer.bytes(state.value);
+    else state.writeHole(writer);
   },
   (reader) => readKeyState(reader),
 );
@@ -136,7 +139,13 @@ export function writeGetResponse(writer: ByteWriter, revision: number, state: St
   writer.u53(revision);
   if (state === null) return;
   writeKeyState(writer, state);
-  writer.copy(state.slab.bytes, state.offset, state.offset + state.length);
+  writeValue(writer, state);
+}
+
+/** Appends the bytes of a stored value. */
+export function writeValue(writer: ByteWriter, state: StoredState): void {
+  if (state.writeHole === undefined) writer.copy(state.slab.bytes, state.offset, state.offset + state.length);
+  else state.writeHole(writer);
 }
 
 export function getResponseBytes(state: StoredState | null): number {
@@ -173,7 +182,7 @@ export function writeRangeItem(
   writer.copy(key.bytes, key.start, key.end);
   writeKeyState(writer, state);
   writer.u32(keysOnly ? 0 : state.length);
-  if (!keysOnly) writer.copy(state.slab.bytes, state.offset, state.offset + state.length);
+  if (!keysOnly) writeValue(writer, state);
 }
 
 export function endRangeResponse(

@@ -36,7 +36,7 @@ const reaches: Readonly<Record<string, Reach | null>> = {
   },
   api: { uses: ["events", "wire", "lib"], types: [], builtins: [] },
   driver: { uses: ["events", "raft", "lib"], types: ["api", "storage", "transport"], builtins: [] },
-  store: { uses: ["auth", "lib", "wire"], types: ["raft", "driver"], builtins: [] },
+  store: { uses: ["auth", "lib", "wire"], types: ["raft", "driver", "storage"], builtins: [] },
   raft_app: { uses: ["driver", "events", "raft", "lib"], types: [], builtins: [] },
   groups: {
     uses: ["driver", "events", "raft", "wire", "store", "lib"],

@@ -9,6 +9,8 @@ export interface MessageSource {
   readonly bytes: number;
   /** Appends the next part, until `writer` holds at least `bytesMin` bytes or the message is complete. */
   writeNext(writer: ByteWriter, bytesMin: number): void;
+  /** Called after each {@link writeNext} of a source that leaves gaps. The part is sent once it calls `done` without an error. */
+  complete?(writer: ByteWriter, done: (error: Error | null) => void): void;
   /** Called when the call has ended for any reason. Must be idempotent. */
   close(): void;
 }
@@ -37,14 +39,7 @@ export class SliceSender {
   resume(): void {
     if (this.isScheduled || this.bytesLeft === 0 || this.stream.unreadBytes > 0) return;
     this.isScheduled = true;
-    eventLoop.defer(() => {
-      this.isScheduled = false;
-      try {
-        if (this.bytesLeft > 0) this.send();
-      } catch (error) {
-        this.stream.fail(error);
-      }
-    });
+    eventLoop.defer(() => this.unlessClosed(() => this.encode()));
   }
 
   close(): void {
@@ -52,12 +47,29 @@ export class SliceSender {
     this.source.close();
   }
 
-  private send(): void {
-    const { slice } = this;
+  private unlessClosed(work: () => void): void {
+    try {
+      if (this.bytesLeft > 0) work();
+    } catch (error) {
+      this.stream.fail(error);
+    }
+  }
+
+  private encode(): void {
+    const { slice, source } = this;
     const start = slice.length;
-    this.source.writeNext(slice, sliceBytes - 16 * 1024); // the last item usually fits without growing the buffer
+    source.writeNext(slice, sliceBytes - 16 * 1024); // the last item usually fits without growing the buffer
     const bytes = slice.length - start;
+    if (source.complete === undefined) return this.send(bytes);
+    source.complete(slice, (error) =>
+      this.unlessClosed(() => (error === null ? this.send(bytes) : this.stream.fail(error))),
+    );
+  }
+
+  private send(bytes: number): void {
+    const { slice } = this;
     assert(bytes > 0 && bytes <= this.bytesLeft, "a message does not have its declared length");
+    this.isScheduled = false;
     this.bytesLeft -= bytes;
     this.stream.write(slice.peek());
     slice.reset();

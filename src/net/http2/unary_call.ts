@@ -40,7 +40,8 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
 
   respondFrom(source: MessageSource): void {
     if (this.isCancelled) this.end();
-    if (this.isFinished || source.bytes <= sliceBytes) {
+    if (this.isFinished) return source.close();
+    if (source.bytes <= sliceBytes && source.complete === undefined) {
       this.respond((writer) => {
         writer.reserve(source.bytes);
         source.writeNext(writer, Infinity);

@@ -62,6 +62,12 @@ async function measureRange(
         writeItem(writer, key, state, etcdLeaseId(state.lease, alias), keysOnly);
       while (writer.length < bytesMin) if (!cursor.next(write)) return writer.bytes(tail);
     },
+    ...(cursor.hasLargeValues && !keysOnly && { complete: (writer, done) => complete(cursor.fill(writer), done) }),
     close: () => cursor.close(),
   };
+}
+
+function complete(load: ReturnType<RangeCursor["fill"]>, done: (error: Error | null) => void): void {
+  if (load?.isWaiting === true) load.whenReady(() => done(load.error));
+  else done(load?.error ?? null);
 }

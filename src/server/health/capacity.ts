@@ -1,12 +1,14 @@
 /** Watches this node's disk and memory, raises an alarm before either runs out, and reclaims disk space. */
 import type { Alarm, AlarmCause } from "../../lib/alarms.ts";
 import type { Node } from "../../store/groups/mod.ts";
+import type { ValueCache } from "../../store/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { DiskSpace } from "../../storage/mod.ts";
 import { sizeText } from "../../lib/size.ts";
 
 export interface Resources {
   readonly disk: Pick<DiskSpace, "measure" | "usage" | "ensureReserve" | "shrinkReserveIfFull">;
+  readonly cache: Pick<ValueCache, "bytesMax" | "trim">;
   /** Returns the space of compacted log entries to the file system, copying at most the given bytes. */
   readonly shrinkLog: (copyBytesMax: number) => void;
   readonly readMemoryLimit: () => number;
@@ -25,6 +27,8 @@ const residentFactor = 1.35;
 const residentShares = { collect: 0.75, step: 0.03, pressure: 0.78, alarm: 0.85 };
 /** The history is shortened when the store reaches the first share of its budget, but not below the second. */
 const historyShares = { pressure: 0.9, kept: 0.05 };
+/** The cache fills the budget up to the first share, and keeps the second however much the keys take. */
+const cacheShares = { filled: 0.8, kept: 0.02 };
 /** The memory alarm clears at this share of the threshold that raised it. */
 const clearingShare = 0.95;
 /** What a key costs beyond its name and value: in memory, and in a snapshot. */
@@ -71,7 +75,7 @@ export class Capacity {
     const sizes = node.hostedGroups.map((group) => node.storeOf(group).memory.history).sort((a, b) => a - b);
     const historyBytes = sizes.reduce((sum, size) => sum + size, 0);
     const spareBytes = Math.min(
-      historyShares.pressure * budget - this.bytesOf(node.hostedGroups, keyMemoryBytes),
+      historyShares.pressure * budget - this.pinnedBytes,
       residentShares.pressure * this.memoryLimitBytes - this.residentBytesMin,
     );
     let room = Math.max(historyBytes + spareBytes, historyShares.kept * budget);
@@ -133,7 +137,10 @@ export class Capacity {
   private checkMemory(): Alarm | null {
     const { memoryLimitBytes: limit, memoryBudget: budget } = this;
     const hysteresis = this.memoryAlarm === null ? 1 : clearingShare;
-    const used = this.bytesOf(this.node.hostedGroups, keyMemoryBytes);
+    const used = this.pinnedBytes;
+    const { cache } = this.resources;
+    cache.bytesMax = Math.max(cacheShares.filled * budget - used, cacheShares.kept * budget);
+    cache.trim();
     const low = `is low on memory (limit ${sizeText(limit)})`;
     if (used > hysteresis * budget) {
       const usage = `keys and history take ${sizeText(used)} of the ${sizeText(budget)} allowed`;
@@ -161,6 +168,13 @@ export class Capacity {
 
     resources.collectGarbage();
     return (this.residentBytesMin = resources.residentBytes());
+  }
+
+  /** The memory of all stores that the cache cannot give back. */
+  private get pinnedBytes(): number {
+    const { node } = this;
+    const evictable = node.hostedGroups.reduce((sum, group) => sum + node.storeOf(group).memory.evictable, 0);
+    return this.bytesOf(node.hostedGroups, keyMemoryBytes) - evictable;
   }
 
   private bytesOf(groups: readonly GroupId[], bytesPerKey: number): number {

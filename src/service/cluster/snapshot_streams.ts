@@ -126,7 +126,9 @@ export class SnapshotStream {
         pull: async (controller) => {
           this.cancelTimeout();
           while (this.encoded.length === 0) {
-            await nextTurn(this.options.clock);
+            const { image } = this.contents;
+            if (image.isWaiting === true) await new Promise<void>((resolve) => image.whenReady?.(resolve));
+            else await nextTurn(this.options.clock);
             if (this.closed) return;
             try {
               this.encodeSlice();

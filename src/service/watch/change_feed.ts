@@ -114,10 +114,11 @@ export class ChangeFeed {
     });
   }
 
-  /** Delivers the changes up to `revision` now, because they are about to be compacted. */
-  drainTo(revision: number): void {
+  /** Delivers the changes up to `revision` now, because they are about to be compacted. Returns false if a read of them is still running. */
+  drainTo(revision: number): boolean {
     if (this.revision < revision && this.canRead) mark("watch: changes delivered before a compaction");
     while (this.revision < revision && this.canRead) this.read();
+    return this.revision >= revision || !this.isReading;
   }
 
   dropAll(): void {

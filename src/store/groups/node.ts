@@ -37,7 +37,7 @@ import { LeaderBalancer } from "./leader_balancer.ts";
 import { SetbackDetector } from "./time_recorder.ts";
 import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
-import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
+import type { CompactionListener, PolicyFloor, StoreMachine } from "./store_machine.ts";
 import type { MembershipChangeOptions } from "../../driver/mod.ts";
 import type { HistoryPressure } from "./compactor.ts";
 
@@ -237,10 +237,11 @@ export class Node implements NodeService {
     return this.heartbeats.isAlive(peer);
   }
 
-  /** Starts to replace the applied log of a group by a snapshot. Returns false if there is nothing to replace. */
+  /** Starts to replace the applied log of a group by a snapshot, and to reclaim all garbage. Returns false if there is no log to replace. */
   compactLog(group: GroupId): boolean {
     const isStarted = this.groupOf(group).snapshotter.compactLog();
-    if (isStarted) this.turns.wake(this.groups.of(group));
+    this.storeOf(group).files?.reclaimer.hurry();
+    this.turns.wake(this.groups.of(group));
     return isStarted;
   }
 
@@ -382,7 +383,7 @@ export class Node implements NodeService {
     return () => void revisionListeners.delete(listener);
   }
 
-  beforeCompaction(group: GroupId, listener: (revision: number) => void): () => void {
+  beforeCompaction(group: GroupId, listener: CompactionListener): () => void {
     const { compactionListeners } = this.groupOf(group).machine;
     compactionListeners.add(listener);
     return () => void compactionListeners.delete(listener);
@@ -462,6 +463,7 @@ export class Node implements NodeService {
     const { announced } = this;
     if (announced?.rules === rules && announced.records === records && announced.level === level) return;
     this.announced = { rules, records, level };
+    this.storeOf(groupZero).onLevel(level);
     // The spaces that this node leads record their first time.
     if (level > (announced?.level ?? level))
       for (const group of this.ledGroups) if (group !== groupZero) this.maintain(group);

@@ -31,7 +31,7 @@ import type { NodeHealth } from "./health.ts";
 import type { GuardedChange, GuardedOutcome } from "./removals.ts";
 import type { SpaceVoters } from "./space_reconciler.ts";
 import type { NodeStatus } from "./status.ts";
-import type { PolicyFloor } from "./store_machine.ts";
+import type { CompactionListener, PolicyFloor } from "./store_machine.ts";
 
 export interface NodeService {
   readonly id: NodeId;
@@ -118,7 +118,7 @@ export interface NodeService {
   /** Calls `listener` after each turn in which the revision of `group` advanced. Returns a function that removes it. */
   onRevision(group: GroupId, listener: () => void): () => void;
   /** Calls `listener` just before the history is compacted to a revision. Returns a function that removes it. */
-  beforeCompaction(group: GroupId, listener: (revision: number) => void): () => void;
+  beforeCompaction(group: GroupId, listener: CompactionListener): () => void;
   /**
    * Calls `listener` with the revision of each listing page that this node serves, except the last page. Returns a
    * function that removes it.

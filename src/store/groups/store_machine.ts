@@ -9,12 +9,15 @@ import {
 } from "../mod.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
+import type { CorruptError } from "../../lib/errors.ts";
 import type { Entry, Index, Millis } from "../../raft/mod.ts";
 import type {
   ImageSink,
   ImageSource,
   ReplicatedMachine,
   MachineContext,
+  MachineFiles,
+  PendingQuery,
   PayloadFormat,
   Propose,
   QueryResult,
@@ -51,6 +54,9 @@ export interface PolicyFloor {
   readonly revision: number | null;
 }
 
+/** A listener that is still reading the history from disk calls `postpone`, and is called again later. */
+export type CompactionListener = (revision: number, postpone: () => void) => void;
+
 export interface StoreMachineContext extends MachineContext {
   /** Milliseconds since 1970. It reaches the state only through the log. */
   readonly wallTime: () => number;
@@ -67,7 +73,7 @@ export class StoreMachine implements ReplicatedMachine {
   /** Called for each page of a listing except the last, with the listing's revision. */
   readonly pageListeners = new Set<(revision: number) => void>();
   /** Called before an entry compacts the history, with the target revision. */
-  readonly compactionListeners = new Set<(revision: number) => void>();
+  readonly compactionListeners = new Set<CompactionListener>();
   /** Called after each entry has been applied completely. */
   onApplied: (entry: Entry) => void = () => undefined;
   onReleased: () => void = () => undefined;
@@ -75,6 +81,10 @@ export class StoreMachine implements ReplicatedMachine {
   private readonly timeRecorder: TimeRecorder;
   private readonly onPage: (revision: number) => void;
   private announcedRevision = 0;
+  /** The reads that wait for the disk, and whether a compaction waits for one of them. */
+  private waitingReads = 0;
+  private isPostponed = false;
+  private readonly wake: () => void;
   /** This group's budget in the current turn, for applying and for each of the two kinds of reads. Keys. */
   private sliceKeys = 0;
   private applyCostBeforeTurn = 0;
@@ -87,6 +97,7 @@ export class StoreMachine implements ReplicatedMachine {
     context: StoreMachineContext,
   ) {
     assert(limits.applyKeysMax > 0, "applyKeysMax must be positive");
+    this.wake = context.wake;
     // With the current stamp, the leader's own commands can share an entry with client commands.
     const propose: Propose = (request, done) => context.propose({ ...request, stamp: store.rules.stamp }, done);
     this.compactor = new Compactor(store, limits, { propose, wallTime: context.wallTime });
@@ -110,6 +121,19 @@ export class StoreMachine implements ReplicatedMachine {
     return this.store.isApplying;
   }
 
+  get isWaiting(): boolean {
+    const { awaited, corruption } = this.store;
+    return this.isPostponed || (awaited !== null && (awaited.isWaiting || corruption !== null));
+  }
+
+  get corruption(): CorruptError | null {
+    return this.store.corruption;
+  }
+
+  get files(): MachineFiles | null {
+    return this.store.files;
+  }
+
   get revision(): number {
     return this.store.revision;
   }
@@ -123,21 +147,27 @@ export class StoreMachine implements ReplicatedMachine {
   }
 
   apply(entry: Entry, results: ByteWriter | null): boolean {
+    this.isPostponed = false;
     // Each call gets a whole slice, so that ordinary batches are not split. A turn thus spends up to two slices.
     if (this.store.applyCost - this.applyCostBeforeTurn >= this.sliceKeys) return false;
     if (this.compactionListeners.size > 0 && entry.kind === "commands" && !this.isApplying) {
       const revision = compactionIn(entry.payload);
-      if (revision > 0) for (const listener of this.compactionListeners) listener(revision);
+      const postpone = (): void => void (this.isPostponed = this.waitingReads > 0);
+      if (revision > 0) for (const listener of this.compactionListeners) listener(revision, postpone);
+      if (this.isWaiting) return false;
     }
     const stamp = entry.kind === "commands" ? payloadStamp(entry.payload) : 0;
     if (stamp !== 0 && stamp !== this.policyFloor.revision) this.policyFloor = { revision: stamp };
     const isComplete = this.store.applySlice(entry, results, this.sliceKeys);
     if (isComplete) this.onApplied(entry);
+    else if (this.store.awaited?.isWaiting === true) this.store.awaited.whenReady(this.wake);
     return isComplete;
   }
 
   query(queries: Uint8Array, responses: ByteWriter): QueryResult {
     const end = this.store.read(queries, responses, this.readOptions(this.newReads));
+    if (typeof end === "object")
+      return this.counted("next" in end ? end : { waitsFor: end, next: (into) => this.query(queries, into) });
     if (end !== "unfinished") return end === "needsClock" ? "needsLeader" : end;
     // The partial responses are dropped, so that reads hold no memory while they wait for their turn.
     const read = this.store.longRead(queries);
@@ -146,9 +176,23 @@ export class StoreMachine implements ReplicatedMachine {
 
   private continueRead(read: LongRead, responses: ByteWriter): QueryResult {
     const end = read.step(responses, this.readOptions(this.longReads));
-    if (end === "unfinished") return (nextResponses) => this.continueRead(read, nextResponses);
+    const next = (nextResponses: ByteWriter): QueryResult => this.continueRead(read, nextResponses);
+    if (typeof end === "object") return this.counted({ waitsFor: end, next });
+    if (end === "unfinished") return next;
     if (end === "answered") return { servedAt: read.index };
     return end === "needsClock" ? "needsLeader" : end;
+  }
+
+  private counted({ waitsFor, next }: PendingQuery): PendingQuery {
+    this.waitingReads++;
+    return {
+      waitsFor,
+      next: (responses) => {
+        this.waitingReads--;
+        this.isPostponed = false;
+        return next(responses);
+      },
+    };
   }
 
   private readOptions(budget: WorkBudget): ReadOptions {
@@ -161,17 +205,18 @@ export class StoreMachine implements ReplicatedMachine {
   }
 
   snapshot(): ImageSource {
-    return this.store.image();
+    return this.store.snapshot();
   }
 
   restore(index: Index): ImageSink {
-    return this.store.restore(index);
+    return this.store.restore(index, { isLocal: true });
   }
 
   readonly inPlace: InPlaceRestore = {
     verify: (index) => this.store.verify(index),
     release: () => {
       this.store.release();
+      this.isPostponed = false;
       this.onReleased();
     },
   };
@@ -207,8 +252,13 @@ export class StoreMachine implements ReplicatedMachine {
     this.compactor.run(now);
   }
 
+  onStop(): void {
+    this.store.close();
+  }
+
   onTurnEnd(): void {
     this.timeRecorder.onTurnEnd();
+    if (this.store.appliedIndex > 0 && !this.isApplying) this.store.files?.reclaimer.step(this.wake);
     if (this.revision === this.announcedRevision) return;
     this.announcedRevision = this.revision;
     this.timeRecorder.onNewRevision();

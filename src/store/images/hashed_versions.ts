@@ -1,4 +1,5 @@
 /** Adds the versions of an image to the state hash without storing them, so that a large image is verified in little memory. */
+import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { KeySpace } from "../key_space.ts";
 import { recordHash } from "../state_hash.ts";
@@ -11,7 +12,7 @@ const noValue = new Uint8Array(0);
 export class HashedVersions implements VersionSink {
   constructor(private readonly keys: KeySpace) {}
 
-  addKey(key: Uint8Array, metadata: VersionMetadata, value: Uint8Array): void {
+  addKey(key: Uint8Array, metadata: VersionMetadata, value: ReplacedVersion["value"]): void {
     if (metadata.lease !== 0) this.keys.leases.restoreKey(metadata.lease, keyText(key));
     this.add(key, { metadata, value });
   }
@@ -34,6 +35,7 @@ export class HashedVersions implements VersionSink {
   finish(): void {}
 
   private add(key: Uint8Array, { metadata, value }: ReplacedVersion): void {
+    assert(value instanceof Uint8Array, "a checkpoint was received");
     this.keys.restoreHash(recordHash(crc32(key), { ...metadata, value }));
   }
 }

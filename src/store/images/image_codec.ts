@@ -23,10 +23,14 @@
  *    12 times      oldest first: u53 revision, u53 second (0: unknown). Only from format 19 on
  *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease
  *     end          u8 255, u53 number of items in all sections, u64 state hash, u32 CRC-32 of everything before it
+ *
+ * A checkpoint has another magic number. If the top bit of a valueLength is set there, the value is replaced by
+ *
+ *     reference    u32 segment, u32 offset, u32 CRC-32 of the value
  */
-import type { ByteReader } from "../../lib/byte_reader.ts";
+import { type ByteReader, u32At } from "../../lib/byte_reader.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
-import { checked, codec, fields, mapped, u8, u32, u53, unused, type ValueOf } from "../../lib/codec.ts";
+import { checked, codec, fields, mapped, u8, u32, u53, type ValueOf } from "../../lib/codec.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import {
   keyBytesMax,
@@ -35,8 +39,9 @@ import {
   featureLevels,
   type StoredState,
   leaseAlias,
+  writeValue,
 } from "../../wire/mod.ts";
-import type { KeyLocation } from "../memory/mod.ts";
+import type { KeyLocation, ValueReference } from "../memory/mod.ts";
 import type { LeaseState } from "../leases.ts";
 import type { SessionItem } from "../sessions.ts";
 
@@ -47,9 +52,10 @@ export interface ResponseHead extends Omit<SessionItem, "session" | "answer"> {
 }
 
 /** The metadata of a version. The key and value follow it. */
-export interface VersionMetadata extends Omit<KeyState, "value"> {
+export interface VersionMetadata extends Omit<KeyState, "value" | "writeHole"> {
   readonly keyLength: number;
   readonly valueLength: number;
+  readonly isReference: boolean;
 }
 
 /** The fields that precede the stamp of a change. */
@@ -65,6 +71,7 @@ export const imageHeaderBytes = 4 + 4 + 6 * 8;
 export const sectionHeadBytes = 1 + 8;
 export const settingBytes = 1 + 8;
 export const versionMetadataBytes = 2 + 4 + 4 * 8;
+export const referenceBytes = 3 * 4;
 export const changeHeadBytes = 1 + 8;
 export const responseHeadBytes = 1 + 4 + 3 * 8;
 export const leaseBytes = 5 * 8 + 1;
@@ -74,6 +81,9 @@ export const imageTrailerBytes = 8 + 8;
 
 /** "prim". Distinguishes an unrelated file from an image in an unknown format. */
 const magic = 0x7072696d;
+/** "prck". */
+const checkpointMagic = 0x7072636b;
+const flagReference = 2 ** 31;
 /**
  * The image format from each feature level on; sections.ts has the sections of each. Builds f3a0b72 and 157292b read
  * only the first format, and beb5d7d reads up to the second. A higher format number means that a newer build wrote the
@@ -107,9 +117,10 @@ const flagReplacedNothing = 2;
 
 export type ImageHeader = ValueOf<typeof imageHeader>;
 export const imageHeader = fields({
-  magic: unused(
-    checked(u32, (found) => (found === magic ? null : "not a key-value snapshot")),
-    magic,
+  isCheckpoint: mapped(
+    checked(u32, (found) => (found === magic || found === checkpointMagic ? null : "not a key-value snapshot")),
+    (found) => found === checkpointMagic,
+    (hasReferences) => (hasReferences ? checkpointMagic : magic),
   ),
   /** See {@link formatOf}. */
   format: checked(u32, unknownFormat),
@@ -123,40 +134,68 @@ export const imageHeader = fields({
   leaseCount: u53,
 });
 
-/** Appends a version: its stamp, key and value. */
-export function writeVersion(writer: ByteWriter, key: KeyLocation, state: StoredState): void {
-  const { slab, offset, length } = state;
-  writer.u16(key.end - key.start);
-  writer.u32(length);
+/** Whether the data that begins with `head` is a checkpoint. */
+export function isCheckpoint(head: Uint8Array): boolean {
+  return head.length >= 4 && u32At(head, 0) === checkpointMagic;
+}
+
+/** Appends a version: its stamp, its key, and its value or else `reference`. */
+export function writeVersion(
+  writer: ByteWriter,
+  key: KeyLocation,
+  state: StoredState,
+  reference: ValueReference | null,
+): void {
+  writeVersionMetadata(writer, state, key.end - key.start, state.length + (reference === null ? 0 : flagReference));
+  writer.copy(key.bytes, key.start, key.end);
+  if (reference === null) return writeValue(writer, state);
+  writer.u32(reference.segment);
+  writer.u32(reference.offset);
+  writer.u32(reference.checksum);
+}
+
+export function writeVersionMetadata(
+  writer: ByteWriter,
+  state: Omit<KeyState, "value">,
+  keyLength: number,
+  valueLength: number,
+): void {
+  writer.u16(keyLength);
+  writer.u32(valueLength);
   writer.u53(state.createRevision);
   writer.u53(state.modRevision);
   writer.u53(state.version);
   writer.u53(state.lease);
-  writer.copy(key.bytes, key.start, key.end);
-  writer.copy(slab.bytes, offset, offset + length);
 }
 
 /** A mutable stamp, reused for each version. */
 export type MutableVersionMetadata = { -readonly [Name in keyof VersionMetadata]: VersionMetadata[Name] };
 
 export function newVersionMetadata(): MutableVersionMetadata {
-  return { keyLength: 0, valueLength: 0, createRevision: 0, modRevision: 0, version: 0, lease: 0 };
+  return { keyLength: 0, valueLength: 0, isReference: false, createRevision: 0, modRevision: 0, version: 0, lease: 0 };
 }
 
 /**
  * Fills in `metadata` and returns the number of key and value bytes that follow. Throws {@link CorruptError} if the key
  * length is invalid.
  */
-export function readVersionMetadata(reader: ByteReader, metadata: MutableVersionMetadata): number {
+export function readVersionMetadata(reader: ByteReader, metadata: MutableVersionMetadata, mayRefer: boolean): number {
   metadata.keyLength = reader.u16();
   if (metadata.keyLength === 0 || metadata.keyLength > keyBytesMax)
     throw new CorruptError(`a key of ${metadata.keyLength} bytes`);
-  metadata.valueLength = reader.u32();
+  const length = reader.u32();
+  metadata.isReference = length >= flagReference;
+  if (metadata.isReference && !mayRefer) throw new CorruptError(`a value of ${length} bytes`);
+  metadata.valueLength = metadata.isReference ? length - flagReference : length;
   metadata.createRevision = reader.u53();
   metadata.modRevision = reader.u53();
   metadata.version = reader.u53();
   metadata.lease = reader.u53();
-  return metadata.keyLength + metadata.valueLength;
+  return metadata.keyLength + (metadata.isReference ? referenceBytes : metadata.valueLength);
+}
+
+export function readReference(reader: ByteReader, length: number): ValueReference {
+  return { segment: reader.u32(), offset: reader.u32(), checksum: reader.u32(), length };
 }
 
 const zeroMetadata = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
@@ -167,10 +206,11 @@ export function writeChange(
   writer: ByteWriter,
   key: KeyLocation,
   change: { readonly revision: number; readonly isDelete: boolean; readonly replaced: StoredState | null },
+  reference: ValueReference | null,
 ): void {
   writer.u8((change.isDelete ? flagDelete : 0) | (change.replaced === null ? flagReplacedNothing : 0));
   writer.u53(change.revision);
-  writeVersion(writer, key, change.replaced ?? emptyState);
+  writeVersion(writer, key, change.replaced ?? emptyState, reference);
 }
 
 /** Throws {@link CorruptError}. */

@@ -16,7 +16,7 @@ import {
   imageTrailerBytes,
   sectionHeadBytes,
 } from "./image_codec.ts";
-import { RestoredVersions, type VersionSink } from "./restored_versions.ts";
+import type { VersionSink } from "./restored_versions.ts";
 import { type ItemDecoder, sectionsOf } from "./sections.ts";
 import type { StoreState } from "../store_state.ts";
 
@@ -41,7 +41,8 @@ export class ImageRestorer {
   constructor(
     private readonly appliedIndex: Index,
     private readonly state: StoreState,
-    private readonly versions: VersionSink = new RestoredVersions(state.keys),
+    private readonly versions: VersionSink,
+    private readonly acceptsCheckpoint = false,
   ) {}
 
   /** Throws {@link CorruptError} if the image is corrupt; the restoration cannot continue after that. */
@@ -67,6 +68,7 @@ export class ImageRestorer {
 
   private decodeHeader(reader: ByteReader): DecodeStep {
     const header = imageHeader.read(reader);
+    if (header.isCheckpoint && !this.acceptsCheckpoint) throw new CorruptError("a checkpoint without its segments");
     if (header.appliedIndex !== this.appliedIndex)
       throw new CorruptError(`the snapshot has index ${header.appliedIndex}, expected ${this.appliedIndex}`);
     this.state.keys.revision = header.revision;

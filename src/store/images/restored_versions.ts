@@ -1,17 +1,18 @@
 /** Stores the keys of an image and relinks their versions, from the newest change to the oldest. */
 import { CorruptError } from "../../lib/errors.ts";
 import type { KeySpace } from "../key_space.ts";
-import { type KeyNumber, noRow, type Row, type VersionMetadata } from "../memory/mod.ts";
+import { type KeyNumber, noRow, type Row, type ValueReference, type VersionMetadata } from "../memory/mod.ts";
+import { referenceBytes } from "./image_codec.ts";
 
 /** The version that a change replaced; its value is copied. */
 export interface ReplacedVersion {
   readonly metadata: VersionMetadata;
-  readonly value: Uint8Array;
+  readonly value: Uint8Array | ValueReference;
 }
 
 /** Receives the keys of an image in order, and then its changes. Throws {@link CorruptError} if they are inconsistent. */
 export interface VersionSink {
-  addKey(key: Uint8Array, metadata: VersionMetadata, value: Uint8Array): void;
+  addKey(key: Uint8Array, metadata: VersionMetadata, value: ReplacedVersion["value"]): void;
   endKeys(compactedRevision: number): void;
   /** Adds a change that is older than those added so far. */
   addOlder(key: Uint8Array, change: RestoredChange, replaced: ReplacedVersion | null): void;
@@ -24,6 +25,10 @@ export interface RestoredChange {
 }
 
 export class RestoredVersions implements VersionSink {
+  /** How much longer the values are than the references to them. */
+  externalBytes = 0;
+  /** Whether the image itself holds large values. */
+  hasInlineValues = false;
   private sorted: KeyNumber[] = [];
   /** The newest first. */
   private readonly changes: Row[] = [];
@@ -38,10 +43,11 @@ export class RestoredVersions implements VersionSink {
 
   constructor(private readonly keys: KeySpace) {}
 
-  addKey(key: Uint8Array, metadata: VersionMetadata, value: Uint8Array): void {
+  addKey(key: Uint8Array, metadata: VersionMetadata, value: ReplacedVersion["value"]): void {
     const last = this.sorted.at(-1);
     if (last !== undefined && !this.keys.isAfter(key, last))
       throw new CorruptError("the keys of the snapshot are not in order");
+    this.count(value);
     this.sorted.push(this.keys.restoreKey(key, metadata, value));
   }
 
@@ -65,6 +71,7 @@ export class RestoredVersions implements VersionSink {
     if (replaced !== null) {
       const { metadata, value } = replaced;
       if (metadata.modRevision >= revision) throw new CorruptError("a change in the snapshot replaces a later version");
+      this.count(value);
       previous = this.keys.restoreReplaced(written, metadata, value);
     }
     this.setOldest(versions.rows.key(written), previous);
@@ -76,6 +83,11 @@ export class RestoredVersions implements VersionSink {
     if (compactedRevision > this.keys.revision) throw new CorruptError("the snapshot is compacted beyond its revision");
     const { changes, tombstones } = this;
     this.keys.history.restore({ compactedRevision, changes: changes.reverse(), tombstones });
+  }
+
+  private count(value: ReplacedVersion["value"]): void {
+    if (!(value instanceof Uint8Array)) this.externalBytes += value.length - referenceBytes;
+    else if (value.length >= this.keys.versions.largeBytesMin) this.hasInlineValues = true;
   }
 
   private setOldest(key: KeyNumber, row: Row): void {

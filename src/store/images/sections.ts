@@ -17,6 +17,7 @@ import {
   supportedLevel,
   writeSettings,
 } from "../../wire/mod.ts";
+import { type Extent, noRow, type Row, type ValueReference, type Versions } from "../memory/mod.ts";
 import { Records } from "../records.ts";
 import { Spaces } from "../spaces.ts";
 import type { StoreState } from "../store_state.ts";
@@ -30,12 +31,14 @@ import {
   newVersionMetadata,
   readChangeHead,
   readLeaseState,
+  readReference,
   readResponseHead,
   readVersionMetadata,
   type ResponseHead,
   responseHeadBytes,
   settingBytes,
   storedAlias,
+  type VersionMetadata,
   versionMetadataBytes,
   writeChange,
   writeLeaseState,
@@ -72,11 +75,14 @@ interface Destination {
   readonly count: number;
 }
 
+/** Returns what a checkpoint stores instead of a large value. */
+export type Referrer = (extent: Extent) => ValueReference;
+
 export interface Section {
   /** The feature level from which images have the section. That level must have a format in image_codec.ts. */
   readonly level: number;
   /** The writer is not affected by entries that are applied later. */
-  readonly capture: (state: StoreState) => SectionWriter;
+  readonly capture: (state: StoreState, referrer: Referrer | null) => SectionWriter;
   /** The decoder throws {@link CorruptError}. */
   readonly restore: (destination: Destination) => ItemDecoder;
 }
@@ -143,43 +149,57 @@ function restoreSettings({ state, count }: Destination): ItemDecoder {
   );
 }
 
-function captureKeys({ keys }: StoreState): SectionWriter {
+function captureKeys({ keys }: StoreState, referrer: Referrer | null): SectionWriter {
   const { table, versions } = keys;
   const view = keys.view();
   const write = (writer: ByteWriter, isFull: () => boolean): boolean =>
     view.visit((row) => {
-      writeVersion(writer, table.location(versions.rows.key(row)), versions.show(row));
+      const key = table.location(versions.rows.key(row));
+      writeVersion(writer, key, versions.show(row, "copy"), referenceOf(versions, row, referrer));
       return !isFull();
     });
   return { count: view.keyCount, write, close: () => view.close() };
+}
+
+function referenceOf({ rows }: Versions, row: Row, referrer: Referrer | null): ValueReference | null {
+  return referrer === null || rows.extent(row) === 0 ? null : referrer(rows.extent(row));
+}
+
+function readValue(reader: ByteReader, { isReference, valueLength }: VersionMetadata): Uint8Array | ValueReference {
+  return isReference ? readReference(reader, valueLength) : reader.bytes(valueLength);
 }
 
 function restoreKeys({ state: { keys }, versions, header }: Destination): ItemDecoder {
   const metadata = newVersionMetadata();
   return {
     headBytes: versionMetadataBytes,
-    decodeHead: (reader) => readVersionMetadata(reader, metadata),
+    decodeHead: (reader) => readVersionMetadata(reader, metadata, header.isCheckpoint),
     decodeBody: (reader) => {
       const bytes = reader.bytes(metadata.keyLength);
       if (metadata.modRevision > keys.revision) throw new CorruptError("a key is newer than the snapshot");
       if (metadata.version === 0) throw new CorruptError("the snapshot holds a nonexistent key");
-      versions.addKey(bytes, metadata, reader.bytes(metadata.valueLength));
+      versions.addKey(bytes, metadata, readValue(reader, metadata));
     },
     end: () => versions.endKeys(header.compactedRevision),
   };
 }
 
-function captureChanges({ keys }: StoreState): SectionWriter {
+function captureChanges({ keys }: StoreState, referrer: Referrer | null): SectionWriter {
   const { table, versions } = keys;
   const view = keys.historyView();
   const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
     while (view.length > 0 && !isFull()) {
       view.visitNewest((change, replaced) => {
-        writeChange(writer, table.location(versions.rows.key(change)), {
-          revision: versions.rows.modRevision(change),
-          isDelete: versions.isTombstone(change),
-          replaced: keys.show(replaced),
-        });
+        writeChange(
+          writer,
+          table.location(versions.rows.key(change)),
+          {
+            revision: versions.rows.modRevision(change),
+            isDelete: versions.isTombstone(change),
+            replaced: replaced === noRow ? null : versions.show(replaced, "copy"),
+          },
+          referenceOf(versions, replaced, referrer),
+        );
       });
     }
     return view.length === 0;
@@ -187,19 +207,19 @@ function captureChanges({ keys }: StoreState): SectionWriter {
   return { count: view.length, write, close: () => view.close() };
 }
 
-function restoreChanges({ versions, header: { compactedRevision } }: Destination): ItemDecoder {
+function restoreChanges({ versions, header: { compactedRevision, isCheckpoint } }: Destination): ItemDecoder {
   const metadata = newVersionMetadata();
   let change: ChangeHead = { isDelete: false, replacedNothing: true, revision: 0 };
   return {
     headBytes: changeHeadBytes + versionMetadataBytes,
     decodeHead: (reader) => {
       change = readChangeHead(reader);
-      return readVersionMetadata(reader, metadata);
+      return readVersionMetadata(reader, metadata, isCheckpoint);
     },
     decodeBody: (reader) => {
       if (change.revision <= compactedRevision) throw new CorruptError("the snapshot holds a compacted change");
       const key = reader.bytes(metadata.keyLength);
-      const value = reader.bytes(metadata.valueLength);
+      const value = readValue(reader, metadata);
       versions.addOlder(key, change, change.replacedNothing ? null : { metadata, value });
     },
     end: () => versions.finish(compactedRevision),

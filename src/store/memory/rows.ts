@@ -36,6 +36,8 @@ export interface RowData {
   offset: number;
   /** Bytes of the value. */
   length: number;
+  /** For a large value, see {@link LargeValues}; otherwise 0. Its slab is 0 while it is only on disk. */
+  extent: number;
 }
 
 /** log2 of the rows per block. A block is 1 MiB, so that a million keys need few enough blocks to stay cached. */
@@ -60,6 +62,7 @@ const keyAt = 11;
 const slabAt = 12;
 const offsetAt = 13;
 const lengthAt = 14;
+const extentAt = 15;
 
 /** Two views of the same memory. */
 class Block {
@@ -132,6 +135,7 @@ export class Rows {
     words[start + slabAt] = data.slab;
     words[start + offsetAt] = data.offset;
     words[start + lengthAt] = data.length;
+    words[start + extentAt] = data.extent;
   }
 
   /** Fills in all of `data`. */
@@ -150,6 +154,7 @@ export class Rows {
     data.slab = words[start + slabAt] ?? 0;
     data.offset = words[start + offsetAt] ?? 0;
     data.length = words[start + lengthAt] ?? 0;
+    data.extent = words[start + extentAt] ?? 0;
   }
 
   key(row: Row): KeyNumber {
@@ -170,6 +175,10 @@ export class Rows {
 
   length(row: Row): number {
     return this.word(row, lengthAt);
+  }
+
+  extent(row: Row): number {
+    return this.word(row, extentAt);
   }
 
   createRevision(row: Row): number {

@@ -68,7 +68,7 @@ export class ValueSlabs {
   /** Prefetches the first bytes of a value. The result only keeps the reads from being optimised away. */
   prefetch(number: number, offset: number, length: number): number {
     const { bytes } = this.slab(number);
-    const end = offset + Math.min(length, prefetchedBytesMax);
+    const end = offset + Math.min(length, prefetchedBytesMax, bytes.length);
     let sink = 0;
     for (let at = offset; at < end; at += cacheLineBytes) sink |= bytes[at] ?? 0;
     return sink;
@@ -96,8 +96,10 @@ export class ValueSlabs {
   release({ slab: number, offset, length }: Readonly<ValueLocation>): void {
     const slab = this.slabs[number];
     assert(slab !== undefined && (length === 0 || slab !== this.empty), "value released twice");
-    if (length > slotBytesMax) this.releaseSlab(slab);
-    else if (length > 0) this.free(slab, offset);
+    if (length > slotBytesMax) {
+      this.releaseSlab(slab);
+      release(slab.bytes);
+    } else if (length > 0) this.free(slab, offset);
   }
 
   /** Defragments the size classes in which most slots are free. */

@@ -2,11 +2,14 @@
  * The versions of keys: those written by puts, and the tombstones written by deletes. A version is immutable and links
  * to the one it replaced, until compaction cuts the link. Keys are identified by number only.
  */
+import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { KeyState, StoredState } from "../../wire/mod.ts";
+import { LargeValues, type ReadKind, type ValueStorage } from "./large_values.ts";
 import type { PrefetchBatch } from "./prefetch_batch.ts";
 import { type KeyNumber, type Row, type RowData, Rows, noRow } from "./rows.ts";
 import { type RecordHash, setRecordHash } from "../state_hash.ts";
+import type { ValueReference } from "./value_load.ts";
 import { ValueSlabs } from "./value_slabs.ts";
 
 /** A key with the CRC-32 of its bytes. */
@@ -28,9 +31,11 @@ export interface PutState {
 const versionOverheadBytes = 84;
 
 const noValue = new Uint8Array(0);
+/** Stands for the values that are on disk, where only their length counts. Its pages are never touched. */
+let placeholder = noValue;
 
 /** The metadata of a version. */
-export type VersionMetadata = Omit<KeyState, "value">;
+export type VersionMetadata = Omit<KeyState, "value" | "writeHole">;
 
 const zeroMetadata: VersionMetadata = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
 
@@ -44,14 +49,24 @@ export class Versions {
   /** Reused for each version. */
   private readonly data: RowData = {
     ...{ key: 0, previous: noRow, ...zeroMetadata },
-    ...{ hashHigh: 0, hashLow: 0, slab: 0, offset: 0, length: 0 },
+    ...{ hashHigh: 0, hashLow: 0, slab: 0, offset: 0, length: 0, extent: 0 },
   };
   private readonly scratchState: MutableStoredState = {
     ...zeroMetadata,
     slab: { bytes: noValue },
     offset: 0,
     length: 0,
+    writeHole: undefined,
   };
+  /** Null without storage: all values then stay in memory. */
+  readonly large: LargeValues | null;
+  /** The length from which a value is large. */
+  readonly largeBytesMin: number;
+
+  constructor(storage: ValueStorage | null = null) {
+    this.large = storage === null ? null : new LargeValues(this.rows, this.slabs, storage);
+    this.largeBytesMin = storage?.segments.limits.valueBytesMin ?? 2 ** 30;
+  }
 
   /** Creates the version that follows `previous`. After a tombstone or `noRow`, this is version 1. */
   put(key: ChecksummedKey, previous: Row, { value, revision, lease }: PutState): Row {
@@ -80,7 +95,7 @@ export class Versions {
   restored(
     key: ChecksummedKey,
     { createRevision, modRevision, version, lease }: VersionMetadata,
-    value: Uint8Array,
+    value: Uint8Array | ValueReference,
   ): Row {
     const { data } = this;
     data.createRevision = createRevision;
@@ -88,7 +103,7 @@ export class Versions {
     data.version = version;
     data.lease = lease;
     data.previous = noRow;
-    return this.add(key, value);
+    return value instanceof Uint8Array ? this.add(key, value) : this.addStored(key, value);
   }
 
   /** The memory allocated for values. */
@@ -125,14 +140,16 @@ export class Versions {
     }
   }
 
-  /** The state of `row`. Its value is a view, valid until the next command. */
+  /** The state of `row`. Its value is a view, valid until the next command, or a placeholder if it has `writeHole`. */
   state(row: Row): KeyState {
-    const { createRevision, modRevision, version, lease } = this.read(row);
-    return { createRevision, modRevision, version, lease, value: this.value(row) };
+    const { createRevision, modRevision, version, lease, length, writeHole } = this.show(row);
+    if (writeHole === undefined) return { createRevision, modRevision, version, lease, value: this.value(row) };
+    if (placeholder.length < length) placeholder = new Uint8Array(2 * length);
+    return { createRevision, modRevision, version, lease, value: placeholder.subarray(0, length), writeHole };
   }
 
   /** Like {@link state}, but allocates nothing. Valid until the next call. */
-  show(row: Row): StoredState {
+  show(row: Row, kind: ReadKind = "scan"): StoredState {
     const { scratchState } = this;
     const data = this.read(row);
     scratchState.createRevision = data.createRevision;
@@ -142,6 +159,7 @@ export class Versions {
     scratchState.slab = this.slabs.slab(data.slab);
     scratchState.offset = data.offset;
     scratchState.length = data.length;
+    scratchState.writeHole = data.extent === 0 ? undefined : this.large?.read(data.extent, kind);
     return scratchState;
   }
 
@@ -150,7 +168,13 @@ export class Versions {
     return this.data;
   }
 
-  /** A view, valid until the next command. */
+  /** The CRC-32 of a value that is only on disk; null for a value in memory. */
+  absentChecksum(row: Row): number | null {
+    const extent = this.rows.extent(row);
+    return extent === 0 || this.large?.isCached(extent) !== false ? null : this.large.checksumOf(extent);
+  }
+
+  /** A view, valid until the next command. The value must be in memory. */
   value(row: Row): Uint8Array {
     const { slab, offset, length } = this.read(row);
     return this.slabs.slab(slab).bytes.subarray(offset, offset + length);
@@ -163,7 +187,8 @@ export class Versions {
 
   /** Frees `row`. */
   drop(row: Row): void {
-    this.slabs.release(this.read(row));
+    const data = this.read(row);
+    if (data.extent === 0 || this.large?.drop(data.extent, data.length) === true) this.slabs.release(data);
     this.rows.free(row);
   }
 
@@ -177,8 +202,24 @@ export class Versions {
     const { rows, data } = this;
     const row = rows.allocate();
     data.key = number;
-    setRecordHash(data, checksum, value.length === 0 ? 0 : crc32(value));
+    const valueChecksum = value.length === 0 ? 0 : crc32(value);
+    setRecordHash(data, checksum, valueChecksum);
     this.slabs.put(row, value, data);
+    data.extent = value.length < this.largeBytesMin ? 0 : (this.large?.add(row, value, valueChecksum) ?? 0);
+    rows.write(row, data);
+    return row;
+  }
+
+  /** Like {@link add}, for a value that stays on disk. */
+  private addStored({ number, checksum }: ChecksummedKey, reference: ValueReference): Row {
+    const { rows, data, large } = this;
+    assert(large !== null, "a checkpoint was loaded without its segments");
+    const row = rows.allocate();
+    data.key = number;
+    setRecordHash(data, checksum, reference.checksum);
+    data.slab = data.offset = 0;
+    data.length = reference.length;
+    data.extent = large.addStored(row, reference);
     rows.write(row, data);
     return row;
   }

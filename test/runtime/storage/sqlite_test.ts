@@ -48,8 +48,8 @@ describe("SQLite storage: the database file", () => {
       expect(() => openStorage(directory)).toThrow("raft.db was not written by proa");
       runSql(directory, "DROP TABLE t; VACUUM");
       openStorage(directory).close();
-      runSql(directory, "UPDATE meta SET value = '4' WHERE name = 'format'");
-      expect(() => openStorage(directory)).toThrow("raft.db has format 4, but this proa supports only 3");
+      runSql(directory, "UPDATE meta SET value = '5' WHERE name = 'format'");
+      expect(() => openStorage(directory)).toThrow("raft.db has format 5, but this proa supports only 4");
     }));
 
   test("a database in the previous format is migrated, preserving its entries and truncations", () =>

@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { Capacity } from "../../../src/server/health/capacity.ts";
+import { ValueCache } from "../../../src/store/mod.ts";
 import { TestCluster } from "../../store/groups/cluster.ts";
 import { HashCheck } from "../../../src/server/health/hash_check.ts";
 import { Incarnations } from "../../../src/server/health/incarnations.ts";
@@ -148,6 +149,7 @@ test("garbage is collected before resident memory raises the alarm, once for eac
   const process = { live: 0, garbage: 0, collections: 0 };
   const capacity = new Capacity(new TestCluster({ nodes: 1 }).leader(), {
     disk: { measure: () => null },
+    cache: new ValueCache(),
     readMemoryLimit: () => 1e9,
     residentBytes: () => process.live + process.garbage,
     collectGarbage: () => Object.assign(process, { garbage: 0, collections: process.collections + 1 }),
@@ -167,12 +169,13 @@ test("garbage is collected before resident memory raises the alarm, once for eac
 });
 
 test("the history yields to other resident memory before that raises the alarm", () => {
-  const store = { memory: { data: 1e7, history: 3e8, names: 0 }, keyCount: 0 };
+  const store = { memory: { data: 1e7, history: 3e8, names: 0, evictable: 0 }, keyCount: 0 };
   const historyAllowedAt = (residentBytes: number) => {
     const capacity = new Capacity(
       { hostedGroups: [0], storeOf: () => store },
       {
         disk: { measure: () => null },
+        cache: new ValueCache(),
         readMemoryLimit: () => 1e9,
         residentBytes: () => residentBytes,
         collectGarbage() {},

@@ -1,5 +1,6 @@
 /** The health report of a peer expires when the peer is silent, and not because this node was paused. */
 import { expect, test } from "bun:test";
+import { ValueCache } from "../../../src/store/mod.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { GuardedTransport, HealthMonitor } from "../../../src/server/health/mod.ts";
 import { PolicyCluster, put, rules, team } from "../../service/policy_cluster.ts";
@@ -21,6 +22,7 @@ function monitoredCluster(fullDisk?: number): PolicyCluster {
         ensureReserve() {},
         shrinkReserveIfFull() {},
       },
+      cache: new ValueCache(),
       shrinkLog() {},
       readMemoryLimit: () => Infinity,
       residentBytes: () => 0,

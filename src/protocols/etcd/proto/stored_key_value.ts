@@ -1,6 +1,6 @@
 /** Encodes one item of `RangeResponse.kvs` directly from the store's memory, without a message object. */
 import type { ByteWriter } from "../../../lib/byte_writer.ts";
-import type { StoredState } from "../../../wire/mod.ts";
+import { type StoredState, writeValue } from "../../../wire/mod.ts";
 import { varintBytes, writeVarint } from "./binary.ts";
 import type { Id } from "./schema.ts";
 
@@ -24,7 +24,7 @@ export function writeItem(writer: ByteWriter, key: Key, state: StoredState, leas
   writeNumber(writer, 0x20, state.version);
   if (!keysOnly) {
     writeNumber(writer, 0x2a, state.length);
-    writer.copy(state.slab.bytes, state.offset, state.offset + state.length);
+    writeValue(writer, state);
   }
   writeNumber(writer, 0x30, lease);
 }

@@ -149,10 +149,15 @@ export class SimChannel {
         call.end();
       },
       respondFrom(source) {
-        call.respond((writer) => {
-          while (writer.length < source.bytes) source.writeNext(writer, source.bytes);
-        });
-        source.close();
+        const message = new ByteWriter();
+        while (message.length < source.bytes) source.writeNext(message, source.bytes);
+        const respond = (error: Error | null): void => {
+          if (error === null) call.respond((writer) => writer.bytes(message.peek()));
+          else call.end({ code: grpcCodes.internal, message: error.message });
+          source.close();
+        };
+        if (source.complete === undefined) respond(null);
+        else source.complete(message, respond);
       },
       end: (status = ok) => {
         cancellations.delete(listener);

@@ -105,6 +105,7 @@ export class WholeNode {
         ensureReserve: () => undefined,
         shrinkReserveIfFull: () => undefined,
       },
+      cache: { bytesMax: 0, trim: () => undefined },
       shrinkLog: () => undefined,
       readMemoryLimit: () => machine.memoryLimitBytes ?? gibibyte,
       collectGarbage: () => undefined,

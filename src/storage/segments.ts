@@ -1,0 +1,257 @@
+/**
+ * The segments of a node: append-only files that hold large log payloads and large values. A segment has no framing.
+ * Each reference to a range carries the checksum of that range. Decides where bytes go and when a file may be deleted,
+ * and leaves I/O to a {@link SegmentDisk}.
+ */
+import type { Entry, GroupId, Index } from "../raft/mod.ts";
+
+/** Where a payload or a value begins. Segments are numbered from 1 in each group. */
+export interface SegmentPosition {
+  readonly segment: number;
+  readonly offset: number;
+}
+
+export interface SegmentRange extends SegmentPosition {
+  readonly length: number;
+}
+
+/** The files. A failed write or sync stops the process (rule P7). */
+export interface SegmentDisk {
+  /** Whether the directory has the format that allows segments, which builds up to 0.3.0 cannot open. */
+  readonly isEnabled: boolean;
+  /** Durably switches to that format. */
+  enable(): void;
+  /** The size of each file, by name. */
+  list(): ReadonlyMap<string, number>;
+  /** Creates the file if `offset` is 0. Does not retain `bytes`, which can be read at once but are not yet durable. */
+  append(name: string, offset: number, bytes: Uint8Array): void;
+  /** Blocks. The caller owns the result, which is null if the range is missing or unreadable. */
+  read(name: string, range: SegmentRange): Uint8Array | null;
+  /** Like {@link read}, in the background. May call `done` before it returns. */
+  load(name: string, range: SegmentRange, done: (bytes: Uint8Array | null) => void): void;
+  /** Calls `done`, possibly before it returns, once the file and everything appended so far are durable. */
+  sync(name: string, done: () => void): void;
+  /** Need not be durable: a file that reappears after a power failure is removed again. */
+  remove(name: string): void;
+}
+
+export interface SegmentLimits {
+  /** The size at which a segment is sealed. It is also the garbage that a group may always keep. Bytes. */
+  readonly segmentBytes: number;
+  /** From this size on, a log payload goes to a segment. A smaller one is not worth a second sync. Bytes. */
+  readonly payloadBytesMin: number;
+  /** From this size on, a value may leave memory. A smaller one takes little more than its index entry. Bytes. */
+  readonly valueBytesMin: number;
+}
+
+export const defaultSegmentLimits: SegmentLimits = {
+  segmentBytes: 32 * 1024 * 1024,
+  payloadBytesMin: 32 * 1024,
+  valueBytesMin: 512,
+};
+
+export function segmentName(group: GroupId, number: number): string {
+  return `${group}-${number}.segment`;
+}
+
+export class SegmentStore {
+  private readonly groups = new Map<GroupId, Segments>();
+
+  constructor(
+    readonly disk: SegmentDisk,
+    readonly limits = defaultSegmentLimits,
+  ) {
+    for (const [name, bytes] of disk.list()) {
+      const [, group, number] = /^(\d{1,16})-(\d{1,9})\.segment$/.exec(name) ?? [];
+      if (group !== undefined) this.of(Number(group)).addExisting(Number(number), bytes);
+    }
+  }
+
+  of(group: GroupId): Segments {
+    const segments = this.groups.get(group) ?? new Segments(group, this.disk, this.limits);
+    this.groups.set(group, segments);
+    return segments;
+  }
+
+  /** Deletes the segments of the groups that `isDropped` selects. No stored state may refer to them. */
+  drop(isDropped: (group: GroupId) => boolean): void {
+    for (const [group, segments] of this.groups) {
+      if (!isDropped(group)) continue;
+      segments.supersede(new Map())(Infinity);
+      this.groups.delete(group);
+    }
+  }
+}
+
+interface Segment {
+  readonly number: number;
+  bytes: number;
+  /** The highest index of an entry whose payload it holds; 0 for none. A truncation does not lower it. */
+  lastIndex: Index;
+}
+
+interface Hold {
+  readonly lastNumber: number;
+}
+
+/** The bytes of the values that the store holds in each segment, by number. */
+export type LiveBytes = ReadonlyMap<number, number>;
+
+/** The segments of one group. */
+export class Segments {
+  /** The size of all files, including those whose deletion waits for a reader. */
+  bytes = 0;
+  /** The last entry that the durable log has dropped. */
+  compactedIndex: Index = 0;
+  private readonly files = new Map<number, Segment>();
+  private lastNumber = 0;
+  /** Values have a segment of their own, so that a commit does not wait for their sync. */
+  private readonly open: Record<"log" | "values", Segment | null> = { log: null, values: null };
+  private readonly unsynced = new Set<Segment>();
+  private readonly positions = new WeakMap<Entry, SegmentPosition>();
+  /** Each reader protects the segments that were in use when it began. */
+  private readonly holds = new Set<Hold>();
+  /** The segments that are no longer in use, each with the readers that it waits for. */
+  private obsolete: readonly { readonly file: Segment; readonly holds: readonly Hold[] }[] = [];
+
+  constructor(
+    private readonly group: GroupId,
+    private readonly disk: SegmentDisk,
+    readonly limits: SegmentLimits,
+  ) {}
+
+  get isEnabled(): boolean {
+    return this.disk.isEnabled;
+  }
+
+  enable(): void {
+    if (!this.disk.isEnabled) this.disk.enable();
+  }
+
+  nameOf(segment: number): string {
+    return segmentName(this.group, segment);
+  }
+
+  /** Records a segment of an earlier run, which is never appended to. A missing file has 0 bytes, and keeps its number. */
+  addExisting(number: number, bytes = 0): Segment {
+    const file = this.files.get(number) ?? { number, bytes: 0, lastIndex: 0 };
+    this.files.set(number, file);
+    this.lastNumber = Math.max(this.lastNumber, number);
+    file.bytes += bytes;
+    this.bytes += bytes;
+    return file;
+  }
+
+  /** Records that the payload of `entry` is at `position`. */
+  addEntry(entry: Entry, position: SegmentPosition): void {
+    const file = this.addExisting(position.segment);
+    file.lastIndex = Math.max(file.lastIndex, entry.index);
+    this.positions.set(entry, position);
+  }
+
+  /** Where the payload of this entry object is; null if it is in the log itself. */
+  positionOf(entry: Entry): SegmentPosition | null {
+    return this.positions.get(entry) ?? null;
+  }
+
+  /** Whether the payload of an entry from `index` on may be in a segment. */
+  hasEntriesFrom(index: Index): boolean {
+    return this.files.values().some(({ lastIndex }) => lastIndex >= index);
+  }
+
+  append(kind: "log" | "values", bytes: Uint8Array): SegmentPosition {
+    const file = (this.open[kind] ??= this.addExisting(this.lastNumber + 1));
+    const position = { segment: file.number, offset: file.bytes };
+    this.disk.append(this.nameOf(file.number), file.bytes, bytes);
+    file.bytes += bytes.length;
+    this.bytes += bytes.length;
+    this.unsynced.add(file);
+    if (file.bytes < this.limits.segmentBytes) return position;
+    this.open[kind] = null;
+    if (kind === "values") this.syncFile(file, () => undefined); // keeps the sync of the next checkpoint short
+    return position;
+  }
+
+  /** Calls `done` once the payloads, or all bytes, that were appended so far are durable. */
+  sync(kind: "log" | "all", done: () => void): void {
+    const files = [...this.unsynced].filter(({ lastIndex }) => kind === "all" || lastIndex > 0);
+    const onSynced = afterCalls(files.length, done);
+    for (const file of files) this.syncFile(file, onSynced);
+  }
+
+  private syncFile(file: Segment, done: () => void): void {
+    const { bytes } = file;
+    this.disk.sync(this.nameOf(file.number), () => {
+      if (file.bytes === bytes) this.unsynced.delete(file);
+      done();
+    });
+  }
+
+  read(range: SegmentRange): Uint8Array | null {
+    return this.disk.read(this.nameOf(range.segment), range);
+  }
+
+  /** The caller must {@link hold} the segment. */
+  load(range: SegmentRange, done: (bytes: Uint8Array | null) => void): void {
+    this.disk.load(this.nameOf(range.segment), range, done);
+  }
+
+  /** Keeps the present segments until the returned function is called. */
+  hold(): () => void {
+    const hold = { lastNumber: this.lastNumber };
+    this.holds.add(hold);
+    return () => {
+      this.holds.delete(hold);
+      if (this.obsolete.length > 0) this.deleteObsolete();
+    };
+  }
+
+  /** The segments that neither the log nor a writer uses. Their live bytes can only decrease. */
+  settled(): readonly Readonly<Segment>[] {
+    return [...this.files.values()].filter((file) => file.lastIndex <= this.compactedIndex && !this.isOpen(file));
+  }
+
+  /**
+   * Call it when a snapshot of a state with `liveBytes` begins. That snapshot cannot refer to a segment that is sealed
+   * and has no live value now. The returned function deletes those that the log does not need either. Call it once
+   * storage has recorded the snapshot, with the last entry that the log has dropped (rule V3).
+   */
+  supersede(liveBytes: LiveBytes): (compactedIndex: Index) => void {
+    for (const kind of ["log", "values"] as const) {
+      const file = this.open[kind];
+      if (file !== null && 2 * (liveBytes.get(file.number) ?? 0) < file.bytes) this.open[kind] = null;
+    }
+    const unused = [...this.files.values()].filter((file) => !liveBytes.has(file.number) && !this.isOpen(file));
+    return (compactedIndex) => {
+      this.compactedIndex = compactedIndex;
+      const obsolete = unused
+        .filter((file) => file.lastIndex <= compactedIndex && this.files.delete(file.number))
+        .map((file) => ({ file, holds: [...this.holds].filter(({ lastNumber }) => lastNumber >= file.number) }));
+      this.obsolete = [...this.obsolete, ...obsolete];
+      this.deleteObsolete();
+    };
+  }
+
+  private isOpen(file: Segment): boolean {
+    return file === this.open.log || file === this.open.values;
+  }
+
+  private deleteObsolete(): void {
+    const free = this.obsolete.filter(({ holds }) => !holds.some((hold) => this.holds.has(hold)));
+    if (free.length > 0) this.obsolete = this.obsolete.filter((item) => !free.includes(item));
+    for (const { file } of free) {
+      this.unsynced.delete(file);
+      this.bytes -= file.bytes;
+      this.disk.remove(this.nameOf(file.number));
+    }
+  }
+}
+
+/** Returns a function whose call number `count` calls `done`. With 0, calls `done` at once. */
+export function afterCalls(count: number, done: () => void): () => void {
+  let left = count;
+  if (left === 0) done();
+  return () => {
+    if (--left === 0) done();
+  };
+}

@@ -1,0 +1,141 @@
+/**
+ * A checkpoint is an image in which each large value is a reference to a segment, so writing or loading it costs only the
+ * index. It never leaves its node: {@link expandCheckpoint} turns it into the image that every node would write.
+ */
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { CorruptError } from "../../lib/errors.ts";
+import { pageSize } from "../../lib/simulation.ts";
+import type { Index } from "../../raft/mod.ts";
+import type { SnapshotReader } from "../../storage/mod.ts";
+import type { Extent, LargeValues, ValueReference } from "../memory/mod.ts";
+import type { ImageSource } from "../../driver/mod.ts";
+import type { StoreState } from "../store_state.ts";
+import { StoreImage } from "./image.ts";
+import {
+  changeHeadBytes,
+  imageHeader,
+  imageHeaderBytes,
+  newVersionMetadata,
+  readReference,
+  readVersionMetadata,
+  referenceBytes,
+  sectionHeadBytes,
+  settingBytes,
+  versionMetadataBytes,
+  writeVersionMetadata,
+} from "./image_codec.ts";
+import { ImageStream } from "./image_stream.ts";
+
+/** One slice of a checkpoint writes at most about this much of dirty values. Bytes. */
+const dirtyBytesMax = 2 * 1024 * 1024;
+const copiedBytesMax = 64 * 1024;
+
+/** Ends only when the segments that it refers to are durable (rule V1). */
+export class Checkpoint implements ImageSource {
+  externalBytes = 0;
+  isWaiting = false;
+  private readonly stream: ImageStream;
+  private isSyncStarted = false;
+  private resume: () => void = () => undefined;
+
+  constructor(
+    state: StoreState,
+    appliedIndex: Index,
+    private readonly large: LargeValues,
+  ) {
+    const image = new StoreImage(state, appliedIndex, (extent) => this.referenceOf(extent));
+    const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
+      const writtenBytesMax = large.writtenBytes + pageSize(dirtyBytesMax);
+      return image.write(writer, () => isFull() || large.writtenBytes >= writtenBytesMax);
+    };
+    this.stream = new ImageStream({ write, close: () => image.close() }, null);
+  }
+
+  whenReady(resume: () => void): void {
+    this.resume = resume;
+  }
+
+  next(bytesMax: number): Uint8Array | null {
+    const slice = this.stream.next(bytesMax);
+    if (slice === null && !this.isSyncStarted) {
+      this.isSyncStarted = this.isWaiting = true;
+      this.large.storage.segments.sync("all", () => {
+        this.isWaiting = false;
+        this.resume();
+      });
+    }
+    return this.isWaiting ? new Uint8Array(0) : slice;
+  }
+
+  close(): void {
+    this.stream.close();
+  }
+
+  private referenceOf(extent: Extent): ValueReference {
+    const reference = this.large.referenceOf(extent);
+    this.externalBytes += reference.length - referenceBytes;
+    return reference;
+  }
+}
+
+/** The image that a stored checkpoint stands for. Its segments are kept until it is closed. It does not close `file`. */
+export function expandCheckpoint(file: SnapshotReader, large: LargeValues): ImageSource {
+  let steps: Generator<undefined, void, () => boolean> | undefined;
+  const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
+    if (steps === undefined) (steps = expand(new FileCursor(file), writer, large)).next();
+    return steps.next(isFull).done === true;
+  };
+  return new ImageStream({ write, close: large.storage.segments.hold() }, large);
+}
+
+/** Only the keys and the changes, which follow the settings, have values. Each step receives its `isFull`. */
+function* expand(file: FileCursor, writer: ByteWriter, large: LargeValues): Generator<undefined, void, () => boolean> {
+  let isFull = yield;
+  const copySectionHead = (): number => {
+    const head = file.bytes(sectionHeadBytes);
+    writer.bytes(head);
+    return new ByteReader(head.subarray(1)).u53();
+  };
+  imageHeader.write(writer, { ...imageHeader.read(new ByteReader(file.bytes(imageHeaderBytes))), isCheckpoint: false });
+  writer.bytes(file.bytes(settingBytes * copySectionHead()));
+  const metadata = newVersionMetadata();
+  for (const headBytes of [0, changeHeadBytes]) {
+    for (let left = copySectionHead(); left > 0; left--) {
+      if (headBytes > 0) writer.bytes(file.bytes(headBytes));
+      const rest = readVersionMetadata(new ByteReader(file.bytes(versionMetadataBytes)), metadata, true);
+      writeVersionMetadata(writer, metadata, metadata.keyLength, metadata.valueLength);
+      writer.bytes(file.bytes(metadata.isReference ? metadata.keyLength : rest));
+      if (metadata.isReference)
+        large.writeHole(writer, readReference(new ByteReader(file.bytes(referenceBytes)), metadata.valueLength));
+      if (isFull()) isFull = yield;
+    }
+  }
+  const checksumBytes = 4;
+  while (file.remaining > checksumBytes) {
+    if (isFull()) isFull = yield;
+    writer.bytes(file.bytes(Math.min(copiedBytesMax, file.remaining - checksumBytes)));
+  }
+}
+
+/** Reads a snapshot from its start. */
+class FileCursor {
+  private offset = 0;
+
+  constructor(private readonly file: SnapshotReader) {}
+
+  get remaining(): number {
+    return this.file.bytes - this.offset;
+  }
+
+  bytes(length: number): Uint8Array {
+    if (length > this.remaining) throw new CorruptError("the checkpoint is truncated");
+    const first = this.file.read({ offset: this.offset, bytesMax: length });
+    this.offset += first.length;
+    if (first.length === length) return first;
+    const joined = new ByteWriter(length); // the bytes span two chunks of the file
+    joined.bytes(first);
+    joined.bytes(this.bytes(length - first.length));
+    return joined.peek();
+  }
+}

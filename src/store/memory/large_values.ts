@@ -1,0 +1,319 @@
+/**
+ * The values of one state that may leave memory. Each has an extent: its checksum, and its position in a segment. A value
+ * without a position is dirty, and is written when it is evicted or a checkpoint reaches it. The slab of any other value
+ * is only a cache. Positions are local: they never enter the state hash, a result or a snapshot that is sent (rule V4).
+ */
+import { assert } from "../../lib/assert.ts";
+import type { ByteWriter } from "../../lib/byte_writer.ts";
+import type { CorruptError } from "../../lib/errors.ts";
+import { mark } from "../../lib/simulation.ts";
+import type { Entry } from "../../raft/mod.ts";
+import type { SegmentPosition, Segments } from "../../storage/mod.ts";
+import type { Row, Rows } from "./rows.ts";
+import type { CacheMember, ValueCache } from "./value_cache.ts";
+import { type Hole, ValueLoad, type ValueReference } from "./value_load.ts";
+import type { ValueSlabs } from "./value_slabs.ts";
+
+export interface ValueStorage {
+  readonly segments: Segments;
+  readonly cache: ValueCache;
+}
+
+/** The number of an extent; 0 for none. */
+export type Extent = number;
+
+/** A get always enters the cache, a scan only while the cache has room, and a copy of the whole state never. */
+export type ReadKind = "get" | "scan" | "copy";
+
+const [rowAt, segmentAt, offsetAt, checksumAt, extentWords] = [0, 1, 2, 3, 4];
+/** The state of an extent in the cache. The hand turns `used` into `cached`, and evicts what is `cached`. */
+const [absent, cached, used] = [0, 1, 2];
+
+export class LargeValues implements CacheMember {
+  count = 0;
+  /** The size of all large values, and of those in memory. */
+  bytes = 0;
+  cachedBytes = 0;
+  /** Running totals of the bytes that were written to segments, and of those that became garbage there. */
+  writtenBytes = 0;
+  freedBytes = 0;
+  /** By segment. Invariant: no entry is 0. */
+  readonly liveBytes = new Map<number, number>();
+  /** The first value that failed its check. */
+  corruption: CorruptError | null = null;
+  /** The load that the entry being applied waits for. */
+  awaited: ValueLoad | null = null;
+  private words = new Int32Array(extentWords);
+  private states = new Uint8Array(1);
+  private nextUnused: Extent = 1;
+  private readonly freed: Extent[] = [];
+  private hand: Extent = 0;
+  private source: { readonly payload: Uint8Array; readonly position: SegmentPosition } | null = null;
+  /** The holes of the buffer that is being encoded. */
+  private readonly holes: Hole[] = [];
+  private readers = 0;
+  /** Set once the state was replaced. Releases the segments that its last readers need. */
+  private releaseRetired: (() => void) | null = null;
+
+  constructor(
+    private readonly rows: Rows,
+    private readonly slabs: ValueSlabs,
+    readonly storage: ValueStorage,
+  ) {}
+
+  get hasAbsent(): boolean {
+    return this.cachedBytes < this.bytes;
+  }
+
+  get hasHoles(): boolean {
+    return this.holes.length > 0;
+  }
+
+  /** All extents are below this number. */
+  get end(): Extent {
+    return this.nextUnused;
+  }
+
+  /** The values that are added from now on may be part of the payload of `entry`. */
+  setSource(entry: Entry | null): void {
+    const position = entry === null ? null : this.storage.segments.positionOf(entry);
+    this.source = entry === null || position === null ? null : { payload: entry.payload, position };
+  }
+
+  /** Adds the value of `row`, which is in a slab. */
+  add(row: Row, value: Uint8Array, checksum: number): Extent {
+    const { source } = this;
+    const { length } = value;
+    const extent = this.allocate(row, length, checksum);
+    this.setState(extent, cached, length);
+    if (source !== null && value.buffer === source.payload.buffer) {
+      const { segment, offset } = source.position;
+      this.setPosition(extent, length, { segment, offset: offset + value.byteOffset - source.payload.byteOffset });
+    }
+    return extent;
+  }
+
+  /** Adds a value from a checkpoint. */
+  addStored(row: Row, reference: ValueReference): Extent {
+    const extent = this.allocate(row, reference.length, reference.checksum);
+    if (!this.liveBytes.has(reference.segment)) this.storage.segments.addExisting(reference.segment);
+    this.setPosition(extent, reference.length, reference);
+    return extent;
+  }
+
+  /** Returns whether the value was in a slab. */
+  drop(extent: Extent, length: number): boolean {
+    const wasCached = this.isCached(extent);
+    if (wasCached) this.setState(extent, absent, -length);
+    this.setPosition(extent, length, { segment: 0, offset: 0 });
+    this.count--;
+    this.bytes -= length;
+    this.freed.push(extent);
+    return wasCached;
+  }
+
+  isCached(extent: Extent): boolean {
+    return this.states[extent] !== absent;
+  }
+
+  rowOf(extent: Extent): Row {
+    return this.word(extent, rowAt);
+  }
+
+  /** 0 if the value is dirty or the extent is free. */
+  segmentOf(extent: Extent): number {
+    return this.word(extent, segmentAt);
+  }
+
+  offsetOf(extent: Extent): number {
+    return this.word(extent, offsetAt);
+  }
+
+  checksumOf(extent: Extent): number {
+    return this.word(extent, checksumAt) >>> 0;
+  }
+
+  /** Writes the value first if it is dirty. */
+  referenceOf(extent: Extent): ValueReference {
+    const row = this.rowOf(extent);
+    const length = this.rows.length(row);
+    if (this.segmentOf(extent) === 0) {
+      const offset = this.rows.offset(row);
+      this.write(extent, this.slabs.slab(this.rows.slab(row)).bytes.subarray(offset, offset + length));
+    }
+    return {
+      segment: this.segmentOf(extent),
+      offset: this.offsetOf(extent),
+      length,
+      checksum: this.checksumOf(extent),
+    };
+  }
+
+  /** Appends the value of `extent` to a segment, which becomes its position. */
+  write(extent: Extent, value: Uint8Array): void {
+    this.setPosition(extent, value.length, this.storage.segments.append("values", value));
+    this.writtenBytes += value.length;
+  }
+
+  /** Counts a read. Returns nothing if the value is in its slab, and otherwise a function that leaves a hole for it. */
+  read(extent: Extent, kind: ReadKind): ((writer: ByteWriter) => void) | undefined {
+    if (!this.isCached(extent)) return (writer) => this.writeHole(writer, this.holeOf(extent, kind));
+    if (kind !== "get") return undefined;
+    this.states[extent] = used;
+    this.storage.cache.counts.hits++;
+    return undefined;
+  }
+
+  /** The caller must call {@link fill} or {@link discardHoles} before anything else is encoded. */
+  writeHole(writer: ByteWriter, hole: Omit<Hole, "at">): void {
+    this.holes.push({ ...hole, at: writer.length });
+    writer.skip(hole.length);
+  }
+
+  discardHoles(): void {
+    this.holes.length = 0;
+  }
+
+  /** Starts to fill the holes of `writer`, which must not change meanwhile. Null if there are none. */
+  fill(writer: ByteWriter): ValueLoad | null {
+    return this.holes.length === 0 ? null : this.load(writer.peek(), this.holes.splice(0));
+  }
+
+  /** Starts to load values into the cache. */
+  prefetch(extents: readonly Extent[]): ValueLoad {
+    return this.load(
+      null,
+      extents.map((extent) => ({ ...this.holeOf(extent, "get"), at: 0 })),
+    );
+  }
+
+  /** Pauses the entry that is being applied until `load` has ended, and for ever if a load that it needs has failed. */
+  *awaiting(load: ValueLoad | null, { isNeeded } = { isNeeded: true }): Generator<undefined, void, undefined> {
+    if (load?.isWaiting === true) mark("store: entry waits for the disk");
+    this.awaited = load;
+    while (load !== null && (load.isWaiting || (isNeeded && load.error !== null))) yield;
+    this.awaited = null;
+  }
+
+  /** Keeps the segments of this state, even if it is replaced, until the returned function is called. Idempotent. */
+  open(): () => void {
+    let isOpen = true;
+    this.readers++;
+    return () => {
+      if (isOpen && --this.readers === 0) this.releaseRetired?.();
+      isOpen = false;
+    };
+  }
+
+  /** The state was replaced or its group has stopped. It is only read from now on. */
+  retire(): void {
+    const { segments, cache } = this.storage;
+    if (this.releaseRetired !== null) return;
+    this.releaseRetired = this.readers === 0 ? () => undefined : segments.hold();
+    cache.members.delete(this);
+    cache.bytes -= this.cachedBytes;
+  }
+
+  /** Call it between commands, when no view of a value is in use. */
+  trim(): void {
+    const { cache, segments } = this.storage;
+    if (cache.bytes > cache.bytesMax && segments.isEnabled) cache.trim();
+  }
+
+  evict(bytes: number): number {
+    const { rows, slabs, states } = this;
+    if (!this.storage.segments.isEnabled) return 0;
+    let evicted = 0;
+    while (evicted < bytes && this.cachedBytes > 0 && ++this.hand < this.nextUnused) {
+      const extent = this.hand;
+      if (states[extent] === absent) continue;
+      if (states[extent] === used) states[extent] = cached;
+      else {
+        const [row, { length }] = [this.rowOf(extent), this.referenceOf(extent)];
+        slabs.release({ slab: rows.slab(row), offset: rows.offset(row), length });
+        rows.setLocation(row, { slab: 0, offset: 0 });
+        this.setState(extent, absent, -length);
+        evicted += length;
+      }
+    }
+    if (evicted < bytes) this.hand = 0;
+    if (evicted > 0) slabs.defragment();
+    return evicted;
+  }
+
+  private holeOf(extent: Extent, kind: ReadKind): Omit<Hole, "at"> {
+    const reference = this.referenceOf(extent);
+    if (kind === "copy") return reference;
+    const onLoaded = (value: Uint8Array): void => {
+      const { cache } = this.storage;
+      cache.counts.misses++;
+      // The version may have been dropped meanwhile, and its extent reused. A position is never reused.
+      if (this.segmentOf(extent) !== reference.segment || this.offsetOf(extent) !== reference.offset) return;
+      if (this.isCached(extent) || (kind === "scan" && cache.bytes + value.length > cache.bytesMax)) return;
+      const location = { slab: 0, offset: 0, length: 0 };
+      this.slabs.put(this.rowOf(extent), value, location);
+      this.rows.setLocation(this.rowOf(extent), location);
+      this.setState(extent, kind === "get" ? used : cached, value.length);
+    };
+    return this.releaseRetired === null ? { ...reference, onLoaded } : reference;
+  }
+
+  private load(target: Uint8Array | null, holes: Hole[]): ValueLoad {
+    const { segments, cache } = this.storage;
+    const bytes = target?.length ?? holes.reduce((sum, { length }) => sum + length, 0);
+    const releaseSegments = segments.hold();
+    cache.addLoading(bytes);
+    return new ValueLoad(segments, target, holes, (error) => {
+      if (error !== null) cache.counts.corrupt++;
+      this.corruption ??= error;
+      releaseSegments();
+      this.trim();
+      cache.addLoading(-bytes);
+    });
+  }
+
+  private allocate(row: Row, length: number, checksum: number): Extent {
+    const extent = this.freed.pop() ?? this.nextUnused++;
+    if (extent === this.states.length) this.grow();
+    this.words[extent * extentWords + rowAt] = row;
+    this.words[extent * extentWords + checksumAt] = checksum;
+    this.count++;
+    this.bytes += length;
+    return extent;
+  }
+
+  private grow(): void {
+    const { words, states } = this;
+    this.states = new Uint8Array(Math.ceil(1.5 * states.length));
+    this.states.set(states);
+    this.words = new Int32Array(this.states.length * extentWords);
+    this.words.set(words);
+    if (states.length === 1) this.storage.cache.members.add(this);
+  }
+
+  /** `bytes` is the change of the cache's size. */
+  private setState(extent: Extent, state: number, bytes: number): void {
+    this.states[extent] = state;
+    this.cachedBytes += bytes;
+    if (this.releaseRetired === null) this.storage.cache.bytes += bytes;
+  }
+
+  private setPosition(extent: Extent, length: number, { segment, offset }: SegmentPosition): void {
+    const { liveBytes } = this;
+    const before = this.segmentOf(extent);
+    if (before !== 0) {
+      const left = (liveBytes.get(before) ?? 0) - length;
+      assert(left >= 0, "a segment lost more values than it held");
+      if (left === 0) liveBytes.delete(before);
+      else liveBytes.set(before, left);
+      this.freedBytes += length;
+    }
+    if (segment !== 0) liveBytes.set(segment, (liveBytes.get(segment) ?? 0) + length);
+    this.words[extent * extentWords + segmentAt] = segment;
+    this.words[extent * extentWords + offsetAt] = offset;
+  }
+
+  private word(extent: Extent, at: number): number {
+    return this.words[extent * extentWords + at] ?? 0;
+  }
+}

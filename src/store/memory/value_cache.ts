@@ -1,0 +1,53 @@
+/** The memory that the stores of one node share for large values. Evicts with one CLOCK hand over all of them. */
+import { RingQueue } from "../../lib/ring_queue.ts";
+
+export interface CacheMember {
+  /** Moves its hand until `bytes` are evicted or the hand has reached the end. Returns the evicted bytes. */
+  evict(bytes: number): number;
+}
+
+/** One call evicts at most this much, because it may have to write those values. Bytes. */
+const trimBytesMax = 16 * 1024 * 1024;
+/** While responses of this total size wait for the disk, no further read from disk begins. Bytes. */
+const loadingBytesMax = 16 * 1024 * 1024;
+
+export class ValueCache {
+  /** The size of the large values in memory. Below feature level 7 they cannot be evicted. */
+  bytes = 0;
+  /** Reads of large values since the start. `corrupt` counts failed checks. */
+  readonly counts = { hits: 0, misses: 0, corrupt: 0 };
+  /** The member with the hand comes first. */
+  readonly members = new Set<CacheMember>();
+  private loadingBytes = 0;
+  private readonly waiting = new RingQueue<() => void>();
+
+  /** The default lasts until a node has measured its memory, and suits offline tools. Call {@link trim} after a change. */
+  constructor(public bytesMax = 32 * 1024 * 1024) {}
+
+  /** Evicts values until the cache fits. Invalidates every view of a large value. */
+  trim(): void {
+    let left = Math.min(this.bytes - this.bytesMax, trimBytesMax);
+    // The first round may only clear the marks of recent use.
+    for (let visits = 2 * this.members.size; left > 0 && visits >= 0; visits--) {
+      const [first] = this.members;
+      if (first === undefined) return;
+      left -= first.evict(left);
+      if (left > 0 && this.members.delete(first)) this.members.add(first);
+    }
+  }
+
+  /** Whether a read that needs the disk must wait for {@link whenReady}. */
+  get isWaiting(): boolean {
+    return this.loadingBytes >= loadingBytesMax;
+  }
+
+  whenReady(resume: () => void): void {
+    this.waiting.push(resume);
+  }
+
+  /** Counts a response that begins, or with a negative size ends, its wait for the disk. */
+  addLoading(bytes: number): void {
+    this.loadingBytes += bytes;
+    while (bytes < 0 && !this.isWaiting && this.waiting.length > 0) this.waiting.shift()?.();
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * Reads values from segments into the holes of a buffer, and checks each of them. A response is encoded at once, from
+ * one state, and is released only when its holes are filled (rule V2).
+ */
+import { crc32 } from "../../lib/checksum.ts";
+import { CorruptError } from "../../lib/errors.ts";
+import { release } from "../../lib/release.ts";
+import type { SegmentRange, Segments } from "../../storage/mod.ts";
+
+/** A value in a segment, with its CRC-32. */
+export interface ValueReference extends SegmentRange {
+  readonly checksum: number;
+}
+
+export interface Hole extends ValueReference {
+  /** Where the value belongs in the buffer. */
+  readonly at: number;
+  /** Receives the checked value, which is valid during the call. */
+  readonly onLoaded?: (value: Uint8Array) => void;
+}
+
+/** Values that one system call reads. */
+interface Run {
+  readonly range: { segment: number; offset: number; length: number };
+  readonly holes: Hole[];
+}
+
+/** Reading a gap of this size is cheaper than another call. Bytes. */
+const gapBytesMax = 16 * 1024;
+const runBytesMax = 256 * 1024;
+/** Few enough that a scan leaves room in the disk's queue for other clients. */
+const runsInFlightMax = 4;
+
+export class ValueLoad {
+  /** Set if a value is missing or does not match its checksum. The buffer must then be discarded. */
+  error: CorruptError | null = null;
+  /** Whether reads are in flight. A disk may also respond before the constructor returns. */
+  isWaiting = true;
+  private readonly runs: Run[];
+  private inFlight = 0;
+  private isStarting = false;
+  private resume: () => void = () => undefined;
+
+  /** The segments of `holes` must exist until `onEnd` is called. */
+  constructor(
+    private readonly segments: Segments,
+    private readonly target: Uint8Array | null,
+    holes: Hole[],
+    private readonly onEnd: (error: CorruptError | null) => void,
+  ) {
+    this.runs = runsOf(holes).reverse();
+    this.startRuns();
+  }
+
+  /** Calls `resume` when {@link isWaiting} ends, instead of an earlier listener. */
+  whenReady(resume: () => void): void {
+    this.resume = resume;
+  }
+
+  private startRuns(): void {
+    if (this.isStarting) return;
+    this.isStarting = true;
+    while (this.inFlight < runsInFlightMax && this.error === null) {
+      const run = this.runs.pop();
+      if (run === undefined) break;
+      this.inFlight++;
+      this.segments.load(run.range, (bytes) => {
+        this.inFlight--;
+        this.fill(run, bytes);
+        this.startRuns();
+      });
+    }
+    this.isStarting = false;
+    if (this.inFlight > 0) return;
+    this.isWaiting = false;
+    this.onEnd(this.error);
+    this.resume();
+  }
+
+  private fill({ range, holes }: Run, bytes: Uint8Array | null): void {
+    for (const { offset, length, checksum, at, onLoaded } of holes) {
+      const value = bytes?.subarray(offset - range.offset, offset - range.offset + length);
+      if (value === undefined || crc32(value) !== checksum) {
+        const location = `the value at offset ${offset} of ${this.segments.nameOf(range.segment)}`;
+        this.error ??= new CorruptError(value === undefined ? "missing" : "checksum mismatch", { location });
+        continue;
+      }
+      this.target?.set(value, at);
+      onLoaded?.(value);
+    }
+    if (bytes !== null) release(bytes);
+  }
+}
+
+function runsOf(holes: Hole[]): Run[] {
+  const runs: Run[] = [];
+  for (const hole of holes.sort((a, b) => a.segment - b.segment || a.offset - b.offset)) {
+    const { segment, offset, length } = hole;
+    const run = runs.at(-1);
+    const start = run?.range.segment === segment ? run.range.offset : -Infinity;
+    if (run === undefined || offset - start > run.range.length + gapBytesMax || offset + length - start > runBytesMax)
+      runs.push({ range: { segment, offset, length }, holes: [hole] });
+    else {
+      run.range.length = Math.max(run.range.length, offset + length - start);
+      run.holes.push(hole);
+    }
+  }
+  return runs;
+}

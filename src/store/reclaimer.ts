@@ -1,0 +1,116 @@
+/**
+ * Reclaims the space of dropped values in the background. Copies the live values out of the emptiest segment, which the
+ * next snapshot then lets go. Changes only positions, so it needs no log entry, and a crash merely loses the copies.
+ */
+import { ByteWriter } from "../lib/byte_writer.ts";
+import { mark, pageSize } from "../lib/simulation.ts";
+import { writeValue } from "../wire/mod.ts";
+import type { Extent, LargeValues, ValueLoad, Versions } from "./memory/mod.ts";
+
+/**
+ * The garbage that segments may hold, as a share of the live values. With less, each overwritten byte costs more copies:
+ * at this share, about one if the overwrites are uniformly random.
+ */
+const garbageShareMax = 0.4;
+/** When the disk is nearly full, a segment is worth copying if this share of it is garbage. */
+const urgentShareMin = 0.1;
+/** What one turn copies, and how many extents it searches. */
+const batchBytesMax = 2 * 1024 * 1024;
+const searchedExtentsMax = 512 * 1024;
+
+export class Reclaimer {
+  /** The size of the segments that only a snapshot can release. */
+  deadBytes = 0;
+  /** Whether to ignore the usual allowance for garbage, until none is left. */
+  isUrgent = false;
+  private work: Generator<ValueLoad | null, void, undefined> | null = null;
+  private load: ValueLoad | null = null;
+  /** {@link LargeValues.freedBytes} at the last survey. */
+  private surveyedAt = -Infinity;
+  /** The segments that hold a corrupt value. */
+  private readonly skipped = new Set<number>();
+
+  constructor(
+    private readonly versions: Versions,
+    private readonly large: LargeValues,
+  ) {}
+
+  /** Segments were deleted, or the log has let go of some. */
+  invalidate(): void {
+    this.surveyedAt = -Infinity;
+    this.deadBytes = 0;
+  }
+
+  /** Reclaims nearly all garbage, because the disk is nearly full. */
+  hurry(): void {
+    this.isUrgent = true;
+    this.surveyedAt = -Infinity;
+  }
+
+  /** Does one step, if there is work. Calls `wake` when the next step can follow. */
+  step(wake: () => void): void {
+    if (this.load?.isWaiting === true) return;
+    const { freedBytes, storage } = this.large;
+    if (this.work === null && freedBytes - this.surveyedAt >= storage.segments.limits.segmentBytes / 8) {
+      const { deadBytes } = this;
+      this.survey();
+      if (this.deadBytes > deadBytes) wake(); // a snapshot may be due
+    }
+    if (this.work === null) return;
+    const step = this.work.next();
+    this.load = step.value ?? null;
+    if (step.done === true) {
+      this.work = null;
+      this.surveyedAt = -Infinity;
+    }
+    if (this.load?.isWaiting === true) this.load.whenReady(wake);
+    else wake();
+  }
+
+  private survey(): void {
+    const { liveBytes, bytes: liveTotal, freedBytes, storage } = this.large;
+    this.surveyedAt = freedBytes;
+    this.deadBytes = 0;
+    let garbageBytes = 0;
+    let emptiest = { segment: 0, share: 0 };
+    for (const { number, bytes } of storage.segments.settled()) {
+      const live = liveBytes.get(number) ?? 0;
+      if (live === 0) this.deadBytes += bytes;
+      if (live === 0 || live >= bytes || this.skipped.has(number)) continue;
+      garbageBytes += bytes - live;
+      if (1 - live / bytes > emptiest.share) emptiest = { segment: number, share: 1 - live / bytes };
+    }
+    const allowance = Math.max(storage.segments.limits.segmentBytes, garbageShareMax * liveTotal);
+    if (garbageBytes > allowance || (this.isUrgent && emptiest.share >= urgentShareMin))
+      this.work = this.evacuate(emptiest.segment);
+    else if (this.deadBytes === 0) this.isUrgent = false;
+  }
+
+  private *evacuate(segment: number): Generator<ValueLoad | null, void, undefined> {
+    const { large, versions } = this;
+    mark("store: segment reclaimed");
+    const found: Extent[] = [];
+    for (let extent = 1; extent < large.end; extent++) {
+      if (large.segmentOf(extent) === segment) found.push(extent);
+      if (extent % searchedExtentsMax === 0) yield null;
+    }
+    const writer = new ByteWriter();
+    const batch: { readonly extent: Extent; readonly start: number; readonly end: number }[] = [];
+    for (const [position, extent] of found.sort((a, b) => large.offsetOf(a) - large.offsetOf(b)).entries()) {
+      const start = writer.length;
+      if (large.segmentOf(extent) === segment) {
+        writeValue(writer, versions.show(large.rowOf(extent), "copy"));
+        batch.push({ extent, start, end: writer.length });
+      }
+      if (position < found.length - 1 && writer.length < batchBytesMax && batch.length < pageSize(Infinity)) continue;
+      const load = large.fill(writer);
+      yield load;
+      if (load !== null && load.error !== null) return void this.skipped.add(segment);
+      // No value enters a settled segment, so an extent that is still there is the same version.
+      for (const copied of batch.splice(0))
+        if (large.segmentOf(copied.extent) === segment)
+          large.write(copied.extent, writer.peek().subarray(copied.start, copied.end));
+      writer.reset();
+    }
+  }
+}
