@@ -38,10 +38,12 @@ export {
 } from "./restored_directory.ts";
 export * from "./saved_snapshot.ts";
 export { SegmentFiles, segmentsDirectory } from "./segment_files.ts";
-export { SegmentedLog } from "./segmented_log.ts";
+export { payloadRangeOf, SegmentedLog } from "./segmented_log.ts";
 export {
   defaultSegmentLimits,
+  type SegmentDisk,
   type SegmentLimits,
+  segmentName,
   type SegmentPosition,
   type SegmentRange,
   type Segments,

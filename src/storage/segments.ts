@@ -206,6 +206,10 @@ export class Segments {
     };
   }
 
+  get isHeld(): boolean {
+    return this.holds.size > 0;
+  }
+
   /** The segments that neither the log nor a writer uses. Their live bytes can only decrease. */
   settled(): readonly Readonly<Segment>[] {
     return [...this.files.values()].filter((file) => file.lastIndex <= this.compactedIndex && !this.isOpen(file));
