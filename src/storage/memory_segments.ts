@@ -57,6 +57,10 @@ export class MemorySegments implements SegmentDisk {
     });
   }
 
+  isDurable(name: string, { offset, length }: SegmentRange): boolean {
+    return offset + length <= (this.files.get(name)?.syncedBytes ?? 0);
+  }
+
   remove(name: string): void {
     this.onStep();
     const file = this.files.get(name);

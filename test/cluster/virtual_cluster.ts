@@ -4,6 +4,7 @@ import { assert } from "../../src/lib/assert.ts";
 import type { ServeOptions } from "../../src/net/http/types.ts";
 import type { EtcdOptions } from "../../src/protocols/etcd/mod.ts";
 import type { ServiceLimits } from "../../src/service/limits.ts";
+import type { ValuePlan } from "../../src/sim/run/plan.ts";
 import { Session, type SessionOptions } from "../../src/sim/whole/clients/session.ts";
 import { drawWholePlan } from "../../src/sim/whole/plan.ts";
 import { runInVirtualTime } from "../../src/sim/whole/world/virtual_time.ts";
@@ -11,6 +12,7 @@ import { WholeCluster } from "../../src/sim/whole/world/whole_cluster.ts";
 import type { Host } from "../../src/sim/world/host.ts";
 import { serverOf } from "../../src/sim/world/incarnation.ts";
 import type { Link } from "../../src/sim/world/links.ts";
+import { defaultSegmentLimits } from "../../src/storage/mod.ts";
 import { defaultLimits } from "../../src/store/groups/mod.ts";
 import { supportedLevel } from "../../src/wire/mod.ts";
 import { until } from "../helpers/until.ts";
@@ -29,6 +31,7 @@ interface Options {
   readonly level?: 0;
   readonly limits?: Partial<ServiceLimits>;
   readonly etcd?: EtcdOptions;
+  readonly values?: Partial<ValuePlan>;
 }
 
 /** The nodes are named by their roles at the start of the test. */
@@ -63,7 +66,8 @@ export function inVirtualTime(...args: [Body] | [Options, Body]): Promise<void> 
 export async function beforeFirstElection(body: (cluster: VirtualCluster) => Promise<void>, options: Options = {}) {
   const plan = drawWholePlan(1, { nodes: options.nodes ?? 3, faults: options.level === 0 ? ["levels"] : [] });
   const settings = { joiners: options.joiners ?? 0, limits: defaultLimits, delayMs: 2, writeMs: 1, turnMs: 0 };
-  const world = new WholeCluster({ ...plan, ...settings }, null);
+  const values = { limits: defaultSegmentLimits, cacheBytes: Infinity, loadMs: 1, loadWeight: 1, ...options.values };
+  const world = new WholeCluster({ ...plan, ...settings, values }, null);
   world.sockets.sharesCuts = false;
   world.serviceLimits = options.limits ?? {};
   world.etcdOptions = options.etcd ?? {};

@@ -56,6 +56,12 @@ export function checkLiveness(cluster: Cluster): void {
   const groups = [0, ...checkSpaces(healed)];
   eventually(() => healedHosts.every((host) => host.hasResponded(groups)), "requests are not answered");
   eventually(() => healthy.every((host) => host.disk.isIdle), "a disk has writes in flight");
+  const leak = (): string | undefined => healthy.map((host) => host.leak).find((text) => text !== null);
+  check(
+    cluster.runUntil(() => leak() === undefined, deadline),
+    "I14",
+    () => `${leak()} after it was healed`,
+  );
   dropStaleMessages(cluster);
   eventually(() => leaderOf(healthy) !== null, "there is no leader");
   const terms = new Map(cluster.up.map(({ id, state }) => [id, state.term]));

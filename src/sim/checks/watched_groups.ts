@@ -14,6 +14,8 @@ export interface WatchedGroup {
   readonly times: RecordedTimes;
   readonly reference: Reference;
   readonly history: ClientHistory;
+  /** The highest feature level that a replica has reached. */
+  level: number;
 }
 
 export class WatchedGroups {

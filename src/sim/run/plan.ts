@@ -2,6 +2,7 @@
  * The parameters of one run. A plan depends only on its seed and the caller's overrides, and a run only on its plan.
  */
 import type { Millis } from "../../raft/mod.ts";
+import type { SegmentLimits } from "../../storage/mod.ts";
 import type { NodeLimits } from "../../store/groups/mod.ts";
 import type { DatagramLimits, DatagramPath } from "../../transport/mod.ts";
 
@@ -94,6 +95,16 @@ export interface DatagramPlan {
   readonly limits: DatagramLimits;
 }
 
+/** The parameters of the values on disk. */
+export interface ValuePlan {
+  readonly limits: SegmentLimits;
+  readonly cacheBytes: number;
+  /** The mean latency of a load from a segment; 0: it completes at once. */
+  readonly loadMs: Millis;
+  /** Multiplies the size of each load, so that a few loads reach the limit for those in flight. */
+  readonly loadWeight: number;
+}
+
 export interface Plan {
   readonly seed: number;
   readonly isWhole: boolean;
@@ -110,6 +121,7 @@ export interface Plan {
   /** The write at which all machines lose power, if any. */
   readonly powerCutAtWrite: number | null;
   readonly limits: NodeLimits;
+  readonly values: ValuePlan;
   /** Null: each message is a separate frame, which the network delivers or loses. */
   readonly datagrams: DatagramPlan | null;
   /** The one-way latency of a frame or datagram. */

@@ -12,6 +12,8 @@ import { checkLinearizability } from "../checks/linearizability.ts";
 import { checkLiveness } from "../checks/liveness.ts";
 import { describePlan, type Plan, type PlanOverrides } from "./plan.ts";
 import { keyModel, operationsByKey } from "../checks/registers.ts";
+import { between, pick, streamOf } from "./random_draws.ts";
+import { featureLevels } from "../../wire/mod.ts";
 import { drawPlan } from "./swarm.ts";
 import { check, type Failure, failureOf } from "./violation.ts";
 
@@ -93,12 +95,25 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
     startClients(cluster, watched, () => isOver || isRemoved(), clientsPerSpace);
   };
   startHistoryReaders(cluster, () => isOver);
+  startUpgrade(cluster, () => isOver);
   const endFaults = startFaults(cluster, plan, coreFaults);
   cluster.runUntil(() => false, plan.faultsMs);
   isOver = true;
   endFaults();
   checkLiveness(cluster);
   run.undecided = checkHistories(cluster);
+}
+
+/** Most runs reach the level that allows segments: as early as possible, or at any time. */
+function startUpgrade(cluster: Cluster, isOver: () => boolean): void {
+  const { plan, timeline } = cluster;
+  const random = streamOf(plan.seed, "upgrade");
+  const upgrade = (): void => {
+    if (isOver() || cluster.groups.of(0).level >= featureLevels.segments) return;
+    cluster.raiseLevel(featureLevels.segments);
+    timeline.after(plan.limits.electionTimeoutMs / 3, upgrade);
+  };
+  timeline.after(pick(random, [0, 1, 1.3]) * between(random, 0, plan.faultsMs), upgrade);
 }
 
 /** A black-box check of I9: each key's history in each group is linearizable. Returns the number of undecided keys. */

@@ -3,10 +3,19 @@
  * that no single mix would.
  */
 import type { Random } from "../../lib/random.ts";
+import { defaultSegmentLimits } from "../../storage/mod.ts";
 import { defaultLimits, type NodeLimits } from "../../store/groups/mod.ts";
 import { defaultDatagramLimits } from "../../transport/mod.ts";
 import { between, happens, pick, streamOf } from "./random_draws.ts";
-import { type DatagramPlan, driftMax, type FaultName, faultNames, type Plan, type PlanOverrides } from "./plan.ts";
+import {
+  type DatagramPlan,
+  driftMax,
+  type FaultName,
+  faultNames,
+  type Plan,
+  type PlanOverrides,
+  type ValuePlan,
+} from "./plan.ts";
 
 /** The plan of `seed`. Overrides replace what would be drawn, and change nothing else. */
 export function drawPlan(seed: number, overrides: PlanOverrides, names: readonly FaultName[] = faultNames): Plan {
@@ -45,7 +54,25 @@ export function drawPlan(seed: number, overrides: PlanOverrides, names: readonly
     powerCutAtWrite: overrides.powerCutAtWrite ?? null,
     faults,
     limits,
+    values: drawValues(seed, drawn),
     datagrams: drawDatagrams(seed, electionTimeoutMs),
+  };
+}
+
+/** Usually most values are large, a segment holds a few of them, and the cache holds few or none. */
+export function drawValues(seed: number, plan: Pick<Plan, "valueBytesMax" | "writeMs" | "delayMs">): ValuePlan {
+  const random = streamOf(seed, "values");
+  const { valueBytesMax: bytes, writeMs, delayMs } = plan;
+  const tiny = {
+    segmentBytes: bytes * pick(random, [2, 8, 8, 50]),
+    payloadBytesMin: pick(random, [1, bytes, 30 + bytes, defaultSegmentLimits.payloadBytesMin]),
+    valueBytesMin: pick(random, [1, 4, bytes / 2]),
+  };
+  return {
+    limits: happens(random, 0.15) ? defaultSegmentLimits : tiny,
+    cacheBytes: bytes * pick(random, [0, 0, 1, 4, 1e6]),
+    loadMs: pick(random, [0, 0.1, 1, 1]) * (writeMs === 0 ? delayMs : writeMs),
+    loadWeight: pick(random, [1, 1, 2 ** 24]),
   };
 }
 

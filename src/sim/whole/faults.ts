@@ -122,7 +122,14 @@ export function wholeFaults(
     restores: () => undefined,
     // All nodes start with an older build, and are upgraded one by one.
     levels: (context) => {
-      const { cluster, undoAfter } = context;
+      const { cluster, random, timeoutMs, undoAfter } = context;
+      const raise = (): void => {
+        if (cluster.machines.every((host) => cluster.stateOf(host).level === supportedLevel))
+          cluster.raiseLevel(supportedLevel);
+        cluster.timeline.after(between(random, 0, 4 * timeoutMs), raise);
+      };
+      // Otherwise the level rises only for a request that needs it.
+      if (happens(random, 0.6)) raise();
       const upgrade = (host: Host): void => {
         const state = cluster.stateOf(host);
         if (state.level === supportedLevel) return;

@@ -2,7 +2,7 @@
 import { type FaultName, type Plan, type PlanOverrides, wholeFaultNames } from "../run/plan.ts";
 import { streamOf, pick, happens, between, sample } from "../run/random_draws.ts";
 import { defaultLimits } from "../../store/groups/mod.ts";
-import { drawPlan } from "../run/swarm.ts";
+import { drawPlan, drawValues } from "../run/swarm.ts";
 
 /** The shares of runs with the faults that are too important to leave to the mix. */
 const shares: Partial<Record<FaultName, number>> = {
@@ -31,13 +31,14 @@ export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
         ? [3, 5, 30]
         : [5, 10, 30, 60, defaultLimits.snapshotEntries],
   );
+  const times = { delayMs: pick(random, [0.3, 2, 8]), writeMs: pick(random, [0, 1, 8]) };
   return {
     ...plan,
     isWhole: true,
     joiners: Math.min(plan.joiners, 2),
     datagrams: null,
-    delayMs: pick(random, [0.3, 2, 8]),
-    writeMs: pick(random, [0, 1, 8]),
+    ...times,
+    values: drawValues(seed, { ...plan, ...times }),
     turnMs: pick(random, [0, 0, 2]),
     pauseMs: plan.clients * pick(random, [25, 50, 120]),
     limits: {
@@ -45,6 +46,7 @@ export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
       electionTimeoutMs,
       heartbeatMs: electionTimeoutMs / 3.2,
       snapshotEntries,
+      snapshotSizeBytes: pick(streamOf(seed, "snapshot size"), [3000, defaultLimits.snapshotSizeBytes]),
       trailingEntries: Math.ceil(snapshotEntries / 10),
       applyBytesMax: plan.faults.has("slow-replays") ? 20 : defaultLimits.applyBytesMax,
       applyKeysMax: pick(random, [2, defaultLimits.applyKeysMax, defaultLimits.applyKeysMax]),

@@ -83,6 +83,7 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await availability.checkCatchUp();
   await workload.checkResults();
   await workload.checkScheduledBackups();
+  await availability.checkLeaks();
   if (plan.faults.has("restores")) await checkRestore(cluster);
 }
 

@@ -4,7 +4,7 @@ import { assert, unreachable } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import { type GroupId, type Membership, newMembership, type NodeId, type Entry } from "../../raft/mod.ts";
 import { type MembershipRequest, type NodeConfig, type NodePorts, Node } from "../../store/groups/mod.ts";
-import { clusterIdBytes } from "../../wire/mod.ts";
+import { clusterIdBytes, writeLevel } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
 import { ClientHistory } from "../checks/history.ts";
 import { Host, type HostEnvironment } from "./host.ts";
@@ -18,7 +18,7 @@ import { type WatchedGroup, WatchedGroups } from "../checks/watched_groups.ts";
 import { Timeline } from "./timeline.ts";
 import { Trace } from "../run/trace.ts";
 import { serverOf } from "./incarnation.ts";
-import type { Store } from "../../store/mod.ts";
+import type { Store, ValueCache } from "../../store/mod.ts";
 import { check } from "../run/violation.ts";
 
 /** A run with more events than this is considered never to quiesce. */
@@ -103,7 +103,7 @@ export class Cluster implements HostEnvironment {
     for (const host of this.hosts) host.wipe();
   }
 
-  newNode(config: NodeConfig, ports: NodePorts): Node {
+  newNode(config: NodeConfig, ports: NodePorts, _cache: ValueCache): Node {
     return new Node(config, ports);
   }
 
@@ -119,7 +119,14 @@ export class Cluster implements HostEnvironment {
       durableOf: (id) => this.host(id).disk.durableOf(group),
       everStored: (id, entry) => this.host(id).everStored(group, entry),
     });
-    return { group, safety, reference, history: new ClientHistory(reference, plan.keys), times: new RecordedTimes() };
+    return {
+      group,
+      safety,
+      reference,
+      history: new ClientHistory(reference, plan.keys),
+      times: new RecordedTimes(),
+      level: 0,
+    };
   }
 
   /** The ids of the machines in service. */
@@ -151,6 +158,15 @@ export class Cluster implements HostEnvironment {
   /** All machines whose node considers itself leader, including deposed leaders that do not know it yet. */
   leadersOf(group: GroupId): Host[] {
     return this.hosts.filter(({ node }) => node?.hosts(group) === true && node.inspect(group).role.kind === "leader");
+  }
+
+  /** Proposes the feature level, if there is a leader that has not reached it. */
+  raiseLevel(level: number): void {
+    this.leader?.propose((writer, node) => {
+      if (node.view(0).level >= level) return 0;
+      writeLevel(writer, level);
+      return 1;
+    });
   }
 
   /** A machine to be hit by a fault: the leader more often than others. */

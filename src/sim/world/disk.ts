@@ -18,7 +18,13 @@ import type {
   Term,
 } from "../../raft/mod.ts";
 import {
+  MemorySegments,
   MemorySnapshots,
+  payloadRangeOf,
+  type SegmentDisk,
+  SegmentedLog,
+  segmentName,
+  type SegmentStore,
   type RestoredGroup,
   restoredLogOf,
   writeRestoredSnapshot,
@@ -72,6 +78,10 @@ export class SimDisk {
   failure = 0;
   /** Whether a stored bit was ever flipped. The node stops permanently once it reads the corrupt data. */
   hasBitRot = false;
+  /** Whether a segment was ever corrupted. The node must recover from its peers. */
+  hasCorruptValues = false;
+  /** Set while a check reads values. */
+  loadsAtOnce = false;
   /**
    * The durable state of each group. A dropped group keeps its last state, because its acknowledgements stay binding.
    */
@@ -82,13 +92,16 @@ export class SimDisk {
   private readonly pending: (readonly Persist[])[] = [];
   private memory = new MemoryStorage();
   private snapshots = new MemorySnapshots();
+  private segments = new MemorySegments();
+  /** When each load or sync of a segment will be done. They complete in any order. */
+  private readonly segmentCalls = new Map<() => void, number>();
   /** Used to ignore completions that were scheduled for an earlier incarnation. */
   private incarnation = 0;
   /** When the newest of the writes in flight will be done. */
   private doneAt = 0;
   private isHung = false;
-  /** Writes that fell due while the disk hung. */
-  private overdue = 0;
+  /** The completions that fell due while the disk hung. */
+  private overdue: (() => void)[] = [];
 
   constructor(private readonly options: DiskOptions) {
     this.directoryNumber = options.random.integer(1, 2 ** 31);
@@ -111,8 +124,8 @@ export class SimDisk {
     this.crash();
   }
 
-  /** Opens the disk for a new incarnation of the node. */
-  open(): Storage {
+  /** Opens the log for a new incarnation of the node. The watcher sees writes before their payloads go to `segments`. */
+  open(segments: SegmentStore | null = null): Storage {
     const { memory } = this;
     const storage: Storage = {
       onPersisted: () => undefined,
@@ -130,17 +143,41 @@ export class SimDisk {
       close: () => undefined,
     };
     memory.onPersisted = (group: GroupId, seq: number) => storage.onPersisted(group, seq);
-    return storage;
+    const log = segments === null ? storage : new SegmentedLog(storage, segments);
+    const persist = log.persist.bind(log);
+    log.persist = (writes) => {
+      this.accept(writes);
+      persist(writes);
+    };
+    return log;
+  }
+
+  /** Opens the segments for a new incarnation. `loadMs` is the mean time of a load; 0: it completes at once. */
+  openSegments(loadMs: number): SegmentDisk {
+    const { segments, segmentCalls, options } = this;
+    segments.onStep = () => this.step();
+    segments.schedule = (operation, complete) => {
+      const latencyMs = (operation === "load" ? loadMs : options.writeMs) * this.latencyFactor;
+      if (this.segments !== segments) return; // a request of an ended incarnation
+      if (this.loadsAtOnce || (latencyMs === 0 && !this.isHung)) return complete();
+      const doneAt = options.timeline.now + waitMs(options.random, latencyMs);
+      segmentCalls.set(complete, doneAt);
+      this.completeAt(doneAt, () => segmentCalls.delete(complete) && complete());
+    };
+    return segments;
   }
 
   /** Opens the snapshot store for a new incarnation. Snapshot writes may fail too; a committed snapshot is durable. */
   openSnapshots(): SnapshotStore {
-    const { random, watcher } = this.options;
-    this.snapshots.onStep = () => {
-      if (happens(random, this.failure)) throw new ProaError("DISK_FAILED", "Cannot write: input/output error");
-      watcher.onWritten();
-    };
+    this.snapshots.onStep = () => this.step();
     return this.snapshots;
+  }
+
+  /** One system call on a snapshot or a segment. It may fail, and so may the power. */
+  private step(): void {
+    const { random, watcher } = this.options;
+    if (happens(random, this.failure)) throw new ProaError("DISK_FAILED", "Cannot write: input/output error");
+    watcher.onWritten();
   }
 
   /** The names of the stored snapshots. */
@@ -158,6 +195,7 @@ export class SimDisk {
    *   unreadable.
    * - Each removed snapshot may reappear, independently, until the directory is synced.
    * - A partly written snapshot is lost, because its file gets a snapshot name only after all its blocks are synced.
+   * - Each removed segment may reappear, and the unsynced end of a segment is lost or has wrong contents.
    */
   crash(): void {
     const { random, cuts } = this.options;
@@ -170,21 +208,25 @@ export class SimDisk {
     this.memory = this.memory.crash({ unconfirmed, survivingNote: noteLeft });
     const losesRemovals = happens(cuts, 0.3); // usually the OS has already written them back
     this.snapshots = this.snapshots.crash(() => losesRemovals && happens(cuts, 0.5));
+    this.segments = this.segments.crash((max) => cuts.integer(0, max));
+    this.segmentCalls.clear();
     this.accepted = new Map([...this.durableState].map(([group, logState]) => [group, copyOf(logState)]));
     this.incarnation++;
     this.doneAt = 0;
-    this.overdue = 0;
+    this.overdue = [];
     this.isHung = false;
   }
 
   /** Whether nothing is in flight. */
   get isIdle(): boolean {
-    return this.pending.length === 0;
+    return this.pending.length + this.segmentCalls.size === 0;
   }
 
   /** The time until all writes in flight are done. */
   get backlogMs(): Millis {
-    return this.isIdle ? 0 : Math.max(0, this.doneAt - this.options.timeline.now);
+    return this.isIdle
+      ? 0
+      : Math.max(0, Math.max(this.doneAt, ...this.segmentCalls.values()) - this.options.timeline.now);
   }
 
   /** Flips a bit of some entry that is durable, if there is one. */
@@ -202,24 +244,31 @@ export class SimDisk {
 
   release(): void {
     this.isHung = false;
-    const { overdue } = this;
-    this.overdue = 0;
-    for (let count = 0; count < overdue; count++) this.completeWhenAwake();
+    for (const complete of this.overdue.splice(0)) complete();
   }
 
-  private persist(writes: readonly Persist[]): void {
-    const { random, watcher } = this.options;
+  private accept(writes: readonly Persist[]): void {
+    const { watcher } = this.options;
     for (const write of writes) {
       const { terms } = logStateOf(this.accepted, write.group);
       const lastIndex = (write.truncateFrom ?? terms.length + 1) - 1;
       const start = write.compaction?.compacted ?? { index: 0, term: 0 };
       watcher.onWrite(write, start.index > lastIndex ? start.term : (terms[lastIndex - 1] ?? 0));
     }
+    for (const write of writes) this.change(logStateOf(this.accepted, write.group), write);
+  }
+
+  private persist(writes: readonly Persist[]): void {
+    const { random, watcher } = this.options;
+    for (const { group, entries } of this.hasCorruptValues ? [] : writes)
+      for (const range of entries.map(payloadRangeOf)) {
+        const isDurable = range === null || this.segments.isDurable(segmentName(group, range.segment), range);
+        check(isDurable, "V1", () => `a log entry of group ${group} is written before its payload is durable`);
+      }
     const fails = happens(random, this.failure);
     // A full disk stores none of the write. After a failed sync, the write may have been stored anyway.
     if (fails && happens(random, 0.5)) throw new ProaError("DISK_FAILED", "Cannot write: no space left on the device");
     this.memory.persist(writes);
-    for (const write of writes) this.change(logStateOf(this.accepted, write.group), write);
     if (fails) {
       this.pending.push(writes);
       throw new ProaError("DISK_FAILED", "Cannot write: input/output error");
@@ -232,22 +281,20 @@ export class SimDisk {
     const { random, writeMs, timeline } = this.options;
     this.pending.push(writes);
     onAccepted();
-    const { incarnation } = this;
     const latencyMs = writeMs * this.latencyFactor;
     if (latencyMs === 0 && !this.isHung && this.pending.length === 1) return this.completeNext();
     this.doneAt = Math.max(this.doneAt, timeline.now + (latencyMs === 0 ? 0 : waitMs(random, latencyMs)));
-    timeline.at(this.doneAt, () => {
-      if (this.incarnation !== incarnation) return;
-      if (this.isHung) this.overdue++;
-      else this.completeWhenAwake();
-    });
+    this.completeAt(this.doneAt, () => this.completeNext());
   }
 
-  /** Completes the oldest write, as soon as the machine is awake. */
-  private completeWhenAwake(): void {
-    const { incarnation } = this;
-    this.options.wake(() => {
-      if (this.incarnation === incarnation) this.completeNext();
+  /** Calls `complete` at `time`, or later if the disk hangs or the machine sleeps, unless the power fails first. */
+  private completeAt(time: number, complete: () => void): void {
+    const { incarnation, options } = this;
+    const whenAwake = (): void => options.wake(() => this.incarnation === incarnation && complete());
+    options.timeline.at(time, () => {
+      if (this.incarnation !== incarnation) return;
+      if (this.isHung) this.overdue.push(whenAwake);
+      else whenAwake();
     });
   }
 

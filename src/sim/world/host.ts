@@ -39,6 +39,10 @@ class PowerCutError extends Error {
   override readonly name = "PowerCutError";
 }
 
+function isDiskFailure(error: unknown): error is ProaError {
+  return error instanceof ProaError && error.code === "DISK_FAILED";
+}
+
 /** Wall clocks run fast, so that a short run records many seconds. */
 const wallRate = 20;
 const wallStartMs = 1e12;
@@ -127,6 +131,12 @@ export class Host {
     return this.incarnation?.node ?? null;
   }
 
+  /** See {@link SimValues.leakOf}. */
+  get leak(): string | null {
+    const leak = this.incarnation?.values.leakOf(this.incarnation.node) ?? null;
+    return leak === null ? null : `n${this.id} keeps ${leak}`;
+  }
+
   get isUp(): boolean {
     return this.incarnation !== null;
   }
@@ -141,11 +151,11 @@ export class Host {
     return this.running.node.inspect(0);
   }
 
-  /** Starts the node from its disk. The node stays down if the disk is corrupt. */
+  /** Starts the node from its disk. The node stays down if its log is corrupt, and starts again if a write fails. */
   boot(): void {
     assert(this.incarnation === null, "a machine that runs was started again");
+    const clock = new SimClock(this.environment.timeline, this, { offsetMs: between(this.random, 0, 1e6) });
     try {
-      const clock = new SimClock(this.environment.timeline, this, { offsetMs: between(this.random, 0, 1e6) });
       clock.setRate(this.clockRate);
       this.incarnations++;
       this.incarnation = new Incarnation(this, clock, this.environment);
@@ -159,9 +169,12 @@ export class Host {
       for (const { group, safety } of this.environment.groups.all)
         if (node.hasReplica(group)) safety.onBoot(node.inspect(group));
     } catch (error) {
-      if (!this.isCorruption(error)) throw error;
+      const isTransient = error instanceof PowerCutError || isDiskFailure(error);
+      if (!isTransient && !this.isCorruption(error)) throw error;
       this.environment.trace.note(this.id, () => `n${this.id} does not start: ${error.message}`);
+      clock.clear();
       this.disk.crash();
+      if (isTransient) this.environment.onDown(this);
     }
   }
 
@@ -188,7 +201,8 @@ export class Host {
   /** Stops the node gracefully: it responds to all requests before it ends. */
   stop(): void {
     assert(!this.isAsleep, "a machine that is asleep cannot be asked to stop");
-    this.running.node.stop();
+    this.dispatch("input", () => this.running.node.stop());
+    if (!this.isUp) return; // the power failed while it deleted segments
     check(
       this.connections.size === 0,
       "C2",
@@ -302,7 +316,7 @@ export class Host {
       if (kind === "turn") this.running.afterTurn();
     } catch (error) {
       if (error instanceof PowerCutError) this.goDown("loses its power in the middle of a call");
-      else if (error instanceof ProaError && error.code === "DISK_FAILED") this.goDown(`stops: ${error.message}`);
+      else if (isDiskFailure(error)) this.goDown(`stops: ${error.message}`);
       else if (error instanceof ProaError && error.code === "DATA_FOREIGN" && this.isWiped)
         this.goDown(`stops: ${error.message}`);
       else if (this.isCorruption(error)) this.goDown(`stops: ${error.message}`);

@@ -25,12 +25,15 @@ import { SimDatagrams } from "./datagram_transport.ts";
 import { SimFrames, type SimTransport } from "./frame_transport.ts";
 import type { Safety } from "../checks/safety.ts";
 import type { SimNetwork } from "./network.ts";
-import type { Store } from "../../store/mod.ts";
+import type { Store, ValueCache } from "../../store/mod.ts";
 import type { Trace } from "../run/trace.ts";
 import type { WatchedGroup, WatchedGroups } from "../checks/watched_groups.ts";
 import type { SimDisk } from "./disk.ts";
 import type { Plan } from "../run/plan.ts";
 import type { Timeline } from "./timeline.ts";
+import { SimValues } from "./values.ts";
+import { check } from "../run/violation.ts";
+import { featureLevels } from "../../wire/mod.ts";
 
 /** What all machines of a run share: the plan, virtual time, the network, and the checks that watch them. */
 export interface SimEnvironment {
@@ -44,7 +47,7 @@ export interface SimEnvironment {
   readonly trace: Trace;
   readonly network: SimNetwork;
   readonly groups: WatchedGroups;
-  readonly newNode: (config: NodeConfig, ports: NodePorts) => Node;
+  readonly newNode: (config: NodeConfig, ports: NodePorts, cache: ValueCache) => Node;
   /** A node has applied `entry`, and `store` holds the resulting state. */
   readonly onApplied: (watched: WatchedGroup, entry: Entry, store: Store) => void;
   /** Called with every event that a node emits. */
@@ -71,6 +74,7 @@ const loadingFactor = 30;
 export class Incarnation {
   readonly node: Node;
   readonly transport: SimTransport;
+  readonly values: SimValues;
   private readonly checkers = new Map<GroupId, GroupChecker>();
 
   constructor(
@@ -92,6 +96,7 @@ export class Incarnation {
       const datagrams = { plan: plan.datagrams, clock, random: datagramRandom, trace };
       this.transport = new SimDatagrams({ ...transportOptions, ...datagrams });
     }
+    this.values = new SimValues(disk, plan);
     this.node = environment.newNode(
       {
         id,
@@ -107,7 +112,7 @@ export class Incarnation {
         clusterKey: null,
       },
       {
-        storage: disk.open(),
+        storage: disk.open(this.values.segments),
         snapshots: disk.openSnapshots(),
         transport: this.transport,
         clock,
@@ -119,6 +124,7 @@ export class Incarnation {
         },
         newMachine: (group) => this.newMachine(group),
       },
+      this.values,
     );
     trace.note(id, () => `n${id} starts, boot ${this.node.boot}`);
     this.node.events.onEvent((event) => {
@@ -129,8 +135,16 @@ export class Incarnation {
 
   /** Checks the invariants of each of the node's groups after a turn. */
   afterTurn(): void {
-    for (const [group, checker] of this.checkers)
-      if (this.node.hasReplica(group)) checker.afterTurn(this.node.inspect(group));
+    for (const [group, checker] of this.checkers) {
+      if (!this.node.hasReplica(group)) continue;
+      checker.afterTurn(this.node.inspect(group));
+      const reason = this.node.storeOf(group).corruption?.message ?? this.node.inspect(group).log.corrupt[0];
+      const isExpected = reason === undefined || this.machine.disk.hasCorruptValues;
+      check(isExpected, "I14", () => `n${this.machine.id} finds corruption on an intact disk: ${reason}`);
+    }
+    const { level } = this.environment.groups.of(0);
+    const isAllowed = level >= featureLevels.segments || !this.values.segments.disk.isEnabled;
+    check(isAllowed, "V5", () => `n${this.machine.id} uses segments, but the cluster is at level ${level}`);
     const state = this.node.inspect(0);
     this.environment.trace.note(
       state.log.lastIndex,
@@ -158,7 +172,8 @@ export class Incarnation {
     );
     this.checkers.set(group, new GroupChecker(watched.safety));
     const { plan, timeline } = this.environment;
-    const store: ObservedStore = new ObservedStore({
+    const { values } = this;
+    const store: ObservedStore = new ObservedStore(values, group, {
       checksSlices: !plan.isWhole,
       onApplying: (entry) => watched.reference.onApplying(entry, timeline.now),
       onApplied: (entry) => {
@@ -166,11 +181,13 @@ export class Incarnation {
         this.environment.onApplied(watched, entry, store);
         watched.safety.applied.onApplied(entry, store.stateHash());
         watched.times.onApplied(entry, store);
+        watched.level = Math.max(watched.level, store.level);
       },
       onLoading: () => this.machine.maybeCutPower(loadingFactor),
       onRestored: (index, stateHash) => {
         watched.safety.applied.onRestored(index, stateHash);
-        if (index <= watched.reference.appliedIndex) checkRestoredStore(store, watched.reference);
+        watched.level = Math.max(watched.level, store.level);
+        if (index <= watched.reference.appliedIndex) values.inspect(() => checkRestoredStore(store, watched.reference));
       },
     });
     return store;

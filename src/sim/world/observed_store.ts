@@ -1,10 +1,11 @@
 /** The real store, reporting each state that it reaches by applying an entry or restoring an image. */
 import { type ImageSink, Store } from "../../store/mod.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import type { Entry, Index } from "../../raft/mod.ts";
+import type { Entry, GroupId, Index } from "../../raft/mod.ts";
 import { check } from "../run/violation.ts";
 import { encodeQuery } from "../workload/queries.ts";
 import { openEnd } from "../workload/operations.ts";
+import type { SimValues } from "./values.ts";
 
 export interface StoreObserver {
   /** Whether to check that a partly applied entry is invisible, which reads all keys before each entry. */
@@ -25,8 +26,12 @@ export class ObservedStore extends Store {
   /** The visible contents before the entry that is partly applied. */
   private before: Uint8Array | null = null;
 
-  constructor(private readonly observer: StoreObserver) {
-    super();
+  constructor(
+    private readonly values: SimValues,
+    group: GroupId,
+    private readonly observer: StoreObserver,
+  ) {
+    super(0, { segments: values.segments.of(group), cache: values });
   }
 
   override applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean {
@@ -48,13 +53,14 @@ export class ObservedStore extends Store {
   private visibleContents(): Uint8Array | null {
     if (!this.observer.checksSlices) return null;
     responses.reset();
-    return this.read(fullRangeQuery, responses, { clock: null, responsesBytesMax: Infinity }) === "answered"
+    const options = { clock: null, responsesBytesMax: Infinity };
+    return this.values.inspect(() => this.read(fullRangeQuery, responses, options)) === "answered"
       ? responses.copied()
       : null;
   }
 
-  override restore(appliedIndex: Index): ImageSink {
-    const sink = super.restore(appliedIndex);
+  override restore(appliedIndex: Index, options?: { isLocal: boolean }): ImageSink {
+    const sink = super.restore(appliedIndex, options);
     return {
       push: (slice) => {
         if (this.isApplying) this.observer.onLoading();
@@ -63,6 +69,9 @@ export class ObservedStore extends Store {
       finish: () => {
         sink.finish();
         this.observer.onRestored(appliedIndex, this.recomputeStateHash());
+      },
+      get externalBytes() {
+        return sink.externalBytes ?? 0;
       },
     };
   }

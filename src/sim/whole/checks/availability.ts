@@ -85,6 +85,16 @@ export class Availability {
     );
   }
 
+  /** Call it once the clients have stopped. */
+  async checkLeaks(): Promise<void> {
+    const leak = (): string | undefined => this.members.map((host) => host.leak).find((text) => text !== null);
+    await this.cluster.eventually(
+      () => leak() === undefined,
+      "I14",
+      () => `${leak()} without clients`,
+    );
+  }
+
   /** Lets one fault of the plan last, and checks the nodes that it does not hit. */
   async checkLastingFault(): Promise<void> {
     const { cluster, random } = this;

@@ -17,7 +17,7 @@ import type { ServiceLimits } from "../../../service/limits.ts";
 import { SimClock } from "../../world/clock.ts";
 import { simPlatform, wallEpochMs } from "./platform.ts";
 import type { WatchedGroup } from "../../checks/watched_groups.ts";
-import type { Store } from "../../../store/mod.ts";
+import type { Store, ValueCache } from "../../../store/mod.ts";
 import { check } from "../../run/violation.ts";
 import type { TargetFault } from "./backup_target.ts";
 import { LeaseTimes } from "../checks/lease_times.ts";
@@ -203,9 +203,9 @@ export class WholeCluster extends Cluster {
     for (const state of this.states.values()) Object.assign(state, { joined: null, joinedAt: null, tokenExpiries: [] });
   }
 
-  override newNode(config: NodeConfig, ports: NodePorts): Node {
+  override newNode(config: NodeConfig, ports: NodePorts, cache: ValueCache): Node {
     const host = this.host(config.id);
-    const whole = new WholeNode(this, host, config, ports);
+    const whole = new WholeNode(this, host, config, { ...ports, cache });
     this.nodes.set(host, whole);
     return whole.node;
   }

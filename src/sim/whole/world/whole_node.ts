@@ -26,6 +26,7 @@ import type { PeerApi } from "../../../service/routing/peer_api.ts";
 import { type TargetWorld, memoryTarget } from "./backup_target.ts";
 import type { TokenExpiry } from "../../../service/access/sliding_tokens.ts";
 import type { Quarantine } from "../../../storage/mod.ts";
+import type { ValueCache } from "../../../store/mod.ts";
 import type { Rpc } from "../../../protocols/etcd/rpc.ts";
 import { etcdMethodName } from "../coverage.ts";
 
@@ -75,7 +76,7 @@ export class WholeNode {
     private readonly cluster: NodeWorld,
     private readonly host: Host,
     config: NodeConfig,
-    ports: NodePorts,
+    { cache, ...ports }: NodePorts & { readonly cache: ValueCache },
   ) {
     const { sockets } = cluster;
     const { clock, logger, random } = ports;
@@ -105,7 +106,7 @@ export class WholeNode {
         ensureReserve: () => undefined,
         shrinkReserveIfFull: () => undefined,
       },
-      cache: { bytesMax: 0, trim: () => undefined },
+      cache,
       shrinkLog: () => undefined,
       readMemoryLimit: () => machine.memoryLimitBytes ?? gibibyte,
       collectGarbage: () => undefined,

@@ -1,0 +1,69 @@
+/** The large values of one incarnation: the real segments and cache, and the check that neither leaks (I14). */
+import { SegmentStore } from "../../storage/mod.ts";
+import type { Node } from "../../store/groups/mod.ts";
+import { ValueCache } from "../../store/mod.ts";
+import type { Plan } from "../run/plan.ts";
+import type { SimDisk } from "./disk.ts";
+
+export class SimValues extends ValueCache {
+  readonly segments: SegmentStore;
+  private loads = 0;
+  private isInspected = false;
+
+  constructor(
+    private readonly disk: SimDisk,
+    private readonly plan: Plan,
+  ) {
+    super(plan.values.cacheBytes);
+    this.segments = new SegmentStore(disk.openSegments(plan.values.loadMs), plan.values.limits);
+  }
+
+  /** A whole node sizes its cache from a memory budget that no run fills, so the plan lowers the result. */
+  override trim(): void {
+    this.bytesMax = Math.min(this.bytesMax, this.plan.values.cacheBytes);
+    if (!this.isInspected) super.trim();
+  }
+
+  override get isWaiting(): boolean {
+    return !this.isInspected && super.isWaiting;
+  }
+
+  override addLoading(bytes: number): void {
+    if (this.isInspected) return;
+    this.loads += Math.sign(bytes);
+    super.addLoading(bytes * this.plan.values.loadWeight);
+  }
+
+  /** Runs a check that reads values at once, and leaves the cache as it is. Skips it if the read could fail. */
+  inspect<T>(read: () => T): T | null {
+    if (this.disk.hasCorruptValues) return null;
+    const { bytesMax } = this;
+    [this.isInspected, this.disk.loadsAtOnce, this.bytesMax] = [true, true, 0];
+    const result = read();
+    [this.isInspected, this.disk.loadsAtOnce, this.bytesMax] = [false, false, bytesMax];
+    return result;
+  }
+
+  /** What an idle node holds without need; null if nothing. */
+  leakOf(node: Node): string | null {
+    const stores = node.hostedGroups.map((group) => {
+      const { memory, files } = node.storeOf(group);
+      return { group, ...memory, cached: files?.large.cachedBytes ?? 0 };
+    });
+    const sumOf = (field: "cached" | "segments"): number => stores.reduce((sum, store) => sum + store[field], 0);
+    const fileBytes = [...this.segments.disk.list().values()].reduce((sum, bytes) => sum + bytes, 0);
+    if (this.loads > 0) return `${this.loads} loads`;
+    if (this.bytes !== sumOf("cached")) return `${this.bytes} bytes of cache for values of ${sumOf("cached")} bytes`;
+    if (fileBytes !== sumOf("segments") && !this.disk.hasCorruptValues)
+      return `${fileBytes} bytes of files for segments of ${sumOf("segments")} bytes`;
+    for (const { group, evictable } of stores) {
+      const [segments, { log, snapshot }] = [this.segments.of(group), node.inspect(group)];
+      if (segments.isHeld) return `a reader of the segments of group ${group}`;
+      if (segments.compactedIndex !== log.compacted.index) return `the segments of the compacted log of group ${group}`;
+      const bytes = segments.settled().reduce((sum, file) => sum + file.bytes, 0);
+      const allowance = 2 * segments.limits.segmentBytes + this.plan.limits.snapshotSizeBytes + (snapshot?.bytes ?? 0);
+      if (bytes > 1.5 * evictable + allowance) return `${bytes} bytes of segments for ${evictable} in group ${group}`;
+    }
+    return null;
+  }
+}
