@@ -65,6 +65,17 @@ export function transportConformance(name: string, open: (options: WorldOptions)
         expectSame(received, sent);
       }));
 
+    test("delivers a heartbeat after an append that ends with a large and an empty entry", () =>
+      inWorld(async ({ transports, until }) => {
+        const received = collect(transports[2]);
+        const sent = [appendOf({ group: 0, from: 1, to: 2 }, 20_000, 0), heartbeat({ to: 2, round: 1 })];
+        for (const [position, message] of sent.entries()) {
+          transports[1].send([message]);
+          await until(() => received.length > position);
+        }
+        expectSame(received, sent);
+      }));
+
     test("delivers thousands of messages in order on a healthy network", () =>
       inWorld(async ({ transports, until }) => {
         const received = collect(transports[2]);

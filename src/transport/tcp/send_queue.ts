@@ -55,9 +55,10 @@ export class SendQueue {
     const before = writer.length;
     writeFrameStart(writer, message, this.clusterId);
     let frameBytes = writer.length - before;
+    const last = payloads.findLastIndex(({ length }) => length > 0); // an empty payload adds no piece
     payloads.forEach((payload, position) => {
       if (writer === this.urgent) writer.bytes(payload);
-      else this.addPayload(payload, { endsFrame: position === payloads.length - 1 });
+      else this.addPayload(payload, { endsFrame: position >= last });
       frameBytes += payload.length;
     });
     return frameBytes;
