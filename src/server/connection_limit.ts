@@ -7,6 +7,7 @@ import { OutputBudget } from "../net/http/output_budget.ts";
 import type { ConnectionLimit, ServerRequest } from "../net/http/types.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
 import { errorResponse } from "../protocols/rest/request/responses.ts";
+import { segmentDescriptorsMax } from "../storage/mod.ts";
 import type { Access } from "../service/access/access.ts";
 import { groupZero } from "../service/group.ts";
 import { peerHeader } from "../service/routing/leader_connections.ts";
@@ -18,8 +19,8 @@ const warningIntervalMs = 60_000;
 /** Enough time for the first request of a new connection. Milliseconds. */
 const idleMsMin = 1000;
 
-/** The log, snapshots that are written and read, name lookups, and connections that are being rejected. */
-const descriptorsForFiles = 12;
+/** The log, segments, snapshots that are written and read, name lookups, and connections that are being rejected. */
+const descriptorsForFiles = 12 + segmentDescriptorsMax;
 /** Unidentified connections that the replicate port accepts before it closes the oldest. */
 const descriptorsForUnknown = 16;
 /** Replication connections to and from a peer, including undetected dead ones, and requests forwarded to it. */

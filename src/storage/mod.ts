@@ -37,7 +37,7 @@ export {
   isNodeFile,
 } from "./restored_directory.ts";
 export * from "./saved_snapshot.ts";
-export { SegmentFiles, segmentsDirectory } from "./segment_files.ts";
+export { SegmentFiles, segmentDescriptorsMax, segmentsDirectory } from "./segment_files.ts";
 export { payloadRangeOf, SegmentedLog } from "./segmented_log.ts";
 export {
   defaultSegmentLimits,

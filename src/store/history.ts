@@ -10,6 +10,8 @@ import { noRow, type Row, type Versions } from "./memory/mod.ts";
 const prefetchBatchSize = 32;
 
 export class History {
+  /** The part of {@link bytes} that is in large values. */
+  largeBytes = 0;
   /**
    * Invariant: mod revisions never decrease, and exceed {@link compactedRevision} except in changes that are waiting to
    * be dropped.
@@ -27,7 +29,7 @@ export class History {
     return this.compacted;
   }
 
-  /** The memory that a full compaction would free. */
+  /** The size of the versions that a full compaction would free. */
   get bytes(): number {
     return this.heldBytes;
   }
@@ -45,6 +47,7 @@ export class History {
   add(change: Row, bytes: number): void {
     this.changes.push(change);
     this.heldBytes += bytes;
+    this.largeBytes += this.versions.largeBytes(this.versions.rows.previous(change));
   }
 
   /** A copy of the current list of changes, one word each. */
@@ -100,20 +103,22 @@ export class History {
     for (let i = 0; i < count; i++) this.prefetched[i] = rows.length(this.prefetched[i] ?? noRow);
   }
 
-  /** Accounts for a freed version of this size. */
-  release(bytes: number): void {
-    this.heldBytes -= bytes;
+  /** Accounts for a version that is about to be freed. */
+  release(row: Row): void {
+    this.heldBytes -= this.versions.bytes(row);
+    this.largeBytes -= this.versions.largeBytes(row);
     assert(this.heldBytes >= 0, "more history was released than held");
   }
 
-  /** The revision to compact to so that the history shrinks to `bytesMax`. */
-  revisionToFit(bytesMax: number): number {
-    let bytes = this.heldBytes;
+  /** The revision to compact to so that the history shrinks to `bytesMax`, with or without its large values. */
+  revisionToFit(bytesMax: number, { countsLarge } = { countsLarge: true }): number {
+    const { versions } = this;
+    let bytes = this.heldBytes - (countsLarge ? 0 : this.largeBytes);
     let revision = this.compacted;
     for (let offset = 0; bytes > bytesMax && offset < this.changes.length; offset++) {
       const change = this.changes.at(offset);
-      revision = this.versions.rows.modRevision(change);
-      bytes -= this.bytesFreedWith(change);
+      revision = versions.rows.modRevision(change);
+      bytes -= this.bytesFreedWith(change) - (countsLarge ? 0 : versions.largeBytes(versions.rows.previous(change)));
     }
     return revision;
   }
@@ -134,6 +139,7 @@ export class History {
       this.changes.push(change);
       const previous = versions.rows.previous(change);
       if (previous !== noRow) this.heldBytes += versions.bytes(previous);
+      this.largeBytes += versions.largeBytes(previous);
     }
     for (const tombstone of of.tombstones) this.heldBytes += versions.bytes(tombstone);
   }

@@ -9,7 +9,6 @@ import { type CommandCursor, type KeyRange, type StoredState, keyText } from "..
 import { History } from "./history.ts";
 import { type HistoryView, type KeyView, type PinnedRows, Views } from "./views/mod.ts";
 import {
-  bytesOf,
   type KeyBatch,
   type KeyNumber,
   KeyTable,
@@ -41,6 +40,8 @@ export class KeySpace {
   revision = 1;
   /** The total size of the live keys and their current values. */
   dataBytes = 0;
+  /** The part of {@link dataBytes} that is in large values. */
+  largeDataBytes = 0;
   readonly changeCounts = { puts: 0, deletes: 0 };
   readonly versions: Versions;
   readonly history: History;
@@ -201,8 +202,10 @@ export class KeySpace {
 
   /** `bytes` is the size of the versions that compacting the change will free. */
   private addChange(key: KeyNumber, change: Row, bytes: number): void {
+    const { versions } = this;
     this.table.setNewest(key, change);
-    this.hash.add(this.versions.lastHash);
+    this.hash.add(versions.lastHash);
+    this.largeDataBytes += versions.largeBytes(change) - versions.largeBytes(versions.rows.previous(change));
     this.history.add(change, bytes);
   }
 
@@ -242,9 +245,8 @@ export class KeySpace {
   }
 
   private discard(row: Row): void {
-    const removed = this.versions.read(row);
-    this.hash.subtract(removed);
-    this.history.release(bytesOf(removed.length));
+    this.hash.subtract(this.versions.read(row));
+    this.history.release(row);
     this.views.discard(row);
   }
 
@@ -347,6 +349,7 @@ export class KeySpace {
     this.table.setNewest(key, row);
     if (metadata.lease !== 0) this.leases.restoreKey(metadata.lease, keyText(bytes));
     this.dataBytes += bytes.length + value.length;
+    this.largeDataBytes += this.versions.largeBytes(row);
     this.hash.add(this.versions.lastHash);
     return key;
   }

@@ -21,9 +21,10 @@ const searchedExtentsMax = 512 * 1024;
 export class Reclaimer {
   /** The size of the segments that only a snapshot can release. */
   deadBytes = 0;
-  /** Whether to ignore the usual allowance for garbage, until none is left. */
-  isUrgent = false;
+  /** While the disk is nearly full, the dead bytes that are worth a snapshot; otherwise Infinity. */
+  private urgentBytes = Infinity;
   private work: Generator<ValueLoad | null, void, undefined> | null = null;
+  private wake: () => void = () => undefined;
   private load: ValueLoad | null = null;
   /** {@link LargeValues.freedBytes} at the last survey. */
   private surveyedAt = -Infinity;
@@ -35,26 +36,34 @@ export class Reclaimer {
     private readonly large: LargeValues,
   ) {}
 
+  /** Whether a nearly full disk waits for the next snapshot. */
+  get isUrgent(): boolean {
+    return this.deadBytes >= this.urgentBytes;
+  }
+
   /** Segments were deleted, or the log has let go of some. */
   invalidate(): void {
     this.surveyedAt = -Infinity;
     this.deadBytes = 0;
+    this.urgentBytes = Infinity;
   }
 
-  /** Reclaims nearly all garbage, because the disk is nearly full. */
-  hurry(): void {
-    this.isUrgent = true;
+  /** Reclaims nearly all garbage until the next snapshot, which is due once it releases `deadBytesMin`. */
+  hurry(deadBytesMin = 1): void {
+    this.urgentBytes = deadBytesMin;
     this.surveyedAt = -Infinity;
+    this.wake();
   }
 
   /** Does one step, if there is work. Calls `wake` when the next step can follow. */
   step(wake: () => void): void {
+    this.wake = wake;
     if (this.load?.isWaiting === true) return;
     const { freedBytes, storage } = this.large;
     if (this.work === null && freedBytes - this.surveyedAt >= storage.segments.limits.segmentBytes / 8) {
       const { deadBytes } = this;
       this.survey();
-      if (this.deadBytes > deadBytes) wake(); // a snapshot may be due
+      if (this.deadBytes > deadBytes || this.isUrgent) wake(); // a snapshot may be due
     }
     if (this.work === null) return;
     const step = this.work.next();
@@ -81,9 +90,11 @@ export class Reclaimer {
       if (1 - live / bytes > emptiest.share) emptiest = { segment: number, share: 1 - live / bytes };
     }
     const allowance = Math.max(storage.segments.limits.segmentBytes, garbageShareMax * liveTotal);
-    if (garbageBytes > allowance || (this.isUrgent && emptiest.share >= urgentShareMin))
-      this.work = this.evacuate(emptiest.segment);
-    else if (this.deadBytes === 0) this.isUrgent = false;
+    const isDue = garbageBytes > allowance || (this.urgentBytes < Infinity && emptiest.share >= urgentShareMin);
+    const copiedBytes = liveBytes.get(emptiest.segment) ?? 0;
+    if (!isDue || copiedBytes > storage.cache.spareDiskBytes) return;
+    storage.cache.spareDiskBytes -= copiedBytes;
+    this.work = this.evacuate(emptiest.segment);
   }
 
   private *evacuate(segment: number): Generator<ValueLoad | null, void, undefined> {

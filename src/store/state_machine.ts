@@ -25,12 +25,21 @@ export interface StoreMemory {
   readonly values: number;
   /** The part of `data` and `history` that is, or can be moved to, disk. 0 below feature level 7. */
   readonly evictable: number;
-  /** The part of `evictable` that is in memory. */
+  /** The large values that are in memory and may leave it, and those among them that are in no segment yet. */
   readonly cached: number;
+  readonly dirty: number;
+  /** The numbers of keys, and of values that may leave memory. Like the sizes, they cover a state that is being loaded. */
+  readonly keyCount: number;
+  readonly largeCount: number;
   /** The segment files, with the log's large payloads and with garbage. */
   readonly segments: number;
+  /** The part of `segments` that holds no value of the store. */
+  readonly garbage: number;
   /** The superseded versions, each counted as its value plus about 84 bytes. */
   readonly history: number;
+  /** The parts of `data` and `history` that cannot leave memory. */
+  readonly pinnedData: number;
+  readonly pinnedHistory: number;
   /** The buffer of key names, including deleted names that have not been removed yet. It cannot exceed 2 GiB. */
   readonly names: number;
 }
@@ -102,9 +111,9 @@ export interface KeyValueStore {
   /** Whether valid `commands` would make the store grow, counting its history and leases. */
   addsData(commands: Uint8Array): boolean;
   /**
-   * The revision up to which the leader should propose to compact; null: nothing to do. `bytesMax` overrides everything
-   * else. Clients are reading at `heldRevision` and later revisions, which are retained until the history reaches four
-   * times its configured memory limit. Revisions after `expiredRevision` are retained until it reaches that limit.
+   * The revision up to which the leader should propose to compact; null: nothing to do. `bytesMax` limits the pinned
+   * history, and overrides everything else. Clients are reading at `heldRevision` and later revisions, which are retained until the history reaches four
+   * times its configured size. Revisions after `expiredRevision` are retained until it reaches that limit.
    */
   compactionDue(limits?: Partial<Record<"bytesMax" | "heldRevision" | "expiredRevision", number>>): number | null;
   /** Every lease, with its remaining time according to the log. Leases must not change during the iteration. */

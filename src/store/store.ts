@@ -155,11 +155,23 @@ export class Store implements KeyValueStore {
   }
 
   get memory(): StoreMemory {
-    const { dataBytes, versions, history, table } = (this.restoring ?? this.state).keys;
+    const { dataBytes, largeDataBytes, versions, history, table } = (this.restoring ?? this.state).keys;
     const large = this.storage?.segments.isEnabled === true ? versions.large : null;
+    const segments = this.storage?.segments.bytes ?? 0;
     return {
-      ...{ data: dataBytes, values: versions.heldBytes, history: history.bytes, names: table.keyBytesHeld },
-      ...{ evictable: large?.bytes ?? 0, cached: large?.cachedBytes ?? 0, segments: this.storage?.segments.bytes ?? 0 },
+      data: dataBytes,
+      history: history.bytes,
+      pinnedData: dataBytes - (large === null ? 0 : largeDataBytes),
+      pinnedHistory: history.bytes - (large === null ? 0 : history.largeBytes),
+      values: versions.heldBytes,
+      names: table.keyBytesHeld,
+      keyCount: this.restoring === null ? this.keyCount : table.size,
+      largeCount: large?.count ?? 0,
+      evictable: large === null ? 0 : largeDataBytes + history.largeBytes,
+      cached: large?.cachedBytes ?? 0,
+      dirty: large === null ? 0 : large.bytes - large.storedBytes,
+      segments,
+      garbage: Math.max(0, segments - (large?.storedBytes ?? 0)), // a missing file has no size
     };
   }
 
@@ -288,7 +300,9 @@ export class Store implements KeyValueStore {
     if (this.isApplying) return null;
     const { keys, settings } = this.state;
     const { compactedRevision, bytes } = keys.history;
-    if (bytes > bytesMax) return keys.history.revisionToFit(2 * bytesMax - withSlack(bytesMax, slackBytesMax));
+    const countsLarge = this.storage?.segments.isEnabled !== true;
+    if (bytes > bytesMax && this.memory.pinnedHistory > bytesMax)
+      return keys.history.revisionToFit(2 * bytesMax - withSlack(bytesMax, slackBytesMax), { countsLarge });
     const { history_revisions: retained, history_bytes: retainedBytes } = settings;
     const upTo = bytes <= heldBytesFactor * retainedBytes ? heldRevision : Infinity;
     if (upTo <= compactedRevision) return null; // skips the costly computation of the due revision

@@ -1,14 +1,14 @@
-/** Watches this node's disk and memory, raises an alarm before either runs out, and reclaims disk space. */
+/** Watches this node's disk and memory, sizes the cache, raises an alarm before either runs out, and reclaims disk space. */
 import type { Alarm, AlarmCause } from "../../lib/alarms.ts";
 import type { Node } from "../../store/groups/mod.ts";
-import type { ValueCache } from "../../store/mod.ts";
+import type { StoreMemory, ValueCache } from "../../store/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { DiskSpace } from "../../storage/mod.ts";
 import { sizeText } from "../../lib/size.ts";
 
 export interface Resources {
   readonly disk: Pick<DiskSpace, "measure" | "usage" | "ensureReserve" | "shrinkReserveIfFull">;
-  readonly cache: Pick<ValueCache, "bytesMax" | "trim">;
+  readonly cache: ValueCache;
   /** Returns the space of compacted log entries to the file system, copying at most the given bytes. */
   readonly shrinkLog: (copyBytesMax: number) => void;
   readonly readMemoryLimit: () => number;
@@ -23,8 +23,11 @@ const marginBytesMax = 128 * mebibyte;
 const overheadBytesMax = 256 * mebibyte;
 /** Resident memory for each byte of the store, with allocation sizes and uncollected garbage. */
 const residentFactor = 1.35;
-/** Shares of the limit. Above `collect`, garbage is collected after each `step` of growth. Above `pressure`, the history yields. */
-const residentShares = { collect: 0.75, step: 0.03, pressure: 0.78, alarm: 0.85 };
+/**
+ * Shares of the limit. Above `cache` the cache yields, and above `pressure` the history. Above `collect`, garbage is
+ * collected after each `step` of growth.
+ */
+const residentShares = { cache: 0.72, collect: 0.75, step: 0.03, pressure: 0.78, alarm: 0.85 };
 /** The history is shortened when the store reaches the first share of its budget, but not below the second. */
 const historyShares = { pressure: 0.9, kept: 0.05 };
 /** The cache fills the budget up to the first share, and keeps the second however much the keys take. */
@@ -34,6 +37,10 @@ const clearingShare = 0.95;
 /** What a key costs beyond its name and value: in memory, and in a snapshot. */
 const keyMemoryBytes = 160;
 const keySnapshotBytes = 48;
+/** What refers to a value on disk, in memory or in a checkpoint. */
+const referenceBytes = 20;
+/** Copies of values leave this much of a full disk to the log. */
+const logRoomBytes = 4 * mebibyte;
 /** A store addresses its key names with 31 bits. The rest is a margin for writes in flight. */
 const namesBytesMax = 1792 * mebibyte;
 /** Shrinking the log blocks the node, so it copies no more than this. */
@@ -47,8 +54,10 @@ export class Capacity {
   private spareBytes = Infinity;
   private marginBytes = 0;
   private needsShrink = true;
-  /** The least resident memory since the last forced collection. Bytes. */
-  private residentBytesMin = 0;
+  /** The least garbage in segments since the log was last compacted for lack of space. */
+  private garbageBytesMin = 0;
+  /** The least resident memory besides the cache, since the last forced collection. */
+  private uncachedBytesMin = 0;
 
   constructor(
     private readonly node: Node,
@@ -61,6 +70,12 @@ export class Capacity {
     return [this.diskAlarm, this.memoryAlarm].filter((alarm) => alarm !== null);
   }
 
+  /** Whether the cache exceeds its limit. Each measurement evicts only a part of the excess. */
+  get isCacheShrinking(): boolean {
+    const { cache } = this.resources;
+    return cache.bytes > cache.bytesMax && cache.mayWrite && this.sum(({ cached }) => cached) > cache.bytesMax;
+  }
+
   /** Returns whether an alarm was raised or cleared. */
   measure(): boolean {
     const before = this.alarms.length;
@@ -69,14 +84,14 @@ export class Capacity {
     return this.alarms.length !== before;
   }
 
-  /** The most history that any one group may hold. Groups with a small history leave their share to the others. */
+  /** The most pinned history that any one group may hold. Groups with a small history leave their share to the others. */
   historyBytesMax(): number {
     const { node, memoryBudget: budget } = this;
-    const sizes = node.hostedGroups.map((group) => node.storeOf(group).memory.history).sort((a, b) => a - b);
+    const sizes = node.hostedGroups.map((group) => node.storeOf(group).memory.pinnedHistory).sort((a, b) => a - b);
     const historyBytes = sizes.reduce((sum, size) => sum + size, 0);
     const spareBytes = Math.min(
-      historyShares.pressure * budget - this.pinnedBytes,
-      residentShares.pressure * this.memoryLimitBytes - this.residentBytesMin,
+      historyShares.pressure * budget - this.sum(pinnedBytes),
+      residentShares.pressure * this.memoryLimitBytes - this.uncachedBytesMin,
     );
     let room = Math.max(historyBytes + spareBytes, historyShares.kept * budget);
 
@@ -89,38 +104,52 @@ export class Capacity {
 
   hasRoomForSnapshot(group: GroupId): boolean {
     const available = this.resources.disk.measure()?.available ?? Infinity;
-    return available > this.bytesOf([group, ...this.node.snapshottingGroups], keySnapshotBytes) + mebibyte;
+    return available > this.sum(checkpointCost, [group, ...this.node.snapshottingGroups]) + mebibyte;
   }
 
   /** The threshold of the disk alarm, and room for the log and one more snapshot to grow. */
   diskReserveBytes(): number {
-    return 2 * this.bytesOf(this.node.hostedGroups, keySnapshotBytes) + 1.5 * this.marginBytes;
+    return this.sum(imageBytes) + this.sum(checkpointCost) + 1.5 * this.marginBytes;
   }
 
-  /** When the disk is close to its alarm, replaces the log by snapshots and shrinks the log file. Not within a turn. */
+  /** When the disk is close to its alarm, replaces the log by snapshots and shrinks the files. Not within a turn. */
   reclaimDisk(): void {
     const { node, resources } = this;
     const { disk } = resources;
     disk.ensureReserve(this.spareBytes - this.marginBytes / 2);
-    if (this.spareBytes > this.marginBytes) return;
+    if (this.spareBytes > this.marginBytes) return void (this.garbageBytesMin = 0);
     const available = disk.measure()?.available ?? 0;
     if (this.needsShrink && available > mebibyte) resources.shrinkLog(Math.min(copyBytesMax, available / 2));
     const { log, snapshots } = disk.usage();
-    this.needsShrink = log + snapshots - this.bytesOf(node.hostedGroups, keySnapshotBytes) > this.marginBytes / 8;
-    if (!this.needsShrink) return;
-    this.needsShrink = node.hostedGroups.filter((group) => node.compactLog(group)).length > 0;
+    const garbageBytes = this.sum(({ garbage }) => garbage);
+    // Some garbage always remains, so only new garbage is worth another snapshot.
+    const worthBytes = Math.max(1, Math.min(this.marginBytes / 8, available / 4));
+    const hasNewGarbage = garbageBytes - this.garbageBytesMin > worthBytes;
+    if (hasNewGarbage || garbageBytes < this.garbageBytesMin) this.garbageBytesMin = garbageBytes;
+    const isDue = hasNewGarbage || log + snapshots - this.sum(checkpointBytes) > this.marginBytes / 8;
+    this.needsShrink = isDue && node.hostedGroups.filter((group) => node.compactLog(group)).length > 0;
+    for (const group of node.hostedGroups) node.storeOf(group).files?.reclaimer.hurry(worthBytes);
   }
 
-  /** The node needs room for a new snapshot next to the old one, because only a snapshot frees disk space. */
+  /** The node needs room for a snapshot from the leader next to its own files. */
   private checkDisk(): Alarm | null {
-    const { disk } = this.resources;
+    const { disk, cache } = this.resources;
     const space = disk.measure();
     if (space === null) return null;
     this.marginBytes = Math.min(marginBytesMax, space.size / 3);
-    const needed = this.bytesOf(this.node.hostedGroups, keySnapshotBytes) + this.marginBytes;
+    cache.spareDiskBytes = space.available - this.sum(checkpointCost) - logRoomBytes;
+    const needed = this.sum(imageBytes) + this.marginBytes;
     this.spareBytes = space.available - needed;
-    if (this.spareBytes < 0) this.spareBytes += disk.usage().partialSnapshots;
-    if (this.spareBytes >= (this.diskAlarm === null ? 0 : this.marginBytes / 8)) return null;
+    const spareBytesMin = this.diskAlarm === null ? 0 : this.marginBytes / 8;
+    if (this.spareBytes >= spareBytesMin) return null;
+    const { snapshots, partialSnapshots } = disk.usage();
+    if (this.spareBytes < 0) this.spareBytes += partialSnapshots;
+    // A received snapshot uses that room until its values are in segments.
+    const receivedBytes = Math.min(
+      snapshots - this.sum(checkpointBytes),
+      this.sum(({ evictable }) => evictable),
+    );
+    if (this.spareBytes + Math.max(0, receivedBytes) >= spareBytesMin) return null;
     disk.shrinkReserveIfFull();
     return this.alarm(
       "disk_low",
@@ -128,7 +157,7 @@ export class Capacity {
     );
   }
 
-  /** For the keys and the history of all groups. Bytes. */
+  /** For the keys, the history and the cache of all groups. Bytes. */
   private get memoryBudget(): number {
     const limit = this.memoryLimitBytes;
     return (limit - Math.min(overheadBytesMax, 0.6 * limit)) / residentFactor;
@@ -137,22 +166,27 @@ export class Capacity {
   private checkMemory(): Alarm | null {
     const { memoryLimitBytes: limit, memoryBudget: budget } = this;
     const hysteresis = this.memoryAlarm === null ? 1 : clearingShare;
-    const used = this.pinnedBytes;
+    const used = this.sum(pinnedBytes);
+    const resident = this.measureResident();
     const { cache } = this.resources;
-    cache.bytesMax = Math.max(cacheShares.filled * budget - used, cacheShares.kept * budget);
+    const room = Math.min(cacheShares.filled * budget - used, residentShares.cache * limit - this.uncachedBytesMin);
+    cache.bytesMax = Math.max(room, cacheShares.kept * budget);
+    const awaitsCache = this.memoryAlarm === null && this.isCacheShrinking;
     cache.trim();
     const low = `is low on memory (limit ${sizeText(limit)})`;
     if (used > hysteresis * budget) {
       const usage = `keys and history take ${sizeText(used)} of the ${sizeText(budget)} allowed`;
-      return this.alarm("data_too_large", `${low}: ${usage}, and must fall to ${sizeText(clearingShare * budget)}`);
+      const canUpgrade = cache.bytes > 0 && this.sum(({ largeCount }) => largeCount) === 0;
+      const hint = canUpgrade ? "; after proa cluster upgrade, large values need no memory" : "";
+      const target = sizeText(clearingShare * budget);
+      return this.alarm("data_too_large", `${low}: ${usage}, and must fall to ${target}${hint}`);
     }
     if (this.node.hostedGroups.some((group) => this.node.storeOf(group).memory.names > hysteresis * namesBytesMax))
       return this.alarm(
         "key_names_too_large",
         `has reached the limit of ${sizeText(namesBytesMax)} for the key names of one space`,
       );
-    const resident = this.measureResident();
-    if (resident <= hysteresis * residentShares.alarm * limit) return null;
+    if (awaitsCache || resident <= hysteresis * residentShares.alarm * limit) return null;
     return this.alarm("process_too_large", `${low}: the process uses ${sizeText(resident)}`);
   }
 
@@ -160,32 +194,43 @@ export class Capacity {
   private measureResident(): number {
     const { resources, memoryLimitBytes: limit } = this;
     const resident = resources.residentBytes();
-    this.residentBytesMin = Math.min(this.residentBytesMin, resident);
-    const stepBytes = this.residentBytesMin + residentShares.step * limit;
+    const cachedBytes = this.sum(({ cached }) => cached);
+    this.uncachedBytesMin = Math.min(this.uncachedBytesMin, resident - cachedBytes);
+    const stepBytes = cachedBytes + this.uncachedBytesMin + residentShares.step * limit;
     const isDue = resident > Math.max(residentShares.collect * limit, stepBytes);
     const wouldAlarm = this.memoryAlarm === null && resident > residentShares.alarm * limit;
-    if (!isDue && !wouldAlarm) return resident;
+    if ((!isDue && !wouldAlarm) || this.isCacheShrinking) return resident;
 
     resources.collectGarbage();
-    return (this.residentBytesMin = resources.residentBytes());
+    this.uncachedBytesMin = resources.residentBytes() - cachedBytes;
+    return cachedBytes + this.uncachedBytesMin;
   }
 
-  /** The memory of all stores that the cache cannot give back. */
-  private get pinnedBytes(): number {
-    const { node } = this;
-    const evictable = node.hostedGroups.reduce((sum, group) => sum + node.storeOf(group).memory.evictable, 0);
-    return this.bytesOf(node.hostedGroups, keyMemoryBytes) - evictable;
-  }
-
-  private bytesOf(groups: readonly GroupId[], bytesPerKey: number): number {
-    return groups.reduce((sum, group) => {
-      const { memory, keyCount } = this.node.storeOf(group);
-      return sum + memory.data + memory.history + bytesPerKey * keyCount;
-    }, 0);
+  private sum(bytesOf: (memory: StoreMemory) => number, groups = this.node.hostedGroups): number {
+    return groups.reduce((sum, group) => sum + bytesOf(this.node.storeOf(group).memory), 0);
   }
 
   private alarm(cause: AlarmCause, text: string): Alarm {
     const { id: node } = this.node;
     return { kind: cause === "disk_low" ? "NOSPACE" : "NOMEMORY", node, message: `node ${node} ${text}`, cause };
   }
+}
+
+/** The memory that the cache cannot give back. */
+function pinnedBytes({ pinnedData, pinnedHistory, keyCount, largeCount }: StoreMemory): number {
+  return pinnedData + pinnedHistory + keyMemoryBytes * keyCount + referenceBytes * largeCount;
+}
+
+/** The size of the snapshot that a leader sends. */
+function imageBytes({ data, history, keyCount }: StoreMemory): number {
+  return data + history + keySnapshotBytes * keyCount;
+}
+
+/** The size of a local snapshot. Below feature level 7 it is the whole image. */
+function checkpointBytes(memory: StoreMemory): number {
+  return imageBytes(memory) - memory.evictable + referenceBytes * memory.largeCount;
+}
+
+function checkpointCost(memory: StoreMemory): number {
+  return checkpointBytes(memory) + memory.dirty;
 }

@@ -157,11 +157,10 @@ export class HealthMonitor implements NodeHealth {
     const bytesMax = Math.min(this.capacity.historyBytesMax(), ...reported);
     for (const group of new Set([0, ...node.ledGroups])) {
       const retention = group === 0 ? (this.options.retention ?? null) : null;
-      node.observeHistory(group, {
-        bytesMax,
-        hasAlarm: this.capacityAlarmOf(group, this.detected) !== null,
-        retention,
-      });
+      const has = (kind: Alarm["kind"]): boolean =>
+        this.detected.some((alarm) => alarm.kind === kind && this.capacityAlarmOf(group, [alarm]) !== null);
+      const alarm = has("NOSPACE") ? "disk" : has("NOMEMORY") ? "memory" : null;
+      node.observeHistory(group, { bytesMax, alarm, retention });
     }
   }
 
@@ -193,7 +192,7 @@ export class HealthMonitor implements NodeHealth {
     this.update();
     this.send();
     this.dueAt = Infinity;
-    this.schedule(reportIntervalMs);
+    this.schedule(this.capacity.isCacheShrinking ? changeDelayMs : reportIntervalMs);
     if (this.quarantine !== null) return; // leave the evidence as it is
     transferSpacesIfStale(this.node, this.policies);
     this.capacity.reclaimDisk();

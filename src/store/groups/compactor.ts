@@ -3,7 +3,7 @@
  *
  * | policy | compacts when |
  * |---|---|
- * | memory | the history does not fit into the memory of every member |
+ * | memory | the history, without its values on disk, does not fit into the memory of every member |
  * | settings | it exceeds the cluster settings; this policy alone respects their minimum age and open listings |
  * | alarm | the disk or the memory is full, because deleting a key only moves its value into the history |
  * | retention | etcd's `--auto-compaction-retention` says so |
@@ -25,7 +25,8 @@ export type Retention = { readonly revisions: number } | { readonly ms: number }
 export interface HistoryPressure {
   /** A lower bound of {@link Compactor.historyBytesMax} that is cheap to compute. */
   readonly bytesMax: number;
-  readonly hasAlarm: boolean;
+  /** What a member lacks. If it lacks both, the disk. */
+  readonly alarm: "disk" | "memory" | null;
   readonly retention: Retention | null;
 }
 
@@ -76,22 +77,23 @@ export class Compactor {
    * Returns whether a leader should {@link run} although it is idle. Call about once a second, with a retention also on
    * followers, so that a new leader continues without a gap.
    */
-  observe(now: Millis, { bytesMax, hasAlarm, retention }: HistoryPressure): boolean {
+  observe(now: Millis, { bytesMax, alarm, retention }: HistoryPressure): boolean {
     const { revision, compactedRevision, memory } = this.store;
     const isOn = this.limits.autoCompaction !== false;
-    this.alarmSamples = isOn && hasAlarm ? (this.alarmSamples ?? new Samples()) : null;
+    this.alarmSamples = isOn && alarm !== null ? (this.alarmSamples ?? new Samples()) : null;
     const settled =
       this.alarmSamples?.record({ at: now, revision }, { ageMs: alarmAgeMs, intervalMs: alarmAgeMs }) ?? 0;
-    this.targets.alarm = memory.history < Math.max(alarmBytesMin, memory.data / 20) ? 0 : settled;
+    const [history, data] =
+      alarm === "memory" ? [memory.pinnedHistory, memory.pinnedData] : [memory.history, memory.data];
+    this.targets.alarm = history < Math.max(alarmBytesMin, data / 20) ? 0 : settled;
     if (retention !== null) {
       const [ageMs, kept] = "ms" in retention ? [retention.ms, 0] : [0, retention.revisions];
       const intervalMs = Math.min(retentionIntervalMsMax, ageMs / 10 || Infinity);
       const oldest = this.retentionSamples.record({ at: now, revision }, { ageMs, intervalMs }) - kept;
       this.targets.retention = oldest > 1 ? oldest : 0; // revision 1 is the empty store
     }
-    return (
-      Math.max(this.targets.alarm, this.targets.retention) > compactedRevision || (isOn && memory.history > bytesMax)
-    );
+    const isTooLarge = isOn && memory.pinnedHistory > bytesMax;
+    return isTooLarge || Math.max(this.targets.alarm, this.targets.retention) > compactedRevision;
   }
 
   /** Called after applying entries, on a leader that has committed in its term. Cheap when there is nothing to do. */

@@ -31,9 +31,10 @@ const [absent, cached, used] = [0, 1, 2];
 
 export class LargeValues implements CacheMember {
   count = 0;
-  /** The size of all large values, and of those in memory. */
+  /** The size of all large values, of those in memory, and of those in segments. */
   bytes = 0;
   cachedBytes = 0;
+  storedBytes = 0;
   /** Running totals of the bytes that were written to segments, and of those that became garbage there. */
   writtenBytes = 0;
   freedBytes = 0;
@@ -223,10 +224,11 @@ export class LargeValues implements CacheMember {
   evict(bytes: number): number {
     const { rows, slabs, states } = this;
     if (!this.storage.segments.isEnabled) return 0;
+    const { mayWrite } = this.storage.cache;
     let evicted = 0;
     while (evicted < bytes && this.cachedBytes > 0 && ++this.hand < this.nextUnused) {
       const extent = this.hand;
-      if (states[extent] === absent) continue;
+      if (states[extent] === absent || (!mayWrite && this.segmentOf(extent) === 0)) continue;
       if (states[extent] === used) states[extent] = cached;
       else {
         const [row, { length }] = [this.rowOf(extent), this.referenceOf(extent)];
@@ -308,6 +310,7 @@ export class LargeValues implements CacheMember {
       else liveBytes.set(before, left);
       this.freedBytes += length;
     }
+    this.storedBytes += (segment === 0 ? 0 : length) - (before === 0 ? 0 : length);
     if (segment !== 0) liveBytes.set(segment, (liveBytes.get(segment) ?? 0) + length);
     this.words[extent * extentWords + segmentAt] = segment;
     this.words[extent * extentWords + offsetAt] = offset;

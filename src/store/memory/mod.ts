@@ -48,4 +48,4 @@ export { PrefetchBatch } from "./prefetch_batch.ts";
 export { prefetchFor } from "./command_prefetch.ts";
 export { type OrderedKeys, compareStrings, newOrderedKeys, orderedKeysOf, scanUnion } from "./ordered_keys.ts";
 export { type KeyNumber, type Row, noKey, noRow } from "./rows.ts";
-export { type PutState, type VersionMetadata, type ChecksummedKey, Versions, bytesOf } from "./versions.ts";
+export { type PutState, type VersionMetadata, type ChecksummedKey, Versions } from "./versions.ts";

@@ -10,8 +10,12 @@ export interface CacheMember {
 const trimBytesMax = 16 * 1024 * 1024;
 /** While responses of this total size wait for the disk, no further read from disk begins. Bytes. */
 const loadingBytesMax = 16 * 1024 * 1024;
+/** On a full disk, dirty values may exceed the limit of the cache by this factor. */
+const overflowFactor = 1.2;
 
 export class ValueCache {
+  /** The disk space that remains if every group takes a checkpoint. Copies of values must fit into it. */
+  spareDiskBytes = Infinity;
   /** The size of the large values in memory. Below feature level 7 they cannot be evicted. */
   bytes = 0;
   /** Reads of large values since the start. `corrupt` counts failed checks. */
@@ -34,6 +38,11 @@ export class ValueCache {
       left -= first.evict(left);
       if (left > 0 && this.members.delete(first)) this.members.add(first);
     }
+  }
+
+  /** Whether dirty values are evicted. A failed write stops the node, which reads on a full disk must not cause. */
+  get mayWrite(): boolean {
+    return this.spareDiskBytes >= 0 || this.bytes > overflowFactor * this.bytesMax;
   }
 
   /** Whether a read that needs the disk must wait for {@link whenReady}. */

@@ -180,9 +180,15 @@ export class Versions {
     return this.slabs.slab(slab).bytes.subarray(offset, offset + length);
   }
 
-  /** See {@link bytesOf}. */
+  /** The size that the history limit charges for a version, excluding its key. */
   bytes(row: Row): number {
-    return bytesOf(this.rows.length(row));
+    return versionOverheadBytes + this.rows.length(row);
+  }
+
+  /** The length of the value of `row` if that value is large, and otherwise 0. */
+  largeBytes(row: Row): number {
+    const length = this.rows.length(row);
+    return length < this.largeBytesMin ? 0 : length;
   }
 
   /** Frees `row`. */
@@ -229,9 +235,4 @@ export class Versions {
     this.rows.read(row, this.data);
     return this.data;
   }
-}
-
-/** The memory that the history limit charges for a version with a value of this length, excluding its key. */
-export function bytesOf(valueLength: number): number {
-  return versionOverheadBytes + valueLength;
 }

@@ -3,9 +3,6 @@ import { expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
-import { Capacity } from "../../../src/server/health/capacity.ts";
-import { ValueCache } from "../../../src/store/mod.ts";
-import { TestCluster } from "../../store/groups/cluster.ts";
 import { HashCheck } from "../../../src/server/health/hash_check.ts";
 import { Incarnations } from "../../../src/server/health/incarnations.ts";
 import { decodeReport, encodeReport, type Incarnation } from "../../../src/server/health/report.ts";
@@ -144,46 +141,3 @@ test("quarantine.json of version 0.2.0 is read, and a corrupt file still quarant
     writeFileSync(path, "{");
     expect(readQuarantine(directory, 2)?.alarm.kind).toBe("CORRUPT");
   }));
-
-test("garbage is collected before resident memory raises the alarm, once for each step of growth", () => {
-  const process = { live: 0, garbage: 0, collections: 0 };
-  const capacity = new Capacity(new TestCluster({ nodes: 1 }).leader(), {
-    disk: { measure: () => null },
-    cache: new ValueCache(),
-    readMemoryLimit: () => 1e9,
-    residentBytes: () => process.live + process.garbage,
-    collectGarbage: () => Object.assign(process, { garbage: 0, collections: process.collections + 1 }),
-  });
-  const measure = (live: number, garbage: number) => {
-    Object.assign(process, { live, garbage });
-    capacity.measure();
-    return [process.collections, capacity.alarms.length];
-  };
-  expect(measure(5e8, 2e8)).toEqual([0, 0]);
-  expect(measure(8e8, 1e8)).toEqual([1, 0]);
-  expect(measure(8e8, 1e7)).toEqual([1, 0]);
-  expect(measure(8.4e8, 0)).toEqual([2, 0]);
-  expect(measure(8.4e8, 2e7)).toEqual([3, 0]);
-  expect(measure(9e8, 0)).toEqual([4, 1]);
-  expect(measure(9e8, 0)).toEqual([4, 1]);
-});
-
-test("the history yields to other resident memory before that raises the alarm", () => {
-  const store = { memory: { data: 1e7, history: 3e8, names: 0, evictable: 0 }, keyCount: 0 };
-  const historyAllowedAt = (residentBytes: number) => {
-    const capacity = new Capacity(
-      { hostedGroups: [0], storeOf: () => store },
-      {
-        disk: { measure: () => null },
-        cache: new ValueCache(),
-        readMemoryLimit: () => 1e9,
-        residentBytes: () => residentBytes,
-        collectGarbage() {},
-      },
-    );
-    capacity.measure();
-    return capacity.historyBytesMax();
-  };
-  expect(historyAllowedAt(7.7e8)).toBeGreaterThan(3e8);
-  expect(historyAllowedAt(8.3e8)).toBe(2.5e8);
-});

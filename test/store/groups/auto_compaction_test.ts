@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { Store } from "../../../src/store/mod.ts";
 import { defaultLimits } from "../../../src/store/groups/mod.ts";
 import { StoreMachine } from "../../../src/store/groups/store_machine.ts";
+import { DiskStore } from "../disk_store.ts";
 import { apply, put } from "../driver.ts";
 import { Compactor, type HistoryPressure } from "../../../src/store/groups/compactor.ts";
 import { decodeCompact } from "../../../src/wire/mod.ts";
@@ -23,8 +24,10 @@ test("a leader proposes a compaction only if automatic compaction is on", () => 
 });
 
 /** Writes one revision a second, from 2 on. Returns the first compaction as `[second, revision]`; null if none is proposed. */
-function firstCompaction(pressure: Partial<HistoryPressure>, { autoCompaction = true, valueBytes = 1 } = {}) {
-  const store = new Store();
+function firstCompaction(
+  pressure: Partial<HistoryPressure>,
+  { autoCompaction = true, valueBytes = 1, store = new Store() } = {},
+) {
   const targets: number[] = [];
   const compactor = new Compactor(
     store,
@@ -37,8 +40,7 @@ function firstCompaction(pressure: Partial<HistoryPressure>, { autoCompaction = 
   for (let second = 0; second < 400; second++) {
     apply(store, put("a", "v".repeat(valueBytes)));
     const now = 1000 * second;
-    if (compactor.observe(now, { bytesMax: Infinity, hasAlarm: false, retention: null, ...pressure }))
-      compactor.run(now);
+    if (compactor.observe(now, { bytesMax: Infinity, alarm: null, retention: null, ...pressure })) compactor.run(now);
     if (targets.length > 0) return [second, ...targets];
   }
   return null;
@@ -50,7 +52,13 @@ test("etcd's retention compacts by age or every five minutes by count, even with
 });
 
 test("an alarm compacts a large history up to the revision of the previous second", () => {
-  expect(firstCompaction({ hasAlarm: true }, { valueBytes: 100_000 })).toEqual([3, 4]);
-  expect(firstCompaction({ hasAlarm: true })).toBe(null);
-  expect(firstCompaction({ hasAlarm: true }, { valueBytes: 5000, autoCompaction: false })).toBe(null);
+  expect(firstCompaction({ alarm: "disk" }, { valueBytes: 100_000 })).toEqual([3, 4]);
+  expect(firstCompaction({ alarm: "disk" })).toBe(null);
+  expect(firstCompaction({ alarm: "disk" }, { valueBytes: 5000, autoCompaction: false })).toBe(null);
+});
+
+test("a memory alarm keeps the history that is on disk", () => {
+  expect(firstCompaction({ alarm: "memory" }, { valueBytes: 100_000 })).toEqual([3, 4]);
+  expect(firstCompaction({ alarm: "memory" }, { valueBytes: 100_000, store: new DiskStore().store })).toBe(null);
+  expect(firstCompaction({ alarm: "disk" }, { valueBytes: 100_000, store: new DiskStore().store })).toEqual([3, 4]);
 });

@@ -1,0 +1,192 @@
+/** What the cache, the history and the alarms do as memory and disk run out. */
+import { expect, test } from "bun:test";
+import { Capacity } from "../../../src/server/health/capacity.ts";
+import { MemorySegments } from "../../../src/storage/mod.ts";
+import { ValueCache } from "../../../src/store/mod.ts";
+import { DiskStore } from "../../store/disk_store.ts";
+import { compact, del, put } from "../../store/driver.ts";
+import { TestCluster } from "../../store/groups/cluster.ts";
+
+const mebibyte = 2 ** 20;
+
+/** A store on a machine whose resident memory is the cache and `otherBytes`. A limit of 1,000,000 allows 296,296 bytes. */
+class Machine {
+  limit = 1e6;
+  otherBytes = 0;
+  diskBytes = 1024 * mebibyte;
+  snapshotBytes = 0;
+  compactions = 0;
+  readonly capacity: Capacity;
+
+  constructor(readonly subject = new DiskStore()) {
+    const { store, cache, segments } = subject;
+    const node = {
+      ...{ id: 1, hostedGroups: [0], snapshottingGroups: [], storeOf: () => store },
+      compactLog: () => ++this.compactions > 0,
+    };
+    this.capacity = new Capacity(node, {
+      cache,
+      disk: {
+        measure: () => ({ available: this.diskBytes - segments.bytes - this.snapshotBytes, size: 1024 * mebibyte }),
+        usage: () => ({ log: 0, snapshots: this.snapshotBytes, partialSnapshots: 0 }),
+        ensureReserve() {},
+        shrinkReserveIfFull() {},
+      },
+      shrinkLog() {},
+      readMemoryLimit: () => this.limit,
+      residentBytes: () => this.otherBytes + cache.bytes,
+      collectGarbage() {},
+    });
+    this.measure();
+  }
+
+  /** Returns the causes of the alarms. */
+  measure(): readonly string[] {
+    this.capacity.memoryLimitBytes = this.limit;
+    this.capacity.measure();
+    return this.capacity.alarms.map(({ cause }) => cause);
+  }
+
+  fill(count: number, valueBytes: number, keyOf = (at: number) => `key/${at}`): this {
+    for (let at = 0; at < count; at++) this.subject.apply(put(keyOf(at), "v".repeat(valueBytes)));
+    return this;
+  }
+}
+
+test("the memory alarm counts keys and the index, but no value that can be evicted", () => {
+  const machine = new Machine().fill(100, 20_000);
+  expect([machine.measure(), machine.subject.cache.bytes < 240_000]).toEqual([[], true]);
+  expect(machine.fill(1650, 20).measure()).toEqual(["data_too_large"]); // only with 20 bytes for each large value
+  expect(machine.capacity.alarms[0].message).not.toContain("upgrade");
+});
+
+test("below feature level 7 every value counts, and the alarm names the upgrade", () => {
+  const machine = new Machine(new DiskStore(new MemorySegments(false))).fill(20, 20_000);
+  expect(machine.measure()).toEqual(["data_too_large"]);
+  expect(machine.capacity.alarms[0].message).toContain("proa cluster upgrade");
+  machine.subject.store.onLevel(7);
+  expect(machine.measure()).toEqual([]);
+});
+
+test("the cache yields to other memory and to a lower limit before any alarm, and then recovers", () => {
+  const machine = new Machine().fill(100, 5000);
+  const { cache } = machine.subject;
+  machine.measure();
+  const full = cache.bytesMax;
+  machine.otherBytes = 680_000;
+  expect([machine.measure(), machine.measure(), cache.bytesMax, cache.bytes]).toEqual([[], [], 40_000, 40_000]);
+  machine.otherBytes = 860_000;
+  expect([machine.measure(), machine.measure()]).toEqual([[], ["process_too_large"]]);
+  machine.otherBytes = 300_000;
+  expect([machine.measure(), cache.bytesMax]).toEqual([[], full]);
+  machine.fill(100, 5000).limit = 550_000;
+  expect([machine.measure(), machine.measure(), cache.bytes < 100_000]).toEqual([[], [], true]);
+});
+
+test("memory shortens the history only for its index and small values", () => {
+  const machine = new Machine().fill(100, 20_000, () => "key");
+  const { store } = machine.subject;
+  machine.measure();
+  expect(store.compactionDue({ bytesMax: machine.capacity.historyBytesMax() })).toBe(null);
+  machine.subject.apply(compact(store.compactionDue({ bytesMax: 50 * 84 })));
+  expect(store.memory).toMatchObject({ pinnedHistory: 45 * 84, history: 45 * 20_084, evictable: 46 * 20_000 });
+  expect(machine.subject.restarted(machine.subject.checkpoint()).store.memory.pinnedHistory).toBe(45 * 84);
+});
+
+test("the keys of a snapshot count while it is loading", () => {
+  const { subject } = new Machine().fill(2000, 1);
+  const image = subject.drain(subject.store.image());
+  const machine = new Machine();
+  machine.subject.store.restore(subject.store.appliedIndex).push(image.subarray(0, 0.48 * image.length));
+  expect(machine.subject.store.memory.keyCount).toBeGreaterThan(1000);
+  expect([machine.measure(), machine.subject.cache.bytesMax < 77_000]).toEqual([["data_too_large"], true]);
+});
+
+test("the disk keeps room for a snapshot from the leader, which raises no alarm when it arrives", () => {
+  const machine = new Machine().fill(100, 50_000);
+  machine.diskBytes = 128 * mebibyte + 10.1e6;
+  expect(machine.measure()).toEqual([]);
+  machine.snapshotBytes = 5e6;
+  expect(machine.measure()).toEqual([]);
+  machine.diskBytes -= 200_000;
+  expect(machine.measure()).toEqual(["disk_low"]);
+  machine.snapshotBytes = 0;
+  machine.diskBytes = 5e6 + 2 * mebibyte;
+  expect(machine.capacity.hasRoomForSnapshot(0)).toBe(true);
+});
+
+test("on a full disk, neither the reclaimer nor an eviction writes a value", () => {
+  const machine = new Machine().fill(2000, 100);
+  const { subject, capacity } = machine;
+  subject.checkpoint();
+  for (let at = 0; at < 2000; at++) if (at % 4 !== 0) subject.apply(del(`key/${at}`));
+  subject.apply(compact(subject.store.revision));
+  machine.measure();
+  machine.fill(500, 250, (at) => `key/${4 * at}`).measure();
+  machine.diskBytes = subject.segments.bytes + mebibyte;
+  machine.limit *= 0.97;
+  const reclaimed = (): number => {
+    const before = subject.segments.bytes;
+    machine.measure();
+    capacity.reclaimDisk();
+    subject.reclaim();
+    return subject.segments.bytes - before;
+  };
+  expect([subject.store.memory.dirty > 0, reclaimed()]).toEqual([true, 0]);
+  machine.diskBytes += 10 * mebibyte;
+  expect(reclaimed()).toBeGreaterThan(0);
+});
+
+test("garbage that cannot be reclaimed starts one snapshot on a nearly full disk, and no further one", () => {
+  const machine = new Machine().fill(1, 100);
+  machine.subject.segments.append("values", new Uint8Array(17 * mebibyte));
+  machine.diskBytes = 200 * mebibyte;
+  for (let second = 0; second < 5; second++) {
+    machine.measure();
+    machine.capacity.reclaimDisk();
+  }
+  expect(machine.compactions).toBe(1);
+});
+
+test("garbage is collected before resident memory raises the alarm, once for each step of growth", () => {
+  const process = { live: 0, garbage: 0, collections: 0 };
+  const capacity = new Capacity(new TestCluster({ nodes: 1 }).leader(), {
+    disk: { measure: () => null },
+    cache: new ValueCache(),
+    readMemoryLimit: () => 1e9,
+    residentBytes: () => process.live + process.garbage,
+    collectGarbage: () => Object.assign(process, { garbage: 0, collections: process.collections + 1 }),
+  });
+  const measure = (live: number, garbage: number) => {
+    Object.assign(process, { live, garbage });
+    capacity.measure();
+    return [process.collections, capacity.alarms.length];
+  };
+  expect(measure(5e8, 2e8)).toEqual([0, 0]);
+  expect(measure(8e8, 1e8)).toEqual([1, 0]);
+  expect(measure(8e8, 1e7)).toEqual([1, 0]);
+  expect(measure(8.4e8, 0)).toEqual([2, 0]);
+  expect(measure(8.4e8, 2e7)).toEqual([3, 0]);
+  expect(measure(9e8, 0)).toEqual([4, 1]);
+  expect(measure(9e8, 0)).toEqual([4, 1]);
+});
+
+test("the history yields to other resident memory before that raises the alarm", () => {
+  const store = { memory: { pinnedData: 1e7, pinnedHistory: 3e8, names: 0, cached: 0, keyCount: 0, largeCount: 0 } };
+  const historyAllowedAt = (residentBytes: number) => {
+    const capacity = new Capacity(
+      { hostedGroups: [0], storeOf: () => store },
+      {
+        disk: { measure: () => null },
+        cache: new ValueCache(),
+        readMemoryLimit: () => 1e9,
+        residentBytes: () => residentBytes,
+        collectGarbage() {},
+      },
+    );
+    capacity.measure();
+    return capacity.historyBytesMax();
+  };
+  expect(historyAllowedAt(7.7e8)).toBeGreaterThan(3e8);
+  expect(historyAllowedAt(8.3e8)).toBe(2.5e8);
+});
