@@ -137,6 +137,18 @@ export const status = z.object({
       unavailable_spaces: z.array(text),
     })
     .optional(),
+  storage: z
+    .object({
+      pinned_bytes: number.describe("the memory that cannot be evicted, in all spaces of the node"),
+      pinned_limit_bytes: number.describe("above it, the node raises NOMEMORY"),
+      cache_bytes: number.describe("the large values in memory that are or can be moved to disk"),
+      cache_limit_bytes: number,
+      cache_hits: number,
+      cache_misses: number,
+      segment_bytes: number,
+      garbage_bytes: number.describe("the part of the segments that holds no value of a store"),
+    })
+    .optional(),
   state_hash: z
     .string()
     .regex(/^([0-9a-f]{16})?$/)

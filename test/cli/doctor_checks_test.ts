@@ -4,6 +4,7 @@ import { alarmFindings } from "../../src/doctor/checks/alarms.ts";
 import { clockFindings } from "../../src/doctor/checks/clocks.ts";
 import { followerFindings } from "../../src/doctor/checks/followers.ts";
 import { quorumFindings } from "../../src/doctor/checks/quorum.ts";
+import { resourceFindings } from "../../src/doctor/checks/resources.ts";
 import type { Examination } from "../../src/doctor/examination.ts";
 
 function clockMessages(...clocks: readonly (readonly [aheadMs: number, errorMs: number])[]): readonly string[] {
@@ -88,4 +89,19 @@ test("the command that aligns an election timeout can be pasted, also for a node
     "proa node stop --data n3; proa node start --existing --election-timeout 400ms --data n3",
   );
   expect(commandFor("0.2.0")).toBe("proa node stop --data n3; proa node start --election-timeout 400ms --data n3");
+});
+
+test("a disk needs room for one more copy of the values in segments", () => {
+  const checksWith = (availableGiB: number): readonly string[] => {
+    const disk = {
+      available_bytes: availableGiB * 2 ** 30,
+      size_bytes: 50 * 2 ** 30,
+      log_bytes: 0,
+      snapshots_bytes: 0,
+    };
+    const machines = new Map([[1, { disk, sync_ms: null, descriptors: null }]]);
+    const reports = [{ node_id: 1, storage: { segment_bytes: 28 * 2 ** 30, garbage_bytes: 8 * 2 ** 30 } }];
+    return resourceFindings({ machines, reports, here: null }).map(({ check }) => check);
+  };
+  expect([checksWith(21), checksWith(20)]).toEqual([[], ["space"]]);
 });

@@ -6,7 +6,7 @@ import { quoteLine } from "../../lib/shell_quote.ts";
 import { sizeText } from "../../lib/size.ts";
 import { nodesText } from "../../lib/phrases.ts";
 
-/** A node needs twice its data plus this much, for a second snapshot and for log growth meanwhile. Bytes. */
+/** What a node needs besides room for its log and snapshots to grow, and for its values in a received snapshot. Bytes. */
 const headroomBytesMin = 256 * 1024 * 1024;
 /** A disk with a smaller free share is reported, unless the absolute free space is still large. */
 const freeShareMin = 0.1;
@@ -21,7 +21,10 @@ export function resourceFindings(examination: Examination): readonly Finding[] {
   const machines = [...examination.machines];
   return [
     ...groupByMachine(examination, machines.filter(isSlow)).map((group) => slowDiskFinding(examination, group)),
-    ...groupByMachine(examination, machines.filter(isFull)).map(fullDiskFinding),
+    ...groupByMachine(
+      examination,
+      machines.filter((each) => isFull(examination, each)),
+    ).map(fullDiskFinding),
     ...groupByMachine(examination, machines.filter(lacksDescriptors)).map((group) =>
       descriptorsFinding(examination, group),
     ),
@@ -63,13 +66,13 @@ function slowDiskFinding(examination: Examination, { nodes, here, text }: Machin
   return { severity: "warning", check: "fsync", nodes, here, message, command };
 }
 
-function isFull([, { disk }]: NodeMachine): boolean {
+function isFull({ reports }: Examination, [id, { disk }]: NodeMachine): boolean {
   if (disk === null) return false;
   const { available_bytes: available, size_bytes: size } = disk;
-  const used = disk.log_bytes + disk.snapshots_bytes;
-  return (
-    available < headroomBytesMin + 2 * used || (available < freeShareMin * size && available < freeBytesSufficient)
-  );
+  const { storage } = reports.find(({ node_id }) => node_id === id) ?? {};
+  const valueBytes = storage === undefined ? 0 : storage.segment_bytes - storage.garbage_bytes;
+  const needed = headroomBytesMin + 2 * (disk.log_bytes + disk.snapshots_bytes) + valueBytes;
+  return available < needed || (available < freeShareMin * size && available < freeBytesSufficient);
 }
 
 function fullDiskFinding({ nodes, here, machine, text }: MachineGroup): Finding {

@@ -48,7 +48,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
       ),
     ),
     alarmRpc,
-    // The memory of deleted values is reused at once, and the log releases its pages during compaction.
+    // Memory and segments are reclaimed in the background, so the whole database size is always reported as in use.
     unary(
       ["/etcdserverpb.Maintenance/Defragment", "/v3/maintenance/defragment"],
       EmptyMessage,
@@ -118,14 +118,16 @@ function statusOf(context: EtcdContext): Partial<MessageOf<typeof StatusResponse
   const { node, group: wanted } = context.service;
   const group = node.hosts(wanted) ? wanted : 0;
   const status = node.status(group);
-  const dbSize = databaseSize(node.metrics(group));
+  const metrics = node.metrics(group);
+  const dbSize = databaseSize(metrics);
   return {
     header: headerOf(context),
     version: etcdVersion,
     dbSize,
     dbSizeInUse: dbSize,
     dbSizeQuota:
-      (node.spaces.byId(group)?.quotaBytes ?? 0) || (reportedQuota(context.settings, context.service.limits) ?? 0),
+      (node.spaces.byId(group)?.quotaBytes ?? 0) ||
+      (reportedQuota(context.settings, context.service.limits, metrics) ?? 0),
     storageVersion: etcdClusterVersion,
     downgradeInfo: { enabled: false, targetVersion: "" },
     leader: status.leader ?? 0,

@@ -16,10 +16,10 @@ const ofType =
   (name: string, help: string, read: Metric["read"]): Metric => ({ name, type, help, read });
 const [gauge, counter, histogram] = [ofType("gauge"), ofType("counter"), ofType("histogram")];
 
-export function etcdMetrics(traffic: Traffic, peers: PeerSamples, quotaBytes: number | null): readonly Metric[] {
+export function etcdMetrics(traffic: Traffic, peers: PeerSamples, quota: Metric["read"]): readonly Metric[] {
   return [
     ...server,
-    gauge("etcd_server_quota_backend_bytes", "The quota, or the memory limit if there is no quota", () => quotaBytes),
+    gauge("etcd_server_quota_backend_bytes", "The quota, or the size that would fill the memory", quota),
     ...store,
     ...peerMetrics(peers),
     ...clientMetrics(traffic),

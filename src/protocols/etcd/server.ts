@@ -128,7 +128,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
       deadline: clock.now() + service.limits.timeoutMsDefault,
     });
   const peers = new PeerSamples(service);
-  const metrics = etcdMetrics(traffic, peers, reportedQuota(settings, service.limits));
+  const metrics = etcdMetrics(traffic, peers, ({ node }) => reportedQuota(settings, service.limits, node));
   const gate = new StartupGate(service, groupOf);
   const api = {
     gate,

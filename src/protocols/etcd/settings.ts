@@ -1,4 +1,5 @@
 /** The settings of a node's etcd API, with their defaults. */
+import type { NodeMetrics } from "../../store/groups/mod.ts";
 import type { ServiceLimits } from "../../service/limits.ts";
 
 export interface EtcdSettings {
@@ -64,10 +65,19 @@ export const etcdVersion = "3.6.6";
 /** The cluster and storage versions have no patch level. */
 export const etcdClusterVersion = "3.6.0";
 
-/** The limit that status and metrics report: a quota, or else the memory limit. Null if there is neither. Bytes. */
+/**
+ * The limit that status and metrics report: a quota, or else the size at which data like the present would fill the memory
+ * limit. Alerts compare the database size with it. Null if there is neither. Bytes.
+ */
 export function reportedQuota(
   { backendQuotaBytes, quotaBytes }: EtcdSettings,
   { memoryLimitBytes }: ServiceLimits,
+  { memory }: NodeMetrics,
 ): number | null {
-  return [backendQuotaBytes, quotaBytes, memoryLimitBytes].find((bytes) => bytes > 0 && bytes < Infinity) ?? null;
+  const factor = 1 + memory.evictable / (memory.pinnedData + memory.pinnedHistory || 1);
+  return (
+    [backendQuotaBytes, quotaBytes, Math.floor(factor * memoryLimitBytes)].find(
+      (bytes) => bytes > 0 && bytes < Infinity,
+    ) ?? null
+  );
 }

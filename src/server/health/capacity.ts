@@ -1,6 +1,6 @@
 /** Watches this node's disk and memory, sizes the cache, raises an alarm before either runs out, and reclaims disk space. */
 import type { Alarm, AlarmCause } from "../../lib/alarms.ts";
-import type { Node } from "../../store/groups/mod.ts";
+import type { Node, NodeHealth } from "../../store/groups/mod.ts";
 import type { StoreMemory, ValueCache } from "../../store/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { DiskSpace } from "../../storage/mod.ts";
@@ -82,6 +82,20 @@ export class Capacity {
     this.diskAlarm = this.checkDisk();
     this.memoryAlarm = this.checkMemory();
     return this.alarms.length !== before;
+  }
+
+  storage(): ReturnType<NodeHealth["storage"]> {
+    const { bytesMax, counts } = this.resources.cache;
+    return {
+      pinned_bytes: this.sum(pinnedBytes),
+      pinned_limit_bytes: Math.floor(this.memoryBudget),
+      cache_bytes: this.sum(({ cached }) => cached),
+      cache_limit_bytes: Math.floor(bytesMax),
+      cache_hits: counts.hits,
+      cache_misses: counts.misses,
+      segment_bytes: this.sum(({ segments }) => segments),
+      garbage_bytes: this.sum(({ garbage }) => garbage),
+    };
   }
 
   /** The most pinned history that any one group may hold. Groups with a small history leave their share to the others. */

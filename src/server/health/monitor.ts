@@ -118,6 +118,10 @@ export class HealthMonitor implements NodeHealth {
     return { alarms: this.alarms, unavailable_spaces: unavailable.map(({ name }) => name) };
   }
 
+  storage(): ReturnType<NodeHealth["storage"]> {
+    return this.capacity.storage();
+  }
+
   reportedPolicyRevision(): number {
     return Math.max(0, ...this.policies.values());
   }

@@ -1,4 +1,5 @@
 /** The definition of a metric: its Prometheus name and help text, and the source of its values. */
+import type { Json } from "../../api/types.ts";
 import type { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { NodeMetrics, NodeStatus, ReplicaStatus } from "../../store/groups/mod.ts";
 import type { DataStats, ProcessStats } from "../../runtime/host_statistics.ts";
@@ -11,6 +12,7 @@ import type { UsedCertificate } from "../../net/tls/node_tls.ts";
 export interface Readings {
   readonly status: NodeStatus;
   readonly node: NodeMetrics;
+  readonly storage?: Json<"status">["storage"];
   readonly requests: RequestCounts;
   readonly watchers: number;
   readonly backup?: BackupStatus;

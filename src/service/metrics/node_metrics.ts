@@ -72,7 +72,7 @@ const disk: readonly Metric[] = [
   {
     name: "proa_log_size_bytes",
     type: "gauge",
-    help: "Size of the data directory without snapshots",
+    help: "Size of the data directory without snapshots and segments",
     read: ofData(({ log }) => log),
   },
   {
@@ -94,6 +94,22 @@ const disk: readonly Metric[] = [
     read: ofData(({ size }) => size),
   },
 ];
+
+const storage = (
+  [
+    ["proa_pinned_memory_bytes", "pinned_bytes", "Memory for keys, small values and indexes, which cannot be evicted"],
+    ["proa_pinned_memory_limit_bytes", "pinned_limit_bytes", "The pinned memory at which NOMEMORY is raised"],
+    ["proa_cache_bytes", "cache_bytes", "Large values in the cache"],
+    ["proa_cache_limit_bytes", "cache_limit_bytes", "The current limit of the cache"],
+    ["proa_cache_hits_total", "cache_hits", "Gets of a large value from the cache"],
+    ["proa_cache_misses_total", "cache_misses", "Large values that requests read from disk"],
+    ["proa_segments_size_bytes", "segment_bytes", "Size of the segments"],
+    ["proa_segments_garbage_bytes", "garbage_bytes", "The part of the segments that holds no value"],
+  ] as const
+).map(([name, field, help]): Metric => {
+  const type = name.endsWith("_total") ? "counter" : "gauge";
+  return { name, type, help, read: (readings) => readings.storage?.[field] ?? null };
+});
 
 /** The standard process metrics of Prometheus exporters. */
 const processes: readonly Metric[] = [
@@ -166,7 +182,14 @@ const build: readonly Metric[] = [
   },
 ];
 
-export const nodeMetrics: readonly Metric[] = [...transport, ...disk, ...certificates, ...processes, ...build];
+export const nodeMetrics: readonly Metric[] = [
+  ...transport,
+  ...disk,
+  ...storage,
+  ...certificates,
+  ...processes,
+  ...build,
+];
 
 function ofData(valueOf: (stats: DataStats) => number): Metric["read"] {
   return ({ data }) => (data === null ? null : valueOf(data));

@@ -35,6 +35,7 @@ export function scraper(extra: readonly Metric[], need: AccessRequirement): Scra
       const readings = {
         status,
         node: node.metrics(groupZero),
+        storage: node.health.storage(),
         requests,
         backup: backupStatus(node, call.context.platform.wallTime()),
         watchers: watches.count,

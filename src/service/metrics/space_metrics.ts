@@ -193,14 +193,14 @@ const store: readonly Metric[] = [
   {
     name: "proa_values_memory_bytes",
     type: "gauge",
-    help: "Memory that holds the values of all versions that can be read",
+    help: "Memory that holds values, including the cache",
     read: ({ node }) => node.memory.values,
   },
   {
     name: "proa_history_memory_bytes",
     type: "gauge",
-    help: "Memory that a compaction of the whole history would free, values included",
-    read: ({ node }) => node.memory.history,
+    help: "Memory that a compaction of the whole history would free, besides the cache",
+    read: ({ node }) => node.memory.pinnedHistory,
   },
   {
     name: "proa_log_memory_bytes",

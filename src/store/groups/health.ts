@@ -1,4 +1,5 @@
 /** The interface between a node and its health monitor (`src/server/health`). */
+import type { Json } from "../../api/types.ts";
 import type { Alarm, HealthStatus } from "../../lib/alarms.ts";
 import type { Entry, GroupId } from "../../raft/mod.ts";
 
@@ -10,6 +11,8 @@ export interface NodeHealth {
   /** The alarm that forbids proposing `commands` on this node now. */
   blocking(group: GroupId, commands: Uint8Array): Alarm | null;
   status(): HealthStatus;
+  /** The data of all groups in memory and on disk. */
+  storage(): Json<"status">["storage"];
   /** The highest revision of the access policy that a reachable peer enforces. */
   reportedPolicyRevision(): number;
   /** Called after each entry has been applied completely. */
@@ -30,6 +33,7 @@ export const noopHealth: NodeHealth = {
   memoryLimitBytes: null,
   blocking: () => null,
   status: () => ({ alarms: [], unavailable_spaces: [] }),
+  storage: () => undefined,
   reportedPolicyRevision: () => 0,
   onApplied: () => undefined,
   onReleased: () => undefined,

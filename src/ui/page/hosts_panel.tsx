@@ -90,7 +90,7 @@ function Host(props: {
         <td data-label={roleTitle.toLowerCase()}>
           <span class={`role ${state}`}>{label}</span>
         </td>
-        {isRoot && <Resources id={id} machine={machine} />}
+        {isRoot && <Resources node={node} machine={machine} />}
         <td data-label="version" title={status?.version}>
           {status?.version.replace(/\+.*/, "") ?? "–"}
         </td>
@@ -115,7 +115,11 @@ function hostNameOf(service: string, machine: MachineReport | undefined): string
   return isAddress(advertised) || isLoopbackName(advertised) ? (machine?.host ?? advertised) : advertised;
 }
 
-function Resources({ id, machine }: { readonly id: number; readonly machine: MachineReport | undefined }): JSX.Element {
+function Resources(props: { readonly node: NodeView; readonly machine: MachineReport | undefined }): JSX.Element {
+  const { node, machine } = props;
+  const { id, status } = node;
+  const part = (name: string, bytes = 0): JSX.Element | false =>
+    bytes > 0 && <p class="small dim">{`${name} ${sizeText(bytes)}`}</p>;
   const { disk = null, memory = null, certificates = [] } = machine ?? {};
   const certificate = certificates.find(({ kind }) => kind === "node");
   const findings = diagnosis.value?.findings.filter(
@@ -135,6 +139,7 @@ function Resources({ id, machine }: { readonly id: number; readonly machine: Mac
             used={disk.size_bytes - disk.available_bytes}
           />
         )}
+        {part("segments", status?.storage?.segment_bytes)}
       </td>
       <td data-label="memory" class={classOf("memory")}>
         {memory === null ? (
@@ -142,6 +147,7 @@ function Resources({ id, machine }: { readonly id: number; readonly machine: Mac
         ) : (
           <Gauge text={sizeText(memory.resident_bytes)} total={memory.limit_bytes} used={memory.resident_bytes} />
         )}
+        {part("cache", status?.storage?.cache_bytes)}
       </td>
       <td data-label="certificate" class={classOf("certificates")}>
         {certificate === undefined ? missing("no TLS") : <Expiry until={Date.parse(certificate.until)} />}
