@@ -18,6 +18,7 @@ import { slicesMutants } from "./slices.ts";
 import { snapshotsMutants } from "./snapshots.ts";
 import { transactionsMutants } from "./transactions.ts";
 import { usersMutants } from "./users.ts";
+import { valueMutants } from "./values.ts";
 import { waitMutants } from "./waits.ts";
 import { wholeNodeMutants } from "./whole_nodes.ts";
 
@@ -28,6 +29,7 @@ export const mutants: readonly Mutant[] = [
   ...answersMutants,
   ...snapshotsMutants,
   ...repairMutants,
+  ...valueMutants,
   ...slicesMutants,
   ...leaseMutants,
   ...sessionsMutants,
