@@ -57,8 +57,12 @@ export class SimValues extends ValueCache {
     if (fileBytes !== sumOf("segments") && !this.disk.hasCorruptValues)
       return `${fileBytes} bytes of files for segments of ${sumOf("segments")} bytes`;
     for (const { group, evictable } of stores) {
-      const [segments, { log, snapshot }] = [this.segments.of(group), node.inspect(group)];
-      if (segments.isHeld) return `a reader of the segments of group ${group}`;
+      const [segments, { log, snapshot, role }] = [this.segments.of(group), node.inspect(group)];
+      // A transfer to a silent follower stays open for as long as the log could continue it.
+      const transfers =
+        role.kind === "leader" ? [...role.progress.values()].flatMap(({ sending }) => sending ?? []) : [];
+      const isSending = transfers.some((transfer) => transfer.snapshot.index >= log.compacted.index);
+      if (segments.isHeld && !isSending) return `a reader of the segments of group ${group}`;
       if (segments.compactedIndex !== log.compacted.index) return `the segments of the compacted log of group ${group}`;
       const bytes = segments.settled().reduce((sum, file) => sum + file.bytes, 0);
       const allowance = 2 * segments.limits.segmentBytes + this.plan.limits.snapshotSizeBytes + (snapshot?.bytes ?? 0);
