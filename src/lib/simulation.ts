@@ -36,6 +36,7 @@ export const markNames = [
   "router: second host tried",
   "router: too many hops",
   "router: write waits for the keys of a lease",
+  "router: write waits for values from disk",
   "store: entry applied in slices",
   "store: entry waits for the disk",
   "store: segment reclaimed",

@@ -2,6 +2,7 @@
 import type { Rules } from "../auth/rules.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { invalidRequest, proa, ProaError } from "../lib/errors.ts";
+import { mark } from "../lib/simulation.ts";
 import { type Clock, mayScan, type NodeService, type WriteOutcome, type WriteCheck } from "../store/groups/mod.ts";
 import {
   areSingleKeyCommands,
@@ -21,6 +22,7 @@ import { type GuardedWrite, LeaseGuard } from "./access/lease_guard.ts";
 import { capacityError } from "./alarms.ts";
 import { groupZero, type ServedGroup } from "./group.ts";
 import type { ServiceRequest } from "./request.ts";
+import { ValueWaits } from "./value_waits.ts";
 import type { Steps } from "../lib/steps.ts";
 
 export interface ProposerOptions {
@@ -34,13 +36,19 @@ const revocationDelayMs = 1.1 * policyLeaseMs;
 
 export class Proposer {
   private readonly leases: LeaseGuard;
+  readonly valueWaits: ValueWaits;
 
-  constructor(private readonly options: ProposerOptions) {
+  /** `retry` attempts the requests again that were told to wait. */
+  constructor(
+    private readonly options: ProposerOptions,
+    retry: () => void,
+  ) {
+    this.valueWaits = new ValueWaits(options, retry);
     this.leases = new LeaseGuard(options.node, options.access);
   }
 
   /**
-   * Returns the error that prevents the proposal, or `later` if the request must wait for earlier writes. Otherwise
+   * Returns the error that prevents the proposal, or `later` if the request must wait for earlier writes or the disk. Otherwise
    * returns null, and the node calls `done`.
    */
   propose(request: ServiceRequest, done: (outcome: WriteOutcome) => void): ProaError | "later" | null {
@@ -48,6 +56,7 @@ export class Proposer {
     const { node, access } = this.options;
     const alarm = node.health.blocking(group, body);
     if (alarm !== null) return capacityError(alarm);
+    if (this.valueWaits.hold(request)) return "later";
     const check = writeCheck({ node, group }, request);
     const { rules } = access;
     let guarded: GuardedWrite | "later" | null = null;
@@ -55,7 +64,10 @@ export class Proposer {
       // The validator has run the followers' check on the commands of clients, but not on those of the leader.
       if (isFromLeader === true) checkAsFollower(body);
       if (rules.enabled) guarded = this.leases.check(request);
-      if (guarded === "later") return guarded;
+      if (guarded === "later") {
+        mark("router: write waits for the keys of a lease");
+        return guarded;
+      }
       const commands = guarded?.commands ?? body;
       checkEntrySize(commands.length);
       if (commands !== body) checkAsFollower(commands);

@@ -11,6 +11,8 @@ export interface ServiceRequest extends Omit<RpcRequest, "requestId" | "kind" | 
   readonly kind: "write" | "read";
   /** Defaults to an anonymous client. */
   readonly caller?: Caller;
+  /** Set if the writes of the connection must keep their order. */
+  readonly connection?: object;
   /** Names the request in the audit log if it is denied. */
   readonly label?: string | undefined;
   /** Replaces the digest of the commands when a retry is compared with the first request under its id. */

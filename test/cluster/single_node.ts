@@ -12,7 +12,7 @@ import { defaultServiceLimits, type ServiceLimits } from "../../src/service/limi
 import { systemServicePlatform } from "../../src/service/platform.ts";
 import { MemorySnapshots, MemoryStorage } from "../../src/storage/mod.ts";
 import { defaultLimits, Node } from "../../src/store/groups/mod.ts";
-import { Store } from "../../src/store/mod.ts";
+import { Store, type ValueStorage } from "../../src/store/mod.ts";
 import { MemoryNetwork } from "../transport/memory_network.ts";
 import { supportedLevel } from "../../src/wire/mod.ts";
 import { serve } from "../helpers/runtime.ts";
@@ -34,6 +34,8 @@ interface Options extends Pick<ServiceOptions, "audit" | "tls"> {
   readonly logger?: ServiceOptions["logger"];
   /** Starts at feature level 0, like a node that was upgraded from 0.1.0. */
   readonly level?: 0;
+  /** The segments and the cache of `default`. Without them, all values stay in memory. */
+  readonly values?: ValueStorage;
 }
 
 type Body = (node: TestNode & { readonly client: Client }) => Promise<void>;
@@ -50,7 +52,7 @@ export async function withSingleNode(...args: [Body] | [Options, Body]): Promise
 }
 
 /** Resolves when the node is ready. */
-export async function startSingleNode({ limits, level, ...options }: Options = {}): Promise<TestNode> {
+export async function startSingleNode({ limits, level, values, ...options }: Options = {}): Promise<TestNode> {
   const [id, clusterId, random] = [1, "0123456789abcdef0123456789abcdef", seededRandom(1)];
   const servers: Server[] = [];
   const node = new Node(
@@ -60,7 +62,7 @@ export async function startSingleNode({ limits, level, ...options }: Options = {
       limits: { ...defaultLimits, electionTimeoutMs: 15, heartbeatMs: 5 },
     },
     {
-      ...{ clock: systemClock, wallTime: () => Date.now(), random, logger, newMachine: () => new Store() },
+      ...{ clock: systemClock, wallTime: () => Date.now(), random, logger, newMachine: () => new Store(0, values) },
       storage: new MemoryStorage({ autoComplete: true }),
       snapshots: new MemorySnapshots(),
       transport: new MemoryNetwork({ random, clusterId, encode: false }).attach(id),

@@ -227,7 +227,7 @@ class RpcSession implements WebSocketReceiver {
     if (kind === "status") this.sendStatus(request, caller);
     else if (kind === "watch") this.poll(request, caller);
     else {
-      const submitted = { ...request, kind, caller, label: labels[kind], isRaw: true };
+      const submitted = { ...request, kind, caller, label: labels[kind], isRaw: true, connection: this };
       if (isLargeWrite(submitted)) detach(this.writeLarge(request, submitted));
       else pipeline.submit(submitted, (outcome) => this.end(request, outcome));
     }

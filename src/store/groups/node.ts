@@ -21,6 +21,7 @@ import {
   type ReadRequest,
   type TransferOutcome,
   Turns,
+  type Waiting,
   type WriteOutcome,
   type WriteRequest,
   AddressBook,
@@ -182,6 +183,10 @@ export class Node implements NodeService {
 
   growthBy(group: GroupId, commands: Uint8Array): Steps<number> {
     return this.groupOf(group).machine.store.growthBy(commands);
+  }
+
+  prefetch(group: GroupId, commands: Uint8Array): Waiting | null {
+    return this.inspect(group).role.kind === "leader" ? this.storeOf(group).prefetch(commands) : null;
   }
 
   get records(): Records {

@@ -23,6 +23,7 @@ import type {
   PeerLoad,
   ReadOutcome,
   TransferOutcome,
+  Waiting,
   WriteOutcome,
   WriteRequest,
 } from "../../driver/mod.ts";
@@ -49,6 +50,8 @@ export interface NodeService {
   growthBy(group: GroupId, commands: Uint8Array): Steps<number>;
   /** How many keys the transactions in valid `commands` can visit, after other commands of `backlogBytes`. */
   scanCost(group: GroupId, commands: Uint8Array, backlogBytes: number): Steps<number>;
+  /** On a leader, starts to load the values on disk that valid `commands` will read. Null if there is nothing to wait for. */
+  prefetch(group: GroupId, commands: Uint8Array): Waiting | null;
   /** The spaces other than `default`, as applied on this node. Each change produces a new object. */
   readonly spaces: Spaces;
   /** The cluster records, as far as this node has applied the log. */

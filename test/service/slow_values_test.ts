@@ -1,0 +1,88 @@
+/** A request that needs values from a slow disk delays no other client. */
+import { expect, test } from "bun:test";
+import { connect } from "../../src/connect.ts";
+import { MemorySegments, SegmentStore } from "../../src/storage/mod.ts";
+import { ValueCache } from "../../src/store/mod.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { until } from "../helpers/until.ts";
+
+const cold = "c".repeat(1000);
+const swap = { if: [{ key: "cold", value: cold }], then: [{ put: "order", value: "transaction" }] };
+
+/** The key `cold` is only on disk, and loads end when the test calls `release`. */
+function withColdValue(body): Promise<void> {
+  const [disk, cache, loads] = [new MemorySegments(), new ValueCache(0), []];
+  disk.schedule = (operation, complete) => (operation === "load" ? loads.push(complete) : complete());
+  return withSingleNode({ values: { segments: new SegmentStore(disk).of(0), cache } }, async (node) => {
+    await node.client.put("cold", cold);
+    cache.bytesMax = 1e6;
+    const other = connect({ endpoints: [node.endpoint], timeoutMs: 20_000 });
+    const release = (): void => {
+      disk.schedule = (_, complete) => complete();
+      for (const complete of loads.splice(0)) complete();
+    };
+    const waiting = (count: number) => until(() => loads.length >= count);
+    await body({ ...node, other, release, waiting }).finally(() => other.close());
+  });
+}
+
+test("a get from disk returns the value at its own revision, while other requests go on", () =>
+  withColdValue(async ({ client, other, release, waiting }) => {
+    const get = client.get("cold");
+    await waiting(1);
+    await other.put("cold", "new");
+    expect((await other.get("cold")).text).toBe("new");
+    release();
+    expect((await get).text).toBe(cold);
+  }));
+
+test("a transaction on a value on disk delays only the later writes of its own connection", () =>
+  withColdValue(async ({ client, other, release, waiting }) => {
+    const transaction = client.txn(swap);
+    await waiting(1);
+    const later = client.put("order", "later");
+    await client.get("missing");
+    await other.put("order", "other client");
+    expect((await other.get("order")).text).toBe("other client");
+    release();
+    expect((await transaction).succeeded).toBe(true);
+    await later;
+    expect((await other.get("order")).text).toBe("later");
+  }));
+
+test("a transaction that times out on the disk is not applied, and names the disk", () =>
+  withColdValue(async ({ url, other, release }) => {
+    const body = JSON.stringify({
+      compare: [{ key: "cold", value: cold }],
+      then: [{ op: "put", key: "order", value: "" }],
+    });
+    const response = await fetch(`${url}/v1/txn`, { method: "POST", headers: { "X-Proa-Timeout-Ms": "50" }, body });
+    expect((await response.json()).error.message).toContain("did not read the values of a transaction from its disk");
+    release();
+    expect(await other.get("order")).toBeNull();
+  }));
+
+test("a compaction waits until a watch has read the previous values of its events", () =>
+  withColdValue(async ({ client, other, node, release, waiting }) => {
+    const events = client
+      .watch({ key: "cold" }, { previous: true, from: node.view(0).revision + 1 })
+      [Symbol.asyncIterator]();
+    const first = events.next();
+    await other.put("unrelated", "");
+    await other.get("unrelated");
+    await other.put("cold", "1");
+    await waiting(1);
+    const { revision } = await other.put("cold", "2");
+    const committed = node.status(0).commit_index;
+    const compaction = other.admin.compact(revision);
+    await until(() => node.status(0).commit_index > committed);
+    release();
+    await compaction;
+    const seen = [...(await first).value.events];
+    while (seen.length < 2) seen.push(...(await events.next()).value.events);
+    expect(seen.map(({ previous, now }) => [previous?.text, now.text])).toEqual([
+      [cold, "1"],
+      ["1", "2"],
+    ]);
+    await events.return();
+  }));
