@@ -9,6 +9,7 @@
  *
  * The guard stops all processes before it kills them, so that none forks unnoticed. The rounds are limited, because the
  * processes of another user cannot be stopped. It ends with `kill 0`, which also ends its own timers.
+ * A timer is cancelled with SIGVTALRM, because the built-in sleep of ksh ignores SIGALRM.
  */
 export const guardScript = `
 trap '' HUP INT QUIT TERM USR1 USR2 PIPE
@@ -45,7 +46,7 @@ signal_job() {
 }
 
 kill_job() {
-  trap '' ALRM
+  trap '' VTALRM
   found=
   [ "$program$marker" = -- ] || for round in 1 2 3 4 5 6 7 8; do
     stopped=$found
@@ -60,7 +61,7 @@ kill_job() {
 
 while read -r next_program next_marker seconds next_folder; do
   program=$next_program marker=$next_marker folder=$next_folder
-  [ -z "$timer" ] || kill -s ALRM "$timer"
+  [ -z "$timer" ] || kill -s VTALRM "$timer"
   timer=
   [ "$seconds" != - ] || continue
   # Some versions of sleep accept only whole seconds.

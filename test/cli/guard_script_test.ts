@@ -1,7 +1,7 @@
 /** The guard of a job in every installed shell: which processes it kills, and when. */
 import { describe, expect, test } from "bun:test";
 import { once } from "node:events";
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { guardScript } from "../../cli/process/guard_script.ts";
 import { processIsRunning } from "../../src/host/processes.ts";
@@ -55,6 +55,23 @@ describe.each(here.map((shell) => [shell.join(" "), shell] as const))("the guard
     await ended(job.pids);
     expect(other.pids.filter(processIsRunning)).toEqual(other.pids);
     await guard(shell, [`${other.pid} - - -`]);
+  });
+
+  test("cancels a timer that is already sleeping", async () => {
+    const args = [...shell.slice(1), "-c", guardScript, "proa-guard", "proc", "-"];
+    const child = spawn(shell[0], args, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
+    try {
+      child.stdin.write("- - 600.000 -\n");
+      const timer = await until("a timer exists", () =>
+        parseInt(readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "utf8")),
+      );
+      await until("the timer sleeps", () => readFileSync(`/proc/${timer}/stat`, "utf8").includes(") S "));
+      child.stdin.write("- - - -\n");
+      await until("the timer has ended", () => !processIsRunning(timer));
+    } finally {
+      child.stdin.end();
+    }
+    expect(await once(child, "exit")).toEqual([null, "SIGKILL"]);
   });
 
   test("spares a job whose deadline was replaced, and removes the folder of the last job", () =>
