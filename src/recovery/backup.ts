@@ -1,5 +1,5 @@
 /** Saves backups: writes every available space, and reports the unavailable spaces. */
-import { linkSync, mkdirSync, existsSync, realpathSync, copyFileSync, renameSync } from "node:fs";
+import { mkdirSync, existsSync, realpathSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError, CorruptError } from "../lib/errors.ts";
 import {
@@ -11,6 +11,7 @@ import {
   unusedPath,
   dataBytesIn,
   headBytesMax,
+  linkOrCopy,
   metadataIn,
   tailBytes,
 } from "../storage/mod.ts";
@@ -31,13 +32,14 @@ export interface SnapshotSource {
   recipients(): readonly string[];
   /** Passes the saved snapshot of `space` to `onChunk`. Rejects with a `ProaError` unless all of it was passed. */
   read(space: string, onChunk: OnChunk): Promise<ReadReport | null>;
+  close?(): void;
 }
 
 /** The source's report on a space that it has read. */
 export interface ReadReport {
   readonly facts: Readonly<Record<string, unknown>>;
   readonly text: string;
-  /** Set if corruption made the source leave out the end of the log, or if the data is quarantined. */
+  /** Set if corruption made the source leave out values or the end of the log, or if the data is quarantined. */
   readonly corruption: ProaError | null;
 }
 
@@ -139,6 +141,7 @@ async function saveSpaces(
   const outcome: SavedBackup = { saved: [await save(defaultSpace)], missing: [], previous: [] };
   const skip = (space: string, error: unknown): [] => {
     if (!(error instanceof ProaError) || error.code === "LOCAL_RESOURCE") throw error; // writing the backup failed
+    if (error.code === "DATA_CORRUPT") throw error; // another node can save the whole backup
     const missing = { space, reason: error.message };
     outcome.missing.push(missing);
     encoder?.skipSpace(missing);
@@ -186,11 +189,7 @@ function keepIfMoreComplete(file: string, { saved, missing }: SavedBackup): read
   }
   // A link keeps the file under its own name too, until the new one replaces it.
   const kept = unusedPath(`${realpathSync(file)}.old`);
-  try {
-    linkSync(realpathSync(file), kept);
-  } catch {
-    copyFileSync(file, kept); // the file system has no hard links
-  }
+  linkOrCopy(realpathSync(file), kept);
   return [kept];
 }
 

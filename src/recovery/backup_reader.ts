@@ -1,11 +1,19 @@
 /** Opens a backup for `backup info` and `backup restore`, and verifies it before anything in it is used. */
 import { statSync, existsSync } from "node:fs";
 import { isBoltFile } from "./bolt_file.ts";
-import type { Store } from "../store/mod.ts";
+import { type Store, ValueCache, type ValueStorage } from "../store/mod.ts";
 import { CorruptError, ProaError, wrongFormatIn } from "../lib/errors.ts";
-import { BackupFile, type RandomAccessFile, type MissingSpace, type SavedSnapshot } from "../storage/mod.ts";
+import {
+  BackupFile,
+  DiscardedSegments,
+  SegmentStore,
+  type RandomAccessFile,
+  type MissingSpace,
+  type SavedSnapshot,
+} from "../storage/mod.ts";
 import { type BackupSource, withPlainFile } from "./plain_file.ts";
 import { spaceFileIn } from "./backup_location.ts";
+import type { GroupId } from "../raft/mod.ts";
 import { defaultSpace } from "../wire/mod.ts";
 
 const corruptHint = "the file is corrupt or truncated: use another copy, or save a new one with proa backup save";
@@ -52,17 +60,23 @@ export function withBackup<T>(source: BackupSource, work: BackupReaders<T>): Pro
   });
 }
 
-export function contentsOf<Space>(
-  { main, others, missing }: BackupFile,
+/** For a store that is only described, and therefore keeps no large value. */
+export function indexOnlyStorage(): ValueStorage {
+  return { segments: new SegmentStore(new DiscardedSegments()).of(0), cache: new ValueCache(0) };
+}
+
+/** `load` receives the group of the space in a restored cluster. `group` is that of the first space. */
+export function contentsOf<Space extends { readonly store: Store | null }>(
+  backup: BackupFile,
   digest: string,
-  load: (saved: SavedSnapshot) => Space,
+  load: (saved: SavedSnapshot, group: GroupId) => Space,
+  group = 0,
 ): BackupContents<Space> {
-  return {
-    digest,
-    main: load(main),
-    others: new Map([...others].map(([space, saved]) => [space, load(saved)])),
-    missing,
-  };
+  const main = load(backup.main, group);
+  const others = new Map<string, Space>();
+  for (const [name, saved] of backup.others)
+    others.set(name, load(saved, main.store?.spaces.named(name)?.id ?? saved.meta.group));
+  return { digest, main, others, missing: backup.missing };
 }
 
 /**
@@ -71,15 +85,15 @@ export function contentsOf<Space>(
  */
 export async function readDirectory<Contents extends BackupContents<{ readonly store: Store | null }>>(
   directory: BackupSource,
-  read: (file: BackupSource) => Promise<Contents>,
+  read: (file: BackupSource, group: GroupId) => Promise<Contents>,
 ): Promise<Contents> {
-  const first = await read(spaceFileIn(directory, defaultSpace));
+  const first = await read(spaceFileIn(directory, defaultSpace), 0);
   const others = new Map(first.others);
   const digests = [first.digest];
-  for (const { name } of first.main.store?.spaces.list ?? []) {
+  for (const { name, id } of first.main.store?.spaces.list ?? []) {
     const file = spaceFileIn(directory, name);
     if (!existsSync(file.path)) continue;
-    const { main, digest } = await read(file);
+    const { main, digest } = await read(file, id);
     others.set(name, main);
     digests.push(digest);
   }
@@ -100,9 +114,9 @@ export function missingSpaces(
 }
 
 /** The inverse of `storeOf`. A slice is valid until the next one is requested. */
-export function* imageSlices(store: Store): Iterable<Uint8Array> {
+export function* imageSlices(store: Store, { isCheckpoint = false } = {}): Iterable<Uint8Array> {
   const sliceBytes = 256 * 1024;
-  const image = store.image();
+  const image = isCheckpoint ? store.snapshot() : store.image();
   try {
     for (let slice = image.next(sliceBytes); slice !== null; slice = image.next(sliceBytes)) yield slice;
   } finally {

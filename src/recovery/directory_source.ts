@@ -1,24 +1,38 @@
 /** Reads the spaces of a stopped node from its directory. */
-import { resolve } from "node:path";
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { commitStatusFields, commitStatusText } from "./commit_status.ts";
 import { readSurvivors, type Survivor } from "./survivor.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { GroupId } from "../raft/mod.ts";
-import { SavedSnapshotEncoder, type DirectoryLocation, rejectIncompleteRecovery } from "../storage/mod.ts";
-import { defaultSpace } from "../wire/mod.ts";
+import {
+  SavedSnapshotEncoder,
+  type DirectoryLocation,
+  rejectIncompleteRecovery,
+  closingOnError,
+  lockUsedDirectory,
+  segmentsDirectory,
+} from "../storage/mod.ts";
+import { defaultSpace, featureLevels, type Space } from "../wire/mod.ts";
 import type { SnapshotSource, ReadReport, OnChunk } from "./backup.ts";
 import { recipientsIn } from "../service/backup/schedule.ts";
 import { imageSlices } from "./backup_reader.ts";
 
-/** Loads the space `only`, or all spaces if that is null. Throws as {@link readSurvivors} does. */
+/** Loads the space `only`, or all spaces if that is null. The caller closes the source. Throws as {@link readSurvivors} does. */
 export function directorySource(
   runtime: DirectoryLocation["runtime"],
   data: string,
-  only: string | null,
-  version: string,
+  { only, version, scratch }: { readonly only: string | null; readonly version: string; readonly scratch: string },
 ): SnapshotSource {
   rejectIncompleteRecovery(data, "repair"); // each store of an interrupted repair is intact
-  const found = readSurvivors(runtime, resolve(data), { isWanted: ({ name }) => only === null || name === only });
+  const directory = resolve(data);
+  // A node that started meanwhile would delete segments.
+  const lock = existsSync(join(directory, segmentsDirectory)) ? lockUsedDirectory({ runtime, directory }) : null;
+  const isWanted = ({ name }: Space): boolean => only === null || name === only;
+  const found = closingOnError({ close: () => lock?.release() }, () =>
+    readSurvivors(runtime, directory, { isLocked: lock !== null, isWanted, scratch }),
+  );
+  const { level } = found.survivor.store;
   const names = found.survivor.store.spaces.list.map(({ name }) => name);
   const hosted = [{ space: { name: defaultSpace, id: 0 }, survivor: found.survivor }, ...found.spaces];
   return {
@@ -34,8 +48,13 @@ export function directorySource(
         });
       }
       const report = reportOf(data, match.survivor);
-      await encode(match.space, match.survivor, version, onChunk);
+      const hasLevel = name !== defaultSpace && level >= featureLevels.segments;
+      await encode(match.space, match.survivor, { version, ...(hasLevel && { level }) }, onChunk);
       return report;
+    },
+    close() {
+      found.segments.close();
+      lock?.release();
     },
   };
 }
@@ -52,7 +71,7 @@ function reportOf(data: string, survivor: Survivor): ReadReport {
   return { facts: commitStatusFields(survivor), text: commitStatusText(survivor), corruption };
 }
 
-function corruptionOf(directory: string, { leftOut, last, alarm }: Survivor): ProaError | null {
+function corruptionOf(directory: string, { leftOut, last, alarm, lacksValues }: Survivor): ProaError | null {
   if (alarm !== null) {
     return new ProaError("DATA_CORRUPT", `The data in ${directory} is not trustworthy: ${alarm.message}`, {
       hint: "the file was written, but prefer the directory of another node",
@@ -60,14 +79,14 @@ function corruptionOf(directory: string, { leftOut, last, alarm }: Survivor): Pr
   }
   if (leftOut.length === 0) return null;
   return new ProaError("DATA_CORRUPT", `Cannot save all of ${directory}: left out ${leftOut.join("; ")}`, {
-    hint: `the file holds everything up to index ${last.index}; the directory of another node may have more`,
+    hint: `the file holds everything ${lacksValues ? "else " : ""}up to index ${last.index}; the directory of another node may have more`,
   });
 }
 
 async function encode(
   space: { readonly name: string; readonly id: GroupId },
   { store, replica, revision, identity: { clusterId, cluster, nodeId }, last, membership }: Survivor,
-  version: string,
+  origin: { readonly version: string; readonly level?: number },
   onChunk: OnChunk,
 ): Promise<void> {
   const metadata = {
@@ -77,7 +96,7 @@ async function encode(
     revision,
     keys: store.keyCount,
     savedAt: new Date().toISOString(),
-    version,
+    ...origin,
     space: space.name,
     otherSpaces: store.spaces.list.length,
     users: store.rules.users.size,

@@ -5,7 +5,8 @@ import { type ImportedLease, type ImportedVersion, Store } from "../store/mod.ts
 import { CorruptError, ProaError, WrongFormatError } from "../lib/errors.ts";
 import { decodeMessage, KeyValue, StoredLease } from "../protocols/etcd/mod.ts";
 import { type RandomAccessFile, chunksOfFile, sectionOf } from "../storage/mod.ts";
-import { keyBytesMax, leaseTtlMsMax, leaseTtlMsMin } from "../wire/mod.ts";
+import { featureLevels, keyBytesMax, leaseTtlMsMax, leaseTtlMsMin } from "../wire/mod.ts";
+import { indexOnlyStorage } from "./backup_reader.ts";
 import { readEtcdPolicy } from "./etcd_policy.ts";
 
 export interface EtcdSnapshot {
@@ -16,12 +17,20 @@ export interface EtcdSnapshot {
   readonly losses: readonly string[];
 }
 
+/**
+ * With more bytes of large values, the store gets the level that keeps them on disk. Compatibility (0.3.0): a smaller store
+ * is the same as in that release. The limit is a constant, because all nodes must restore the same state.
+ */
+const valueBytesInMemoryMax = 32 * 1024 * 1024;
 const hashBytes = 32;
 /** A key of the bucket `key`: u64 revision, `_`, u64 position in the revision. A `t` follows for a delete. */
 const revisionBytes = 17;
 
 /** Throws {@link CorruptError}, or a `ProaError` if the data exceeds a limit of proa. */
-export function readEtcdSnapshot(file: RandomAccessFile, { skipHashCheck = false } = {}): EtcdSnapshot {
+export function readEtcdSnapshot(
+  file: RandomAccessFile,
+  { skipHashCheck = false, storage = indexOnlyStorage() } = {},
+): EtcdSnapshot {
   const bolt = new BoltFile(file);
   if (!bolt.has("key") || !bolt.has("meta"))
     throw new WrongFormatError("it is a bbolt database, but not a snapshot of etcd");
@@ -29,13 +38,17 @@ export function readEtcdSnapshot(file: RandomAccessFile, { skipHashCheck = false
   // etcd rejects reads below a compaction as soon as it is scheduled.
   const compactions = ["finishedCompactRev", "scheduledCompactRev"].flatMap((key) => bolt.get("meta", key) ?? []);
   const { rules, records, losses } = readEtcdPolicy(bolt, secret);
-  const store = Store.imported({
-    compactedRevision: Math.max(1, ...compactions.map(revisionOf)),
-    versions: () => versionsOf(bolt),
-    leases: Array.from(bolt.entries("lease"), ([, value]) => leaseOf(value)),
-    rules,
-    records,
-  });
+  const store = Store.imported(
+    {
+      compactedRevision: Math.max(1, ...compactions.map(revisionOf)),
+      versions: () => versionsOf(bolt),
+      leases: Array.from(bolt.entries("lease"), ([, value]) => leaseOf(value)),
+      rules,
+      records,
+    },
+    storage,
+  );
+  if (store.memory.evictable > valueBytesInMemoryMax) store.raiseLevel(featureLevels.segments);
   return { store, digest, losses };
 }
 

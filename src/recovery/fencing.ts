@@ -3,10 +3,10 @@
  * the saved state. Clients may still hold those.
  */
 import type { Store } from "../store/mod.ts";
-import { defaultRevisionBump, type Space } from "../wire/mod.ts";
+import { defaultRevisionBump, featureLevels, type Space } from "../wire/mod.ts";
 import type { Survivor } from "./survivor.ts";
 import { imageSlices } from "./backup_reader.ts";
-import type { RestoredGroup, RestoreOptions } from "../storage/mod.ts";
+import type { OfflineSegments, RestoredGroup, RestoreOptions } from "../storage/mod.ts";
 import type { GroupId, Membership } from "../raft/mod.ts";
 
 /** The term is the fencing token of `proa/raft`. */
@@ -17,6 +17,14 @@ const leaseIdBumpMin = 10 * defaultRevisionBump;
 /** The state of one space, and the log position at which it was saved. */
 export type SavedState = Pick<Survivor, "store" | "replica" | "last">;
 
+interface NewCluster {
+  readonly clusterId: string;
+  readonly membership: Membership;
+  readonly revisionBump: number;
+  /** Where the stores keep their large values; null if all values are in memory. */
+  readonly segments: OfflineSegments | null;
+}
+
 /**
  * Fences the stores of `default` and of `spaces`, and returns the groups of the new cluster. The lease ids also depend on
  * `clusterId`, so that two clusters from one backup use different ids.
@@ -24,23 +32,25 @@ export type SavedState = Pick<Survivor, "store" | "replica" | "last">;
 export function fencedGroups(
   main: SavedState,
   spaces: readonly { readonly space: Space; readonly survivor: SavedState }[],
-  { clusterId, membership, revisionBump }: { clusterId: string; membership: Membership; revisionBump: number },
+  { clusterId, membership, revisionBump, segments }: NewCluster,
 ): Omit<RestoreOptions, "owner"> & { readonly notes: readonly string[] } {
   const stores = main.replica === null ? [main.store, ...spaces.map(({ survivor }) => survivor.store)] : [];
   for (const store of stores) {
     store.bumpRevision(revisionBump);
     store.skipLeaseIds(leaseIdBumpMin + Number.parseInt(clusterId.slice(-9), 16));
   }
+  // Compatibility (0.3.0): that release must be able to open the directory of a cluster at a lower level (rule V5).
+  const isCheckpoint = segments !== null && main.store.level >= featureLevels.segments;
   const groupOf = (group: GroupId, { store, replica, last }: SavedState): RestoredGroup => {
     const { base, entries } = replica ?? { base: last, entries: [] };
     const copyImage: RestoredGroup["copyImage"] = (append) => {
-      for (const slice of replica?.snapshotSlices() ?? imageSlices(store)) append(slice);
+      for (const slice of replica?.snapshotSlices() ?? imageSlices(store, { isCheckpoint })) append(slice);
     };
     const termBump = replica === null ? 0 : replicaTermBump;
     return { group, index: base.index, term: base.term, termBump, entries, membership, copyImage };
   };
   const others = spaces.map(({ space, survivor }) => groupOf(space.id, survivor));
-  return { ...groupOf(0, main), others, notes: fencingNotes(stores, revisionBump) };
+  return { ...groupOf(0, main), others, ...(isCheckpoint && { segments }), notes: fencingNotes(stores, revisionBump) };
 }
 
 export const reusedRevisionsWarning =

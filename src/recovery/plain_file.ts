@@ -1,6 +1,5 @@
 /** Decrypts and decompresses a file to a temporary copy without a name, for readers that need random access. */
 import { createReadStream, statSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { pipeline } from "node:stream/promises";
 import { setImmediate } from "node:timers/promises";
 import zlib from "node:zlib";
@@ -10,6 +9,7 @@ import { ProaError } from "../lib/errors.ts";
 import { binaryFormatOf, unsupportedFormatReason } from "../lib/text_encoding.ts";
 import { decrypt } from "../service/backup/encryption.ts";
 import { chunksOfFile, openRandomAccessFile, type RandomAccessFile, createUnnamedFile } from "../storage/mod.ts";
+import { scratchDirectory } from "./scratch_directory.ts";
 
 type Chunks = AsyncIterable<Uint8Array>;
 
@@ -22,6 +22,8 @@ export interface BackupSource {
   readonly name: string;
   /** The secret keys for an encrypted file. */
   readonly identities: readonly string[];
+  /** The directory for temporary copies. Default: {@link scratchDirectory}. */
+  readonly scratch?: string;
 }
 
 /** The number of leading bytes needed to detect a format. */
@@ -34,14 +36,12 @@ const layersMax = 3;
  * formats, DATA_CORRUPT if unpacking detects corruption (zstd does not report truncation), and LOCAL_RESOURCE if there is
  * no room for the copy.
  */
-export async function withPlainFile<T>(
-  { path, input, name, identities }: BackupSource,
-  work: (file: RandomAccessFile) => T,
-): Promise<T> {
+export async function withPlainFile<T>(source: BackupSource, work: (file: RandomAccessFile) => T): Promise<T> {
+  const { path, input, name, identities } = source;
   let file =
     path !== "-" && statSync(path).isFile()
       ? openRandomAccessFile(path)
-      : await copyOf(name, path === "-" ? (input ?? process.stdin) : createReadStream(path));
+      : await copyOf(source, path === "-" ? (input ?? process.stdin) : createReadStream(path));
   try {
     for (let layers = 0; ; layers++) {
       const head = file.read({ position: 0, length: Math.min(headBytes, file.size) });
@@ -53,8 +53,8 @@ export async function withPlainFile<T>(
       const packed = Readable.from(chunksOfFile(file), { objectMode: false });
       const unpacked = await (
         format === "age"
-          ? copyOf(name, decrypt(packed, identities, name))
-          : copyOf(name, packed, format === "gzip" ? zlib.createGunzip() : zstdDecompressor(name))
+          ? copyOf(source, decrypt(packed, identities, name))
+          : copyOf(source, packed, format === "gzip" ? zlib.createGunzip() : zstdDecompressor(name))
       ).finally(() => packed.destroy());
       file.close();
       file = unpacked;
@@ -65,10 +65,14 @@ export async function withPlainFile<T>(
 }
 
 /** A temporary file that holds `chunks`, after they have passed through `stage`. The caller closes it. */
-async function copyOf(name: string, chunks: Chunks, stage: Transform = new PassThrough()): Promise<RandomAccessFile> {
+async function copyOf(
+  { name, scratch = scratchDirectory() }: BackupSource,
+  chunks: Chunks,
+  stage: Transform = new PassThrough(),
+): Promise<RandomAccessFile> {
   let copy: ReturnType<typeof createUnnamedFile> | null = null;
   try {
-    copy = createUnnamedFile(tmpdir());
+    copy = createUnnamedFile(scratch);
     pipeline(chunks, stage).catch(() => undefined); // the loop receives the same error
     for await (const chunk of stage as Chunks) {
       copy.append(chunk);
@@ -77,7 +81,7 @@ async function copyOf(name: string, chunks: Chunks, stage: Transform = new PassT
     return copy;
   } catch (error) {
     copy?.close();
-    throw toProaError(error, name);
+    throw toProaError(error, name, scratch);
   }
 }
 
@@ -90,8 +94,8 @@ function zstdDecompressor(name: string): Transform {
   });
 }
 
-function toProaError(error: unknown, path: string): unknown {
-  if (!/^(?:Z_|ZSTD_|ERR_)/.test(errorCode(error) ?? "")) return temporaryFileError(error, tmpdir());
+function toProaError(error: unknown, path: string, scratch: string): unknown {
+  if (!/^(?:Z_|ZSTD_|ERR_)/.test(errorCode(error) ?? "")) return temporaryFileError(error, scratch);
   return new ProaError("DATA_CORRUPT", `Cannot unpack ${path}: it is corrupt or truncated`, {
     hint: "use another copy, or save a new one with proa backup save",
     cause: error,

@@ -16,6 +16,7 @@ import {
   etcdMemberFiles,
   securityFile,
   codecFile,
+  type OfflineSegments,
 } from "../storage/mod.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -23,6 +24,7 @@ import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
 import { fencedGroups } from "./fencing.ts";
 import { defaultRevisionBump } from "../wire/mod.ts";
+import { scratchDirectory } from "./scratch_directory.ts";
 
 /** The node's settings and certificates, which the old store needs too if it is started again. */
 const copiedFiles = [securityFile, codecFile, "pki"];
@@ -65,10 +67,13 @@ export async function recoverDirectory(
   const { data } = request;
   const directory = existsSync(data) ? realpathSync(data) : resolve(data);
   let lock = lockUsedDirectory({ runtime, directory }); // no node may start while the operator decides
+  let segments: OfflineSegments | undefined;
   try {
     resumeReplacement(directory);
     rejectIncompleteRecovery(directory, "repair"); // each store of an interrupted repair is intact
-    const { survivor, spaces } = readSurvivors(runtime, directory, { isLocked: lock !== null });
+    const found = readSurvivors(runtime, directory, { isLocked: lock !== null, scratch: scratchDirectory(directory) });
+    const { survivor, spaces } = found;
+    ({ segments } = found);
     rejectEmptyLog(survivor, data);
     checkStartupFiles(directory, "recovery");
     const self = addressOf(survivor, directory, request);
@@ -83,7 +88,7 @@ export async function recoverDirectory(
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
     const revisionBump = replica === null ? (request.revisionBump ?? defaultRevisionBump) : 0;
-    const groups = fencedGroups(survivor, kept, { clusterId, membership, revisionBump });
+    const groups = fencedGroups(survivor, kept, { clusterId, membership, revisionBump, segments });
     const contents = { ...groups, owner: { cluster, nodeId, clusterId } };
     const create = (path: string): void => createRestoredDirectory({ runtime, directory: path }, contents);
     const old = replaceDirectory(directory, create, [...copiedFiles, ...etcdMemberFiles(directory)]);
@@ -99,6 +104,7 @@ export async function recoverDirectory(
       notes: groups.notes,
     };
   } finally {
+    segments?.close();
     lock?.release();
   }
 }

@@ -17,7 +17,7 @@ import {
 import { type ClusterAccess, clusterSource } from "./cluster_source.ts";
 import type { NodeReport } from "../api/node_status.ts";
 import { type Hint, proa, ProaError } from "../lib/errors.ts";
-import { defaultSpace } from "../wire/mod.ts";
+import { defaultSpace, featureLevels } from "../wire/mod.ts";
 import { assessHealth, memberIds, spareVoters } from "../api/cluster_view.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { sleep } from "../lib/sleep.ts";
@@ -59,10 +59,10 @@ export async function repairDirectory(request: RepairRequest): Promise<Repaired>
   if (identity === null) throw new ProaError("NOT_FOUND", `Cannot repair ${directory}: it is not a data directory`);
   const job = { ...request, identity };
   checkStartupFiles(directory, "repair");
-  const { servers } = await checkCluster(job);
+  const { servers, level } = await checkCluster(job);
   await request.stopNode();
   return whileHolding(lockDirectory(request), async () => {
-    const repaired = await replaceData(job);
+    const repaired = await replaceData(job, level?.agreed ?? 0);
     resetStartupFiles(
       directory,
       servers.find(({ id }) => id === identity.nodeId),
@@ -93,7 +93,7 @@ async function checkCluster(job: RepairJob): Promise<NodeReport> {
   return authority;
 }
 
-async function replaceData(job: RepairJob): Promise<Repaired> {
+async function replaceData(job: RepairJob, level: number): Promise<Repaired> {
   const { directory, identity } = job;
   const repair = new ReplicaRepair(job, identity);
   const copy = unusedPath(join(directory, "before-repair"));
@@ -111,7 +111,7 @@ async function replaceData(job: RepairJob): Promise<Repaired> {
       await job.clientFor(space).call("POST /v1/leader/transfer", { body: {} }, "start a new term");
   }
   if (!repaired.includes(defaultSpace)) throw repairError("it is not a member of the cluster", "add it with a new id");
-  wrapFileErrors(`repair ${directory}`, () => repair.commit());
+  wrapFileErrors(`repair ${directory}`, () => repair.commit({ allowsSegments: level >= featureLevels.segments }));
   return { id: identity.nodeId, repaired, kept, old_data: copy };
 }
 

@@ -2,7 +2,7 @@
 import { statSync } from "node:fs";
 import { createHash, randomUUID } from "node:crypto";
 import { type BackupAccess, findBackup } from "./backup_location.ts";
-import type { NodeId, Membership } from "../raft/mod.ts";
+import type { GroupId, NodeId, Membership } from "../raft/mod.ts";
 import {
   type RestoreOptions,
   type MissingSpace,
@@ -10,9 +10,11 @@ import {
   type DirectoryLocation,
   rejectEtcdDirectory,
   restoreDirectory,
+  type OfflineSegments,
+  type SavedSnapshot,
 } from "../storage/mod.ts";
-import type { Store } from "../store/mod.ts";
-import { defaultRevisionBump, type Space } from "../wire/mod.ts";
+import { type Store, ValueCache, type ValueStorage } from "../store/mod.ts";
+import { defaultRevisionBump, featureLevels, supportedLevel, type Space } from "../wire/mod.ts";
 import { missingSpaces, withBackup, type BackupContents, contentsOf, readDirectory } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { endSavedRotation } from "./restored_ca.ts";
@@ -20,6 +22,7 @@ import type { BackupSource } from "./plain_file.ts";
 import { ProaError } from "../lib/errors.ts";
 import { fencedGroups, type SavedState } from "./fencing.ts";
 import { stateOf } from "./survivor.ts";
+import { scratchDirectory } from "./scratch_directory.ts";
 
 export interface RestoreRequest extends BackupAccess {
   /** A backup of proa, a snapshot of etcd, a directory of backups, or an S3 address. */
@@ -63,7 +66,7 @@ export interface Restored extends RestoreOptions {
   readonly losses: readonly string[];
 }
 
-/** A backup in memory, after all checks. */
+/** A backup after all checks. */
 interface LoadedBackup extends BackupContents<SavedState & { readonly cluster?: string }> {
   /** Set for a snapshot of etcd. */
   readonly losses?: readonly string[];
@@ -71,23 +74,33 @@ interface LoadedBackup extends BackupContents<SavedState & { readonly cluster?: 
 
 /** Completes, or leaves a directory on which no node starts and which can be restored again. Throws a `ProaError`. */
 export function restoreBackup(location: DirectoryLocation, request: RestoreRequest): Promise<Restored> {
-  for (const path of [request.file, location.directory]) rejectEtcdDirectory(path);
-  return restoreDirectory(location, async () => {
-    const source = await findBackup(request.file, request, "reject");
+  const { directory } = location;
+  for (const path of [request.file, directory]) rejectEtcdDirectory(path);
+  return restoreDirectory(location, async (segments) => {
+    const source = { ...(await findBackup(request.file, request, "reject")), scratch: scratchDirectory(directory) };
     const isDirectory = statSync(source.path, { throwIfNoEntry: false })?.isDirectory() === true;
-    const backup = await (isDirectory ? readDirectory(source, loadFile) : loadFile(source, request));
-    return newCluster(backup, { ...request, file: source.name });
+    const cache = new ValueCache();
+    const storageOf = (group: GroupId): ValueStorage => ({ segments: segments.groups.of(group), cache });
+    const backup = await (isDirectory
+      ? readDirectory(source, (file, group) => loadFile(file, storageOf, { group }))
+      : loadFile(source, storageOf, request));
+    return newCluster(backup, { ...request, file: source.name }, segments);
   });
 }
 
 /** The contents of that directory, for a backup that is already open. */
 export function restoreOf(backup: BackupFile, request: Omit<RestoreRequest, keyof BackupAccess>): Restored {
-  return newCluster(loadBackup(backup, backup.verify()), request);
+  return newCluster(
+    contentsOf(backup, backup.verify(), (saved) => loadSpace(saved, null)),
+    request,
+    null,
+  );
 }
 
 function newCluster(
   { digest, main, others, missing: recorded, losses }: LoadedBackup,
   request: Omit<RestoreRequest, keyof BackupAccess>,
+  segments: OfflineSegments | null,
 ): Restored {
   const {
     id,
@@ -126,9 +139,10 @@ function newCluster(
     ...(withoutAuth ? ["without auth"] : []),
     ...(replica === null ? [`new lease ids, bump ${revisionBump}`] : []),
     ...(markCompacted ? ["compacted"] : []),
+    ...(store.level >= featureLevels.segments ? ["segments"] : []),
   ];
   const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });
-  const groups = fencedGroups(main, hosted, { clusterId, membership, revisionBump });
+  const groups = fencedGroups(main, hosted, { clusterId, membership, revisionBump, segments });
   if (markCompacted) for (const saved of [main, ...others.values()]) saved.store.compactAll();
   return {
     ...groups,
@@ -143,19 +157,24 @@ function newCluster(
   };
 }
 
-function loadBackup(backup: BackupFile, digest: string): LoadedBackup {
-  return contentsOf(backup, digest, (saved) => ({
-    last: saved.meta,
-    cluster: saved.facts.cluster,
-    ...stateOf(saved, saved.facts.isReplica === true),
-  }));
+function loadSpace(saved: SavedSnapshot, storage: ValueStorage | null): LoadedBackup["main"] {
+  const { cluster, isReplica = false } = saved.facts;
+  return { last: saved.meta, cluster, ...stateOf(saved, isReplica, storage) };
 }
 
-function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
+function loadFile(
+  file: BackupSource,
+  storageOf: (group: GroupId) => ValueStorage,
+  { skipHashCheck = false, group = 0 },
+): Promise<LoadedBackup> {
   return withBackup<LoadedBackup>(file, {
-    proa: loadBackup,
+    proa: (backup, digest) => {
+      const contents = contentsOf(backup, digest, (saved, id) => loadSpace(saved, storageOf(id)), group);
+      if (group === 0) contents.main.store.raiseLevel(Math.min(backup.main.facts.level ?? 0, supportedLevel));
+      return contents;
+    },
     etcd: (bytes) => {
-      const { store, digest, losses } = readEtcdSnapshot(bytes, { skipHashCheck });
+      const { store, digest, losses } = readEtcdSnapshot(bytes, { skipHashCheck, storage: storageOf(group) });
       return {
         digest,
         main: { store, replica: null, last: { index: store.appliedIndex, term: 1 } },

@@ -3,27 +3,33 @@
  * log. Reports which entries are known to be committed, and which data was unusable. Does not modify the directory.
  */
 import { existsSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Store } from "../store/mod.ts";
+import { type CorruptValue, Store, ValueCache, type ValueStorage } from "../store/mod.ts";
 import type { Alarm } from "../lib/alarms.ts";
 import { CorruptError, ProaError, unlessFailed } from "../lib/errors.ts";
+import { displayKey, percentEncode } from "../lib/key_text.ts";
 import type { Entry, EntryId, GroupId, Index, Membership } from "../raft/mod.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import {
+  closingAfter,
+  closingOnError,
   decodeIdentity,
   encodeIdentity,
   inspectDirectory,
+  OfflineSegments,
   openSnapshotFiles,
   parseSnapshotName,
   readIdentity,
   readQuarantine,
+  type Segments,
+  snapshotsDirectory,
   type Identity,
   type StoredLog,
   type SnapshotReader,
 } from "../storage/mod.ts";
 import { decodeMembership, defaultSpace, unsupportedPayloadReason, type Space } from "../wire/mod.ts";
 import { ReplicaData, formatVersion } from "../raft_app/mod.ts";
+import { scratchDirectory } from "./scratch_directory.ts";
 
 export interface Survivor {
   readonly identity: Identity;
@@ -43,6 +49,8 @@ export interface Survivor {
   readonly certain: { readonly index: Index; readonly revision: number };
   /** Describes the corrupt or missing data that is not in the store; empty if there is none. */
   readonly leftOut: readonly string[];
+  /** Whether {@link leftOut} names corrupt values. */
+  readonly lacksValues: boolean;
   /** The alarm that quarantined the node because of this space. */
   readonly alarm: Alarm | null;
 }
@@ -53,46 +61,76 @@ export interface SpaceSurvivor {
   readonly survivor: Survivor;
 }
 
+interface ReadOptions {
+  /** Whether the caller holds the directory lock. */
+  readonly isLocked?: boolean;
+  readonly isWanted?: (space: Space) => boolean;
+  /** Without the check, a store may hold corrupt values, which fail when they are read. */
+  readonly checksValues?: boolean;
+  /** The directory for the large values that are in no segment and do not fit in the cache. */
+  readonly scratch?: string;
+}
+
 /**
- * Reads `default`, and the other spaces that the node hosted and `isWanted` selects. `isLocked` means that the caller
- * holds the directory lock. Throws a `ProaError`: NOT_FOUND, DATA_LOCKED, DATA_CORRUPT or LOCAL_RESOURCE.
+ * Reads `default`, and the other spaces that the node hosted and `isWanted` selects. The stores need `segments`, which the
+ * caller closes. Throws a `ProaError`: NOT_FOUND, DATA_LOCKED, DATA_CORRUPT or LOCAL_RESOURCE.
  */
 export function readSurvivors(
   runtime: Pick<Runtime, "openSqlite">,
   directory: string,
-  {
-    isLocked = false,
-    isWanted = () => true,
-  }: { readonly isLocked?: boolean; readonly isWanted?: (space: Space) => boolean } = {},
-): { readonly survivor: Survivor; readonly spaces: readonly SpaceSurvivor[] } {
-  return inspectDirectory({ runtime, directory, scratch: tmpdir(), isLocked }, (log) => {
-    const survivor = readGroup(log, directory, 0);
-    const wanted = survivor.store.spaces.list.filter((space) => isWanted(space) && log.state(space.id) !== null);
-    return { survivor, spaces: wanted.map((space) => ({ space, survivor: readGroup(log, directory, space.id) })) };
-  });
+  { isLocked = false, isWanted = () => true, checksValues = true, scratch = scratchDirectory() }: ReadOptions = {},
+): { readonly survivor: Survivor; readonly spaces: readonly SpaceSurvivor[]; readonly segments: OfflineSegments } {
+  const segments = new OfflineSegments(directory, scratch);
+  const options = { cache: new ValueCache(), checksValues };
+  return closingOnError(segments, () =>
+    inspectDirectory({ runtime, directory, scratch: scratchDirectory(), segments, isLocked }, (log) => {
+      const survivor = readGroup(log, 0, options);
+      const wanted = survivor.store.spaces.list.filter((space) => isWanted(space) && log.state(space.id) !== null);
+      const spaces = wanted.map((space) => ({ space, survivor: readGroup(log, space.id, options) }));
+      return { survivor, spaces, segments };
+    }),
+  );
 }
 
-/** The Raft group of a space, according to the `log` in `directory`. Throws NO_SPACE. */
-export function groupOfSpace(log: StoredLog, directory: string, name: string): GroupId {
+/** The Raft group of a space, according to `log`. Throws NO_SPACE. */
+export function groupOfSpace(log: StoredLog, name: string): GroupId {
   if (name === defaultSpace) return 0;
-  const { spaces } = readGroup(log, directory, 0).store;
+  const { spaces } = readGroup(log, 0, { cache: new ValueCache(), checksValues: false }).store;
   const found = spaces.named(name);
   if (found !== null && log.state(found.id) !== null) return found.id;
-  throw new ProaError("NO_SPACE", `Cannot read ${directory}: its node did not host the space ${name}`, {
+  throw new ProaError("NO_SPACE", `Cannot read ${log.directory}: its node did not host the space ${name}`, {
     hint: `the node knew the spaces ${[defaultSpace, ...spaces.list.map((space) => space.name)].join(", ")}`,
   });
 }
 
 /** Builds the store, which checks what checksums cannot: key order, counts and the state hash. */
-export function storeOf(snapshot: SnapshotReader): Store {
-  const store = new Store();
-  fill(store.restore(snapshot.meta.index), snapshot);
+export function storeOf(snapshot: SnapshotReader, storage: ValueStorage | null = null, isLocal = false): Store {
+  const store = new Store(0, storage);
+  closingOnError(store, () => fill(store.restore(snapshot.meta.index, { isLocal }), snapshot));
   return store;
 }
 
+/** Describes each corrupt value that a snapshot of a data directory refers to. */
+export function valueProblemsOf(snapshot: SnapshotReader, segments: Segments): readonly string[] {
+  const storage = { segments, cache: new ValueCache() };
+  if (new Store(0, storage).files?.isCheckpoint(snapshot) !== true) return [];
+  return storeOf(snapshot, storage, true).dropCorruptValues().map(corruptValueText);
+}
+
+function corruptValueText({ key, revision, replacedAt, problem }: CorruptValue): string {
+  const subject = replacedAt === null ? "the key" : `revision ${revision} of the key`;
+  const text = key.length > 64 ? percentEncode(key) : displayKey(key); // never truncated
+  return `${subject} "${text}" (${problem})`;
+}
+
 /** The state in a snapshot. For a replica of `proa/raft`, the store is empty. */
-export function stateOf(snapshot: SnapshotReader, isReplica: boolean): Pick<Survivor, "store" | "replica"> {
-  if (!isReplica) return { store: storeOf(snapshot), replica: null };
+export function stateOf(
+  snapshot: SnapshotReader,
+  isReplica: boolean,
+  storage: ValueStorage | null,
+  isLocal = false,
+): Pick<Survivor, "store" | "replica"> {
+  if (!isReplica) return { store: storeOf(snapshot, storage, isLocal), replica: null };
   const replica = new ReplicaData();
   fill(replica.restore(snapshot.meta), snapshot);
   return { store: new Store(), replica };
@@ -110,10 +148,18 @@ export function isIntact(main: Survivor, spaces: readonly SpaceSurvivor[]): bool
   );
 }
 
-function readGroup(log: StoredLog, directory: string, group: GroupId): Survivor {
-  const reader = new SurvivorReader(log, group);
-  reader.restore(join(directory, "snapshots"));
-  reader.replay();
+function readGroup(
+  log: StoredLog,
+  group: GroupId,
+  options: { readonly cache: ValueCache; readonly checksValues: boolean },
+  stop: FailedEntry | null = null,
+): Survivor {
+  const { directory } = log;
+  const reader = new SurvivorReader(log, group, { segments: log.segments.of(group), cache: options.cache });
+  reader.restore(join(directory, snapshotsDirectory));
+  const failed = reader.replay(stop);
+  if (failed !== null) return readGroup(log, group, options, failed);
+  if (options.checksValues) reader.dropCorruptValues();
   const identity = identityOf(directory, log);
   const quarantine = readQuarantine(directory, identity.nodeId);
   return { ...reader.result(identity), alarm: quarantine?.group === group ? quarantine.alarm : null };
@@ -131,8 +177,15 @@ function identityOf(directory: string, log: StoredLog): Identity {
   });
 }
 
+/** An entry whose outcome depends on a corrupt value. */
+interface FailedEntry {
+  readonly index: Index;
+  readonly problem: string;
+}
+
 class SurvivorReader {
-  private store = new Store();
+  private store: Store;
+  private lacksValues = false;
   /** Undefined until a snapshot or a command shows which kind of state this is. */
   private replica: ReplicaData | null | undefined;
   /** The entries before that. */
@@ -146,7 +199,10 @@ class SurvivorReader {
   constructor(
     private readonly log: StoredLog,
     private readonly group: GroupId,
-  ) {}
+    private readonly storage: ValueStorage,
+  ) {
+    this.store = new Store(0, storage);
+  }
 
   /** Loads the newest intact snapshot. A snapshot contains only committed entries. */
   restore(path: string): void {
@@ -157,8 +213,9 @@ class SurvivorReader {
       if (id?.group !== this.group) continue;
       try {
         const reader = snapshots.open(name);
-        const { store, replica } = stateOf(reader, reader.read({ offset: 0, bytesMax: 1 })[0] === formatVersion);
-        reader.close();
+        const { store, replica } = closingAfter(reader, () =>
+          stateOf(reader, reader.read({ offset: 0, bytesMax: 1 })[0] === formatVersion, this.storage, true),
+        );
         this.store = store;
         this.replica = replica;
         this.last = { index: id.index, term: id.term };
@@ -172,15 +229,18 @@ class SurvivorReader {
     }
   }
 
-  /** Applies the log to its end, or to the first entry that cannot be used. */
-  replay(): void {
+  /**
+   * Applies the log to its end, or to the first entry that cannot be used. Returns an entry that failed after it was partly
+   * applied. Another reader must then replay the log, with that entry as `stop`.
+   */
+  replay(stop: FailedEntry | null): FailedEntry | null {
     const { log, group } = this;
     const { first, last } = log.bounds(group);
     const committed = log.committed(group)?.index ?? 0;
     if (log.corruptFrame !== null)
       this.leftOut.push(`the entries after frame ${log.corruptFrame} of raft.db-wal, which is corrupt`);
     const from = this.last.index + 1;
-    if (from > last) return;
+    if (from > last) return null;
     if (from < first) return this.leaveOut({ from, to: last }, `no intact snapshot covers the entries before ${first}`);
     for (const inspected of log.entries(group, { from: Math.max(first, from - 1), to: last })) {
       const { index, entry } = inspected;
@@ -188,9 +248,24 @@ class SurvivorReader {
       if (error !== null && index >= from) return this.leaveOut({ from: index, to: last }, error);
       if (error !== null && entry !== null) return this.leaveOut({ from, to: last }, error);
       if (entry === null || index < from) continue;
-      this.apply(entry);
+      if (index === stop?.index) return this.leaveOut({ from: index, to: last }, stop.problem);
+      try {
+        this.apply(entry);
+      } catch (cause) {
+        if (!(cause instanceof CorruptError) || cause !== this.store.corruption) throw cause;
+        this.store.close();
+        return { index, problem: `it reads ${cause.message}` };
+      }
       if (index <= committed) this.certain = { index, revision: this.revision };
     }
+    return null;
+  }
+
+  dropCorruptValues(): void {
+    const corrupt = this.store.dropCorruptValues();
+    this.lacksValues = corrupt.length > 0;
+    for (const value of corrupt) this.leftOut.push(corruptValueText(value));
+    if (this.lacksValues) this.leftOut.push(`the history before revision ${this.store.compactedRevision}`);
   }
 
   private errorOf(entry: Entry): string | null {
@@ -215,8 +290,9 @@ class SurvivorReader {
     if (entry.kind === "membership") this.membership = decodeMembership(entry.payload);
   }
 
-  private leaveOut({ from, to }: { readonly from: Index; readonly to: Index }, reason: string): void {
+  private leaveOut({ from, to }: { readonly from: Index; readonly to: Index }, reason: string): null {
     this.leftOut.push(`entries ${from} to ${to} (${from}: ${reason})`);
+    return null;
   }
 
   result(identity: Identity): Omit<Survivor, "alarm"> {
@@ -236,6 +312,7 @@ class SurvivorReader {
       last,
       certain,
       leftOut,
+      lacksValues: this.lacksValues,
       membership: this.membership ?? this.firstMembership(),
     };
   }

@@ -2,10 +2,12 @@
 import {
   chmodSync,
   closeSync,
+  copyFileSync,
   cpSync,
   existsSync,
   fstatSync,
   fsyncSync,
+  linkSync,
   mkdirSync,
   openSync,
   readdirSync,
@@ -40,7 +42,16 @@ export function copyDurably(from: string, to: string, names: readonly string[]):
   syncDirectory(to);
 }
 
-function syncTree(path: string): void {
+/** Not durable. */
+export function linkOrCopy(from: string, to: string): void {
+  try {
+    linkSync(from, to);
+  } catch {
+    copyFileSync(from, to); // another file system, or one without hard links
+  }
+}
+
+export function syncTree(path: string): void {
   if (statSync(path).isDirectory()) {
     for (const name of readdirSync(path)) syncTree(join(path, name));
     return syncDirectory(path);

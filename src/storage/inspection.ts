@@ -12,6 +12,9 @@ import { SqliteError, type SqliteDatabase, type SqliteRow, type SqliteParameter 
 import { decodeNote, readCommitFile, newestCommitted } from "./commit_note.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
 import { chunksOfFile, openRandomAccessFile, wrapFileErrors, closingAfter } from "./files.ts";
+import { OfflineSegments } from "./offline_segments.ts";
+import { payloadRangeOf, resolveEntry } from "./segmented_log.ts";
+import type { SegmentStore } from "./segments.ts";
 import { decodeDroppedGroups, droppedGroupsKey } from "./dropped_log_cleaner.ts";
 import { decodeEntry, decodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
 import { databaseFile, upgradeTables } from "./sqlite_database.ts";
@@ -27,6 +30,8 @@ export type InspectedEntry =
 export interface InspectionOptions extends DirectoryLocation {
   /** The directory for the temporary copy. */
   readonly scratch: string;
+  /** The segments of the directory, if the caller needs them after the inspection. */
+  readonly segments?: OfflineSegments;
   /** Whether the caller holds the directory lock. By default, the lock is taken while the log is copied. */
   readonly isLocked?: boolean;
 }
@@ -56,7 +61,9 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
       const corruptFrame = wrapFileErrors(action, () => copyLog(location, copy));
       database.exec("PRAGMA journal_mode = MEMORY");
       upgradeTables(database);
-      return callback(new StoredLog(database, directory, corruptFrame));
+      const run = ({ groups }: OfflineSegments): T =>
+        callback(new StoredLog(database, directory, corruptFrame, groups));
+      return location.segments ? run(location.segments) : closingAfter(new OfflineSegments(directory, scratch), run);
     });
   } catch (error) {
     if (!(error instanceof SqliteError || error instanceof CorruptError)) throw error;
@@ -98,9 +105,10 @@ function copyLog({ runtime, directory, isLocked = false }: InspectionOptions, co
 export class StoredLog {
   constructor(
     private readonly database: SqliteDatabase,
-    private readonly directory: string,
+    readonly directory: string,
     /** The first corrupt frame of the write-ahead log; null if there is none. Data after that frame is not visible. */
     readonly corruptFrame: number | null,
+    readonly segments: SegmentStore,
   ) {}
 
   /** The problems that SQLite's own integrity check finds; empty if there are none. */
@@ -176,11 +184,21 @@ export class StoredLog {
     }
   }
 
-  /** Yields a result for every index from `from` to `to`, inclusive. */
+  /** Yields a result for every index from `from` to `to`, inclusive. Reads each payload in a segment when it is due. */
   *entries(group: GroupId, range: { readonly from: Index; readonly to: Index }): Iterable<InspectedEntry> {
     for (let from = range.from; from <= range.to; from += batchMax) {
-      yield* this.batch(group, { from, to: Math.min(range.to, from + batchMax - 1) });
+      for (const inspected of this.batch(group, { from, to: Math.min(range.to, from + batchMax - 1) }))
+        yield inspected.entry === null ? inspected : this.resolve(group, inspected.entry);
     }
+  }
+
+  private resolve(group: GroupId, stored: Entry): InspectedEntry {
+    const [{ index }, segments] = [stored, this.segments.of(group)];
+    const entry = resolveEntry(stored, segments);
+    if (entry !== null) return { index, entry };
+    const { segment = 0, offset } = payloadRangeOf(stored) ?? {};
+    const problem = `its payload at offset ${offset} of ${segments.nameOf(segment)} is missing or corrupt`;
+    return { index, entry, problem };
   }
 
   private batch(group: GroupId, { from, to }: { readonly from: Index; readonly to: Index }): readonly InspectedEntry[] {

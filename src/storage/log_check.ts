@@ -8,6 +8,9 @@ import { CorruptError, ProaError } from "../lib/errors.ts";
 import type { Entry, GroupId, Index, Membership, Term } from "../raft/mod.ts";
 import { encodeIdentity, identityFile, readIdentity } from "./identity.ts";
 import { inspectDirectory, type InspectionOptions, type StoredLog } from "./inspection.ts";
+import { closingAfter } from "./files.ts";
+import type { Segments } from "./segments.ts";
+import type { SnapshotReader } from "./snapshots.ts";
 import { databaseFile } from "./sqlite_database.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
@@ -30,27 +33,32 @@ export interface LogReport {
   readonly problems: readonly string[];
 }
 
+type ValueCheck = (snapshot: SnapshotReader, segments: Segments) => readonly string[];
+
 /** The maximum number of problems to report. */
 const issuesMax = 100;
 
 /**
- * Reads the whole directory. `validatePayload` validates an entry's payload and returns the problem, or null. Throws
- * like {@link inspectDirectory}.
+ * Reads the whole directory. `validatePayload` validates an entry's payload and returns the problem, or null.
+ * `checkValues` returns the problems of the values that a snapshot refers to. Throws like {@link inspectDirectory}.
  */
 export function checkDirectory(
   location: InspectionOptions,
   validatePayload: (entry: Entry) => string | null,
+  checkValues: ValueCheck = () => [],
 ): LogReport {
   const { directory } = location;
   const issues: string[] = [];
-  const groups = inspectDirectory(location, (log) => {
+  const { groups, snapshots } = inspectDirectory(location, (log) => {
     const frame = log.corruptFrame;
     if (frame !== null)
       issues.push(`${databaseFile}-wal: frame ${frame} is corrupt, and the acknowledged data after it was not checked`);
     for (const issue of [...log.integrityErrors(), ...identityIssues(directory, log)]) issues.push(issue);
-    return log.groups.map((group) => checkGroup(log, group, issues, validatePayload));
+    return {
+      groups: log.groups.map((group) => checkGroup(log, group, issues, validatePayload)),
+      snapshots: checkSnapshots(log, issues, checkValues),
+    };
   });
-  const snapshots = checkSnapshots(directory, issues);
   const more = issues.length - issuesMax;
   if (more > 0) issues.splice(issuesMax, more, `and ${more} more`);
   return { groups, snapshots, problems: issues };
@@ -117,15 +125,20 @@ function mayVoteFor({ voters, outgoing, learners, retired }: Membership, id: num
   return voters.length === 0 || [voters, outgoing, learners, retired].some((ids) => ids.includes(id));
 }
 
-/** Verifies the snapshots and returns their number. */
-function checkSnapshots(directory: string, issues: string[]): number {
-  const path = join(directory, snapshotsDirectory);
+/** Verifies the snapshots and returns their number. The segments of a snapshot that was superseded may be gone. */
+function checkSnapshots(log: StoredLog, issues: string[], checkValues: ValueCheck): number {
+  const path = join(log.directory, snapshotsDirectory);
   if (!existsSync(path)) return 0;
   const store = openSnapshotFiles(path);
   const names = store.list();
   for (const name of names) {
     try {
       store.verify(name);
+      closingAfter(store.open(name), (snapshot) => {
+        const { group, index } = snapshot.meta;
+        if (!log.groups.includes(group) || stateOf(log, group, () => undefined)?.snapshot.index !== index) return;
+        for (const issue of checkValues(snapshot, log.segments.of(group))) issues.push(`group ${group}: ${issue}`);
+      });
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
       if (existsSync(join(path, name))) issues.push(error.message); // a running node may have removed it

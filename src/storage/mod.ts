@@ -24,6 +24,7 @@ export { checkDirectory } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
 export * from "./files.ts";
 export { MemorySegments } from "./memory_segments.ts";
+export { DiscardedSegments, OfflineSegments } from "./offline_segments.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
 export { unusedPath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";

@@ -3,15 +3,16 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { skippedBoots } from "../lib/alarms.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import type { SqliteDatabase } from "../runtime/runtime.ts";
 import type { GroupId, Term } from "../raft/mod.ts";
 import { commitFile } from "./commit_note.ts";
 import { missingStoreError, snapshotsDirectory } from "./data_directory.ts";
 import { type DirectoryLocation, lockFile } from "./directory_lock.ts";
-import { copyDurably, createDirectory, wrapFileErrors, copyOwner } from "./files.ts";
+import { copyDurably, createDirectory, wrapFileErrors, copyOwner, closingAfter } from "./files.ts";
+import { OfflineSegments } from "./offline_segments.ts";
+import { segmentsDirectory } from "./segment_files.ts";
 import { encodeIdentity, type Identity, identityFile } from "./identity.ts";
 import { StoredLog } from "./inspection.ts";
-import { checkLog, releasePayloads } from "./log_reading.ts";
+import { checkLog, corruptEntryError, releasePayloads } from "./log_reading.ts";
 import { writeRestoredSnapshot } from "./restored_directory.ts";
 import { SqliteEntries } from "./sqlite_entries.ts";
 import { liftQuarantine, readQuarantine } from "./quarantine.ts";
@@ -20,7 +21,7 @@ import type { SavedSnapshot } from "./saved_snapshot.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { type SnapshotMeta, snapshotName } from "./snapshots.ts";
 import { finishClose } from "./sqlite_abandon.ts";
-import { corruptHint, databaseFile, diskError, openDatabase } from "./sqlite_database.ts";
+import { corruptHint, databaseFile, diskError, formatWithSegments, openDatabase } from "./sqlite_database.ts";
 import { prepareAll, type Statements } from "./sqlite_statements.ts";
 import { markIncomplete, markComplete } from "./incomplete_recovery.ts";
 
@@ -42,6 +43,8 @@ export class ReplicaRepair {
       if (!existsSync(join(directory, databaseFile))) throw missingStoreError(directory);
       createDirectory(path);
       copyDurably(directory, path, files);
+      if (existsSync(join(directory, segmentsDirectory)))
+        closingAfter(new OfflineSegments(directory, directory), (segments) => segments.saveTo(path));
     });
   }
 
@@ -60,8 +63,11 @@ export class ReplicaRepair {
     this.added.push({ meta: snapshot.meta, term });
   }
 
-  /** Throws DATA_CORRUPT, and leaves the node's state as it was, if data that is not replaced would prevent a start. */
-  commit(): void {
+  /**
+   * Throws DATA_CORRUPT, and leaves the node's state as it was, if data that is not replaced would prevent a start.
+   * `allowsSegments` lets the node move values to disk while it loads a snapshot, whose feature level comes last.
+   */
+  commit({ allowsSegments = false } = {}): void {
     const { directory } = this.location;
     const database = openDatabase(this.location);
     try {
@@ -69,7 +75,10 @@ export class ReplicaRepair {
       statements.begin.run();
       if (statements.selectGroup.get(0) === null) throw new CorruptError(`${databaseFile} has lost the node's state`);
       this.replaceLogs(statements);
-      this.verify(database, statements);
+      closingAfter(new OfflineSegments(directory, directory), ({ groups }) =>
+        this.verify(new StoredLog(database, directory, null, groups), statements),
+      );
+      if (allowsSegments) statements.replaceMeta.run("format", `${formatWithSegments}`);
       statements.replaceMeta.run("owner", encodeIdentity(this.identity)); // the cluster has confirmed this copy
       markIncomplete(directory, "repair");
       rmSync(join(directory, commitFile), { force: true });
@@ -82,6 +91,8 @@ export class ReplicaRepair {
     }
     for (const name of [snapshotsDirectory, databaseFile, lockFile])
       copyOwner(join(directory, identityFile), join(directory, name));
+    for (const { meta } of this.added)
+      rmSync(join(directory, segmentsDirectory, `${meta.group}.corrupt`), { force: true });
     liftQuarantine(directory);
     markComplete(directory, "repair");
   }
@@ -104,9 +115,8 @@ export class ReplicaRepair {
   }
 
   /** Reads every group as a start does, including the groups that were kept. Throws {@link CorruptError}. */
-  private verify(database: SqliteDatabase, statements: Statements): void {
+  private verify(log: StoredLog, statements: Statements): void {
     const { directory } = this.location;
-    const log = new StoredLog(database, directory, null);
     const [integrityError] = log.integrityErrors();
     if (integrityError !== undefined) throw new CorruptError(integrityError);
     const owner = encodeIdentity(this.identity);
@@ -119,6 +129,8 @@ export class ReplicaRepair {
         throw new CorruptError(`${databaseFile} was written for ${log.owner ?? "no node"}`);
       const { first: from, last: to } = log.bounds(group);
       checkLog(state, releasePayloads(new SqliteEntries(statements).all(group, { from, to }, () => undefined)));
+      for (const found of log.entries(group, { from: state.snapshot.index + 1, to }))
+        if (found.entry === null) throw corruptEntryError(group, found.index, found.problem);
       if (state.snapshot.index > 0) snapshots.verify(snapshotName({ group, ...state.snapshot }));
     }
   }

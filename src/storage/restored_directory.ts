@@ -4,11 +4,14 @@
 import { existsSync, rmSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
+import { orNull } from "../lib/system_errors.ts";
 import type { Entry, GroupId, Index, Membership, Persist, Term } from "../raft/mod.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 import { type DirectoryLocation, lockFile, lockDirectory, directoryInUse } from "./directory_lock.ts";
 import { createDirectory, wrapFileErrors, namesIn, copyOwner, closingAfter } from "./files.ts";
 import { encodeIdentity, identityFile, newDirectoryNumber, writeIdentity, type Owner } from "./identity.ts";
+import { OfflineSegments } from "./offline_segments.ts";
+import { segmentsDirectory } from "./segment_files.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { openSqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./sqlite_database.ts";
@@ -26,6 +29,8 @@ export interface RestoreOptions extends RestoredGroup {
   readonly isEtcdMember?: boolean;
   /** The recorded security settings, so that a start without flags is as secure as the node's configuration. */
   readonly security?: string | undefined;
+  /** The segments that the snapshots refer to. With them, the directory gets the format that allows segments. */
+  readonly segments?: OfflineSegments | undefined;
 }
 
 export interface RestoredGroup {
@@ -46,11 +51,12 @@ export interface RestoredGroup {
 /**
  * Fills a directory that is empty or missing, or whose restore was interrupted. The directory is marked before `load`
  * runs, and until the result is durable, so no node starts there as a new, empty cluster. If the backup cannot be used,
- * the directory is left as it was. Throws what `load` throws, DATA_FOREIGN, DATA_LOCKED, LOCAL_RESOURCE or DISK_FAILED.
+ * the directory is left as it was. `load` may write large values to the segments of the directory.
+ * Throws what `load` throws, DATA_FOREIGN, DATA_LOCKED, LOCAL_RESOURCE or DISK_FAILED.
  */
 export async function restoreDirectory<T extends RestoreOptions>(
   location: DirectoryLocation,
-  load: () => Promise<T>,
+  load: (segments: OfflineSegments) => Promise<T>,
 ): Promise<T> {
   const { directory } = location;
   const change = (work: () => void): void => wrapFileErrors(`restore to ${directory}`, work);
@@ -71,11 +77,15 @@ export async function restoreDirectory<T extends RestoreOptions>(
   });
   const lock = lockDirectory(location);
   let contents: T;
+  let segments: OfflineSegments | undefined;
   try {
     change(clear);
-    contents = await load();
+    segments = new OfflineSegments(directory, null);
+    contents = await load(segments);
     lock.release();
   } catch (error) {
+    segments?.close();
+    orNull(clear);
     lock.release();
     if (isRetry) throw error;
     change(() => {
@@ -87,12 +97,16 @@ export async function restoreDirectory<T extends RestoreOptions>(
   change(() => {
     try {
       createRestoredDirectory(location, contents, () => {
+        segments.close();
+        if (contents.segments === undefined)
+          rmSync(join(directory, segmentsDirectory), { recursive: true, force: true });
         if (contents.isEtcdMember === true) lockOutEtcd(directory);
         if (contents.security !== undefined) writeStateFile(join(directory, securityFile), contents.security);
         copyOwner(directory, directory);
         markComplete(directory, "restore");
       });
     } catch (error) {
+      segments.close();
       // Frees the disk. Without the mark, the restore is complete; with another lock holder, the files are not ours.
       if (existsSync(join(directory, incompleteMarks.restore)) && !directoryInUse(location)) clear();
       throw error;
@@ -101,10 +115,14 @@ export async function restoreDirectory<T extends RestoreOptions>(
   return contents;
 }
 
-/** Whether an entry of a data directory belongs to the log, the snapshots or the identity. */
+/** Whether an entry of a data directory belongs to the log, the snapshots, the segments or the identity. */
 export function isStoreFile(name: string): boolean {
   if ([quarantineFile, incompleteMarks.repair, "node.json", "joining.json"].includes(name)) return true; // they describe these files
-  return name === snapshotsDirectory || name.startsWith(databaseFile) || name.startsWith(identityFile);
+  return (
+    [snapshotsDirectory, segmentsDirectory].includes(name) ||
+    name.startsWith(databaseFile) ||
+    name.startsWith(identityFile)
+  );
 }
 
 /** Whether a node reads or locks this entry of its data directory. */
@@ -126,6 +144,8 @@ export function createRestoredDirectory(
   closingAfter(openSqliteStorage(location), (storage) => {
     const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
     for (const group of groups) writeRestoredSnapshot(snapshots, group);
+    options.segments?.saveTo(directory);
+    if (options.segments !== undefined) storage.enableSegments();
     storage.claim(encodeIdentity(identity));
     for (const { group, membership } of groups) storage.load(group, membership);
     storage.persist(groups.map(restoredLogOf));

@@ -22,7 +22,7 @@ export interface ImportedLease {
 
 export interface ImportedState {
   readonly compactedRevision: number;
-  /** All versions in revision order. Read several times, so that values are in memory only once. */
+  /** All versions in revision order. Read several times, so that no list of values is held. */
   readonly versions: () => Iterable<ImportedVersion>;
   readonly leases: readonly ImportedLease[];
   readonly rules: Rules;
@@ -97,6 +97,7 @@ function importCompacted(keys: KeySpace, source: ImportedState, leaseOf: LeaseRe
     if (newest.get(keyText(key)) !== position) return;
     if (modRevision === keys.revision) keys.compactedKeys.add(key);
     if (!isDelete) restored.push(keys.restoreKey(key, { ...version, lease: leaseOf(version) }, value));
+    keys.versions.large?.trim();
   });
   keys.restoreOrder(restored.sort((a, b) => keys.table.compare(a, b)));
 }
@@ -121,4 +122,5 @@ function replay(keys: KeySpace, version: ImportedVersion, leaseOf: LeaseResolver
   if (isDelete) keys.delete(previous, revision);
   else if (previous === noRow) keys.create(key, { value, revision, lease: leaseOf(version) });
   else keys.overwrite(previous, { value, revision, lease: leaseOf(version) });
+  keys.versions.large?.trim();
 }

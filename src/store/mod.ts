@@ -9,6 +9,7 @@
  *     long_read.ts        requests that take several slices
  *     value_prefetch.ts   the values on disk that commands will read
  *     store_files.ts      checkpoints and segments; reclaimer.ts frees the space of dropped values
+ *     corrupt_values.ts   checks all values on disk, for an offline rescue
  *     range_cursor.ts     ranges of any size, read in place
  *     prior_store.ts      what queries see while an entry is applied in slices; prior_keys.ts: its keys
  *
@@ -25,6 +26,7 @@
  *     views/              point-in-time views of keys and history, for writing images
  *     images/             the whole state as bytes, for snapshots
  */
+export type { CorruptValue } from "./corrupt_values.ts";
 export type { ImportedLease, ImportedVersion } from "./imported_state.ts";
 export type { LeaseClock } from "./lease_queries.ts";
 export type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";

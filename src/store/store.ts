@@ -18,6 +18,7 @@ import {
   type RecordChange,
   type RulesChange,
 } from "../wire/mod.ts";
+import { type CorruptValue, deleteCorruptKeys, findCorruptValues } from "./corrupt_values.ts";
 import { EntryApplier, applyToKeys, newResult, rejectAllAsOutdated } from "./entry_applier.ts";
 import { HashedVersions, ImageRestorer, ImageStream, RestoredVersions, StoreImage } from "./images/mod.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
@@ -369,9 +370,21 @@ export class Store implements KeyValueStore {
     leases.restoreCount(leases.count + count);
   }
 
-  /** Drops the whole history. Only for a store that is being restored and has no log yet. */
-  compactAll(): void {
-    Array.from(this.state.keys.compact(this.revision, new WorkBudget(Infinity)));
+  /** Drops the history before `revision`. Only for a store that is being restored and has no log yet. */
+  compactAll(revision = this.revision): void {
+    Array.from(this.state.keys.compact(revision, new WorkBudget(Infinity)));
+  }
+
+  /** Only for a store that is being restored and has no log yet. */
+  raiseLevel(level: number): void {
+    this.state.level = Math.max(this.state.level, level);
+  }
+
+  /** Reads all values on disk, and drops those that are corrupt. Only for a store that has no log yet. */
+  dropCorruptValues(): readonly CorruptValue[] {
+    const corrupt = findCorruptValues(this.state.keys);
+    this.compactAll(deleteCorruptKeys(this.state.keys, corrupt));
+    return corrupt;
   }
 
   image(): ImageSource {

@@ -7,6 +7,7 @@ import {
   withBackup,
   type BackupContents,
   contentsOf,
+  indexOnlyStorage,
   readDirectory,
 } from "../../../src/recovery/backup_reader.ts";
 import { readEtcdSnapshot } from "../../../src/recovery/etcd_snapshot.ts";
@@ -118,7 +119,7 @@ function describeBackup({
 /** Null for a replica, or if the checksums match but the store cannot be decoded, as with the format of a newer build. */
 function readableStore(saved: SavedSnapshot): Store | null {
   try {
-    return saved.facts.isReplica ? null : storeOf(saved);
+    return saved.facts.isReplica ? null : storeOf(saved, indexOnlyStorage());
   } catch (error) {
     if (error instanceof CorruptError) return null;
     throw error;

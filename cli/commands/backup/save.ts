@@ -1,5 +1,5 @@
 /** `proa backup save`: writes every available space, and reports the unavailable spaces. */
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { Context } from "../../context.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -20,6 +20,7 @@ import {
 } from "../../../src/recovery/backup.ts";
 import { spaceFileName } from "../../../src/recovery/backup_location.ts";
 import { parseRecipients } from "../../../src/service/backup/encryption.ts";
+import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
 
 export async function saveSnapshot(
   { file, consistency, all, ...flags }: RequestOf<"backup save">,
@@ -40,12 +41,13 @@ export async function saveSnapshot(
   }
   const recipients = flags.recipient === undefined ? null : await parseRecipients(flags.recipient.join());
   const only = all ? null : space;
+  const scratch = scratchDirectory(...(namesStdout(file) ? [] : [dirname(file)]));
   const found =
     data === undefined
       ? clusterSource(consistency, clusterAccessOf(context))
-      : directorySource(context.runtime, data, only, productVersion);
+      : directorySource(context.runtime, data, { only, version: productVersion, scratch });
   const source = recipients === null ? found : { ...found, recipients: () => recipients };
-  const { saved, missing } = await (all ? saveAll : saveOne)(file, source, context);
+  const { saved, missing } = await (all ? saveAll : saveOne)(file, source, context).finally(() => found.close?.());
   const { length } = source.recipients();
   if (length > 0) context.output.note(`encrypted to ${length === 1 ? "1 recipient" : `${length} recipients`}`);
   const corruption = saved.find(({ report }) => report?.corruption)?.report?.corruption;

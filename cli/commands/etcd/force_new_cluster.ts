@@ -10,7 +10,9 @@ import { reusedRevisionsWarning } from "../../../src/recovery/fencing.ts";
 
 /** A member that is already alone is left as it is, because the flag often stays in place for several starts. */
 export async function forceNewCluster(runtime: Runtime, data: string, logger: Logger): Promise<void> {
-  const { identity, membership } = readSurvivors(runtime, data, { isWanted: () => false }).survivor;
+  const before = readSurvivors(runtime, data, { isWanted: () => false, checksValues: false });
+  before.segments.close();
+  const { identity, membership } = before.survivor;
   if (membersOf(membership).every((id) => id === identity.nodeId)) return;
   const { kept, survivor, notes } = await recoverDirectory(runtime, {
     data,

@@ -1,5 +1,4 @@
 /** `proa log diff`: finds where the logs of two nodes diverge, and which of them the cluster keeps. */
-import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -9,6 +8,7 @@ import { defaultSpace } from "../../../src/wire/mod.ts";
 import { groupOfSpace } from "../../../src/recovery/survivor.ts";
 import { contentText } from "./subcommands.ts";
 import type { RequestOf } from "../index.ts";
+import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
 
 /** One of the two logs. */
 interface LogSide {
@@ -44,7 +44,7 @@ export function diffLogs({ directory: left, other: right }: RequestOf<"log diff"
   const space = globals.space ?? defaultSpace;
   checkSameCluster([left, right]);
   const open = <T>(directory: string, inspect: (log: StoredLog) => T): T =>
-    inspectDirectory({ runtime, directory: resolve(directory), scratch: tmpdir() }, inspect);
+    inspectDirectory({ runtime, directory: resolve(directory), scratch: scratchDirectory() }, inspect);
   open(left, (leftLog) => {
     open(right, (rightLog) => compare([sideOf(left, leftLog, space), sideOf(right, rightLog, space)], context));
   });
@@ -104,7 +104,7 @@ function checkSameCluster(directories: readonly [string, string]): void {
 }
 
 function sideOf(directory: string, log: StoredLog, space: string): LogSide {
-  const group = groupOfSpace(log, resolve(directory), space);
+  const group = groupOfSpace(log, space);
   const { first, last } = log.bounds(group);
   const newest = last < first ? null : [...log.entries(group, { from: last, to: last })][0]?.entry;
   return {

@@ -1,5 +1,4 @@
 /** `proa log show` and `proa log verify`. Both continue after corrupt entries. */
-import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { jsonLine, out } from "../../output/output.ts";
@@ -8,15 +7,16 @@ import type { Entry, GroupId, Index, Membership } from "../../../src/raft/mod.ts
 import { checkDirectory, inspectDirectory, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
 import { decodeMembership, defaultSpace } from "../../../src/wire/mod.ts";
 import { recoveryHint } from "../node/corrupt_data.ts";
-import { groupOfSpace } from "../../../src/recovery/survivor.ts";
+import { groupOfSpace, valueProblemsOf } from "../../../src/recovery/survivor.ts";
 import { commandsIn } from "./entry_text.ts";
 import type { RequestOf } from "../index.ts";
+import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
 
 /** Prints entries as they are read. */
 export function showLog(request: RequestOf<"log show">, { runtime, output, globals }: Context): void {
   const directory = resolve(request.directory);
-  inspectDirectory({ runtime, directory, scratch: tmpdir() }, (log) => {
-    const group = groupOfSpace(log, directory, globals.space ?? defaultSpace);
+  inspectDirectory({ runtime, directory, scratch: scratchDirectory() }, (log) => {
+    const group = groupOfSpace(log, globals.space ?? defaultSpace);
     const { first, last } = log.bounds(group);
     const from = Math.max(first, request.from ?? first);
     const end = Math.min(last, request.to ?? last);
@@ -24,7 +24,7 @@ export function showLog(request: RequestOf<"log show">, { runtime, output, globa
     const entries = log.entries(group, { from, to });
     if (output.mode === "json") {
       const fields = { directory, group, first_index: first, last_index: last, ...stateFields(log, group) };
-      out(jsonLine({ ...fields, entries: [...entries].map(jsonOf), more: to < end }));
+      out(jsonLine({ ...fields, entries: Array.from(entries, jsonOf), more: to < end }));
       return;
     }
     if (output.mode === "table") out(lineOf(last, ["INDEX", "TERM", "KIND", "BYTES", "CONTENT"]));
@@ -37,7 +37,11 @@ export function showLog(request: RequestOf<"log show">, { runtime, output, globa
 /** Prints the problems of a data directory, if any. */
 export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runtime, output }: Context): void {
   const directory = resolve(typed);
-  const { groups, snapshots, problems } = checkDirectory({ runtime, directory, scratch: tmpdir() }, payloadErrorOf);
+  const { groups, snapshots, problems } = checkDirectory(
+    { runtime, directory, scratch: scratchDirectory() },
+    payloadErrorOf,
+    valueProblemsOf,
+  );
   const fields = groups.map((checked) => ({
     group: checked.group,
     term: checked.term,

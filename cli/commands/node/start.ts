@@ -63,6 +63,7 @@ const dataFileNames = [
   "raft.db-wal",
   "raft.db-committed",
   "snapshots",
+  "segments",
   "pki",
 ];
 
