@@ -41,7 +41,7 @@ export function exportDirectory(items: readonly ExportItem[], directory: string)
   treeOf(items, (item) => {
     const reason = whyNotAPath(nameOf(item));
     if (reason !== null) throw cannotExport(item, reason);
-    return item.value;
+    return "";
   });
   if (existsSync(directory) && !readdirSync(directory).every(isSkippedName))
     throw new ProaError("USAGE", `Cannot export to ${directory}: the directory is not empty`, {

@@ -1,5 +1,6 @@
 /** Implements `proa kv export`: the keys of one revision, to stdout, a file or a directory. */
 import { statSync } from "node:fs";
+import { dirname } from "node:path";
 import type { Context } from "../../context.ts";
 import { documentTooLarge, exportDirectory, exportText, type ExportItem } from "../../export/formats.ts";
 import { documentBytesMax } from "../../import/documents.ts";
@@ -87,9 +88,11 @@ async function writeDocument(
   write: (text: string) => void,
 ): Promise<number> {
   const all: ExportItem[] = [];
+  using spool = format === "dir" ? new (await import("./value_spool.ts")).ValueSpool(dirname(path)) : null;
   let bytes = 0;
   for await (const { key, value } of items) {
-    all.push({ key, name: key.subarray(prefix.length), value });
+    const item = { key, name: new Uint8Array(key.subarray(prefix.length)), value };
+    all.push(spool?.keep(item) ?? item);
     bytes += value.length;
     if (format !== "dir" && bytes > documentBytesMax) throw documentTooLarge();
   }

@@ -23,6 +23,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { type CommandResult, keyText } from "../../../src/wire/mod.ts";
 import { revert } from "../../../src/client/keys/revert.ts";
+import type { ValueSpool } from "./value_spool.ts";
 import type { Change } from "./changes.ts";
 import type { RequestOf } from "../index.ts";
 import type { WithPrefix } from "../../parser/key_prefix.ts";
@@ -62,7 +63,8 @@ export async function importFile(request: ImportRequest, context: Context): Prom
     prefix === undefined ? opened : underPrefix(opened, parseBound({ text: prefix, encoding: "text", verb: "import" }));
   if (!request.delete || prefix === undefined) await importSource(source, request, context);
   else {
-    const pairs = await readAll(source, request, context);
+    using spool = new (await import("./value_spool.ts")).ValueSpool();
+    const input = await readAll(source, request, context, spool);
     if (opened.partial) {
       const { line, reason } = opened.partial;
       const hint = "dump all keys with their values, or import without --delete";
@@ -74,8 +76,8 @@ export async function importFile(request: ImportRequest, context: Context): Prom
         "the JSON has nested objects",
         "--flatten makes a key of each nested value, --from json stores each object as one value",
       );
-    if (request.dryRun) await showDryRun({ pairs, form: source.form, deletePrefix: prefix }, context);
-    else await synchronize({ ...request, prefix, pairs, form: source.form }, context);
+    if (request.dryRun) await showDryRun({ ...input, deletePrefix: prefix }, context);
+    else await synchronize({ ...request, ...input, prefix }, context);
   }
   if (opened.partial) context.output.note(`warning: line ${opened.partial.line}: ${opened.partial.reason}`);
   for (const note of opened.notes ?? []) context.output.note(escapeText(note));
@@ -119,8 +121,8 @@ function underPrefix(source: Source, prefix: Uint8Array): Source {
 /** Writes the keys of `source` as they are read, or shows what that would change. */
 export async function importSource(source: Source, request: ImportRequest, context: Context): Promise<void> {
   if (!request.dryRun) return report(await run(source, request, context), context);
-  const pairs = await readAll(source, request, context);
-  await showDryRun({ pairs, form: source.form, deletePrefix: null }, context);
+  using spool = new (await import("./value_spool.ts")).ValueSpool();
+  await showDryRun({ ...(await readAll(source, request, context, spool)), deletePrefix: null }, context);
 }
 
 function noteSkippedLines({ titleLines }: Source, { output }: Context): void {
@@ -128,7 +130,12 @@ function noteSkippedLines({ titleLines }: Source, { output }: Context): void {
 }
 
 /** Reads and validates the whole input. */
-async function readAll(source: Source, request: ImportRequest, context: Context): Promise<readonly Pair[]> {
+async function readAll(
+  source: Source,
+  request: ImportRequest,
+  context: Context,
+  spool: ValueSpool,
+): Promise<ImportInput> {
   noteSkippedLines(source, context);
   const all: Pair[] = [];
   const repeated = new RepeatedKeys();
@@ -136,23 +143,24 @@ async function readAll(source: Source, request: ImportRequest, context: Context)
     repeated.add(pairs);
     for (const pair of pairs) {
       itemOf(pair, request); // rejects what a node would reject
-      all.push({ ...pair, command: commandOf(pair, request) });
+      all.push({ ...pair, command: spool.keep(commandOf(pair, request)) });
     }
   }
   if (repeated.note !== null && !request.ifAbsent) context.output.note(repeated.note);
-  return all;
+  return { pairs: all, form: source.form, spool };
 }
 
 interface ImportInput {
   readonly pairs: readonly Pair[];
   readonly form: ImportFormat;
+  readonly spool: ValueSpool;
 }
 
 /** How many keys a dry run lists in `first`. */
 const shownMax = 10;
 
 async function showDryRun(
-  { pairs, form, deletePrefix }: ImportInput & { readonly deletePrefix: string | null },
+  { pairs, form, spool, deletePrefix }: ImportInput & { readonly deletePrefix: string | null },
   context: Context,
 ): Promise<void> {
   const { output } = context;
@@ -160,7 +168,7 @@ async function showDryRun(
   const fields = { dry_run: true, from: form, keys: pairs.length, first: first.map((key) => jsonBytes("key", key)) };
   const title = `would import ${pairs.length} keys from ${form}`;
   using client = libraryClient(context);
-  const plan = await planImport(client, pairs, deletePrefix).catch((error: unknown) => {
+  const plan = await planImport(client, { pairs, spool }, deletePrefix).catch((error: unknown) => {
     if (error instanceof ProaError && deletePrefix === null) return error; // a file can be checked without a cluster
     throw error;
   });
@@ -188,8 +196,8 @@ async function synchronize(
     );
   if (prefix === "" && !yes) await confirmEveryKey("Replace every key", context);
   using client = libraryClient(context);
-  const plan = await planImport(client, pairs, prefix);
-  const progress = await run({ form, titleLines: 0, pairs: () => [plan.writes] }, request, context);
+  const plan = await planImport(client, request, prefix);
+  const progress = await run({ form, titleLines: 0, pairs: () => batchesOf(plan.writes) }, request, context);
   const kept: string[] = [];
   try {
     const additions = plan.extra.map((after) => ({ key: after.key, before: null, after }));
@@ -207,6 +215,19 @@ async function synchronize(
     `Keys that changed during the import were not deleted: ${kept.join(", ")}`,
     { applied: "yes" },
   );
+}
+
+/** All values of a batch are in memory at once. Bytes. */
+const batchBytesMax = 4 * 1024 * 1024;
+
+function* batchesOf(pairs: readonly Pair[]): Iterable<readonly Pair[]> {
+  let [start, bytes] = [0, 0];
+  for (const [at, { command }] of pairs.entries()) {
+    if ((bytes += command.value.length) < batchBytesMax) continue;
+    yield pairs.slice(start, at + 1);
+    [start, bytes] = [at + 1, 0];
+  }
+  yield pairs.slice(start);
 }
 
 async function run(source: Source, request: ImportRequest, context: Context): Promise<Progress> {
@@ -334,15 +355,20 @@ interface Plan {
 const concurrentGetsMax = 500;
 
 /** `deletePrefix`: the prefix whose other keys are to be deleted; null for none. */
-async function planImport(client: Client, pairs: readonly Pair[], deletePrefix: string | null): Promise<Plan> {
+async function planImport(
+  client: Client,
+  { pairs, spool }: Omit<ImportInput, "form">,
+  deletePrefix: string | null,
+): Promise<Plan> {
   const revision = await client.revision();
   const stored = new Map<string, KeyValue>();
   if (deletePrefix !== null) {
-    for await (const item of client.scan({ prefix: deletePrefix }, { revision })) stored.set(keyText(item.key), item);
+    for await (const item of client.scan({ prefix: deletePrefix }, { revision }))
+      stored.set(keyText(item.key), spool.keep(item));
   } else {
     for (let at = 0; at < pairs.length; at += concurrentGetsMax) {
       const gets = pairs.slice(at, at + concurrentGetsMax).map(({ command }) => client.get(command.key, { revision }));
-      for (const item of await Promise.all(gets)) if (item !== null) stored.set(keyText(item.key), item);
+      for (const item of await Promise.all(gets)) if (item !== null) stored.set(keyText(item.key), spool.keep(item));
     }
   }
   const winners = new Map<string, Pair>();

@@ -1,0 +1,34 @@
+/** Holds values for the commands that must see all keys before they write any. */
+import { wrapTemporaryFileErrors } from "../../../src/lib/system_errors.ts";
+import { createUnnamedFile } from "../../../src/storage/mod.ts";
+import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
+
+/** Further values go to a temporary file. Bytes. */
+const memoryBytesMax = 32 * 1024 * 1024;
+/** A smaller value takes less memory than a reference to it. Bytes. */
+const spooledBytesMin = 512;
+
+export class ValueSpool {
+  private bytes = 0;
+  private file: ReturnType<typeof createUnnamedFile> | null = null;
+  private readonly directory: string;
+
+  constructor(...preferred: readonly string[]) {
+    this.directory = scratchDirectory(...preferred);
+  }
+
+  /** A copy of `fields` whose `value` is read on each access, or `fields` itself. */
+  keep<T extends { readonly key: Uint8Array; readonly value: Uint8Array }>(fields: T): T {
+    const { length } = fields.value;
+    if (length < spooledBytesMin || (this.bytes += length) <= memoryBytesMax) return fields;
+    const file = wrapTemporaryFileErrors(this.directory, () => (this.file ??= createUnnamedFile(this.directory)));
+    const position = file.size;
+    wrapTemporaryFileErrors(this.directory, () => file.append(fields.value));
+    const copy = { ...fields, key: new Uint8Array(fields.key) }; // the key may be a view of a whole response
+    return Object.defineProperty(copy, "value", { get: () => file.read({ position, length }) });
+  }
+
+  [Symbol.dispose](): void {
+    this.file?.close();
+  }
+}
