@@ -27,6 +27,7 @@ export function newAppendedDigest(): Hash {
 
 const operationName = "save a backup";
 const digestBytes = 32;
+const statusTimeoutMs = 1000;
 /** Added to the timeout, because the node may wait that long for a space in the middle of the file. */
 const pauseMarginMs = 10_000;
 /** Exceeds the header of age with 16 recipients, and the metadata of a snapshot. */
@@ -42,7 +43,7 @@ export async function downloadBackup(
   const client = newClient();
   const [{ clock }, idleTimeoutMs] = [client.platform, Math.round(client.remainingMs()) + pauseMarginMs];
   let missing: readonly string[] = [];
-  const take = async (body: ReadableStream<Uint8Array>, from: string, headers: Headers): Promise<void> => {
+  const take: Take = async (body, from, headers) => {
     const [transfer, startedAt] = [{ from, clock, idleTimeoutMs }, clock.now()];
     const older = headers.has(appendDigestHeader) ? null : new OlderBackup();
     const check = older === null ? new DigestCheck(newAppendedDigest()) : new DigestCheck();
@@ -67,8 +68,32 @@ export async function downloadBackup(
     missing = older?.missing ?? headers.get("x-proa-missing-spaces")?.split(",") ?? [];
   };
   const headers = { [appendDigestHeader]: "sha256" };
-  await client.read({ ...requestOf("GET /v1/snapshot", {}), headers, operationName, take });
+  await client.read({
+    ...requestOf("GET /v1/snapshot", {}),
+    headers,
+    operationName,
+    take: explaining(newClient, take),
+  });
   return missing;
+}
+
+type Take = (body: ReadableStream<Uint8Array>, from: string, headers: Headers) => Promise<void>;
+
+/** A response that has begun cannot carry an error, so after an interruption the node is asked whether its data is corrupt. */
+export function explaining(newClient: () => HttpClient, take: Take): Take {
+  return (body, from, headers) =>
+    take(body, from, headers).catch(async (error: unknown) => {
+      if (!(error instanceof ProaError) || error.code !== "UNREACHABLE") throw error;
+      const status = await newClient().tryCall(from, "GET /api/status", {}, statusTimeoutMs);
+      const alarm = status?.health?.alarms.find(({ kind, node }) => kind === "CORRUPT" && node === status.node_id);
+      throw alarm === undefined ? error : corruptBackupError(alarm.message);
+    });
+}
+
+export function corruptBackupError(problem: string): ProaError {
+  return new ProaError("DATA_CORRUPT", `Cannot ${operationName}: ${problem}`, {
+    hint: "use another node; if there is none, stop this node and run proa backup save FILE --data DIR",
+  });
 }
 
 /** Yields the unencrypted snapshot of one space. Throws UNREACHABLE if it stalls, is cut off or does not match its digest. */

@@ -1,6 +1,6 @@
 /** Downloads saved snapshots from a running cluster and checks their digests. */
 import type { HttpClient } from "../client/http/client.ts";
-import { snapshotChunks } from "../client/backup_download.ts";
+import { explaining, snapshotChunks } from "../client/backup_download.ts";
 import { ProaError } from "../lib/errors.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import type { SnapshotSource, OnChunk } from "./backup.ts";
@@ -29,9 +29,12 @@ export function clusterSource(
     await http.read({
       ...requestOf("GET /v1/snapshot", { query }),
       operationName,
-      take: async (body, from) => {
-        for await (const bytes of snapshotChunks(body, { from, clock, idleTimeoutMs })) await onChunk(bytes);
-      },
+      take: explaining(
+        () => client(defaultSpace),
+        async (body, from) => {
+          for await (const bytes of snapshotChunks(body, { from, clock, idleTimeoutMs })) await onChunk(bytes);
+        },
+      ),
     });
     return null;
   };

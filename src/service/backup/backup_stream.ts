@@ -58,7 +58,9 @@ export async function openBackup(call: Call, consistency: Consistency): Promise<
         yield* copy(await openSpace(inSpace(space, timeoutMs), consistency), encoder, call);
         encoder.endSpace(space.name);
       } catch (error) {
-        if (call.context.router.isStopping) throw error;
+        // A client such as etcdctl would not notice that the space is missing.
+        if (call.context.router.isStopping || (error instanceof ProaError && error.code === "DATA_CORRUPT"))
+          throw error;
         encoder.skipSpace(toMissingSpace(space, error));
       }
     }

@@ -2,12 +2,14 @@
  * Streams saved snapshots to clients. Limits concurrency, encodes at each client's pace, and cancels stalled streams.
  */
 import { nextTurn } from "../../lib/event_loop.ts";
-import { proa, ProaError } from "../../lib/errors.ts";
+import { CorruptError, proa, ProaError } from "../../lib/errors.ts";
+import { corruptBackupError } from "../../client/backup_download.ts";
 import type { Clock, NodeService, OpenImage } from "../../store/groups/mod.ts";
 import { SavedSnapshotEncoder, type SavedSnapshotMetadata } from "../../storage/saved_snapshot.ts";
 import { rejectionError } from "../errors.ts";
 import { groupZero, type ServedGroup, spaceOf } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
+import { featureLevels } from "../../wire/mod.ts";
 import type { Platform } from "../../runtime/platform.ts";
 
 export interface SnapshotStreamsOptions {
@@ -75,9 +77,22 @@ function contentsOf({ node, group }: ServedGroup, { meta, revision, keys, image 
   const space = spaceOf({ node, group });
   const otherSpaces = group === groupZero ? node.spaces.list.length : 0;
   const users = node.rules(group).users.size;
+  const { level } = node.view(groupZero);
+  const hasLevel = group !== groupZero && level >= featureLevels.segments;
   return {
     fileName: `${group === groupZero ? cluster : `${cluster}-${space}`}-${revision}.snapshot`,
-    facts: { clusterId, cluster, nodeId, revision, keys, version, space, otherSpaces, users },
+    facts: {
+      clusterId,
+      cluster,
+      nodeId,
+      revision,
+      keys,
+      version,
+      space,
+      otherSpaces,
+      users,
+      ...(hasLevel && { level }),
+    },
     meta,
     image,
   };
@@ -134,7 +149,7 @@ export class SnapshotStream {
               this.encodeSlice();
             } catch (error) {
               this.finish();
-              return controller.error(error);
+              return controller.error(error instanceof CorruptError ? corruptBackupError(error.message) : error);
             }
           }
 
