@@ -187,7 +187,7 @@ export const nodeSettings = {
     type: textOf("size", byteSize),
     sample: "2GiB",
     description:
-      "reject writes before the process needs this much memory; default: the limit of the container, or all memory",
+      "the memory for keys and the cache; writes are rejected before it is exceeded; default: the limit of the container, or all memory",
   }),
 
   // The peer transport and TLS.

@@ -37,7 +37,7 @@ export const clusterSettings = {
   },
   history_bytes: {
     ...{ id: 2, type: "size", default: 256 * 2 ** 20, min: 1024, max: 2 ** 40, retains: "history" },
-    description: "how much memory old versions may take",
+    description: "the total size of old versions to retain",
   },
   request_answers: {
     ...{ id: 3, type: "count", default: 100_000, min: 1, max: 1e8 },

@@ -155,7 +155,7 @@ const compact = command({
   inSpace: true,
   summary: "Discard the history before a revision",
   description:
-    "Frees the memory of old versions ahead of automatic compaction. Current values are not affected. Earlier " +
+    "Frees the space of old versions ahead of automatic compaction. Current values are not affected. Earlier " +
     "revisions can no longer be read, watched or reverted to.",
   args: { revision: optional(integer(1), "the oldest revision to keep; default: the current revision") },
   options: { yes: yesFlag },

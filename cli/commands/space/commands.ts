@@ -28,7 +28,7 @@ const create = command({
   },
   examples: [
     { command: "proa space create team-a", description: "then: proa kv put --space team-a greeting hello" },
-    { command: "proa space create team-b --quota 1GiB", description: "so that it cannot fill the memory of the nodes" },
+    { command: "proa space create team-b --quota 1GiB", description: "so that it cannot fill the nodes" },
   ],
 });
 
