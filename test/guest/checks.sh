@@ -41,8 +41,8 @@ check_memory_limit() {
   "${deployment}_limit" 3 "$memory_limit_mib"
   [ "$(cat "$cgroup/memory.max")" = $((memory_limit_mib << 20)) ]
 
-  # Each round writes 10 MB. Exit code 3 is the rejection; without it, the rounds exceed the limit.
-  for key in {0..9}; do printf '%s=%01000000d\n' "K$key" 0; done >fill.env
+  # Each round writes 10 MB of values that are too small to leave memory. Exit code 3 is the rejection; without it, the rounds exceed the limit.
+  for key in {1..20000}; do printf '%s=%0500d\n' "K$key" 0; done >fill.env
   while [ "$status" = 0 ] && ((count * 10 < memory_limit_mib * 2)); do
     count=$((count + 1))
     client -q kv import - --from env --prefix "fill/$count/" <fill.env || status=$?
