@@ -169,6 +169,22 @@ test("a log and a backup of feature level 6 have their times and history_age", (
     }
   }));
 
+// The checkpoint refers to `large` in a payload, and to two appended versions of `medium`. Only the log refers to `logged`.
+test(
+  "a directory of feature level 7 has the values of its checkpoint and of its log",
+  onLoneNode(async (lone) => {
+    const directory = join(lone.directory, "level_7");
+    unpack(join(import.meta.dirname, "..", "released", "level_7", "nodes.tar.gz"), directory);
+    await lone.kill(1);
+    lone.start(1, join(directory, "n1"));
+    await lone.leader();
+    const reads = [["small"], ["medium", "--rev", "3"], ["medium"], ["large"], ["logged"]];
+    const values = await Promise.all(reads.map((args) => lone.ok("kv", "get", ...args)));
+    expect(values).toEqual(["s", "a".repeat(1000), "b".repeat(1000), "c".repeat(160_000), "d".repeat(40_000)]);
+    expect(await lone.status(1)).toMatchObject({ state_hash: "67411e1f3f39ea62", storage: { cache_misses: 3 } });
+  }),
+);
+
 // The sample is a single node of 33df7d8 after one put and an etcd UserDelete with a name of 70,000 bytes.
 test(
   "a directory with an unreadable log entry is recovered as documented",
