@@ -37,7 +37,21 @@ export const repairMutants: readonly Mutant[] = [
     find: "if (!this.needsRepair) this.resetSnapshotBackoff();",
     replace: "this.resetSnapshotBackoff();",
   }),
+  onNodes("a restart forgets a corrupt segment", "whenever the node is restarted", {
+    file: "src/driver/repair.ts",
+    find: "if (hasPeers) files.recordCorruption(this.corruption);",
+    replace: "",
+  }),
+  onNodes("a paused replica counts as current", "a paused replica is not ready", {
+    file: "src/driver/catch_up.ts",
+    find: 'this.raft.awaitsRepair ? "repairing" : "current"',
+    replace: '"current"',
+  }),
 ];
+
+function onNodes(name: string, title: string, edit: Edit): Mutant {
+  return { name, edits: [edit], scenario: { file: "test/service/segment_repair_test.ts", title } };
+}
 
 function inCore(name: string, title: string, edit: Edit): Mutant {
   return { name, edits: [edit], scenario: { file: "test/raft/rules_repair_test.ts", title } };

@@ -26,8 +26,8 @@ export const wholeNodeMutants: readonly Mutant[] = [
   }),
   mutant("a new member serves an empty store", {
     file: "src/driver/catch_up.ts",
-    find: 'if (this.isDone) return "current";',
-    replace: 'if (this.isDone || !this.raft.isVoter) return "current";',
+    find: "if (this.isDone) return this.raft",
+    replace: "if (this.isDone || !this.raft.isVoter) return this.raft",
   }),
   mutant("a connection keeps its token when users are enabled again", {
     file: "src/service/access/access.ts",

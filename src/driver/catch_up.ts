@@ -4,9 +4,10 @@ import { type Index, membersOf, type Message, type RaftState } from "../raft/mod
 /**
  * - `founding`: a founding member that no leader has contacted. The group may not have formed yet.
  * - `behind`: the replica is replaying its log or loading a snapshot, or is new and is still receiving the log.
+ * - `repairing`: the replica was current, is corrupt, and has stopped applying. It serves only diagnostics.
  * - `current`: the replica has caught up once. It may lag again later.
  */
-export type CatchUpState = "founding" | "behind" | "current";
+export type CatchUpState = "founding" | "behind" | "repairing" | "current";
 
 export class CatchUp {
   /** Whether the log at startup did not prove that this replica is a member. Only a leader can then tell how far it is. */
@@ -26,7 +27,7 @@ export class CatchUp {
   }
 
   get state(): CatchUpState {
-    if (this.isDone) return "current";
+    if (this.isDone) return this.raft.awaitsRepair ? "repairing" : "current";
     const { log, leader, isVoter } = this.raft;
     return log.lastIndex === 0 && leader === null && isVoter ? "founding" : "behind";
   }

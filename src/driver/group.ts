@@ -34,6 +34,7 @@ import type { ReadRequest } from "./read_queue.ts";
 import { Reads } from "./reads.ts";
 import { reject, rejectAsNonLeader } from "./rejections.ts";
 import type { Consistency, Propose, WriteRequest } from "./requests.ts";
+import { Repair } from "./repair.ts";
 import { Snapshotter } from "./snapshotter.ts";
 import { Transfers } from "./transfers.ts";
 import { Writes } from "./writes.ts";
@@ -67,6 +68,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
   readonly machine: M;
   readonly snapshotter: Snapshotter;
   readonly catchUp: CatchUp;
+  readonly repair: Repair;
   readonly metrics = new GroupMetrics();
   private readonly logger: Logger;
   private readonly events: EventLog;
@@ -127,6 +129,15 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
         this.metrics.reads += count;
       },
       wake,
+    });
+    this.repair = new Repair({
+      ...{ raft: this.raft, machine, logger },
+      emit: (event) => this.emit(event),
+      isRecorded: () => this.snapshotter.isRecorded,
+      onChange: () => {
+        wake();
+        this.onChange();
+      },
     });
     this.transfers = new Transfers(this.raft);
     this.changes = new MembershipChanges(this.raft, (time) => this.submitAll(time));
@@ -275,9 +286,11 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
     if (this.catchUp.onApplied(this.machine.appliedIndex)) this.onChange();
   }
 
-  /** Continues the long reads. Call once per loop iteration. */
+  /** Continues the long reads, and reports the corruption that this turn has found. Call once per loop iteration. */
   resumeReads(): void {
     this.reads.resume();
+    this.repair.update(this.now());
+    this.reads.redirect();
   }
 
   private apply(): void {
@@ -328,6 +341,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
 
   private onSnapshotInstalled(index: Index): void {
     this.applier.clear();
+    this.repair.onInstalled();
     if (this.snapshotter.isLoading) this.catchUp.waitFor(index);
     else this.machine.onSnapshotInstalled?.();
     this.writes.onSkipped(index);

@@ -2,7 +2,7 @@
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { PendingQuery, QueryContinuation, ReplicatedMachine } from "./state_machine.ts";
-import type { Index, Millis, Raft, ReadState } from "../raft/mod.ts";
+import { expectsHealthyLeader, type Index, type Millis, type Raft, type ReadState } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import { ReadQueue, type ReadRequest } from "./read_queue.ts";
 import { reject, rejectAsNonLeader } from "./rejections.ts";
@@ -32,6 +32,8 @@ export class Reads {
   private readonly committedAtStart: Index;
   /** Whether the running long read waits for the disk. */
   private isRunningBlocked = false;
+  /** The reads that met a corrupt value. See {@link redirect}. */
+  private readonly corrupt: ReadRequest[] = [];
 
   constructor(
     private readonly limits: ReplicaLimits,
@@ -76,13 +78,14 @@ export class Reads {
       case "needsLeader":
         return request.done(rejectAsNonLeader(raft.view));
       case "unsettled":
-        return this.queue.addConfirmed(request, machine.appliedIndex + 1);
+        // A snapshot that repairs the state may have the index of that state.
+        return this.queue.addConfirmed(request, Math.min(machine.appliedIndex + 1, raft.view.log.handedOutIndex));
       case "tooLarge":
         return request.done({ ...reject(raft.view, "overloaded"), isTooLarge: true });
-      case "corrupt": {
-        const error = new ProaError("DATA_CORRUPT", `Cannot read: ${machine.corruption?.message}`);
-        return request.done({ ...reject(raft.view, "overloaded"), error });
-      }
+      case "corrupt":
+        this.corrupt.push(request);
+        this.queue.addLoading(request);
+        return wake();
       default:
         if (continuation === null && this.queue.isFull(this.limits))
           return request.done(reject(raft.view, "overloaded"));
@@ -153,6 +156,25 @@ export class Reads {
     const { view } = this.ports.raft;
     if (view.leader !== null) return;
     for (const request of this.queue.takeBeyond(view.log.commitIndex)) request.done(rejectAsNonLeader(view));
+  }
+
+  /**
+   * Sends the reads that a corrupt replica cannot serve to the leader. Those that met a corrupt value wait while a
+   * healthy leader is expected, and fail if none is.
+   */
+  redirect(): void {
+    const { queue, ports } = this;
+    const { view } = ports.raft;
+    const { appliedIndex, files } = ports.machine;
+    if (view.awaitsRepair) for (const request of queue.takeBeyond(appliedIndex)) request.done(rejectAsNonLeader(view));
+    if (this.corrupt.length === 0 || expectsHealthyLeader(view)) return;
+    const problem = `${files?.corruption ?? "a stored value is corrupt"}, and no healthy node can serve the read`;
+    const error = new ProaError("DATA_CORRUPT", `Cannot read on node ${view.id}: ${problem}`, {
+      hint: "start the missing voters, overwrite or delete the key, or restore a backup",
+    });
+    const hasOtherLeader = view.leader !== null && view.leader !== view.id;
+    const rejection = hasOtherLeader ? rejectAsNonLeader(view) : { ...reject(view, "overloaded"), error };
+    for (const request of this.corrupt.splice(0)) if (queue.takeLoading(request)) request.done(rejection);
   }
 
   stop(): void {

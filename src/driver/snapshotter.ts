@@ -3,10 +3,11 @@
  * ones. Does a bounded amount of work per loop iteration and leaves protocol decisions to the core.
  */
 import { assert } from "../lib/assert.ts";
-import { CorruptError } from "../lib/errors.ts";
+import { CorruptError, CorruptSegmentError } from "../lib/errors.ts";
 import { type Progress, progressLog, type ProgressPorts } from "../lib/progress_log.ts";
 import type { Random } from "../lib/random.ts";
 import type { ImageSink, ImageSource, ReplicatedMachine } from "./state_machine.ts";
+import { isSnapshotWanted } from "../raft/mod.ts";
 import type {
   ChunkRequest,
   Entry,
@@ -173,6 +174,11 @@ export class Snapshotter {
     if (left > 0) this.replayProgress(this.sinceSnapshot.entries, this.sinceSnapshot.entries + left);
   }
 
+  /** Whether storage has recorded the newest snapshot. */
+  get isRecorded(): boolean {
+    return this.unrecorded.length + this.recording.length === 0;
+  }
+
   get isTaking(): boolean {
     return this.taking !== null;
   }
@@ -207,14 +213,13 @@ export class Snapshotter {
 
   private isDue(raft: Raft): boolean {
     this.replayEnd ??= raft.view.log.lastIndex;
-    if (this.requestedIndex > (raft.view.snapshot?.index ?? 0)) return true;
+    if (this.requestedIndex > (raft.view.snapshot?.index ?? 0) || isSnapshotWanted(raft.view)) return true;
     if (this.ports.machine.appliedIndex < this.replayEnd) return false;
     const { snapshotEntries, snapshotSizeBytes, largeSnapshotBytes } = this.limits;
     const { entries, bytes } = this.sinceSnapshot;
     if (this.isUrgent && entries > 0) return true;
     const bytesMax = Math.max(snapshotSizeBytes, this.storedBytes);
-    const isRecorded = this.unrecorded.length + this.recording.length === 0;
-    if (isRecorded && this.ports.machine.files?.needsSnapshot(bytesMax) === true) return true;
+    if (this.isRecorded && this.ports.machine.files?.needsSnapshot(bytesMax) === true) return true;
     const entriesMax = snapshotEntries * Math.max(1, this.storedBytes / largeSnapshotBytes);
     return entries >= entriesMax * this.jitterFactor || bytes >= bytesMax * this.jitterFactor;
   }
@@ -299,10 +304,10 @@ export class Snapshotter {
     const corruptIndex = raft.view.snapshotIsCorrupt ? raft.view.snapshot?.index : null;
     const wanted = requests.filter(({ message }) => message.snapshot.index !== corruptIndex);
     return this.readers.read(wanted, (snapshot, error) => {
-      const isOfValue = this.ports.machine.corruption instanceof CorruptError;
-      if (!isOfValue && snapshot.index === this.repairedIndex) throw error;
-      this.ports.logger.log("error", "snapshot damaged", { index: snapshot.index, reason: error.message });
-      if (!isOfValue) raft.snapshotCorrupted(snapshot);
+      if (error instanceof CorruptSegmentError) raft.requestRepair(raft.view.now);
+      else if (snapshot.index === this.repairedIndex) throw error;
+      this.ports.logger.log("error", "snapshot corrupt", { index: snapshot.index, reason: error.message });
+      raft.snapshotCorrupted(snapshot);
     });
   }
 

@@ -1,6 +1,5 @@
 /** The interface between the driver and a replicated state machine. Commands, queries and results are opaque bytes. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import type { CorruptError } from "../lib/errors.ts";
 import type { Entry, Index, Millis } from "../raft/mod.ts";
 import type { SnapshotReader } from "../storage/snapshots.ts";
 import type { Propose } from "./requests.ts";
@@ -13,8 +12,8 @@ export interface ReplicatedMachine extends MachineHooks {
   readonly isApplying: boolean;
   /** Whether the entry waits for the disk. The machine then wakes its group itself. */
   readonly isWaiting?: boolean;
-  /** The first stored value that failed its check. It stays set until a snapshot replaces the state. */
-  readonly corruption?: CorruptError | null;
+  /** Whether the entry needs a corrupt value, and so waits until a snapshot replaces the state. */
+  readonly isStuck?: boolean;
   /** A version of the state, reported in events. */
   readonly revision: number;
   /**
@@ -50,6 +49,12 @@ export interface MachineFiles {
   supersede(): (compactedIndex: Index) => void;
   /** Whether a snapshot is due, for example because it would release `bytesMin` of files. */
   needsSnapshot(bytesMin: number): boolean;
+  /** Describes a corrupt value of this state, a corrupt log payload, or the corruption that an earlier run recorded. */
+  readonly corruption: string | null;
+  /** Records for the next run that the replica needs a repair; null removes the record. Idempotent. */
+  recordCorruption(text: string | null): void;
+  /** Clears {@link corruption}, unless it describes a value. */
+  forgetCorruption(): void;
 }
 
 /** Work that is held up by the disk. */

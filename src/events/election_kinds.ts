@@ -59,7 +59,7 @@ function rejectionText(facts: VoteRejection, term: number): string {
   }
 }
 
-const stepDownReasons = ["later-term", "leader-heard", "refused", "no-quorum", "disk", "removed"] as const;
+const stepDownReasons = ["later-term", "leader-heard", "refused", "no-quorum", "disk", "corrupt", "removed"] as const;
 
 export const electionKinds = {
   "election-timeout": kind({
@@ -146,6 +146,7 @@ export const electionKinds = {
         refused: `${nodesText(refusedBy)} refused, so it cannot win a majority`,
         "no-quorum": "it lost contact with the majority",
         disk: "its disk is stalled",
+        corrupt: "it cannot read an entry of its log",
         removed: "it is no longer a member",
       };
       return `${action}: ${reasonText[reason]}`;

@@ -1,5 +1,5 @@
 /** The events of log replication (§5.3) and snapshots (§7). */
-import { integer, integerOrNull, integers, kind } from "./facts.ts";
+import { integer, integerOrNull, integers, kind, string } from "./facts.ts";
 import { entriesText } from "./phrases.ts";
 import { sizeText } from "../lib/size.ts";
 import { listText } from "../lib/phrases.ts";
@@ -116,5 +116,10 @@ export const logKinds = {
     },
     text: ({ index, bytes }) =>
       `installs the leader's snapshot up to entry ${index} (${sizeText(bytes)}) in place of its own log`,
+  }),
+  "corruption-found": kind({
+    description: "a node finds a value or a log payload that is missing or does not match its checksum",
+    facts: { problem: string("what is corrupt, and in which file") },
+    text: ({ problem }) => `finds corrupt data: ${problem}`,
   }),
 } as const;

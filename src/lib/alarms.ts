@@ -5,13 +5,14 @@ export const alarmKinds = ["NOSPACE", "NOMEMORY", "CORRUPT", "MISMATCH", "ROLLBA
 
 export type AlarmKind = (typeof alarmKinds)[number];
 
-/** What raised a NOSPACE or NOMEMORY alarm. Each other kind has only one cause. */
+/** What raised a NOSPACE or NOMEMORY alarm, or a CORRUPT alarm that does not stop its node. */
 export const alarmCauses = [
   "disk_low",
   "manual_alarm",
   "data_too_large",
   "key_names_too_large",
   "process_too_large",
+  "segment_corrupt",
 ] as const;
 
 export type AlarmCause = (typeof alarmCauses)[number];
@@ -49,8 +50,8 @@ export function blocksSpace(alarm: Alarm, members: readonly number[]): boolean {
 }
 
 /** Whether the alarm makes the node reject all reads and writes. */
-export function stopsNode({ kind }: Alarm): boolean {
-  return kind === "CORRUPT" || kind === "ROLLBACK";
+export function stopsNode({ kind, cause }: Alarm): boolean {
+  return (kind === "CORRUPT" && cause !== "segment_corrupt") || kind === "ROLLBACK";
 }
 
 /** Followed by a node id, names the cluster record of a NOSPACE alarm that an operator activated. */

@@ -19,6 +19,9 @@ export class CorruptError extends Error {
   }
 }
 
+/** A value or a log payload is missing from its segment, or does not match its checksum. */
+export class CorruptSegmentError extends CorruptError {}
+
 /** Bytes that are not in the expected format at all. `version` is their first byte, if that identifies the format. */
 export class WrongFormatError extends CorruptError {
   constructor(

@@ -68,4 +68,4 @@ export type { RaftOptions } from "./options.ts";
 export type { RaftState } from "./state.ts";
 export { checkState, checkStep, summarizeState, type StateSummary } from "./invariants.ts";
 export { majority } from "./quorum.ts";
-export { isRepairable, isSnapshotWanted } from "./repair.ts";
+export { expectsHealthyLeader, isRepairable, isSnapshotWanted } from "./repair.ts";

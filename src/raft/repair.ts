@@ -42,8 +42,17 @@ export function isRepairable({ membership, id }: Readonly<RaftState>): boolean {
 }
 
 /** Whether to leave the election to the healthy voters for now. This node may be the only one that can win it. */
-export function defersCampaign(state: RaftState): boolean {
+export function defersCampaign(state: Readonly<RaftState>): boolean {
   return state.needsRepair && isRepairable(state) && state.leaderlessMs < campaignDelayTimeouts * state.campaignMs;
+}
+
+/** Whether a corrupt node that has no other leader is about to get one: by its handover, or by a recent election. */
+export function expectsHealthyLeader(state: Readonly<RaftState>): boolean {
+  const { role, membership, now } = state;
+  if (role.kind !== "leader") return state.leader === null && defersCampaign(state);
+  if (role.transfer !== null) return true;
+  const isHealthy = (progress?: Progress): boolean => progress?.isLost === false && !progress.needsRepair;
+  return now >= role.handover.retryAt && membership.voters.some((id) => isHealthy(role.progress.get(id)));
 }
 
 /**
@@ -73,7 +82,7 @@ export function maybeHandOver(state: RaftState, leader: Leader): void {
     leader.handover = { attempts: attempts + 1, retryAt: now + timeouts * campaignMs };
     startTransfer(state, leader, target);
   } else if (log.corrupt.some((index) => index > log.handedOutIndex) && now - leader.since >= campaignMs)
-    becomeFollower(state, { term: state.term, leader: null }, { reason: "disk", from: null });
+    becomeFollower(state, { term: state.term, leader: null }, { reason: "corrupt", from: null });
 }
 
 /** Whether a voter has reported that it is healthy, keeps up, and needs none of the corrupt entries. */

@@ -22,7 +22,9 @@ export function sendSnapshot(
   if (progress.sending === null) {
     if (state.snapshotIsCorrupt) return; // the driver is making another
     if (state.now < progress.snapshotRetryAt) return;
-    progress.becomeSnapshot(startSending(state, { to, progress }));
+    const window = newChunkWindow(state, progress);
+    progress.becomeSnapshot(window);
+    state.emit({ kind: "snapshot-sent", facts: { to, index: window.snapshot.index, bytes: window.snapshot.bytes } });
   }
   sendChunks(state, { to, progress });
 }
@@ -39,7 +41,7 @@ export function sendRepair(
     if (state.now < progress.snapshotRetryAt) return;
     if (progress.repairIndex === 0) progress.repairIndex = state.log.lastIndex;
     if (state.snapshotIsCorrupt || (state.snapshot?.index ?? 0) < progress.repairIndex) return; // see isSnapshotWanted
-    progress.sending = startSending(state, { to, progress });
+    progress.sending = newChunkWindow(state, progress);
   }
   sendChunks(state, { to, progress });
 }
@@ -64,13 +66,9 @@ function sendChunks(state: RaftState, { to, progress }: { readonly to: NodeId; r
   }
 }
 
-function startSending(
-  state: RaftState,
-  { to, progress }: { readonly to: NodeId; readonly progress: Progress },
-): ChunkWindow {
+function newChunkWindow(state: RaftState, progress: Progress): ChunkWindow {
   const { snapshot, options, now } = state;
   assert(snapshot !== null, "the log is compacted and there is no snapshot");
-  state.emit({ kind: "snapshot-sent", facts: { to, index: snapshot.index, bytes: snapshot.bytes } });
   return new ChunkWindow(snapshot, {
     chunkBytesMax: options.chunkBytesMax,
     inflightMax: options.inflightChunksMax,

@@ -29,7 +29,10 @@ export function resolveEntry(stored: Entry, segments: Segments): Entry | null {
   const range = payloadRangeOf(stored);
   if (range === null) return stored;
   const payload = segments.read(range);
-  if (payload === null || entryChecksum({ ...stored, payload }) !== range.checksum) return null;
+  if (payload === null || entryChecksum({ ...stored, payload }) !== range.checksum) {
+    segments.corruption = segments.corruptionOf(`log entry ${stored.index}`, range, payload === null).message;
+    return null;
+  }
   const entry = { ...stored, payload, checksum: range.checksum };
   segments.addEntry(entry, range);
   return entry;

@@ -3,6 +3,7 @@
  * Each reference to a range carries the checksum of that range. Decides where bytes go and when a file may be deleted,
  * and leaves I/O to a {@link SegmentDisk}.
  */
+import { CorruptSegmentError } from "../lib/errors.ts";
 import type { Entry, GroupId, Index } from "../raft/mod.ts";
 
 /** Where a payload or a value begins. Segments are numbered from 1 in each group. */
@@ -64,6 +65,7 @@ export class SegmentStore {
     for (const [name, bytes] of disk.list()) {
       const [, group, number] = /^(\d{1,16})-(\d{1,9})\.segment$/.exec(name) ?? [];
       if (group !== undefined) this.of(Number(group)).addExisting(Number(number), bytes);
+      else if (/^\d{1,16}\.corrupt$/.test(name)) this.of(Number.parseInt(name)).readCorruption(bytes);
     }
   }
 
@@ -78,6 +80,7 @@ export class SegmentStore {
     for (const [group, segments] of this.groups) {
       if (!isDropped(group)) continue;
       segments.supersede(new Map())(Infinity);
+      segments.recordCorruption(null);
       this.groups.delete(group);
     }
   }
@@ -103,6 +106,9 @@ export class Segments {
   bytes = 0;
   /** The last entry that the durable log has dropped. */
   compactedIndex: Index = 0;
+  /** Describes the corrupt log payload that was found last, or the corruption that an earlier run recorded. */
+  corruption: string | null = null;
+  private isCorruptionRecorded = false;
   private readonly files = new Map<number, Segment>();
   private lastNumber = 0;
   /** Values have a segment of their own, so that a commit does not wait for their sync. */
@@ -194,6 +200,34 @@ export class Segments {
   /** The caller must {@link hold} the segment. */
   load(range: SegmentRange, done: (bytes: Uint8Array | null) => void): void {
     this.disk.load(this.nameOf(range.segment), range, done);
+  }
+
+  /** The error for a range that failed its check. `what` names its content. */
+  corruptionOf(what: string, { segment, offset }: SegmentPosition, isMissing: boolean): CorruptSegmentError {
+    const location = `${what} at offset ${offset} of ${this.nameOf(segment)}`;
+    return new CorruptSegmentError(isMissing ? "missing" : "checksum mismatch", { location });
+  }
+
+  /**
+   * Writes `text` to a marker file, so that a repair continues after a restart; null removes the file. Also seals the open
+   * segments: a corrupt segment can be deleted only if no entry after the repair's snapshot is in it.
+   */
+  recordCorruption(text: string | null): void {
+    if (this.isCorruptionRecorded === (text !== null)) return;
+    this.isCorruptionRecorded = text !== null;
+    const name = `${this.group}.corrupt`;
+    if (text === null) return this.disk.remove(name);
+    this.open.log = this.open.values = null;
+    this.disk.append(name, 0, new TextEncoder().encode(text));
+    this.disk.sync(name, () => undefined);
+  }
+
+  /** Reads the marker file, whose text a power failure may have lost. */
+  readCorruption(length: number): void {
+    const bytes = this.disk.read(`${this.group}.corrupt`, { segment: 0, offset: 0, length });
+    const text = new TextDecoder().decode(bytes ?? undefined);
+    this.corruption = /^[ -~]+$/.test(text) ? text : "a segment was found corrupt before the last restart";
+    this.isCorruptionRecorded = true;
   }
 
   /** Keeps the present segments until the returned function is called. */

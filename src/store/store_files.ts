@@ -43,6 +43,18 @@ export class StoreFiles implements MachineFiles {
     };
   }
 
+  get corruption(): string | null {
+    return this.large.corruption?.message ?? this.large.storage.segments.corruption;
+  }
+
+  recordCorruption(text: string | null): void {
+    this.large.storage.segments.recordCorruption(text);
+  }
+
+  forgetCorruption(): void {
+    this.large.storage.segments.corruption = null;
+  }
+
   needsSnapshot(deadBytesMin: number): boolean {
     const { deadBytes, isUrgent } = this.reclaimer;
     return (

@@ -30,6 +30,7 @@ const facts: { readonly [K in EventKind]: FactsOf<K> } = {
   "snapshot-taken": { index: 41, bytes: 1_234_567, firstIndex: 20 },
   "snapshot-sent": { to: 3, index: 41, bytes: 12_345 },
   "snapshot-installed": { leader: 2, index: 41, bytes: 812 },
+  "corruption-found": { problem: "the value at offset 0 of 0-1.segment: missing" },
   "members-changed": { index: 44, voters: [1, 2, 3], learners: [4], outgoing: [] },
   "voters-bound": { index: 2, nodes: [1, 2] },
   removed: {},

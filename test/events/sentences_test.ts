@@ -28,6 +28,7 @@ const sentences: Readonly<Record<string, string>> = {
   "snapshot-taken": "takes a snapshot up to entry 41 (1.2 MiB): its log begins at 20",
   "snapshot-sent": "sends node 3 a snapshot up to entry 41 (12 KiB): the missing entries are compacted",
   "snapshot-installed": "installs the leader's snapshot up to entry 41 (812 B) in place of its own log",
+  "corruption-found": "finds corrupt data: the value at offset 0 of 0-1.segment: missing",
   "members-changed": "adopts the configuration at 44: voters 1, 2 and 3; learners 4",
   "voters-bound": "registers the data directories of nodes 1 and 2 at 2",
   removed: "was removed from the cluster",

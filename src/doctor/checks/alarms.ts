@@ -31,7 +31,13 @@ function limitAdvice(examination: Examination, id: number): Advice {
   ];
 }
 
-function adviceFor({ kind }: Alarm, data: string): Advice {
+function adviceFor({ kind, cause }: Alarm, data: string): Advice {
+  if (cause === "segment_corrupt") {
+    const effect =
+      "check the disk. The node repairs itself from a healthy voter; without one, overwrite or delete the affected keys, " +
+      "or restore a backup";
+    return ["disk", effect, "proa cluster status --watch"];
+  }
   switch (kind) {
     case "NOSPACE":
       return ["space", "puts are rejected until you free disk space or delete keys", "proa kv del --prefix PREFIX"];

@@ -2,6 +2,7 @@
 import { eventLoop } from "../../lib/event_loop.ts";
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
+import { errorCodes } from "./frames.ts";
 import type { ResponseStream } from "./types.ts";
 
 export interface MessageSource {
@@ -9,7 +10,7 @@ export interface MessageSource {
   readonly bytes: number;
   /** Appends the next part, until `writer` holds at least `bytesMin` bytes or the message is complete. */
   writeNext(writer: ByteWriter, bytesMin: number): void;
-  /** Called after each {@link writeNext} of a source that leaves gaps. The part is sent once it calls `done` without an error. */
+  /** Called after each {@link writeNext} of a source that leaves gaps. The part is sent once it calls `done` without an error. After an error, the client is asked to retry. */
   complete?(writer: ByteWriter, done: (error: Error | null) => void): void;
   /** Called when the call has ended for any reason. Must be idempotent. */
   close(): void;
@@ -62,7 +63,7 @@ export class SliceSender {
     const bytes = slice.length - start;
     if (source.complete === undefined) return this.send(bytes);
     source.complete(slice, (error) =>
-      this.unlessClosed(() => (error === null ? this.send(bytes) : this.stream.fail(error))),
+      this.unlessClosed(() => (error === null ? this.send(bytes) : this.stream.reset(errorCodes.refused))),
     );
   }
 

@@ -94,6 +94,7 @@ const namesOfCodes: Partial<Record<ErrorCode, EtcdErrorName>> = {
   TOO_LARGE: "requestTooLarge",
   OVERLOADED: "tooManyRequests",
   QUOTA_EXCEEDED: "noSpace",
+  DATA_CORRUPT: "corrupt",
   TOO_MANY_LEASES: "tooManyRequests",
   NO_LEADER: "noLeader",
   NOT_LEADER: "noLeader",

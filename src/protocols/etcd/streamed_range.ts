@@ -1,5 +1,5 @@
 /** Responds to a gRPC range in key order from the local replica. The response is never in memory as a whole. */
-import { written } from "../../lib/byte_writer.ts";
+import { ByteWriter, written } from "../../lib/byte_writer.ts";
 import type { MessageSource } from "../../net/http2/mod.ts";
 import type { RangeCursor } from "../../store/groups/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
@@ -15,11 +15,14 @@ import { eventLoop, nextTurn } from "../../lib/event_loop.ts";
 const messageBytesMax = 2 ** 31 - 1;
 /** How many keys are measured in one event-loop turn. */
 const turnKeysMax = 4096;
+/** How much of a response with values on disk is read before it begins. Bytes. */
+const checkedBytesMin = 256 * 1024;
 
 /** Returns null if the request must take the general path, which also reports a revision that was just compacted. */
 export async function streamRange(context: EtcdContext, request: RangeRequest): Promise<MessageSource | null> {
   const { node, group } = context.service;
   if (request.count_only || !isPlain(request) || !node.hosts(group)) return null;
+  if (node.corruptionOf(group) !== null) return null; // a stream cannot be redirected, nor end with a status
   // The count passes the request pipeline, which authorizes and audits the range and waits for the read index.
   const { revision, count } = await readRange(context.store, { ...request, count_only: true });
   const limit = request.limit > 0 ? request.limit : Infinity;
@@ -52,17 +55,29 @@ async function measureRange(
     if (progress === "complete") break;
     await nextTurn(eventLoop);
   }
-  let hasStarted = false;
+  const writeItems = (writer: ByteWriter, bytesMin: number): void => {
+    const write: Parameters<RangeCursor["next"]>[0] = (key, state, alias) =>
+      writeItem(writer, key, state, etcdLeaseId(state.lease, alias), keysOnly);
+    while (writer.length < bytesMin) if (!cursor.next(write)) return writer.bytes(tail);
+  };
+  const hasHoles = cursor.hasLargeValues && !keysOnly;
+  let start: Uint8Array | null = head;
+  if (hasHoles) {
+    // Until the response begins, the general path can still take over a range with a corrupt value.
+    const writer = new ByteWriter();
+    writer.bytes(head);
+    writeItems(writer, checkedBytesMin);
+    if ((await new Promise((resolve) => complete(cursor.fill(writer), resolve))) !== null) return null;
+    start = writer.peek();
+  }
   return {
     bytes,
     writeNext(writer, bytesMin) {
-      if (!hasStarted) writer.bytes(head);
-      hasStarted = true;
-      const write: Parameters<RangeCursor["next"]>[0] = (key, state, alias) =>
-        writeItem(writer, key, state, etcdLeaseId(state.lease, alias), keysOnly);
-      while (writer.length < bytesMin) if (!cursor.next(write)) return writer.bytes(tail);
+      if (start !== null) writer.bytes(start);
+      if (start === null || !hasHoles) writeItems(writer, bytesMin);
+      start = null;
     },
-    ...(cursor.hasLargeValues && !keysOnly && { complete: (writer, done) => complete(cursor.fill(writer), done) }),
+    ...(hasHoles && { complete: (writer, done) => complete(cursor.fill(writer), done) }),
     close: () => cursor.close(),
   };
 }

@@ -287,7 +287,7 @@ export class HealthMonitor implements NodeHealth {
   /** Recomputes the alarms and logs the changes. */
   private update(): void {
     const { node, options } = this;
-    const found = [...this.capacity.alarms, ...this.compareReplicas(), ...this.peerAlarms()];
+    const found = [...this.capacity.alarms, ...this.compareReplicas(), ...segmentAlarms(node), ...this.peerAlarms()];
     const raised = this.quarantine === null ? found : [this.quarantine.alarm];
     if (raised.length !== this.raised.length || without(raised, this.raised).length > 0) this.schedule(0);
     this.raised = raised;
@@ -391,6 +391,15 @@ export class HealthMonitor implements NodeHealth {
 
 function rollbackOf(node: NodeId): Alarm {
   return { kind: "ROLLBACK", node, message: `the disk of node ${node} was rolled back to an older copy` };
+}
+
+/** Compatibility (0.3.0): the doctor of that release fails on an unknown kind of alarm, so this one has only a new cause. */
+function segmentAlarms(node: Node): readonly Alarm[] {
+  const group = node.hostedGroups.find((id) => node.corruptionOf(id) !== null);
+  if (group === undefined) return [];
+  const space = node.spaces.byId(group)?.name ?? "default";
+  const message = `node ${node.id} has corrupt data in space ${space}: ${node.corruptionOf(group)}`;
+  return [{ kind: "CORRUPT", node: node.id, message, cause: "segment_corrupt" }];
 }
 
 function manualAlarm({ name }: { readonly name: string }): Alarm {

@@ -174,7 +174,9 @@ export class LeaderBalancer {
     if (role.kind !== "leader" || role.transfer !== null) return null;
     if (role.electedByTransfer && now - role.since < transferCooldownMs) return null;
     if (sample.now > entriesPerWeight && sample.now > spikeFactor * sample.averageRate) return null;
-    const others = membership.voters.filter((id) => id !== self && isAlive(id));
+    const others = membership.voters.filter(
+      (id) => id !== self && isAlive(id) && role.progress.get(id)?.needsRepair !== true,
+    );
     const [to] = others.toSorted((a, b) => (weights.get(a) ?? 0) - (weights.get(b) ?? 0));
     if (to === undefined) return null;
     const weight = weightOf(sample);

@@ -262,6 +262,10 @@ export class Node implements NodeService {
     return this.groupOf(group).catchUp.state;
   }
 
+  corruptionOf(group: GroupId): string | null {
+    return this.groupOf(group).repair.corruption;
+  }
+
   isInstallingSnapshot(group: GroupId): boolean {
     return this.hosts(group) && this.groupOf(group).isInstalling;
   }

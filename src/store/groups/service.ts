@@ -64,6 +64,8 @@ export interface NodeService {
   rules(group: GroupId): Rules;
   /** Whether the replica has caught up since this node started. The change to `current` is announced by {@link onChange}. */
   catchUpOf(group: GroupId): CatchUpState;
+  /** Describes the corrupt value or log payload that the replica has found; null if it is healthy. */
+  corruptionOf(group: GroupId): string | null;
   /** Whether the replica is receiving or loading a snapshot. */
   isInstallingSnapshot(group: GroupId): boolean;
   policyFloorOf(group: GroupId): PolicyFloor;

@@ -9,7 +9,6 @@ import {
 } from "../mod.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
-import type { CorruptError } from "../../lib/errors.ts";
 import type { Entry, Index, Millis } from "../../raft/mod.ts";
 import type {
   ImageSink,
@@ -77,6 +76,7 @@ export class StoreMachine implements ReplicatedMachine {
   /** Called after each entry has been applied completely. */
   onApplied: (entry: Entry) => void = () => undefined;
   onReleased: () => void = () => undefined;
+  isStuck = false;
   policyFloor: PolicyFloor = { revision: 0 };
   private readonly timeRecorder: TimeRecorder;
   private readonly onPage: (revision: number) => void;
@@ -122,12 +122,7 @@ export class StoreMachine implements ReplicatedMachine {
   }
 
   get isWaiting(): boolean {
-    const { awaited, corruption } = this.store;
-    return this.isPostponed || (awaited !== null && (awaited.isWaiting || corruption !== null));
-  }
-
-  get corruption(): CorruptError | null {
-    return this.store.corruption;
+    return this.isPostponed || this.isStuck || this.store.awaited?.isWaiting === true;
   }
 
   get files(): MachineFiles | null {
@@ -159,6 +154,7 @@ export class StoreMachine implements ReplicatedMachine {
     const stamp = entry.kind === "commands" ? payloadStamp(entry.payload) : 0;
     if (stamp !== 0 && stamp !== this.policyFloor.revision) this.policyFloor = { revision: stamp };
     const isComplete = this.store.applySlice(entry, results, this.sliceKeys);
+    this.isStuck = this.store.awaited?.isWaiting === false; // the entry does not continue although its load has ended
     if (isComplete) this.onApplied(entry);
     else if (this.store.awaited?.isWaiting === true) this.store.awaited.whenReady(this.wake);
     return isComplete;
@@ -216,7 +212,7 @@ export class StoreMachine implements ReplicatedMachine {
     verify: (index) => this.store.verify(index),
     release: () => {
       this.store.release();
-      this.isPostponed = false;
+      this.isPostponed = this.isStuck = false;
       this.onReleased();
     },
   };

@@ -40,8 +40,8 @@ export class LargeValues implements CacheMember {
   freedBytes = 0;
   /** By segment. Invariant: no entry is 0. */
   readonly liveBytes = new Map<number, number>();
-  /** The first value that failed its check. */
-  corruption: CorruptError | null = null;
+  /** The values that failed their check and are not yet dropped, by position. */
+  private readonly corrupt = new Map<string, CorruptError>();
   /** The load that the entry being applied waits for. */
   awaited: ValueLoad | null = null;
   private words = new Int32Array(extentWords);
@@ -61,6 +61,10 @@ export class LargeValues implements CacheMember {
     private readonly slabs: ValueSlabs,
     readonly storage: ValueStorage,
   ) {}
+
+  get corruption(): CorruptError | null {
+    return this.corrupt.size === 0 ? null : (this.corrupt.values().next().value ?? null);
+  }
 
   get hasAbsent(): boolean {
     return this.cachedBytes < this.bytes;
@@ -97,7 +101,10 @@ export class LargeValues implements CacheMember {
   /** Adds a value from a checkpoint. */
   addStored(row: Row, reference: ValueReference): Extent {
     const extent = this.allocate(row, reference.length, reference.checksum);
-    if (!this.liveBytes.has(reference.segment)) this.storage.segments.addExisting(reference.segment);
+    const { segments } = this.storage;
+    // A missing or truncated file is noticed without a read.
+    if (segments.addExisting(reference.segment).bytes < reference.offset + reference.length && this.corrupt.size === 0)
+      this.corrupt.set(keyOf(reference), segments.corruptionOf("the value", reference, true));
     this.setPosition(extent, reference.length, reference);
     return extent;
   }
@@ -265,9 +272,11 @@ export class LargeValues implements CacheMember {
     const bytes = target?.length ?? holes.reduce((sum, { length }) => sum + length, 0);
     const releaseSegments = segments.hold();
     cache.addLoading(bytes);
-    return new ValueLoad(segments, target, holes, (error) => {
-      if (error !== null) cache.counts.corrupt++;
-      this.corruption ??= error;
+    return new ValueLoad(segments, target, holes, ({ error, failed }) => {
+      if (error !== null && failed !== null) {
+        cache.counts.corrupt++;
+        this.corrupt.set(keyOf(failed), error);
+      }
       releaseSegments();
       this.trim();
       cache.addLoading(-bytes);
@@ -309,6 +318,7 @@ export class LargeValues implements CacheMember {
       if (left === 0) liveBytes.delete(before);
       else liveBytes.set(before, left);
       this.freedBytes += length;
+      if (this.corrupt.size > 0) this.corrupt.delete(keyOf({ segment: before, offset: this.offsetOf(extent) }));
     }
     this.storedBytes += (segment === 0 ? 0 : length) - (before === 0 ? 0 : length);
     if (segment !== 0) liveBytes.set(segment, (liveBytes.get(segment) ?? 0) + length);
@@ -319,4 +329,8 @@ export class LargeValues implements CacheMember {
   private word(extent: Extent, at: number): number {
     return this.words[extent * extentWords + at] ?? 0;
   }
+}
+
+function keyOf({ segment, offset }: SegmentPosition): string {
+  return `${segment}:${offset}`;
 }

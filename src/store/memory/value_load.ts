@@ -3,9 +3,9 @@
  * one state, and is released only when its holes are filled (rule V2).
  */
 import { crc32 } from "../../lib/checksum.ts";
-import { CorruptError } from "../../lib/errors.ts";
+import type { CorruptError } from "../../lib/errors.ts";
 import { release } from "../../lib/release.ts";
-import type { SegmentRange, Segments } from "../../storage/mod.ts";
+import type { SegmentPosition, SegmentRange, Segments } from "../../storage/mod.ts";
 
 /** A value in a segment, with its CRC-32. */
 export interface ValueReference extends SegmentRange {
@@ -34,6 +34,8 @@ const runsInFlightMax = 4;
 export class ValueLoad {
   /** Set if a value is missing or does not match its checksum. The buffer must then be discarded. */
   error: CorruptError | null = null;
+  /** The value that `error` refers to. */
+  failed: SegmentPosition | null = null;
   /** Whether reads are in flight. A disk may also respond before the constructor returns. */
   isWaiting = true;
   private readonly runs: Run[];
@@ -46,7 +48,7 @@ export class ValueLoad {
     private readonly segments: Segments,
     private readonly target: Uint8Array | null,
     holes: Hole[],
-    private readonly onEnd: (error: CorruptError | null) => void,
+    private readonly onEnd: (load: ValueLoad) => void,
   ) {
     this.runs = runsOf(holes).reverse();
     this.startRuns();
@@ -73,7 +75,7 @@ export class ValueLoad {
     this.isStarting = false;
     if (this.inFlight > 0) return;
     this.isWaiting = false;
-    this.onEnd(this.error);
+    this.onEnd(this);
     this.resume();
   }
 
@@ -81,8 +83,8 @@ export class ValueLoad {
     for (const { offset, length, checksum, at, onLoaded } of holes) {
       const value = bytes?.subarray(offset - range.offset, offset - range.offset + length);
       if (value === undefined || crc32(value) !== checksum) {
-        const location = `the value at offset ${offset} of ${this.segments.nameOf(range.segment)}`;
-        this.error ??= new CorruptError(value === undefined ? "missing" : "checksum mismatch", { location });
+        this.failed ??= { segment: range.segment, offset };
+        this.error ??= this.segments.corruptionOf("the value", this.failed, value === undefined);
         continue;
       }
       this.target?.set(value, at);

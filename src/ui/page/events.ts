@@ -51,6 +51,7 @@ const logKinds: Readonly<Record<keyof (typeof topics)["log"], "step" | "news">> 
   "snapshot-taken": "news",
   "snapshot-sent": "news",
   "snapshot-installed": "news",
+  "corruption-found": "news",
 };
 const stepKinds = new Set<string>(
   Object.keys(logKinds).filter((kind) => logKinds[kind as keyof typeof logKinds] === "step"),

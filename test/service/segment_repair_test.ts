@@ -1,0 +1,72 @@
+/** Rule V6 on whole nodes in virtual time. No value is cached, so every read checks a segment. */
+import { expect, test } from "bun:test";
+import type { MemorySegments } from "../../src/storage/mod.ts";
+import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
+import { until } from "../helpers/until.ts";
+
+const values = { cacheBytes: 0, limits: { segmentBytes: 4000, payloadBytesMin: 500, valueBytesMin: 100 } };
+const valueOf = (key: string): string => key.padEnd(1000, ".");
+
+function segmentsOf(host: VirtualNode): MemorySegments {
+  return (host.disk as unknown as { readonly segments: MemorySegments }).segments;
+}
+
+/** Stores the keys, drops their log, and corrupts the first value on `host`. Returns the name of its segment. */
+async function corrupt({ cluster, client }: Scene, host: VirtualNode, keys = ["a", "b"]): Promise<string> {
+  for (const key of keys) await client.put(key, valueOf(key));
+  await cluster.caughtUp();
+  host.node.compactLog(0);
+  await cluster.world.sleep(500);
+  const [name = ""] = segmentsOf(host).list().keys();
+  host.disk.hasCorruptValues = true;
+  segmentsOf(host).corrupt(name, 500);
+  return name;
+}
+
+async function expectRepaired({ cluster }: Scene, host: VirtualNode, name: string): Promise<void> {
+  const names = (): readonly string[] => [...segmentsOf(host).list().keys()];
+  await until("the segment and the marker are gone", () => !names().includes(name) && !names().includes("0.corrupt"));
+  await cluster.agreedLeader();
+  expect(await (await cluster.fetch(host.id, "/v1/kv/a?consistency=stale")).text()).toBe(valueOf("a"));
+  expect(host.node.corruptionOf(0)).toBe(null);
+}
+
+test("V6 a repair completes without another read, whenever the node is restarted", async () => {
+  for (let delayMs = 0; delayMs < 400; delayMs += 20) {
+    await inVirtualTime({ values }, async (scene) => {
+      const { cluster, follower, world } = scene;
+      const name = await corrupt(scene, follower);
+      expect(await (await cluster.fetch(follower.id, "/v1/kv/a")).text()).toBe(valueOf("a"));
+      await world.sleep(delayMs);
+      cluster.kill(follower.id);
+      cluster.start(follower.id);
+      await expectRepaired(scene, follower, name);
+    });
+  }
+});
+
+test("V6 a paused replica is not ready, and a stale read does not see its old state", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, client, follower, leader } = scene;
+    const name = await corrupt(scene, follower);
+    leader.node.health.hasRoomForSnapshot = () => false; // postpones the repair
+    await cluster.fetch(follower.id, "/v1/kv/a");
+    await (await cluster.fetch(leader.id, "/v1/kv/b", { method: "PUT", body: "new" })).text();
+    expect((await cluster.fetch(follower.id, "/readyz")).status).toBe(503);
+    expect((await cluster.fetch(follower.id, "/v1/kv/b?consistency=stale")).status).toBe(503);
+    leader.node.health.hasRoomForSnapshot = () => true;
+    await client.put("c", "");
+    await expectRepaired(scene, follower, name);
+  }));
+
+test("V6 reclamation that meets a corrupt value starts a repair", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, client, follower } = scene;
+    const name = await corrupt(scene, follower, ["a", "b", "c", "d", "e"]);
+    for (const key of ["b", "c", "d"]) await client.put(key, "");
+    const body = JSON.stringify({ revision: scene.leader.node.view(0).revision });
+    expect((await cluster.fetch(follower.id, "/v1/compact", { method: "POST", body })).status).toBe(200);
+    await cluster.caughtUp();
+    follower.node.compactLog(0);
+    await expectRepaired(scene, follower, name);
+  }));
