@@ -3,6 +3,7 @@ import type { Edit, Mutant, Scenario } from "./mutant.ts";
 
 const groupTests = "test/store/groups/groups_test.ts";
 const raceTests = "test/service/races_test.ts";
+const slowDiskTests = "test/service/slow_disk_test.ts";
 const simulatorTests = "test/sim/regressions_test.ts";
 
 export const regressionMutants: readonly Mutant[] = [
@@ -132,6 +133,24 @@ export const regressionMutants: readonly Mutant[] = [
     "the change feed rewinds a watch",
     { file: "src/service/watch/watches.ts", find: " && revision > waiting.query.from.revision", replace: "" },
     { file: raceTests, title: "a watch resumes within a revision" },
+  ),
+  regression(
+    "a postponed compaction spins",
+    {
+      file: "src/store/groups/store_machine.ts",
+      find: "if (this.isPostponed) return false;",
+      replace: "this.isPostponed = false;",
+    },
+    { file: slowDiskTests, title: "while a compaction waits" },
+  ),
+  regression(
+    "a backup spins while an entry waits for the disk",
+    {
+      file: "src/service/cluster/snapshot_streams.ts",
+      find: "clock.at(clock.now() + 1, resolve)",
+      replace: "clock.defer(resolve)",
+    },
+    { file: slowDiskTests, title: "while a backup waits" },
   ),
 ];
 

@@ -31,7 +31,9 @@ export class SnapshotStreams {
    */
   async open(group = groupZero): Promise<SnapshotStream> {
     const { node, limits, clock } = this.options;
-    while (!this.stopped && node.hosts(group) && node.view(group).isApplying) await nextTurn(clock);
+    // The entry may wait for the disk, so a check in every turn would be a busy loop.
+    while (!this.stopped && node.hosts(group) && node.view(group).isApplying)
+      await new Promise<void>((resolve) => clock.at(clock.now() + 1, resolve));
     if (!node.hosts(group)) throw new ProaError("NO_SPACE", "Cannot save a snapshot: the space has just been removed");
     if (this.stopped) throw rejectionError("read", { reason: "stopping", leader: null }, node);
     if (this.streams.size >= limits.snapshotsMax) {

@@ -142,7 +142,7 @@ export class StoreMachine implements ReplicatedMachine {
   }
 
   apply(entry: Entry, results: ByteWriter | null): boolean {
-    this.isPostponed = false;
+    if (this.isPostponed) return false; // a listener that is called again may wake the group, in a busy loop
     // Each call gets a whole slice, so that ordinary batches are not split. A turn thus spends up to two slices.
     if (this.store.applyCost - this.applyCostBeforeTurn >= this.sliceKeys) return false;
     if (this.compactionListeners.size > 0 && entry.kind === "commands" && !this.isApplying) {

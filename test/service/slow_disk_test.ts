@@ -1,0 +1,27 @@
+/** Requests that wait for values on a slow disk. Virtual time stands still in a busy loop, which fails the test. */
+import { expect, test } from "bun:test";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+
+const slowDisk = { values: { cacheBytes: 0, loadMs: 200 } };
+const large = (letter: string) => letter.repeat(1000);
+
+test("a node is idle while a compaction waits for the previous value of a watch", () =>
+  inVirtualTime({ ...slowDisk, nodes: 1 }, async ({ world, client }) => {
+    await client.put("k", large("a"));
+    const change = client.watch({ key: "k" }, { previous: true }).next();
+    await world.sleep(100);
+    const { revision } = await client.put("k", large("b"));
+    await client.admin.compact(revision);
+    expect((await change).value.events[0].previous.text).toBe(large("a"));
+  }));
+
+test("a node is idle while a backup waits for an entry that needs the disk", () =>
+  inVirtualTime(slowDisk, async ({ world, client, follower }) => {
+    await client.put("k", large("a"));
+    const swap = client.txn({ if: [{ key: "k", is: "=", value: large("a") }], then: [{ put: "k", value: "swapped" }] });
+    while (!follower.node.view(0).isApplying) await world.sleep(1);
+    const stream = await follower.service.context.snapshots.open();
+    expect(stream.index).toBe(follower.node.view(0).appliedIndex);
+    stream.close();
+    expect((await swap).succeeded).toBe(true);
+  }));
