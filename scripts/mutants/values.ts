@@ -46,11 +46,6 @@ export const valueMutants: readonly Mutant[] = [
     find: "close: large.storage.segments.hold()",
     replace: "close: () => undefined",
   }),
-  fast("an open segment is deleted", {
-    file: segments,
-    find: "!liveBytes.has(file.number) && !this.isOpen(file)",
-    replace: "!liveBytes.has(file.number)",
-  }),
   fast("the cache fills a reused extent", {
     file: large,
     find: "if (this.segmentOf(extent) !== reference.segment || this.offsetOf(extent) !== reference.offset) return;",
@@ -70,6 +65,26 @@ export const valueMutants: readonly Mutant[] = [
     file: "src/store/txn.ts",
     find: "yield* fillHoles(keys, value);",
     replace: "keys.versions.large?.fill(value);",
+  }),
+  fast("a value is not checked", {
+    file: "src/store/memory/value_load.ts",
+    find: " || crc32(value) !== checksum",
+    replace: "",
+  }),
+  fast("a log payload is not checked", {
+    file: log,
+    find: " || entryChecksum({ ...stored, payload }) !== range.checksum",
+    replace: "",
+  }),
+  fast("a transaction continues after a failed load", {
+    file: large,
+    find: " || (isNeeded && load.error !== null)",
+    replace: "",
+  }),
+  fast("an image is sent after a failed load", {
+    file: "src/store/images/image_stream.ts",
+    find: "if (this.load !== null && this.load.error !== null) throw this.load.error;",
+    replace: "",
   }),
   fast("a checkpoint is sent with the size of its file", {
     file: "src/driver/snapshotter.ts",

@@ -7,6 +7,7 @@ interface MemoryFile {
   readonly content: ByteWriter;
   /** -1 until the first sync, which also makes the file's name durable. */
   syncedBytes: number;
+  isTruncated?: boolean;
 }
 
 export class MemorySegments implements SegmentDisk {
@@ -14,6 +15,8 @@ export class MemorySegments implements SegmentDisk {
   schedule: (operation: "load" | "sync", complete: () => void) => void = (_, complete) => complete();
   /** Called before each change. It may throw to simulate a full disk or a crash at that point. */
   onStep: () => void = () => undefined;
+  /** Called after each removal. It may throw too. */
+  onRemoved: () => void = () => undefined;
   private readonly files = new Map<string, MemoryFile>();
   /** Removals are never synced. */
   private readonly removed = new Map<string, MemoryFile>();
@@ -33,7 +36,8 @@ export class MemorySegments implements SegmentDisk {
     assert(this.isEnabled, "a segment was written to a directory that older builds must be able to open");
     this.onStep();
     if (offset === 0) this.files.set(name, { content: new ByteWriter(), syncedBytes: -1 });
-    const content = this.files.get(name)?.content;
+    const { content, isTruncated } = this.files.get(name) ?? {};
+    if (isTruncated === true) content?.bytes(new Uint8Array(offset - content.length));
     assert(content === undefined || content.length === offset, "a segment was not written at its end");
     content?.bytes(bytes);
   }
@@ -66,6 +70,7 @@ export class MemorySegments implements SegmentDisk {
     const file = this.files.get(name);
     if (file !== undefined) this.removed.set(name, file);
     this.files.delete(name);
+    this.onRemoved();
   }
 
   /**
@@ -90,5 +95,14 @@ export class MemorySegments implements SegmentDisk {
     const bytes = this.files.get(name)?.content.peek();
     assert(bytes !== undefined && offset < bytes.length, "the offset is outside the file");
     bytes[offset] = (bytes[offset] ?? 0) ^ 1;
+  }
+
+  /** Loses the end of the file, or with null the whole file. A later append leaves a gap of zeros. */
+  truncate(name: string, bytes: number | null): void {
+    const file = this.files.get(name);
+    assert(file !== undefined, "the file does not exist");
+    if (bytes === null) return void this.files.delete(name);
+    file.content.truncate(bytes);
+    file.isTruncated = true;
   }
 }

@@ -56,7 +56,7 @@ export function checkLiveness(cluster: Cluster): void {
   const groups = [0, ...checkSpaces(healed)];
   eventually(() => healedHosts.every((host) => host.hasResponded(groups)), "requests are not answered");
   eventually(() => healthy.every((host) => host.disk.isIdle), "a disk has writes in flight");
-  const leak = (): string | undefined => healthy.map((host) => host.leak).find((text) => text !== null);
+  const leak = (): string | undefined => healthy.map((host) => host.leakOf(groups)).find((text) => text !== null);
   check(
     cluster.runUntil(() => leak() === undefined, deadline),
     "I14",
@@ -118,7 +118,14 @@ function chooseHealthy(cluster: Cluster, random: Random): readonly Host[] {
     const rest = healedHosts.filter((other) => other !== host);
     if (cluster.survives((other) => !rest.includes(other))) healedHosts = rest;
   }
-  return healedHosts;
+  // A node with corrupt values is healed in addition, unless it may stop as the only voter of a space.
+  const configurations = [...cluster.groups.all].flatMap(({ safety }) => safety.configurations.inEffect);
+  const isRepairable = ({ id, disk, isWiped }: Host): boolean =>
+    disk.hasCorruptValues &&
+    !disk.hasBitRot &&
+    !isWiped &&
+    configurations.every(({ voters }) => voters.some((other) => other !== id));
+  return [...healedHosts, ...cluster.hosts.filter(isRepairable)];
 }
 
 /**
@@ -219,7 +226,7 @@ function checkSpaces(healed: HealedCluster): readonly GroupId[] {
 function hasMajority({ groups }: Cluster, group: GroupId, healthy: readonly Host[]): boolean {
   const watched = [...groups.all].find((one) => one.group === group);
   if (watched === undefined) return false; // no founder is left
-  const isIn = (id: number): boolean => healthy.some((host) => host.id === id);
+  const isIn = (id: number): boolean => healthy.some((host) => host.id === id && !host.isLost);
   return watched.safety.configurations.inEffect.every((membership) => isQuorum(membership, isIn));
 }
 

@@ -1,5 +1,5 @@
 /** Disk faults on running machines. */
-import { between } from "../run/random_draws.ts";
+import { between, happens } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Faults } from "./fault.ts";
 import type { Host } from "../world/host.ts";
@@ -11,6 +11,13 @@ export const diskFaults = {
       disk.latencyFactor = between(random, 5, 100);
       undoAfter(between(random, 0, 4 * timeoutMs), () => (disk.latencyFactor = 1));
     });
+  },
+  // Entries, snapshots and deletions overtake a load.
+  "slow-loads": ({ cluster, random, strength, timeoutMs, undoAfter }) => {
+    for (const { disk } of cluster.machines) {
+      disk.stallMs = () => (happens(random, 0.3 * strength) ? between(random, 0, 2 * timeoutMs) : 0);
+      undoAfter(Infinity, () => (disk.stallMs = () => 0));
+    }
   },
   "hung-disk": ({ cluster, random, timeoutMs, intervalMs, repeat, undoAfter }) => {
     repeat(intervalMs, () => {
@@ -30,6 +37,17 @@ export const diskFaults = {
     repeat(2 * intervalMs, () => {
       const victim = cluster.victim(random);
       if (cluster.survives((host) => host === victim || host.isLost)) victim.disk.rot(random);
+    });
+  },
+  // The node must repair itself. Corruption can stay unnoticed, so the majority never includes a disk that had any.
+  "segment-rot": ({ cluster, random, intervalMs, repeat }) => {
+    // The operator of whole nodes removes members and moves spaces without regard to their disks.
+    const { isWhole, faults } = cluster.plan;
+    if (isWhole && faults.has("members")) return;
+    repeat(intervalMs / 4, () => {
+      const victim = cluster.victim(random);
+      const groups = isWhole ? [0] : Array.from(cluster.groups.all, ({ group }) => group);
+      if (cluster.survives((host) => host === victim || host.isLost)) victim.disk.corruptSegment(random, groups);
     });
   },
   // A machine returns under its id with an empty disk. No quorum may count it any more, so none may depend on it.

@@ -17,7 +17,9 @@ export const memberFaults = {
     const { cluster, random, timeoutMs, repeat } = context;
     // Two concurrent changes could together leave only lost machines.
     const { faults } = cluster.plan;
-    const operators = faults.has("bit-rot") || faults.has("wipes") ? 1 : random.integer(1, 3);
+    const operators = (["bit-rot", "segment-rot", "wipes"] as const).some((name) => faults.has(name))
+      ? 1
+      : random.integer(1, 3);
     for (let number = 1; number <= operators; number++) startOperator(context, number);
     startMoves(context);
     // A removed node keeps running for a while, and must not disturb the others.

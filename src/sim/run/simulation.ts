@@ -13,7 +13,8 @@ import { checkLiveness } from "../checks/liveness.ts";
 import { describePlan, type Plan, type PlanOverrides } from "./plan.ts";
 import { keyModel, operationsByKey } from "../checks/registers.ts";
 import { between, pick, streamOf } from "./random_draws.ts";
-import { featureLevels } from "../../wire/mod.ts";
+import { simulation } from "../../lib/simulation.ts";
+import { featureLevels, writeSet } from "../../wire/mod.ts";
 import { drawPlan } from "./swarm.ts";
 import { check, type Failure, failureOf } from "./violation.ts";
 
@@ -56,6 +57,8 @@ export function runSeed(
   cluster.start();
   const run = { requests: { applied: 0, answered: 0, refused: 0, unknown: 0 }, undecided: 0 };
   let failure: Failure | null = null;
+  // The reference does not split the responses to history readers into pages.
+  if (plan.historyReaders === 0) simulation.pageSizeMax = pick(streamOf(seed, "pages"), [1, 3, Infinity]);
   try {
     runCluster(cluster, run);
   } catch (error) {
@@ -63,6 +66,7 @@ export function runSeed(
     failure = failureOf(error);
     write?.(`failed: ${failure.message}`);
   }
+  simulation.pageSizeMax = Infinity;
   return resultOf(cluster, failure, run);
 }
 
@@ -104,12 +108,17 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
   run.undecided = checkHistories(cluster);
 }
 
-/** Most runs reach the level that allows segments: as early as possible, or at any time. */
+/** Most runs reach the level that allows segments: as early as possible, or at any time. A short history makes garbage. */
 function startUpgrade(cluster: Cluster, isOver: () => boolean): void {
   const { plan, timeline } = cluster;
   const random = streamOf(plan.seed, "upgrade");
+  const settings = { history_revisions: pick(random, [1, 5, 20, 10_000]) };
   const upgrade = (): void => {
     if (isOver() || cluster.groups.of(0).level >= featureLevels.segments) return;
+    cluster.leader?.propose((writer) => {
+      writeSet(writer, settings);
+      return 1;
+    });
     cluster.raiseLevel(featureLevels.segments);
     timeline.after(plan.limits.electionTimeoutMs / 3, upgrade);
   };

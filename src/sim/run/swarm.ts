@@ -91,7 +91,12 @@ function drawMachines(
 }
 
 /** The shares of runs with membership changes and with several spaces. These are too important to leave to the mix. */
-const shares: Partial<Record<FaultName, number>> = { members: 0.4, spaces: 0.25 };
+const shares: Partial<Record<FaultName, number>> = {
+  members: 0.4,
+  spaces: 0.25,
+  "slow-loads": 0.3,
+  "segment-rot": 0.25,
+};
 
 /** The share of runs whose only faults delay, reorder and repeat frames, so that overtaken messages do arrive. */
 const lateShare = 0.15;

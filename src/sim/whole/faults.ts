@@ -78,6 +78,7 @@ export function wholeFaults(
       lasting(context, (host) => {
         const [state, resource] = [cluster.stateOf(host), pick(random, ["isDiskFull", "isMemoryFull"] as const)];
         state[resource] = true;
+        state.freeBytes = pick(random, [2e6, 1e7]); // the lower one leaves no room for copies of values
         return () => (state[resource] = false);
       });
     },

@@ -12,6 +12,8 @@ const shares: Partial<Record<FaultName, number>> = {
   restores: 0.06,
   blackouts: 0.15,
   lags: 0.2,
+  "slow-loads": 0.2,
+  "segment-rot": 0.2,
 };
 
 export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {

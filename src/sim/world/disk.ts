@@ -49,6 +49,8 @@ export interface DiskWatcher {
   onWrite(write: Persist, lastTerm: Term): void;
   /** After a write was accepted. May throw to end the incarnation right there. */
   onWritten(): void;
+  /** After a segment was deleted. May throw too. */
+  onRemoved?(): void;
   /** The durable state has just changed from `before` to `durable`. */
   onDurable(group: GroupId, before: HardState, durable: DurableState): void;
   /** An entry was truncated from a disk whose durable term was `before`, and no snapshot there covers it. */
@@ -74,6 +76,8 @@ export class SimDisk {
   readonly directoryNumber: DirectoryNumber;
   /** The current multiplier of write latency. */
   latencyFactor = 1;
+  /** Draws the additional latency of a load. */
+  stallMs: () => Millis = () => 0;
   /** The probability that a write fails, which stops the node. */
   failure = 0;
   /** Whether a stored bit was ever flipped. The node stops permanently once it reads the corrupt data. */
@@ -156,10 +160,13 @@ export class SimDisk {
   openSegments(loadMs: number): SegmentDisk {
     const { segments, segmentCalls, options } = this;
     segments.onStep = () => this.step();
+    segments.onRemoved = () => options.watcher.onRemoved?.();
     segments.schedule = (operation, complete) => {
-      const latencyMs = (operation === "load" ? loadMs : options.writeMs) * this.latencyFactor;
       if (this.segments !== segments) return; // a request of an ended incarnation
-      if (this.loadsAtOnce || (latencyMs === 0 && !this.isHung)) return complete();
+      if (this.loadsAtOnce) return complete();
+      const latencyMs =
+        operation === "load" ? loadMs * this.latencyFactor + this.stallMs() : options.writeMs * this.latencyFactor;
+      if (latencyMs === 0 && !this.isHung) return complete();
       const doneAt = options.timeline.now + waitMs(options.random, latencyMs);
       segmentCalls.set(complete, doneAt);
       this.completeAt(doneAt, () => segmentCalls.delete(complete) && complete());
@@ -235,6 +242,19 @@ export class SimDisk {
     if (count === 0) return;
     this.hasBitRot = true;
     this.memory.corrupt(0, { index: compacted.index + random.integer(1, count), bit: random.integer(0, 31) });
+  }
+
+  /** Flips a bit of a segment of one of `groups`, truncates that segment or deletes it. */
+  corruptSegment(random: Random, groups: readonly GroupId[]): void {
+    const isTarget = ([name, bytes]: [string, number]): boolean =>
+      bytes > 0 && name.endsWith(".segment") && groups.includes(Number.parseInt(name));
+    const files = [...this.segments.list()].filter(isTarget);
+    if (files.length === 0) return;
+    const [name, bytes] = pick(random, files);
+    const offset = random.integer(0, bytes - 1);
+    this.hasCorruptValues = true;
+    if (happens(random, 0.6)) this.segments.corrupt(name, offset);
+    else this.segments.truncate(name, pick(random, [offset, null]));
   }
 
   /** From now on nothing becomes durable, until {@link release}. */

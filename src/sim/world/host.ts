@@ -43,6 +43,9 @@ function isDiskFailure(error: unknown): error is ProaError {
   return error instanceof ProaError && error.code === "DISK_FAILED";
 }
 
+/** A deletion that came too early shows only if the power fails before the next write is durable. */
+const removalFactor = 10;
+
 /** Wall clocks run fast, so that a short run records many seconds. */
 const wallRate = 20;
 const wallStartMs = 1e12;
@@ -98,6 +101,7 @@ export class Host {
           if (environment.onWritten(this)) throw new PowerCutError("the power failed");
           this.maybeCutPower();
         },
+        onRemoved: () => this.maybeCutPower(removalFactor),
         onDurable: (group, before, durable) =>
           groups.of(group).safety.onDurable({ id, directory: disk.directoryNumber }, before, durable),
         onDropped: (group, entry, before) => groups.of(group).safety.onDropped({ id, term: before }, entry),
@@ -121,9 +125,9 @@ export class Host {
     return this.disks.length > 1;
   }
 
-  /** Whether the machine is permanently unusable. */
+  /** Whether no quorum may depend on the machine. */
   get isLost(): boolean {
-    return this.isWiped || this.disk.hasBitRot;
+    return this.isWiped || this.disk.hasBitRot || this.disk.hasCorruptValues;
   }
 
   /** The node that runs here now; null while the machine is down. */
@@ -132,8 +136,8 @@ export class Host {
   }
 
   /** See {@link SimValues.leakOf}. */
-  get leak(): string | null {
-    const leak = this.incarnation?.values.leakOf(this.incarnation.node) ?? null;
+  leakOf(groups?: readonly GroupId[]): string | null {
+    const leak = this.incarnation?.values.leakOf(this.incarnation.node, groups) ?? null;
     return leak === null ? null : `n${this.id} keeps ${leak}`;
   }
 
@@ -182,9 +186,9 @@ export class Host {
     return wallStartMs + wallRate * this.environment.timeline.now + this.wallOffsetMs;
   }
 
-  /** Whether the node stopped correctly, because it read data corrupted by bit rot. */
+  /** Whether the node stopped correctly: its log is corrupt, or a value is and the node is the only voter. */
   private isCorruption(error: unknown): error is CorruptError {
-    return error instanceof CorruptError && this.disk.hasBitRot;
+    return error instanceof CorruptError && (this.disk.hasBitRot || this.disk.hasCorruptValues);
   }
 
   /** Cuts the power. */

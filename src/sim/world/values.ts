@@ -2,6 +2,9 @@
 import { SegmentStore } from "../../storage/mod.ts";
 import type { Node } from "../../store/groups/mod.ts";
 import { ValueCache } from "../../store/mod.ts";
+import { CorruptError } from "../../lib/errors.ts";
+import type { GroupId } from "../../raft/mod.ts";
+import { encodeQuery } from "../workload/queries.ts";
 import type { Plan } from "../run/plan.ts";
 import type { SimDisk } from "./disk.ts";
 
@@ -36,16 +39,21 @@ export class SimValues extends ValueCache {
 
   /** Runs a check that reads values at once, and leaves the cache as it is. Skips it if the read could fail. */
   inspect<T>(read: () => T): T | null {
-    if (this.disk.hasCorruptValues) return null;
-    const { bytesMax } = this;
-    [this.isInspected, this.disk.loadsAtOnce, this.bytesMax] = [true, true, 0];
-    const result = read();
-    [this.isInspected, this.disk.loadsAtOnce, this.bytesMax] = [false, false, bytesMax];
-    return result;
+    return this.disk.hasCorruptValues ? null : this.atOnce(read);
   }
 
-  /** What an idle node holds without need; null if nothing. */
-  leakOf(node: Node): string | null {
+  private atOnce<T>(read: () => T): T {
+    const { bytesMax } = this;
+    [this.isInspected, this.disk.loadsAtOnce, this.bytesMax] = [true, true, 0];
+    try {
+      return read();
+    } finally {
+      [this.isInspected, this.disk.loadsAtOnce, this.bytesMax] = [false, false, bytesMax];
+    }
+  }
+
+  /** What an idle node holds without need, or has not repaired; null if nothing. `groups` have a healthy majority. */
+  leakOf(node: Node, groups = node.hostedGroups): string | null {
     const stores = node.hostedGroups.map((group) => {
       const { memory, files } = node.storeOf(group);
       return { group, ...memory, cached: files?.large.cachedBytes ?? 0 };
@@ -56,7 +64,8 @@ export class SimValues extends ValueCache {
     if (this.bytes !== sumOf("cached")) return `${this.bytes} bytes of cache for values of ${sumOf("cached")} bytes`;
     if (fileBytes !== sumOf("segments") && !this.disk.hasCorruptValues)
       return `${fileBytes} bytes of files for segments of ${sumOf("segments")} bytes`;
-    for (const { group, evictable } of stores) {
+    for (const { group, evictable } of stores.filter((store) => groups.includes(store.group))) {
+      if (node.corruptionOf(group) !== null || !this.scrub(node, group)) return `corrupt data in group ${group}`;
       const [segments, { log, snapshot, role }] = [this.segments.of(group), node.inspect(group)];
       // A transfer to a silent follower stays open for as long as the log could continue it.
       const transfers =
@@ -69,5 +78,29 @@ export class SimValues extends ValueCache {
       if (bytes > 1.5 * evictable + allowance) return `${bytes} bytes of segments for ${evictable} in group ${group}`;
     }
     return null;
+  }
+
+  /** Reads every value, as a backup does. Returns whether all are intact. */
+  private scrub(node: Node, group: GroupId): boolean {
+    const store = node.storeOf(group);
+    if (store.isApplying) return false;
+    const image = store.image();
+    try {
+      this.atOnce(() => {
+        while (image.next(1024 * 1024) !== null);
+      });
+      return true;
+    } catch (error) {
+      if (!(error instanceof CorruptError && this.disk.hasCorruptValues)) throw error;
+      // Any request starts the turn in which the replica reports the corruption.
+      node.read(
+        group,
+        { queries: encodeQuery({ kind: "get", key: "\0" }), count: 1, consistency: "stale" },
+        () => undefined,
+      );
+      return false;
+    } finally {
+      image.close();
+    }
   }
 }

@@ -2,6 +2,7 @@
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
+import { pageSize } from "../../lib/simulation.ts";
 import type { LargeValues, ValueLoad } from "../memory/mod.ts";
 import type { ImageSource } from "../../driver/mod.ts";
 
@@ -72,7 +73,7 @@ export class ImageStream implements ImageSource {
     this.returnedBytes = 0;
     this.checkedBytes = writer.length;
     const isFull = (): boolean =>
-      writer.length >= bytesMax && (large?.hasHoles !== true || writer.length >= readAheadBytes);
+      writer.length >= bytesMax && (large?.hasHoles !== true || writer.length >= pageSize(readAheadBytes));
     try {
       this.isEncoded = this.encoder.write(writer, isFull);
     } finally {

@@ -87,7 +87,7 @@ export class Availability {
 
   /** Call it once the clients have stopped. */
   async checkLeaks(): Promise<void> {
-    const leak = (): string | undefined => this.members.map((host) => host.leak).find((text) => text !== null);
+    const leak = (): string | undefined => this.members.map((host) => host.leakOf()).find((text) => text !== null);
     await this.cluster.eventually(
       () => leak() === undefined,
       "I14",
@@ -99,6 +99,7 @@ export class Availability {
   async checkLastingFault(): Promise<void> {
     const { cluster, random } = this;
     const candidates = Object.entries(lastingFaults).filter(([name]) => cluster.plan.faults.has(name as FaultName));
+    if (cluster.hosts.some(({ isLost }) => isLost)) return; // it may still need the other nodes for a repair
     if (candidates.length === 0 || happens(random, 0.6)) return;
     // A graceful stop that began during the faults may still be draining.
     const isStopping = (host: Host): boolean => cluster.wholeNodeOf(host)?.isStopping === true;

@@ -36,6 +36,8 @@ export interface MachineState {
   /** The feature level of the installed build. */
   level: number;
   isDiskFull: boolean;
+  /** The space that is left on a full disk. Default: 10 MiB. */
+  freeBytes?: number;
   isMemoryFull: boolean;
   /** Default: 1 GiB. */
   memoryLimitBytes?: number;
@@ -101,7 +103,10 @@ export class WholeNode {
     node.health = new HealthMonitor(node, {
       ...{ transport, logger, clock, process: random.integer(1, 2 ** 30) },
       disk: {
-        measure: () => ({ available: machine.isDiskFull ? gibibyte / 100 : gibibyte, size: gibibyte }),
+        measure: () => ({
+          available: machine.isDiskFull ? (machine.freeBytes ?? gibibyte / 100) : gibibyte,
+          size: gibibyte,
+        }),
         usage: () => ({ log: 0, snapshots: 0, partialSnapshots: 0 }),
         ensureReserve: () => undefined,
         shrinkReserveIfFull: () => undefined,
