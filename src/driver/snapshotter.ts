@@ -188,9 +188,9 @@ export class Snapshotter {
     return this.loading !== null;
   }
 
-  /** Requests a snapshot that replaces the applied log. Returns false if the latest snapshot is current. */
-  compactLog(): boolean {
-    this.isUrgent = this.sinceSnapshot.entries > 0;
+  /** Requests a snapshot that replaces the applied log. Returns false if the log has no applied entry. */
+  compactLog(raft: Raft): boolean {
+    this.isUrgent = this.ports.machine.appliedIndex > raft.view.log.compacted.index;
     return this.isUrgent;
   }
 
@@ -217,7 +217,7 @@ export class Snapshotter {
     if (this.ports.machine.appliedIndex < this.replayEnd) return false;
     const { snapshotEntries, snapshotSizeBytes, largeSnapshotBytes } = this.limits;
     const { entries, bytes } = this.sinceSnapshot;
-    if (this.isUrgent && entries > 0) return true;
+    if (this.isUrgent && this.ports.machine.appliedIndex > raft.view.log.compacted.index) return true;
     const bytesMax = Math.max(snapshotSizeBytes, this.storedBytes);
     if (this.isRecorded && this.ports.machine.files?.needsSnapshot(bytesMax) === true) return true;
     const entriesMax = snapshotEntries * Math.max(1, this.storedBytes / largeSnapshotBytes);

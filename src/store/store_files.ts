@@ -57,8 +57,6 @@ export class StoreFiles implements MachineFiles {
 
   needsSnapshot(deadBytesMin: number): boolean {
     const { deadBytes, isUrgent } = this.reclaimer;
-    return (
-      (this.hasPlainSnapshot && this.large.storage.segments.isEnabled) || deadBytes >= (isUrgent ? 1 : deadBytesMin)
-    );
+    return (this.hasPlainSnapshot && this.large.storage.segments.isEnabled) || isUrgent || deadBytes >= deadBytesMin;
   }
 }

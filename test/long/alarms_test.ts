@@ -5,6 +5,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, statfs
 import { join } from "node:path";
 import type { HealthStatus } from "../../src/lib/alarms.ts";
 import { entryChecksum } from "../../src/lib/checksum.ts";
+import { connect } from "../../src/mod.ts";
 import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePort, freePorts } from "../helpers/free_port.ts";
@@ -34,6 +35,20 @@ async function fill(cluster: ProcessCluster): Promise<string> {
     const response = await fetch(`http://${cluster.endpoint(1)}/v1/kv/big/${count}`, { method: "PUT", body });
     const text = await response.text();
     if (text.includes("QUOTA_EXCEEDED")) return text;
+  }
+  return "no put was rejected";
+}
+
+/** Writes values that stay in memory until a put is rejected, and returns the error message. */
+async function fillMemory(cluster: ProcessCluster): Promise<string> {
+  await using client = connect({ endpoints: [cluster.endpoint(1)], timeoutMs: 30_000 });
+  const value = new Uint8Array(500);
+  for (let round = 0; round < 300; round++) {
+    const puts = await Promise.allSettled(
+      Array.from({ length: 1000 }, (_, at) => client.put(`big/${round}/${at}`, value)),
+    );
+    const rejected = puts.find(({ status }) => status === "rejected");
+    if (rejected !== undefined) return rejected.reason.message;
   }
   return "no put was rejected";
 }
@@ -194,6 +209,43 @@ test.skipIf(noMount !== null)(
   90_000,
 );
 
+test.skipIf(noMount !== null)(
+  `deleting scattered keys on a nearly full disk clears the alarm and frees their space${leftOut(noMount)}`,
+  () =>
+    withCluster(
+      async (cluster) => {
+        const data = join(cluster.directory, "small");
+        await cluster.kill(1);
+        mkdirSync(data);
+        expect(spawnSync("mount", ["-t", "tmpfs", "-o", "size=200m", "tmpfs", data]).status).toBe(0);
+        try {
+          cluster.start(1, data);
+          await cluster.leader();
+          expect(await fill(cluster)).toContain("alarm NOSPACE");
+          const { key_count: count, storage: before } = await cluster.statusOf(1);
+          const { bavail, bsize } = statfsSync(data);
+          writeFileSync(join(data, "file-of-another-program"), new Uint8Array(bavail * bsize - (8 << 20)));
+          for (let at = 0; at < count; at++)
+            if (at % 4 !== 0) await cluster.fetch(1, `/v1/kv/big/${at}`, { method: "DELETE" });
+          await until("the garbage is reclaimed", async () => {
+            const { storage } = await cluster.statusOf(1);
+            return storage.segment_bytes < before.segment_bytes / 2;
+          });
+          rmSync(join(data, "file-of-another-program"));
+          await alarmsAre(cluster, 1, []);
+          await succeed(cluster, "put", "small", "v");
+          expect((await (await cluster.fetch(1, "/v1/kv/big/4")).bytes()).length).toBe(400_000);
+        } finally {
+          await cluster.kill(1);
+          spawnSync("umount", ["-l", data]);
+        }
+      },
+      1,
+      ["--snapshot-size", "16MiB"],
+    ),
+  90_000,
+);
+
 const noEtcdctl = missing(["etcdctl"]);
 
 test.skipIf(noEtcdctl !== null)(
@@ -204,7 +256,12 @@ test.skipIf(noEtcdctl !== null)(
     const etcdctl = (...args: string[]) => run("etcdctl", ["--endpoints", url, ...args]);
     await withCluster(
       async (cluster) => {
-        expect(await fill(cluster)).toContain("alarm NOMEMORY");
+        expect(await fill(cluster)).toBe("no put was rejected"); // large values leave memory
+        const [{ Status }] = JSON.parse((await etcdctl("endpoint", "status", "-w", "json")).stdout);
+        expect([Status.dbSize > 160e6, Status.dbSizeInUse]).toEqual([true, Status.dbSize]);
+        const metrics = await (await fetch(`${url}/metrics`)).text();
+        expect(Number(/^etcd_server_quota_backend_bytes (.*)/m.exec(metrics)[1])).toBeGreaterThan(10 * Status.dbSize);
+        expect(await fillMemory(cluster)).toContain("alarm NOMEMORY");
         expect((await etcdctl("put", "k", "v")).stderr).toContain("etcdserver: mvcc: database space exceeded");
         expect((await etcdctl("lease", "grant", "10")).stderr).toContain("database space exceeded");
         expect((await etcdctl("alarm", "list")).stdout).toContain("memberID:1 alarm:NOSPACE");

@@ -67,6 +67,6 @@ test("V6 reclamation that meets a corrupt value starts a repair", () =>
     const body = JSON.stringify({ revision: scene.leader.node.view(0).revision });
     expect((await cluster.fetch(follower.id, "/v1/compact", { method: "POST", body })).status).toBe(200);
     await cluster.caughtUp();
-    follower.node.compactLog(0);
+    follower.node.storeOf(0).files.reclaimer.hurry();
     await expectRepaired(scene, follower, name);
   }));

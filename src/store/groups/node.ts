@@ -242,10 +242,10 @@ export class Node implements NodeService {
     return this.heartbeats.isAlive(peer);
   }
 
-  /** Starts to replace the applied log of a group by a snapshot, and to reclaim all garbage. Returns false if there is no log to replace. */
+  /** Starts to replace the applied log of a group by a snapshot. Returns false if there is no log to replace. */
   compactLog(group: GroupId): boolean {
-    const isStarted = this.groupOf(group).snapshotter.compactLog();
-    this.storeOf(group).files?.reclaimer.hurry();
+    const { snapshotter, raft } = this.groupOf(group);
+    const isStarted = snapshotter.compactLog(raft);
     this.turns.wake(this.groups.of(group));
     return isStarted;
   }

@@ -148,6 +148,19 @@ test("garbage that cannot be reclaimed starts one snapshot on a nearly full disk
   expect(machine.compactions).toBe(1);
 });
 
+test("an early compaction also drops the entries that trail a current snapshot", () => {
+  const cluster = new TestCluster({ nodes: 1, limits: { snapshotEntries: 10 } });
+  const node = cluster.leader();
+  const { log } = node.inspect(0);
+  while (node.status(0).snapshot_index !== log.lastIndex) {
+    cluster.put(node, "key", "value");
+    cluster.settle();
+  }
+  expect(node.compactLog(0)).toBe(true);
+  cluster.settle();
+  expect([log.compacted.index, node.compactLog(0)]).toEqual([log.lastIndex, false]);
+});
+
 test("garbage is collected before resident memory raises the alarm, once for each step of growth", () => {
   const process = { live: 0, garbage: 0, collections: 0 };
   const capacity = new Capacity(new TestCluster({ nodes: 1 }).leader(), {
