@@ -1,6 +1,7 @@
 /** Alarms that the nodes have raised. */
 import { type Alarm, causeOfAlarm } from "../../lib/alarms.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
+import { featureLevels } from "../../wire/level.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
@@ -12,10 +13,13 @@ const limitStepMiB = 512;
 
 export function alarmFindings(examination: Examination): readonly Finding[] {
   const { view, machines } = examination;
+  const level = examination.leader?.level?.agreed ?? Infinity;
   return view.alarms.map((alarm) => {
     const data = quoteLine([machines.get(alarm.node)?.start?.directory ?? "DIRECTORY"]);
     const [check, effect, command] =
-      causeOfAlarm(alarm) === "process_too_large" ? limitAdvice(examination, alarm.node) : adviceFor(alarm, data);
+      causeOfAlarm(alarm) === "process_too_large"
+        ? limitAdvice(examination, alarm.node)
+        : adviceFor(alarm, data, level);
     const message = `alarm ${alarm.kind}: ${alarm.message}; ${effect}`;
     return { severity: "critical", check, nodes: [alarm.node], here: false, message, command };
   });
@@ -31,7 +35,7 @@ function limitAdvice(examination: Examination, id: number): Advice {
   ];
 }
 
-function adviceFor({ kind, cause }: Alarm, data: string): Advice {
+function adviceFor({ kind, cause }: Alarm, data: string, level: number): Advice {
   if (cause === "segment_corrupt") {
     const effect =
       "check the disk. The node repairs itself from a healthy voter; without one, overwrite or delete the affected keys, " +
@@ -45,7 +49,9 @@ function adviceFor({ kind, cause }: Alarm, data: string): Advice {
       return [
         "memory",
         "puts are rejected until you raise the limit or delete keys (and compact, if that is not automatic)",
-        "proa kv del --prefix PREFIX",
+        cause === "data_too_large" && level < featureLevels.segments
+          ? "proa cluster upgrade"
+          : "proa kv del --prefix PREFIX",
       ];
     case "CORRUPT":
       return ["replicas", "the node is out of service", `proa node repair --data ${data}`];
