@@ -37,12 +37,14 @@ test.skipIf(browserIsMissing !== null)(
     const onLaptop = "env XDG_CONFIG_HOME=$HOME/laptop proa";
     const renew = (): Promise<string> => host.ok(`proa context export | ${onLaptop} context import - --replace`);
     await renew();
+    await host.ok("head -c 102400 /dev/zero | proa put large -");
     const ui = spawn("sh", ["-c", `exec ${onLaptop} ui --port 0 --print`], host.options);
     let terminal = "";
     ui.stderr.on("data", (text) => (terminal += String(text)));
     const [link] = await once(ui.stdout, "data");
     await withPage(String(link).trim(), async (page) => {
       await page.getByRole("heading", { name: "Healthy" }).waitFor();
+      for (const part of ["cache", "segments"]) await page.getByText(`${part} 100 KiB`).waitFor();
       await host.ok("proa cert rotate --yes");
       await page
         .getByRole("alert")
