@@ -2,7 +2,7 @@
 import { realpathSync } from "node:fs";
 import type { MemoryMode } from "./runtime.ts";
 
-/** Each group but the last saves more than 10% of CPU time or memory on a workload of bench/compare.ts. */
+/** Each group but the last two saves more than 10% of CPU time or memory on a workload of bench/compare.ts. */
 const normal: Readonly<Record<string, string>> = {
   // Keep freed memory for 10 s. Under load it is reused at once, and returning it doubles the page faults.
   MIMALLOC_PURGE_DELAY: "10000",
@@ -20,6 +20,8 @@ const normal: Readonly<Record<string, string>> = {
   BUN_JSC_ftlTierUpCounterIncrementForLoop: "15",
   // A member may return under its name at another address. By default, Bun would use the old one for 30 s.
   BUN_CONFIG_DNS_TIME_TO_LIVE_SECONDS: "1",
+  // Threads for parallel reads from disk, beside syncs and password checks. The default is one for each core.
+  UV_THREADPOOL_SIZE: "16",
 };
 
 /** `--memory small` returns freed memory at once, collects sooner, and omits the last compiler tier. */

@@ -34,6 +34,7 @@ import { memberOf } from "./member.ts";
 import { drain } from "./drain.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
 import { memoryLimit } from "../runtime/memory_limit.ts";
+import { threadPoolSize } from "../runtime/thread_pool.ts";
 import { ProaError } from "../lib/errors.ts";
 import { sleep } from "../lib/sleep.ts";
 import type { Disposals } from "../lib/disposals.ts";
@@ -85,7 +86,7 @@ async function attachStore(
   const transport = new GuardedTransport(faultInjection?.transport ?? network);
   running.defer(() => transport.close());
   const nodeConfig: Writable<NodeConfig> = { ...config, limits: settings.limits };
-  const files = new SegmentFiles(join(data, segmentsDirectory), storage);
+  const files = new SegmentFiles(join(data, segmentsDirectory), storage, threadPoolSize(runtime));
   running.defer(() => files.close());
   const segments = new SegmentStore(files, { ...defaultSegmentLimits, segmentBytes: segmentBytesFor(settings) });
   const cache = new ValueCache();

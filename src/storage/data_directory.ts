@@ -8,6 +8,7 @@
  */
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { syncDirectory } from "../lib/atomic_file.ts";
 import { ProaError, unlessFailed } from "../lib/errors.ts";
 import { lockFile, type DirectoryLocation } from "./directory_lock.ts";
 import { rejectEtcdDirectory } from "./etcd_directory.ts";
@@ -59,7 +60,9 @@ export function openDataDirectory(
     const storage = openSqliteStorage(options);
     return closingOnError(storage, () => {
       const identity = resolveIdentity(storage, directory, expected);
-      return { identity, storage, snapshots: openSnapshotFiles(join(directory, snapshotsDirectory)) };
+      const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
+      syncDirectory(join(directory, snapshotsDirectory)); // the last run may have ended just after it replaced a checkpoint
+      return { identity, storage, snapshots };
     });
   });
 }

@@ -34,7 +34,8 @@ export class MemorySnapshots implements SnapshotStore {
       this.files.set(snapshotName(meta), file.take());
       this.removed.clear();
     };
-    const writer = encodingWriter(meta, { append: (bytes) => file.bytes(bytes), commit, abort: () => undefined });
+    const append = (bytes: Uint8Array): void => file.bytes(bytes);
+    const writer = encodingWriter(meta, { append, commit, isWaiting: () => false, abort: () => undefined });
     return {
       ...writer,
       get bytes() {

@@ -76,7 +76,7 @@ export class SnapshotEncoder {
 /** The writer of a snapshot store. `file` receives the encoded bytes, and its `abort` does nothing after a commit. */
 export function encodingWriter(
   meta: SnapshotMeta,
-  file: Pick<SnapshotWriter, "append" | "commit" | "abort">,
+  file: Pick<SnapshotWriter, "append" | "commit" | "isWaiting" | "abort">,
 ): SnapshotWriter {
   const encoder = new SnapshotEncoder(meta, (bytes) => file.append(bytes));
   let isDone = false;
@@ -89,6 +89,7 @@ export function encodingWriter(
       assert(!isDone, "a snapshot that is done is not appended to");
       encoder.append(slice);
     },
+    isWaiting: () => file.isWaiting(),
     commit() {
       assert(!isDone, "a snapshot is committed once");
       isDone = true;

@@ -9,7 +9,7 @@ import type { GroupId } from "../raft/mod.ts";
 import { syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { createDirectory, wrapFileErrors, namesIn, openRandomAccessFile, closingAfter } from "./files.ts";
-import { unlinkLargeFile } from "./large_file_removal.ts";
+import { syncInBackground, unlinkLargeFile } from "./large_file_removal.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { encodingWriter } from "./snapshot_encoder.ts";
 import {
@@ -22,8 +22,10 @@ import {
   type SnapshotWriter,
 } from "./snapshots.ts";
 
-/** Sync after this many bytes. A single sync at the end would block the event loop and every log commit. */
+/** Sync after this many bytes. A single sync at the end would delay every log commit. */
 const unsyncedBytesMax = 1024 * 1024;
+/** A writer that syncs in the background waits when it is this far ahead of the disk. Bytes. */
+const backlogBytesMax = 8 * unsyncedBytesMax;
 
 /** Opens the snapshots in `directory`, creating it if necessary. The store must be the only writer. */
 export function openSnapshotFiles(directory: string): SnapshotStore {
@@ -46,11 +48,14 @@ class SnapshotFiles implements SnapshotStore {
 
   constructor(private readonly directory: string) {}
 
-  create(meta: SnapshotMeta): SnapshotWriter {
+  create(meta: SnapshotMeta, wake?: () => void): SnapshotWriter {
     this.created++;
     const temporary = `${snapshotName(meta)}.${this.created}.tmp`;
-    const file = new TemporaryFile(join(this.directory, temporary), join(this.directory, snapshotName(meta)), () => {
-      this.unfinished.delete(temporary);
+    const [path, finalPath] = [join(this.directory, temporary), join(this.directory, snapshotName(meta))];
+    const file = new TemporaryFile(path, {
+      rename: () => this.removeFile(snapshotName(meta), () => renameSync(path, finalPath)),
+      onDone: () => this.unfinished.delete(temporary),
+      wake,
     });
     const writer = encodingWriter(meta, file);
     this.unfinished.add(temporary);
@@ -94,10 +99,12 @@ class SnapshotFiles implements SnapshotStore {
     else known.add(name);
   }
 
-  /** Need not be durable: a file that reappears after a power failure is removed again. */
-  private removeFile(name: string): void {
+  /** Need not be durable: a file that reappears after a power failure is removed again. `replace` removes it instead. */
+  private removeFile(name: string, replace?: () => void): void {
     const path = join(this.directory, name);
-    const free = wrapFileErrors(`remove ${path}`, () => unlinkLargeFile(path));
+    const free = wrapFileErrors(`${replace ? "write" : "remove"} ${path}`, () =>
+      unlinkLargeFile(path, replace && { unlink: replace }),
+    );
     const open = this.openFiles.get(name);
     this.openFiles.delete(name);
     if (open === undefined) free?.();
@@ -128,31 +135,48 @@ class SnapshotFiles implements SnapshotStore {
 /** The suffix of a snapshot's temporary file. */
 const temporarySuffix = /\.\d+\.tmp$/;
 
-/** The file of a snapshot that is being written at `path`. A commit renames it to `finalPath`. */
+/** The file of a snapshot that is being written at `path`. */
 class TemporaryFile {
-  /** Null once the writer is done. */
+  /** Null once the file is renamed or discarded. */
   private file: number | null;
-  private unsyncedBytes = 0;
+  private bytes = 0;
+  private syncedBytes = 0;
+  private isSyncing = false;
+  private isCommitting = false;
+  private failure: { readonly error: unknown } | null = null;
 
+  /** `rename` runs on the event loop even in a background commit, so that no file is replaced after {@link abort}. */
   constructor(
     private readonly path: string,
-    private readonly finalPath: string,
-    private readonly onDone: () => void,
+    private readonly owner: { rename(): void; onDone(): void; readonly wake: (() => void) | undefined },
   ) {
     this.file = wrapFileErrors(`write ${path}`, () => openSync(path, "w", 0o600));
+  }
+
+  isWaiting(): boolean {
+    return wrapFileErrors(`write ${this.path}`, () => {
+      if (this.failure !== null) throw this.failure.error;
+      return this.isCommitting || this.bytes - this.syncedBytes >= backlogBytesMax;
+    });
   }
 
   commit(): void {
     const { file } = this;
     assert(file !== null, "a snapshot is committed once");
+    this.isCommitting = this.owner.wake !== undefined;
+    if (this.isCommitting) return this.syncIfDue();
     wrapFileErrors(`write ${this.path}`, () => {
       fsyncSync(file);
-      closeSync(file);
-      this.file = null;
-      renameSync(this.path, this.finalPath);
-      syncDirectory(dirname(this.finalPath));
+      this.rename(file);
+      syncDirectory(dirname(this.path));
     });
-    this.onDone();
+  }
+
+  private rename(file: number): void {
+    this.file = null;
+    closeSync(file);
+    this.owner.rename();
+    this.owner.onDone();
   }
 
   abort(): void {
@@ -163,18 +187,46 @@ class TemporaryFile {
       closeSync(file);
       unlinkLargeFile(this.path)?.();
     });
-    this.onDone();
+    this.owner.onDone();
   }
 
   append(bytes: Uint8Array): void {
     const { file } = this;
     assert(file !== null, "a snapshot that is done is not written");
     wrapFileErrors(`write ${this.path}`, () => {
-      for (let done = 0; done < bytes.length;) done += writeSync(file, bytes, done);
-      this.unsyncedBytes += bytes.length;
-      if (this.unsyncedBytes < unsyncedBytesMax) return;
+      for (let done = 0; done < bytes.length;)
+        done += writeSync(file, bytes, done, bytes.length - done, this.bytes + done);
+      this.bytes += bytes.length;
+      if (this.owner.wake !== undefined) return this.syncIfDue();
+      if (this.bytes - this.syncedBytes < unsyncedBytesMax) return;
       fdatasyncSync(file);
-      this.unsyncedBytes = 0;
+      this.syncedBytes = this.bytes;
+    });
+  }
+
+  /** Only a sync that begins after the commit was requested covers the whole file. */
+  private syncIfDue(): void {
+    const { file, bytes, isCommitting } = this;
+    if (file === null || this.isSyncing || (bytes - this.syncedBytes < unsyncedBytesMax && !isCommitting)) return;
+    this.sync("file", () => {
+      this.syncedBytes = bytes;
+      if (!isCommitting || this.file === null) return this.syncIfDue();
+      this.rename(file);
+      this.sync("directory", () => (this.isCommitting = false));
+    });
+  }
+
+  private sync(kind: "file" | "directory", then: () => void): void {
+    this.isSyncing = true;
+    syncInBackground(kind, kind === "file" ? this.path : dirname(this.path), (syncError) => {
+      try {
+        if (syncError !== null) throw syncError;
+        this.isSyncing = false;
+        then();
+      } catch (error) {
+        this.failure = { error };
+      }
+      this.owner.wake?.();
     });
   }
 }

@@ -17,12 +17,15 @@ export interface SnapshotMeta {
 export type SnapshotId = Omit<SnapshotMeta, "membership">;
 
 /**
- * All methods are synchronous. A disk error is a `ProaError`: DISK_FAILED, or LOCAL_RESOURCE if access is denied.
+ * Methods block unless they say otherwise. A disk error is a `ProaError`: DISK_FAILED, or LOCAL_RESOURCE if access is denied.
  * Corruption is a {@link CorruptError} that names the snapshot and its first corrupt chunk, counted from 1.
  */
 export interface SnapshotStore {
-  /** Begins a snapshot. It exists once it is committed, and then replaces an earlier one of the same name. */
-  create(meta: SnapshotMeta): SnapshotWriter;
+  /**
+   * Begins a snapshot. It exists once it is committed, and then replaces an earlier one of the same name. With `wake`,
+   * the writer syncs and commits in the background, and calls `wake` when {@link SnapshotWriter.isWaiting} may have changed.
+   */
+  create(meta: SnapshotMeta, wake?: () => void): SnapshotWriter;
   /** Opens a committed snapshot, reading its header and end, but no chunk. Stays readable when it is removed (rule S4). */
   open(name: string): SnapshotReader;
   /** Reads a whole snapshot synchronously. Throws {@link CorruptError} at the first corruption. */
@@ -44,6 +47,8 @@ export interface SnapshotWriter {
   append(slice: Uint8Array): void;
   /** Makes the snapshot durable, then atomically visible. Closes the writer. */
   commit(): void;
+  /** Whether appends are too far ahead of the disk, or a commit is unfinished. Throws the error of a background sync. */
+  isWaiting(): boolean;
   /** Discards the snapshot. Safe to call after an error. Does nothing if the writer is closed. */
   abort(): void;
 }
