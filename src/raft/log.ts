@@ -258,13 +258,15 @@ export class Log {
 
   /**
    * Reads an inclusive range of entries from memory, or from disk if they are older. Returns at most about `bytesMax`
-   * of payload or a few thousand entries, and at least one entry unless the first is corrupt.
+   * of payload or a few thousand entries, and at least one entry unless the first is corrupt. With `leaderTerm`, the
+   * result is also empty while the disk is read in the background.
    */
-  entries(range: { readonly from: Index; readonly to: Index; readonly bytesMax: number }): readonly Entry[] {
+  entries(range: Parameters<LogReader["entries"]>[0], leaderTerm?: Term): readonly Entry[] {
     const { from, bytesMax } = range;
     assert(from >= this.firstIndex && from <= range.to && range.to <= this.lastIndex, "entries outside the log");
     const to = Math.min(range.to, from + entriesAtOnceMax - 1);
-    if (from < this.tailStart) return this.readStored({ from, to: Math.min(to, this.tailStart - 1), bytesMax });
+    if (from < this.tailStart)
+      return this.readStored({ from, to: Math.min(to, this.tailStart - 1), bytesMax }, leaderTerm);
     const entries: Entry[] = [];
     let bytes = 0;
     for (let index = from; index <= to; index++) {
@@ -277,9 +279,12 @@ export class Log {
     return entries;
   }
 
-  private readStored(range: Parameters<LogReader["entries"]>[0]): readonly Entry[] {
+  private readStored(range: Parameters<LogReader["entries"]>[0], leaderTerm?: Term): readonly Entry[] {
     if (this.corrupt.includes(range.from)) return [];
-    const entries = this.reader.entries(range);
+    const { reader } = this;
+    const entries =
+      leaderTerm && reader.entriesToSend ? reader.entriesToSend(range, leaderTerm) : reader.entries(range);
+    if (entries === null) return [];
     if (entries.length === 0) this.corrupt = [...this.corrupt, range.from];
     return entries;
   }

@@ -42,8 +42,8 @@ export function replicateTo(
   while (!progress.paused && progress.nextIndex <= state.log.lastIndex) {
     const { nextIndex } = progress;
     const range = { from: nextIndex, to: state.log.lastIndex, bytesMax: state.options.appendBytesMax };
-    const entries = state.log.entries(range);
-    if (entries.length === 0) break; // the entry is corrupt; a probe can still find that the follower has it
+    const entries = state.log.entries(range, state.term);
+    if (entries.length === 0) break; // it is loading or corrupt; a probe can still find that the follower has it
     sendAppend(state, { to, progress, entries });
   }
   if (progress.paused) return;

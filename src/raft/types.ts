@@ -116,4 +116,9 @@ export interface LogReader {
    * entry throws and stops the process. The caller owns the payloads.
    */
   entries(range: { readonly from: Index; readonly to: Index; readonly bytesMax: number }): readonly Entry[];
+  /**
+   * The same for a leader of `term`, whose log only grows. Returns null while payloads are loaded in the background. The
+   * driver polls the core again when they have arrived.
+   */
+  entriesToSend?(range: Parameters<LogReader["entries"]>[0], term: Term): readonly Entry[] | null;
 }

@@ -17,6 +17,15 @@ const reference = fields({ tag: unused(u8, referenceTag), segment: u32, offset: 
 
 /** The log counts only the bytes of a reference, so a read that may meet references is limited to this many entries. */
 const entriesPerReadMax = 64;
+/** Each lagging follower has one batch. The oldest is dropped beyond this number, because its follower may be gone. */
+const batchesMax = 8;
+
+/** Stored entries, and the payloads that were loaded for them. */
+interface Batch {
+  readonly stored: readonly Entry[];
+  readonly payloads: Map<Entry, Uint8Array | null>;
+  isLoading: boolean;
+}
 
 /** The range that holds the payload of a stored entry; null if the entry has its own payload. */
 export function payloadRangeOf({ kind, payload }: Entry): (SegmentRange & { readonly checksum: number }) | null {
@@ -25,10 +34,10 @@ export function payloadRangeOf({ kind, payload }: Entry): (SegmentRange & { read
 }
 
 /** A stored entry with its real payload; null if that payload is missing or corrupt. */
-export function resolveEntry(stored: Entry, segments: Segments): Entry | null {
+export function resolveEntry(stored: Entry, segments: Segments, loaded?: Uint8Array | null): Entry | null {
   const range = payloadRangeOf(stored);
   if (range === null) return stored;
-  const payload = segments.read(range);
+  const payload = loaded === undefined ? segments.read(range) : loaded;
   if (payload === null || entryChecksum({ ...stored, payload }) !== range.checksum) {
     segments.corruption = segments.corruptionOf(`log entry ${stored.index}`, range, payload === null).message;
     return null;
@@ -36,6 +45,37 @@ export function resolveEntry(stored: Entry, segments: Segments): Entry | null {
   const entry = { ...stored, payload, checksum: range.checksum };
   segments.addEntry(entry, range);
   return entry;
+}
+
+/** Stops before the first entry whose payload is corrupt. */
+function resolveAll(stored: readonly Entry[], segments: Segments, payloads?: Batch["payloads"]): readonly Entry[] {
+  const entries: Entry[] = [];
+  for (const each of stored) {
+    const entry = resolveEntry(each, segments, payloads?.get(each));
+    if (entry === null) break;
+    entries.push(entry);
+  }
+  return entries;
+}
+
+function loadBatch(stored: readonly Entry[], segments: Segments, wake: () => void): Batch {
+  const batch: Batch = { stored, payloads: new Map(), isLoading: true };
+  const release = segments.hold();
+  const onLoaded = afterCalls(stored.length, () => {
+    batch.isLoading = false;
+    release();
+    wake();
+  });
+  for (const entry of stored) {
+    const range = payloadRangeOf(entry);
+    if (range === null) onLoaded();
+    else
+      segments.load(range, (payload) => {
+        batch.payloads.set(entry, payload);
+        onLoaded();
+      });
+  }
+  return batch;
 }
 
 export class SegmentedLog implements Storage {
@@ -93,20 +133,27 @@ export class SegmentedLog implements Storage {
     return this.log.deleteLeftovers() || this.isSyncing; // a drop may be waiting
   }
 
-  reader(group: GroupId): LogReader {
+  reader(group: GroupId, wake?: () => void): LogReader {
     const [log, segments] = [this.log.reader(group), this.segments.of(group)];
+    const batches = new Map<string, Batch>();
+    const storedIn = (range: Parameters<LogReader["entries"]>[0]): readonly Entry[] => {
+      const stored = log.entries({ ...range, to: Math.min(range.to, range.from + entriesPerReadMax - 1) });
+      let bytes = 0;
+      return stored.filter(
+        (entry, at) => (bytes += (payloadRangeOf(entry) ?? entry.payload).length) <= range.bytesMax || at === 0,
+      );
+    };
     return {
-      entries(range) {
-        if (!segments.hasEntriesFrom(range.from)) return log.entries(range);
-        const entries: Entry[] = [];
-        let bytes = 0;
-        for (const stored of log.entries({ ...range, to: Math.min(range.to, range.from + entriesPerReadMax - 1) })) {
-          bytes += (payloadRangeOf(stored) ?? stored.payload).length;
-          const entry = entries.length > 0 && bytes > range.bytesMax ? null : resolveEntry(stored, segments);
-          if (entry === null) break;
-          entries.push(entry);
-        }
-        return entries;
+      entries: (range) =>
+        segments.hasEntriesFrom(range.from) ? resolveAll(storedIn(range), segments) : log.entries(range),
+      entriesToSend(range, term) {
+        if (wake === undefined || !segments.hasEntriesFrom(range.from)) return this.entries(range);
+        const key = `${term}-${range.from}`;
+        const batch = batches.get(key) ?? loadBatch(storedIn(range), segments, wake);
+        batches.delete(key);
+        if (!batch.isLoading) return resolveAll(batch.stored, segments, batch.payloads);
+        if (batches.set(key, batch).size > batchesMax) batches.delete(batches.keys().next().value ?? key);
+        return null;
       },
     };
   }

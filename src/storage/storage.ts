@@ -42,8 +42,8 @@ export interface Storage {
   drop(groups: readonly GroupId[], at: Index, done: () => void): void;
   /** Deletes one batch of entries of groups dropped in this or an earlier run. Returns false once none are left. */
   deleteLeftovers(): boolean;
-  /** Reads the durable log of a group that was loaded. */
-  reader(group: GroupId): LogReader;
+  /** Reads the durable log of a group that was loaded. `wake` is called when a background read has ended. */
+  reader(group: GroupId, wake?: () => void): LogReader;
   /**
    * Writes the output of one driver turn for all groups, in order, as one transaction with one fsync. May return before
    * the writes are durable, but never reorders them. A write without hard state, truncation, compaction or entries is a

@@ -239,7 +239,7 @@ export class HostedGroups {
       { id: config.id, group: id, directory: config.directoryNumber, limits: config.limits },
       {
         restored,
-        log: storage.reader(id),
+        log: storage.reader(id, () => ports.wake(hosted)),
         snapshots,
         newMachine: (context) =>
           new StoreMachine(ports.newMachine(id), config.limits, { ...context, wallTime, clusterLevel }),
