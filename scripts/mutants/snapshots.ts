@@ -6,8 +6,8 @@ export const snapshotsMutants: readonly Mutant[] = [
     "log compacted before the snapshot is durable",
     {
       file: "src/driver/snapshotter.ts",
-      find: "writer.commit(); // only now may the log be compacted (rule S1)",
-      replace: "Object.assign(this, { late: writer });",
+      find: "taking.isCommitting = true;\n    writer.commit();",
+      replace: "taking.isCommitting = true;\n    Object.assign(this, { late: writer });",
     },
     {
       file: "src/driver/snapshotter.ts",

@@ -46,6 +46,7 @@ interface SnapshotInProgress {
   readonly image: ImageSource;
   /** The part of the log that it covers and the previous snapshot does not. */
   readonly covered: LogSpan;
+  isCommitting?: boolean;
   readonly releaseFiles: ReleaseFiles;
 }
 
@@ -205,9 +206,11 @@ export class Snapshotter {
     if (this.taking === null && (this.isDue(raft) || raft.view.snapshotIsCorrupt)) this.startTaking(raft);
     const { taking } = this;
     if (taking === null) return false;
-    if (taking.image.isWaiting !== true) this.takeSlice(raft, taking);
-    if (taking.image.isWaiting !== true) return true;
-    taking.image.whenReady?.(this.ports.wake);
+    const isWaiting = (): boolean => taking.image.isWaiting === true || taking.writer.isWaiting();
+    if (!taking.isCommitting && !isWaiting()) this.takeSlice(taking);
+    if (taking.isCommitting && !isWaiting()) this.finishTaking(raft, taking); // only now may the log be compacted (rule S1)
+    if (!isWaiting()) return true;
+    if (taking.image.isWaiting === true) taking.image.whenReady?.(this.ports.wake);
     return false;
   }
 
@@ -234,23 +237,25 @@ export class Snapshotter {
     if (membership.voters.length === 0) return; // it is joining, and the log has no configuration yet
     const meta = { group: this.group, index, term: log.termAt(index), membership };
     if (this.readers.names.includes(this.nameOf(meta))) return; // some systems cannot replace an open file
-    const [writer, releaseFiles] = [store.create(meta), machine.files?.supersede()];
+    const [writer, releaseFiles] = [store.create(meta, this.ports.wake), machine.files?.supersede()];
     this.taking = { meta, writer, image: machine.snapshot(), covered: this.sinceSnapshot, releaseFiles };
     this.ports.logger.log("info", "snapshot begins", { index, term: meta.term });
   }
 
-  private takeSlice(raft: Raft, { meta, writer, image, covered, releaseFiles }: SnapshotInProgress): void {
+  private takeSlice(taking: SnapshotInProgress): void {
+    const { writer, image } = taking;
     const { snapshotSliceBytes } = this.limits;
     const paced = Math.min(paceFactor * this.appliedSinceSlice, slicesAtOnceMax * snapshotSliceBytes);
     this.appliedSinceSlice = 0;
     const slice = image.next(Math.max(snapshotSliceBytes, paced));
-    if (slice !== null) {
-      writer.append(slice);
-      return;
-    }
-    this.taking = null;
+    if (slice !== null) return writer.append(slice);
     image.close();
-    writer.commit(); // only now may the log be compacted (rule S1)
+    taking.isCommitting = true;
+    writer.commit();
+  }
+
+  private finishTaking(raft: Raft, { meta, writer, image, covered, releaseFiles }: SnapshotInProgress): void {
+    this.taking = null;
     this.unrecorded = [...this.unrecorded, { name: writer.name, releaseFiles }];
     const { index, term, membership } = meta;
     const bytes = writer.bytes + (image.externalBytes ?? 0);
@@ -376,6 +381,7 @@ export class Snapshotter {
   loadSlice(): boolean {
     const { loading } = this;
     assert(loading !== null, "no snapshot is being loaded");
+    if (this.ports.machine.isWaiting === true) return false;
     const { reader, sink, progress, offset } = loading;
     const slice = reader.read({ offset, bytesMax: slicesAtOnceMax * this.limits.snapshotSliceBytes });
     sink.push(slice);
@@ -405,6 +411,7 @@ export class Snapshotter {
     const recorded = this.recording.findLast((record) => record.seq <= seq) ?? first;
     this.recording = this.recording.filter((record) => record.seq > seq);
     const kept = [recorded, ...this.recording, ...this.unrecorded].map(({ name }) => name);
+    if (this.taking !== null) kept.push(this.taking.writer.name); // it may be renamed already
     this.ports.store.removeAllBut(this.group, [...kept, ...this.readers.names]);
     recorded.releaseFiles?.(recorded.compactedIndex);
   }

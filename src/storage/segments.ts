@@ -114,6 +114,8 @@ export class Segments {
   /** Values have a segment of their own, so that a commit does not wait for their sync. */
   private readonly open: Record<"log" | "values", Segment | null> = { log: null, values: null };
   private readonly unsynced = new Set<Segment>();
+  private sealedSyncs = 0;
+  private readonly resumes: (() => void)[] = [];
   private readonly positions = new WeakMap<Entry, SegmentPosition>();
   /** Each reader protects the segments that were in use when it began. */
   private readonly holds = new Set<Hold>();
@@ -174,8 +176,22 @@ export class Segments {
     this.unsynced.add(file);
     if (file.bytes < this.limits.segmentBytes) return position;
     this.open[kind] = null;
-    if (kind === "values") this.syncFile(file, () => undefined); // keeps the sync of the next checkpoint short
+    if (kind === "log") return position;
+    this.sealedSyncs++; // an early sync keeps that of the next checkpoint short
+    this.syncFile(file, () => {
+      this.sealedSyncs--;
+      if (!this.isWaiting) for (const resume of this.resumes.splice(0)) resume();
+    });
     return position;
+  }
+
+  /** Whether bulk writers of values must pause, because the disk has yet to sync two full segments. */
+  get isWaiting(): boolean {
+    return this.sealedSyncs >= 2;
+  }
+
+  whenReady(resume: () => void): void {
+    if (!this.resumes.includes(resume)) this.resumes.push(resume);
   }
 
   /** Calls `done` once the payloads, or all bytes, that were appended so far are durable. */

@@ -66,6 +66,7 @@ export class Reclaimer {
       if (this.deadBytes > deadBytes || this.isUrgent) wake(); // a snapshot may be due
     }
     if (this.work === null) return;
+    if (storage.segments.isWaiting) return storage.segments.whenReady(wake);
     const step = this.work.next();
     this.load = step.value ?? null;
     if (step.done === true) {

@@ -84,6 +84,7 @@ export class StoreMachine implements ReplicatedMachine {
   /** The reads that wait for the disk, and whether a compaction waits for one of them. */
   private waitingReads = 0;
   private isPostponed = false;
+  private isLoading = false;
   private readonly wake: () => void;
   /** This group's budget in the current turn, for applying and for each of the two kinds of reads. Keys. */
   private sliceKeys = 0;
@@ -122,7 +123,12 @@ export class StoreMachine implements ReplicatedMachine {
   }
 
   get isWaiting(): boolean {
-    return this.isPostponed || this.isStuck || this.store.awaited?.isWaiting === true;
+    return this.isPostponed || this.isStuck || this.store.awaited?.isWaiting === true || this.isLoadPaused;
+  }
+
+  /** Whether the values of the snapshot that is being loaded are too far ahead of the disk. */
+  private get isLoadPaused(): boolean {
+    return this.isLoading && this.store.files?.large.storage.segments.isWaiting === true;
   }
 
   get files(): MachineFiles | null {
@@ -213,11 +219,13 @@ export class StoreMachine implements ReplicatedMachine {
     release: () => {
       this.store.release();
       this.isPostponed = this.isStuck = false;
+      this.isLoading = true;
       this.onReleased();
     },
   };
 
   onSnapshotInstalled(): void {
+    this.isLoading = false;
     this.policyFloor = { revision: null };
   }
 
@@ -254,6 +262,7 @@ export class StoreMachine implements ReplicatedMachine {
 
   onTurnEnd(): void {
     this.timeRecorder.onTurnEnd();
+    if (this.isLoadPaused) this.store.files?.large.storage.segments.whenReady(this.wake);
     if (this.store.appliedIndex > 0 && !this.isApplying) this.store.files?.reclaimer.step(this.wake);
     if (this.revision === this.announcedRevision) return;
     this.announcedRevision = this.revision;

@@ -57,15 +57,20 @@ export class Checkpoint implements ImageSource {
   }
 
   next(bytesMax: number): Uint8Array | null {
+    const { writtenBytes, storage } = this.large;
     const slice = this.stream.next(bytesMax);
+    const onReady = (): void => {
+      this.isWaiting = false;
+      this.resume();
+    };
     if (slice === null && !this.isSyncStarted) {
       this.isSyncStarted = this.isWaiting = true;
-      this.large.storage.segments.sync("all", () => {
-        this.isWaiting = false;
-        this.resume();
-      });
+      storage.segments.sync("all", onReady);
+    } else if (this.large.writtenBytes > writtenBytes && storage.segments.isWaiting) {
+      this.isWaiting = true;
+      storage.segments.whenReady(onReady);
     }
-    return this.isWaiting ? new Uint8Array(0) : slice;
+    return slice ?? (this.isWaiting ? new Uint8Array(0) : null);
   }
 
   close(): void {
