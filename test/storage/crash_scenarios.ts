@@ -1,0 +1,250 @@
+/**
+ * Rules V1, V3 and P10 with real processes. A node is stopped after each system call, and each directory that a kill or a
+ * power cut would leave must start, hold every acknowledged value, and lose its unreferenced segments.
+ */
+import { expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { type Client, connect } from "../../src/mod.ts";
+import { silentLogger } from "../../src/lib/logger.ts";
+import { bunRuntime } from "../../src/runtime/bun.ts";
+import { startOptionsOf } from "../../src/server/library_options.ts";
+import { startStoreNode } from "../../src/server/store_node.ts";
+import { MemorySegments, namesIn, openSnapshotFiles, SegmentStore, snapshotName } from "../../src/storage/mod.ts";
+import { payloadRangeOf } from "../../src/storage/segmented_log.ts";
+import { openSqliteStorage } from "../../src/storage/sqlite.ts";
+import { Store, ValueCache } from "../../src/store/mod.ts";
+import { type Place, ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { latestRelease, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
+import { openSqlite } from "../helpers/runtime.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
+import { type CrashState, crashStatesDuring, writeImage } from "./traced_process.ts";
+import { threeVoters } from "./writes.ts";
+
+/** A payload that goes to a segment, and a value that reaches one only in a checkpoint. Bytes. */
+const [large, medium] = [40_000, 3000];
+
+/** One client whose writes follow each other, so that a crash leaves one of two states. */
+class Scenario {
+  /** All values under the prefix, after each write. */
+  readonly history: Record<string, string>[] = [{}];
+  acknowledged = 0;
+  readonly client: Client;
+
+  constructor(
+    readonly cluster: ProcessCluster,
+    readonly id: number,
+  ) {
+    this.client = connect({ endpoints: [cluster.endpoint(1)], timeoutMs: 60_000 });
+  }
+
+  async put(name: string, bytes: number): Promise<void> {
+    const value = randomBytes(bytes / 2).toString("hex");
+    this.history.push({ ...this.history.at(-1), [`k/${name}`]: value });
+    await this.client.put(`k/${name}`, value);
+    this.acknowledged++;
+  }
+
+  files(folder: string): readonly string[] {
+    return namesIn(join(this.cluster.data(this.id), folder));
+  }
+
+  /** Writes elsewhere until `isDone`, so that the node takes snapshots. */
+  async fillUntil(what: string, isDone: () => boolean): Promise<void> {
+    for (let count = 0; !isDone(); count++) {
+      if (count === 5000) throw new Error(`gave up waiting: ${what}`);
+      await this.client.put("filler", "");
+    }
+  }
+
+  async record(work: () => Promise<void>, progress = (): number => this.acknowledged) {
+    const { cluster, id } = this;
+    return crashStatesDuring({ pid: await cluster.pidOf(id), data: cluster.data(id), progress }, work);
+  }
+
+  /** `allowed` gives the positions in {@link history} that a state may have. */
+  async check(states: readonly CrashState[], allowed = (progress: number) => [progress, progress + 1]): Promise<void> {
+    const { cluster, id } = this;
+    await Promise.all(cluster.ids.map((each) => cluster.kill(each))); // no peer can hide a loss
+    for (const { title, image, progress } of states) {
+      const data = join(cluster.directory, "crashed");
+      writeImage(image, data);
+      const referenced = referencedSegments(data);
+      rmSync(data, { recursive: true });
+      writeImage(image, data);
+      const found: Record<string, string> = {};
+      try {
+        const options = await startOptionsOf({ id, servers: cluster.servers, data });
+        const limits = { ...options.limits, leaderlessTimeoutMs: 10 };
+        const node = await startStoreNode({ ...options, limits }, { runtime: bunRuntime, logger: silentLogger });
+        await using _running = { [Symbol.asyncDispose]: () => node.running.disposeAsync() };
+        const consistency = cluster.ids.length === 1 ? "linearizable" : "stale";
+        const response = await cluster.fetch(id, `/v1/kv?prefix=k/&consistency=${consistency}`, { keepalive: false });
+        const body = await response.json();
+        expect(body).toMatchObject({ more: false });
+        for (const { key, value } of body.kvs) found[key] = value;
+      } catch (cause) {
+        throw new Error(`${title}: ${cause}`, { cause });
+      }
+      const position = this.history.findIndex((values) => Bun.deepEquals(values, found));
+      expect(allowed(progress).map((at) => [title, at])).toContainEqual([title, position]);
+      const old = namesIn(join(data, "segments")).filter((name) => image.has(`segments/${name}`));
+      expect([title, old.filter((name) => !referenced.has(name))]).toEqual([title, []]);
+      rmSync(data, { recursive: true });
+    }
+  }
+}
+
+/** The segments that the log and the recorded checkpoint name. */
+function referencedSegments(directory: string): ReadonlySet<string> {
+  const log = openSqliteStorage({ runtime: { openSqlite }, directory });
+  const { references = [], snapshot } = log.load(0, threeVoters);
+  log.close();
+  const numbers = references.map((entry) => payloadRangeOf(entry).segment);
+  const segments = new SegmentStore(new MemorySegments(true)).of(0);
+  if (snapshot.index > 0) {
+    const store = new Store(0, { segments, cache: new ValueCache(Infinity) });
+    const reader = openSnapshotFiles(join(directory, "snapshots")).open(snapshotName({ group: 0, ...snapshot }));
+    const sink = store.restore(snapshot.index, { isLocal: true });
+    reader.readAll((piece) => sink.push(piece));
+    sink.finish();
+    reader.close();
+    numbers.push(...store.files.large.liveBytes.keys());
+  }
+  return new Set(numbers.map((number) => segments.nameOf(number)));
+}
+
+async function withScenario(count: number, place: Place, body: (scenario: Scenario) => Promise<void>): Promise<void> {
+  const flags = ["--snapshot-size", "256KiB", "--snapshot-entries", "20", "--election-timeout", "5s"];
+  const cluster = await ProcessCluster.start(count, flags, place);
+  const scenario = new Scenario(cluster, count);
+  try {
+    await withLogs(cluster, () => body(scenario));
+  } finally {
+    scenario.client.close();
+    await cluster.stop();
+  }
+}
+
+/** Declares the tests. Each checks at most `statesMax` states, evenly spread. */
+export function crashTests(statesMax: number): void {
+  const noStrace = missing(["strace"]);
+  const noRelease = noStrace ?? obstacleToReleasedBuilds();
+  const timeoutMs = statesMax === Infinity ? 900_000 : 120_000;
+  const chosen = (states: readonly CrashState[]): readonly CrashState[] => {
+    if (statesMax === Infinity) console.log(`${states.length} states`);
+    return states.filter((_, at) => (states.length - 1 - at) % Math.max(1, Math.ceil(states.length / statesMax)) === 0);
+  };
+
+  test.skipIf(noStrace !== null)(
+    `a crash in an append, a checkpoint or a reclamation loses nothing${leftOut(noStrace)}`,
+    () =>
+      withScenario(1, {}, async (scenario) => {
+        await scenario.put("small", 10);
+        const { states, calls } = await scenario.record(async () => {
+          for (let at = 0; at < 14; at++) await scenario.put(`${at}`, large);
+          for (let at = 0; at < 3; at++) await scenario.put(`medium ${at}`, medium);
+          // One value in each segment stays, so the segments can only go after a reclamation.
+          for (let at = 0; at < 14; at++) if (at % 7 !== 0) await scenario.put(`${at}`, 10);
+          await scenario.client.admin.compact();
+          await scenario.fillUntil("a segment is reclaimed", () =>
+            ["0-1.segment", "0-2.segment"].some((name) => !scenario.files("segments").includes(name)),
+          );
+          await scenario.put("last", large);
+          await scenario.put("small", 10);
+        });
+        const letters = calls.map(letterOf).join("");
+        expect(letters).toMatch(/^[^w]*w[^lL]*f[^lL]*d[^w]*l/); // segment, directory, row
+        expect(letters).toMatch(/w.*f[^w]*c[^w]*r[^u]*D[^u]*l[^u]*L.*u/); // segments, checkpoint, record, unlink
+        await scenario.check(chosen(states));
+      }),
+    timeoutMs,
+  );
+
+  test.skipIf(noRelease !== null)(
+    `a crash in the switch to feature level 7 loses nothing${leftOut(noRelease)}`,
+    async () => {
+      const programs = { 1: [releasedBinary(latestRelease)] };
+      await withScenario(1, { programs }, async (scenario) => {
+        const { cluster } = scenario;
+        for (const [at, bytes] of [large, medium, large].entries()) await scenario.put(`${at}`, bytes);
+        await scenario.fillUntil("a plain snapshot exists", () => cluster.log(1).includes("snapshot taken"));
+        await cluster.kill(1, "SIGTERM");
+        programs[1] = [proaBinary()];
+        cluster.start(1);
+        await scenario.put("before", large);
+        expect(scenario.files("segments")).toEqual([]);
+        const plain = scenario.files("snapshots");
+        const { states } = await scenario.record(async () => {
+          await scenario.client.admin.raiseLevel();
+          await until("a checkpoint replaces it", () => !scenario.files("snapshots").includes(plain[0]));
+          await scenario.put("after", large);
+        });
+        await scenario.check(chosen(states));
+      });
+    },
+    timeoutMs,
+  );
+
+  test.skipIf(noStrace !== null)(
+    `a follower that crashes while it installs a snapshot has its old state or the new one${leftOut(noStrace)}`,
+    () =>
+      withScenario(3, { allowsFaults: true }, async (scenario) => {
+        const { cluster } = scenario;
+        const count = (id: number, text: string): number => cluster.log(id).split(text).length - 1;
+        const snapshots = async (id: number, more: number): Promise<void> => {
+          const wanted = count(id, "snapshot taken") + more;
+          await scenario.fillUntil("snapshots are taken", () => count(id, "snapshot taken") >= wanted);
+        };
+        await until("the level is 7", async () => (await cluster.statusOf(3)).level.agreed >= 7);
+        if ((await cluster.leader()) !== 1) await cluster.ok("leader", "transfer", "--to", "1");
+        for (const [at, bytes] of [large, medium].entries()) await scenario.put(`${at}`, bytes);
+        await snapshots(3, 2);
+        const old = scenario.acknowledged;
+        await cluster.kill(3, "SIGTERM");
+        for (const [at, bytes] of [large, medium, large, large].entries()) await scenario.put(`${at}`, bytes);
+        await snapshots(1, 6);
+        await cluster.isolate(3);
+        cluster.start(3);
+        await cluster.statusOf(3);
+        let progress = old;
+        const { states } = await scenario.record(
+          async () => {
+            const [segments, taken] = [scenario.files("segments"), count(3, "snapshot taken")];
+            await cluster.heal();
+            await until("a checkpoint replaces the snapshot", () => count(3, "snapshot taken") > taken, 120_000);
+            await until(
+              "the old segments go",
+              () => !scenario.files("segments").some((name) => segments.includes(name)),
+            );
+            progress = scenario.acknowledged;
+            await snapshots(3, 1);
+          },
+          () => progress,
+        );
+        expect(count(3, "snapshot loaded")).toBe(1);
+        await scenario.check(chosen(states), (at) => [at, scenario.acknowledged]);
+      }),
+    timeoutMs,
+  );
+}
+
+/** The calls whose order matters, as letters. */
+const letters = Object.entries({
+  w: /^pwrite.* segments\//,
+  f: /sync segments\//,
+  d: /sync segments$/,
+  u: /^unlink.* segments\//,
+  c: /sync snapshots\//,
+  r: /^rename.* snapshots\//,
+  D: /sync snapshots$/,
+  l: /^pwrite.* raft\.db-wal/,
+  L: /sync raft\.db-wal/,
+});
+
+function letterOf(call: string): string {
+  return letters.find(([, pattern]) => pattern.test(call))?.[0] ?? "";
+}
