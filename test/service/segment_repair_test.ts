@@ -1,5 +1,6 @@
 /** Rule V6 on whole nodes in virtual time. No value is cached, so every read checks a segment. */
 import { expect, test } from "bun:test";
+import { connect } from "../../src/connect.ts";
 import type { MemorySegments } from "../../src/storage/mod.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
@@ -69,4 +70,23 @@ test("V6 reclamation that meets a corrupt value starts a repair", () =>
     await cluster.caughtUp();
     follower.node.storeOf(0).files.reclaimer.hurry();
     await expectRepaired(scene, follower, name);
+  }));
+
+test("V6 if every voter is corrupt, all are repaired once the leader has dropped its corrupt value", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, leader, follower, other } = scene;
+    const hosts = [leader, follower, other];
+    const names: string[] = [];
+    for (const host of hosts) names.push(await corrupt(scene, host, host === leader ? ["a", "b"] : []));
+    for (const host of hosts.toReversed()) await cluster.fetch(host.id, "/v1/kv/a");
+    const [first = leader] = hosts.filter(({ node }) => node.view(0).role === "leader");
+    expect(await (await cluster.fetch(first.id, "/v1/kv/a")).text()).toContain("DATA_CORRUPT");
+    const rpc = connect({ endpoints: [first.endpoint] });
+    expect(await rpc.get("a").catch((error) => error.code)).toBe("DATA_CORRUPT");
+    await rpc.close();
+    expect(await (await cluster.fetch(first.id, "/v1/kv/b")).text()).toBe(valueOf("b"));
+    await cluster.fetch(first.id, "/v1/kv/a", { method: "PUT", body: valueOf("a") });
+    const body = JSON.stringify({ revision: first.node.view(0).revision });
+    expect((await cluster.fetch(first.id, "/v1/compact", { method: "POST", body })).status).toBe(200);
+    for (const [position, host] of hosts.entries()) await expectRepaired(scene, host, names[position] ?? "");
   }));
