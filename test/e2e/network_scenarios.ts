@@ -1,6 +1,4 @@
 /** What can be wrong between nodes, one thing a scenario: each breaks it, shows that the cluster serves, and mends it. */
-import { readdirSync, statSync } from "node:fs";
-import { join } from "node:path";
 import { assert } from "../../src/lib/assert.ts";
 import type { BrokenWorld } from "./broken_world.ts";
 import { checkedLoad } from "./checked_load.ts";
@@ -247,8 +245,8 @@ async function grow(world: BrokenWorld): Promise<void> {
   await world.serves();
 }
 
-/** The size of the largest snapshot that a node has. */
+/** The size of the largest snapshot that a node has taken or installed, with the values that it keeps in segments. */
 function snapshotBytes(cluster: ProcessCluster, id: number): number {
-  const folder = join(cluster.data(id), "snapshots");
-  return Math.max(0, ...readdirSync(folder).map((name) => statSync(join(folder, name)).size));
+  const lines = cluster.log(id).matchAll(/snapshot (?:taken|installed) .*bytes=(\d+)/g);
+  return Math.max(0, ...lines.map(([, bytes]) => Number(bytes)));
 }
