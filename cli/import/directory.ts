@@ -1,5 +1,6 @@
 /** Reads a directory tree: each file is a key, named by its relative path, with exactly the file's bytes. */
 import type { Source } from "./formats.ts";
+import type { Pair } from "./pair.ts";
 import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
 import { fileBytes } from "../input/file_bytes.ts";
@@ -8,6 +9,7 @@ import { commandHardLimits } from "../../src/wire/limits.ts";
 
 const { valueBytesMax } = commandHardLimits;
 const batchFiles = 64;
+const batchBytesMax = 2 * 1024 * 1024;
 
 /** Metadata of git, macOS, ext4 and Kubernetes volumes (`..data`), which is not configuration. */
 export function isSkippedName(name: string): boolean {
@@ -45,13 +47,17 @@ export function directorySource(directory: string): Source {
   };
   walk("", [root]);
   function* pairs() {
-    for (let at = 0; at < keys.length; at += batchFiles) {
-      yield keys.slice(at, at + batchFiles).map((key) => {
-        const value = fileBytes(join(root, key), { what: "a value", bytesMax: valueBytesMax });
-        if (value === null) throw tooLarge(key);
-        return { line: 0, command: { key: Buffer.from(key), value, ifRevision: null }, dropped: null };
-      });
+    const batch: Pair[] = [];
+    let bytes = 0;
+    for (const key of keys) {
+      const value = fileBytes(join(root, key), { what: "a value", bytesMax: valueBytesMax });
+      if (value === null) throw tooLarge(key);
+      batch.push({ line: 0, command: { key: Buffer.from(key), value, ifRevision: null }, dropped: null });
+      if ((bytes += value.length) < batchBytesMax && batch.length < batchFiles) continue;
+      yield batch.splice(0);
+      bytes = 0;
     }
+    if (batch.length > 0) yield batch;
   }
   return { form: "directory", titleLines: 0, notes, pairs };
 }

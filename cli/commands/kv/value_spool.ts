@@ -21,14 +21,21 @@ export class ValueSpool {
   keep<T extends { readonly key: Uint8Array; readonly value: Uint8Array }>(fields: T): T {
     const { length } = fields.value;
     if (length < spooledBytesMin || (this.bytes += length) <= memoryBytesMax) return fields;
-    const file = wrapTemporaryFileErrors(this.directory, () => (this.file ??= createUnnamedFile(this.directory)));
-    const position = file.size;
-    wrapTemporaryFileErrors(this.directory, () => file.append(fields.value));
+    const get = wrapTemporaryFileErrors(this.directory, () =>
+      append((this.file ??= createUnnamedFile(this.directory)), fields.value),
+    );
     const copy = { ...fields, key: new Uint8Array(fields.key) }; // the key may be a view of a whole response
-    return Object.defineProperty(copy, "value", { get: () => file.read({ position, length }) });
+    return Object.defineProperty(copy, "value", { get });
   }
 
   [Symbol.dispose](): void {
     this.file?.close();
   }
+}
+
+/** Returns a function that reads `value` back. A closure in the caller would keep the value in memory. */
+function append(file: ReturnType<typeof createUnnamedFile>, value: Uint8Array): () => Uint8Array {
+  const range = { position: file.size, length: value.length };
+  file.append(value);
+  return () => file.read(range);
 }
