@@ -5,6 +5,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { requestOf } from "../api/build_request.ts";
 import { ProaError } from "../lib/errors.ts";
+import { pause } from "../lib/sleep.ts";
 import type { Platform } from "../runtime/platform.ts";
 import type { HttpClient } from "./http/client.ts";
 import { classifyFetchFailure } from "../runtime/fetch_failure.ts";
@@ -28,6 +29,8 @@ export function newAppendedDigest(): Hash {
 const operationName = "save a backup";
 const digestBytes = 32;
 const statusTimeoutMs = 1000;
+/** A node raises an alarm within this time. */
+const alarmDelayMs = 200;
 /** Added to the timeout, because the node may wait that long for a space in the middle of the file. */
 const pauseMarginMs = 10_000;
 /** Exceeds the header of age with 16 recipients, and the metadata of a snapshot. */
@@ -84,7 +87,9 @@ export function explaining(newClient: () => HttpClient, take: Take): Take {
   return (body, from, headers) =>
     take(body, from, headers).catch(async (error: unknown) => {
       if (!(error instanceof ProaError) || error.code !== "UNREACHABLE") throw error;
-      const status = await newClient().tryCall(from, "GET /api/status", {}, statusTimeoutMs);
+      const client = newClient();
+      await pause(client.platform.clock, alarmDelayMs);
+      const status = await client.tryCall(from, "GET /api/status", {}, statusTimeoutMs);
       const alarm = status?.health?.alarms.find(({ kind, node }) => kind === "CORRUPT" && node === status.node_id);
       throw alarm === undefined ? error : corruptBackupError(alarm.message);
     });

@@ -154,6 +154,21 @@ test(
 );
 
 test(
+  "a node never completes a backup that has a corrupt value",
+  withHosts(async (a) => {
+    await start(a, "data");
+    await fill(a);
+    await checkpoint(a);
+    await a.ok("proa node stop --data data");
+    corrupt(a, "default4");
+    await start(a, "data");
+    await a.fails("proa backup save backup.snapshot", 9, "corrupt");
+    expect(readdirSync(a.home).filter((name) => name.startsWith("backup"))).toEqual([]);
+  }),
+  120_000,
+);
+
+test(
   "a repair keeps the old segments, and replaces corrupt values",
   withHosts(async (a, b, c) => {
     const servers = [a, b, c].map((host, at) => `${at + 1},${host.at}`).join(";");
