@@ -9,6 +9,7 @@ import { keyLeasesMutants } from "./key_leases.ts";
 import { leaseMutants } from "./leases.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
+import { offlineMutants } from "./offline.ts";
 import { periodMutants } from "./periods.ts";
 import { regressionMutants } from "./regressions.ts";
 import { repairMutants } from "./repair.ts";
@@ -30,6 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...snapshotsMutants,
   ...repairMutants,
   ...valueMutants,
+  ...offlineMutants,
   ...slicesMutants,
   ...leaseMutants,
   ...sessionsMutants,
