@@ -81,7 +81,7 @@ export const valueMutants: readonly Mutant[] = [
     find: " || (isNeeded && load.error !== null)",
     replace: "",
   }),
-  fast("an image is sent after a failed load", {
+  whole("a backup continues after a failed load", {
     file: "src/store/images/image_stream.ts",
     find: "if (this.load !== null && this.load.error !== null) throw this.load.error;",
     replace: "",
@@ -130,4 +130,8 @@ export const valueMutants: readonly Mutant[] = [
 
 function fast(name: string, ...edits: readonly Edit[]): Mutant {
   return { name: `values: ${name}`, edits };
+}
+
+function whole(name: string, ...edits: readonly Edit[]): Mutant {
+  return { ...fast(name, ...edits), isWhole: true };
 }

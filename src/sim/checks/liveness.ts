@@ -154,7 +154,12 @@ function checkLeaderStability(
   cluster.runUntil(() => false, timeline.now + stabilityTimeouts * plan.limits.electionTimeoutMs);
   const others = healthy.filter((host) => host !== disconnected);
   const isStable = leader !== null && leaderOf(others) === leader && leader.state.term === term;
-  check(isStable || isAhead, "I12", () => `n${leader?.id} lost term ${term} although a majority heard it all the time`);
+  // A leader hands over if a snapshot for a returning node reveals corruption.
+  check(
+    isStable || isAhead || leader?.disk.hasCorruptValues === true,
+    "I12",
+    () => `n${leader?.id} lost term ${term} although a majority heard it all the time`,
+  );
 }
 
 /** Cuts the leader off from one node of `healthy`, if a majority remains. No node has a longer log than that one. */

@@ -1,5 +1,5 @@
 /** Disk faults on running machines. */
-import { between, happens } from "../run/random_draws.ts";
+import { between, happens, pick } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Faults } from "./fault.ts";
 import type { Host } from "../world/host.ts";
@@ -44,10 +44,12 @@ export const diskFaults = {
     // The operator of whole nodes removes members and moves spaces without regard to their disks.
     const { isWhole, faults } = cluster.plan;
     if (isWhole && faults.has("members")) return;
-    repeat(intervalMs / 4, () => {
+    repeat(intervalMs / 3, () => {
       const victim = cluster.victim(random);
       const groups = isWhole ? [0] : Array.from(cluster.groups.all, ({ group }) => group);
-      if (cluster.survives((host) => host === victim || host.isLost)) victim.disk.corruptSegment(random, groups);
+      if (!cluster.survives((host) => host === victim || host.isLost)) return;
+      for (let left = pick(random, [1, 3, 10]); left > 0; left--) victim.disk.corruptSegment(random, groups);
+      if (victim.isUp && victim.disk.hasCorruptValues && happens(random, 0.2)) victim.crash(); // it reads its log again
     });
   },
   // A machine returns under its id with an empty disk. No quorum may count it any more, so none may depend on it.

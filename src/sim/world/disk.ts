@@ -253,7 +253,7 @@ export class SimDisk {
     const [name, bytes] = pick(random, files);
     const offset = random.integer(0, bytes - 1);
     this.hasCorruptValues = true;
-    if (happens(random, 0.6)) this.segments.corrupt(name, offset);
+    if (happens(random, 0.85)) this.segments.corrupt(name, offset);
     else this.segments.truncate(name, pick(random, [offset, null]));
   }
 

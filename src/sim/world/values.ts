@@ -73,9 +73,16 @@ export class SimValues extends ValueCache {
       const isSending = transfers.some((transfer) => transfer.snapshot.index >= log.compacted.index);
       if (segments.isHeld && !isSending) return `a reader of the segments of group ${group}`;
       if (segments.compactedIndex !== log.compacted.index) return `the segments of the compacted log of group ${group}`;
-      const bytes = segments.settled().reduce((sum, file) => sum + file.bytes, 0);
-      const allowance = 2 * segments.limits.segmentBytes + this.plan.limits.snapshotSizeBytes + (snapshot?.bytes ?? 0);
-      if (bytes > 1.5 * evictable + allowance) return `${bytes} bytes of segments for ${evictable} in group ${group}`;
+      let [garbage, dead] = [0, 0];
+      for (const { number, bytes } of segments.settled()) {
+        const live = node.storeOf(group).files?.large.liveBytes.get(number) ?? 0;
+        if (live === 0) dead += bytes;
+        else garbage += bytes - live;
+      }
+      const slack = 3 * segments.limits.segmentBytes;
+      if (garbage > evictable / 2 + slack) return `${garbage} bytes of garbage for ${evictable} in group ${group}`;
+      if (dead > Math.max(this.plan.limits.snapshotSizeBytes, snapshot?.bytes ?? 0) + slack)
+        return `${dead} bytes of unused segments in group ${group}`;
     }
     return null;
   }
