@@ -152,6 +152,11 @@ export const regressionMutants: readonly Mutant[] = [
     },
     { file: slowDiskTests, title: "while a backup waits" },
   ),
+  regression(
+    "a read is resumed inside another read",
+    { file: "src/store/memory/value_cache.ts", find: " || this.isResuming", replace: "" },
+    { file: slowDiskTests, title: "get their own values" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

@@ -25,3 +25,20 @@ test("a node is idle while a backup waits for an entry that needs the disk", () 
     stream.close();
     expect((await swap).succeeded).toBe(true);
   }));
+
+test("reads that have waited for the disk get their own values from loads that complete at once", () =>
+  inVirtualTime(
+    { nodes: 1, values: { cacheBytes: 0, loadMs: 0, loadWeight: 2 ** 24 } },
+    async ({ world, client, leader }) => {
+      const keys = ["a", "b", "c"];
+      for (const key of keys) await client.put(key, large(key));
+      leader.disk.hang();
+      const reads = [];
+      for (const key of keys) {
+        reads.push(client.get(key));
+        await world.sleep(20);
+      }
+      leader.disk.release();
+      expect((await Promise.all(reads)).map(({ text }) => text)).toEqual(keys.map(large));
+    },
+  ));

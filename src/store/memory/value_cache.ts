@@ -23,6 +23,7 @@ export class ValueCache {
   /** The member with the hand comes first. */
   readonly members = new Set<CacheMember>();
   private loadingBytes = 0;
+  private isResuming = false;
   private readonly waiting = new RingQueue<() => void>();
 
   /** The default lasts until a node has measured its memory, and suits offline tools. Call {@link trim} after a change. */
@@ -57,6 +58,10 @@ export class ValueCache {
   /** Counts a response that begins, or with a negative size ends, its wait for the disk. */
   addLoading(bytes: number): void {
     this.loadingBytes += bytes;
-    while (bytes < 0 && !this.isWaiting && this.waiting.length > 0) this.waiting.shift()?.();
+    // A load that ends at once must not resume another read inside its own, because reads share a buffer.
+    if (bytes >= 0 || this.isResuming) return;
+    this.isResuming = true;
+    while (!this.isWaiting && this.waiting.length > 0) this.waiting.shift()?.();
+    this.isResuming = false;
   }
 }
