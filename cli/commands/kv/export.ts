@@ -49,7 +49,9 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
     }
   }
   const scan = { items: withoutLocks(), prefix, revision };
-  const keys = await (format === "jsonl" ? writeLines(scan, write) : writeDocument(scan, { format, path }, write));
+  const keys = await (format === "jsonl"
+    ? writeLines(scan, write)
+    : writeDocument(scan, { format, path }, write, context));
   if (file instanceof AtomicFile) file.commit();
   else file?.close();
   const result = { exported: keys, locks: locks || undefined, unleased: unleased || undefined, format, revision };
@@ -86,9 +88,10 @@ async function writeDocument(
   { items, prefix }: Scan,
   { format, path }: { readonly format: Exclude<Format, "jsonl">; readonly path: string },
   write: (text: string) => void,
+  { runtime }: Context,
 ): Promise<number> {
   const all: ExportItem[] = [];
-  using spool = format === "dir" ? new (await import("./value_spool.ts")).ValueSpool(dirname(path)) : null;
+  using spool = format === "dir" ? new (await import("./value_spool.ts")).ValueSpool(runtime, dirname(path)) : null;
   let bytes = 0;
   for await (const { key, value } of items) {
     const item = { key, name: new Uint8Array(key.subarray(prefix.length)), value };

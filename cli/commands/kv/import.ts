@@ -63,7 +63,7 @@ export async function importFile(request: ImportRequest, context: Context): Prom
     prefix === undefined ? opened : underPrefix(opened, parseBound({ text: prefix, encoding: "text", verb: "import" }));
   if (!request.delete || prefix === undefined) await importSource(source, request, context);
   else {
-    using spool = new (await import("./value_spool.ts")).ValueSpool();
+    using spool = new (await import("./value_spool.ts")).ValueSpool(context.runtime);
     const input = await readAll(source, request, context, spool);
     if (opened.partial) {
       const { line, reason } = opened.partial;
@@ -121,7 +121,7 @@ function underPrefix(source: Source, prefix: Uint8Array): Source {
 /** Writes the keys of `source` as they are read, or shows what that would change. */
 export async function importSource(source: Source, request: ImportRequest, context: Context): Promise<void> {
   if (!request.dryRun) return report(await run(source, request, context), context);
-  using spool = new (await import("./value_spool.ts")).ValueSpool();
+  using spool = new (await import("./value_spool.ts")).ValueSpool(context.runtime);
   await showDryRun({ ...(await readAll(source, request, context, spool)), deletePrefix: null }, context);
 }
 
@@ -220,10 +220,10 @@ async function synchronize(
 /** All values of a batch are in memory at once. Bytes. */
 const batchBytesMax = 4 * 1024 * 1024;
 
-function* batchesOf(pairs: readonly Pair[]): Iterable<readonly Pair[]> {
+function* batchesOf(pairs: readonly Pair[], pairsMax = Infinity): Iterable<readonly Pair[]> {
   let [start, bytes] = [0, 0];
   for (const [at, { command }] of pairs.entries()) {
-    if ((bytes += command.value.length) < batchBytesMax) continue;
+    if ((bytes += command.value.length) < batchBytesMax && at + 1 - start < pairsMax) continue;
     yield pairs.slice(start, at + 1);
     [start, bytes] = [at + 1, 0];
   }
@@ -366,8 +366,8 @@ async function planImport(
     for await (const item of client.scan({ prefix: deletePrefix }, { revision }))
       stored.set(keyText(item.key), spool.keep(item));
   } else {
-    for (let at = 0; at < pairs.length; at += concurrentGetsMax) {
-      const gets = pairs.slice(at, at + concurrentGetsMax).map(({ command }) => client.get(command.key, { revision }));
+    for (const batch of batchesOf(pairs, concurrentGetsMax)) {
+      const gets = batch.map(({ command }) => client.get(command.key, { revision }));
       for (const item of await Promise.all(gets)) if (item !== null) stored.set(keyText(item.key), spool.keep(item));
     }
   }
