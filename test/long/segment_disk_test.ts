@@ -9,6 +9,7 @@ import { variants } from "../helpers/all_setups.ts";
 import { denoProgram, proaBinary } from "../helpers/binary.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
+import { writeUntilCompacted } from "../storage/crash_scenarios.ts";
 import { attach } from "../storage/traced_process.ts";
 
 const noStrace = missing(["strace"]);
@@ -138,7 +139,7 @@ traced("a follower stores the values of a snapshot no faster than its disk syncs
   withNodes({ count: 3, allowsFaults: true }, async (cluster, client) => {
     await cluster.isolate(3);
     await putAll(client, range(24).map(String), 500_000);
-    await putAll(client, Array(120).fill("filler"), 1);
+    await writeUntilCompacted(cluster, client);
     {
       await using syncs = await inject(cluster, { id: 3, calls: "fdatasync", files: segments });
       await cluster.heal();

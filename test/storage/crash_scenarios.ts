@@ -118,7 +118,14 @@ function referencedSegments(directory: string): ReadonlySet<string> {
 }
 
 async function withScenario(count: number, place: Place, body: (scenario: Scenario) => Promise<void>): Promise<void> {
-  const flags = ["--snapshot-size", "256KiB", "--snapshot-entries", "20", "--election-timeout", "5s"];
+  const flags = [
+    "--snapshot-size",
+    "256KiB",
+    "--snapshot-entries",
+    "20",
+    "--election-timeout",
+    count === 1 ? "5s" : "1s",
+  ];
   const cluster = await ProcessCluster.start(count, flags, place);
   const scenario = new Scenario(cluster, count);
   try {
@@ -127,6 +134,15 @@ async function withScenario(count: number, place: Place, body: (scenario: Scenar
     scenario.client.close();
     await cluster.stop();
   }
+}
+
+/** Node 1 keeps its log for a follower that has responded recently. Afterwards, an absent follower needs a snapshot. */
+export async function writeUntilCompacted(cluster: ProcessCluster, client: Client): Promise<void> {
+  const { applied_index: index } = await cluster.statusOf(1);
+  await until("the log is compacted", async () => {
+    for (let count = 0; count < 30; count++) await client.put("filler", "");
+    return [...cluster.log(1).matchAll(/compacted=(\d+)/g)].some(([, compacted]) => Number(compacted) > index);
+  });
 }
 
 /** Declares the tests. Each checks at most `statesMax` states, evenly spread. */
@@ -206,7 +222,7 @@ export function crashTests(statesMax: number): void {
         const old = scenario.acknowledged;
         await cluster.kill(3, "SIGTERM");
         for (const [at, bytes] of [large, medium, large, large].entries()) await scenario.put(`${at}`, bytes);
-        await snapshots(1, 6);
+        await writeUntilCompacted(cluster, scenario.client);
         await cluster.isolate(3);
         cluster.start(3);
         await cluster.statusOf(3);
