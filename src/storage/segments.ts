@@ -256,6 +256,11 @@ export class Segments {
     };
   }
 
+  /** Whether a reader delays the deletion of a segment. */
+  get hasObsolete(): boolean {
+    return this.obsolete.length > 0;
+  }
+
   get isHeld(): boolean {
     return this.holds.size > 0;
   }

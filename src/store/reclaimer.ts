@@ -65,7 +65,8 @@ export class Reclaimer {
       this.survey();
       if (this.deadBytes > deadBytes || this.isUrgent) wake(); // a snapshot may be due
     }
-    if (this.work === null) return;
+    // During a transfer, the copies would take new space and free none. The turn after the transfer continues.
+    if (this.work === null || storage.segments.hasObsolete) return;
     if (storage.segments.isWaiting) return storage.segments.whenReady(wake);
     const step = this.work.next();
     this.load = step.value ?? null;

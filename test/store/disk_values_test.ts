@@ -201,3 +201,17 @@ test("a checkpoint is rejected as a received snapshot or a backup", () => {
   for (const sink of [subject.store.verify(3), subject.store.restore(3), new Store().restore(3, { isLocal: true })])
     expect(() => reader.readAll((piece) => sink.push(piece))).toThrow("a checkpoint without its segments");
 });
+
+test("the reclaimer copies nothing while a transfer keeps superseded segments", () => {
+  const subject = filled(200);
+  const transfer = subject.store.files.expand(subject.checkpoint().reader);
+  for (let at = 0; at < 200; at++) if (at < 20 || at % 4 > 0) subject.apply(del(`k${at}`));
+  subject.apply(compact(1e9));
+  subject.checkpoint();
+  subject.reclaim();
+  expect(subject.segments.bytes).toBe(20_000);
+  transfer.close();
+  subject.reclaim();
+  subject.checkpoint();
+  expect(subject.segments.bytes).toBeLessThan(10_000);
+});
