@@ -56,7 +56,8 @@ export class Proposer {
     const { node, access } = this.options;
     const alarm = node.health.blocking(group, body);
     if (alarm !== null) return capacityError(alarm);
-    if (this.valueWaits.hold(request)) return "later";
+    const wait = this.valueWaits.check(request);
+    if (wait !== null) return wait;
     const check = writeCheck({ node, group }, request);
     const { rules } = access;
     let guarded: GuardedWrite | "later" | null = null;

@@ -4,16 +4,21 @@
  */
 import { ProaError } from "../lib/errors.ts";
 import { mark } from "../lib/simulation.ts";
-import type { NodeId } from "../raft/mod.ts";
+import type { GroupId, NodeId } from "../raft/mod.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
 import { areSingleKeyCommands } from "../wire/mod.ts";
 import type { ServiceRequest } from "./request.ts";
+
+type Load = NonNullable<ReturnType<NodeService["prefetch"]>>;
+
+/** How long a transaction that needs a corrupt value waits for the leader to hand over. Milliseconds. */
+const handoverMs = 1000;
 
 export class ValueWaits {
   /** The connections that have a waiting write. A write without a connection stands for itself. */
   private readonly waiting = new Set<object>();
   /** A write waits only once, even if a small cache has evicted its values again. */
-  private readonly loaded = new WeakSet<Uint8Array>();
+  private readonly loaded = new WeakMap<Uint8Array, { readonly load: Load; readonly at: number }>();
   private ended: object[] = [];
 
   /** `retry` attempts the held writes again, in the order of their arrival. */
@@ -26,19 +31,33 @@ export class ValueWaits {
     return this.waiting.size > 0 && this.waiting.has(connection);
   }
 
-  /** Returns whether the write must wait. */
-  hold(request: ServiceRequest): boolean {
+  /** Returns null if the write may be proposed. */
+  check(request: ServiceRequest): ProaError | "later" | null {
+    const { node, clock } = this.options;
     const { group, body, connection = body } = request;
-    if (this.isHolding(request)) return true;
-    const load = areSingleKeyCommands(body) || this.loaded.has(body) ? null : this.options.node.prefetch(group, body);
-    if (load === null) return false;
+    if (this.isHolding(request)) return "later";
+    if (areSingleKeyCommands(body)) return null;
+    const earlier = this.loaded.get(body);
+    if (earlier !== undefined) return this.checkLoaded(group, earlier.load, earlier.at);
+    const load = node.prefetch(group, body);
+    if (load === null) return null;
     mark("router: write waits for values from disk");
     this.waiting.add(connection);
-    this.loaded.add(body);
+    this.loaded.set(body, { load, at: clock.now() });
     load.whenReady(() => {
-      if (this.ended.push(connection) === 1) this.options.clock.defer(() => this.resume());
+      if (this.ended.push(connection) === 1) clock.defer(() => this.resume());
     });
-    return true;
+    return "later";
+  }
+
+  /** A leader could never apply an entry that needs a corrupt value, and the only voter could not start again. */
+  private checkLoaded(group: GroupId, { error }: Load, startedAt: number): ProaError | "later" | null {
+    const { node, clock } = this.options;
+    if (error === null || node.view(group).role !== "leader") return null;
+    if (node.servers.length > 1 && clock.now() - startedAt < handoverMs) return "later";
+    return new ProaError("DATA_CORRUPT", `Cannot run the transaction on node ${node.id}: ${error.message}`, {
+      hint: "start the missing voters, overwrite or delete the key, or restore a backup",
+    });
   }
 
   private resume(): void {

@@ -31,7 +31,7 @@ export type { ImportedLease, ImportedVersion } from "./imported_state.ts";
 export type { LeaseClock } from "./lease_queries.ts";
 export type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 export type { LongRead } from "./long_read.ts";
-export { ValueCache, type ValueStorage } from "./memory/mod.ts";
+export { ValueCache, type ValueLoad, type ValueStorage } from "./memory/mod.ts";
 export type { CursorRange, RangeCursor } from "./range_cursor.ts";
 export { Records } from "./records.ts";
 export { Spaces, spacesMax } from "./spaces.ts";

@@ -10,6 +10,7 @@ import type { LongRead } from "./long_read.ts";
 import type { CursorRange, RangeCursor } from "./range_cursor.ts";
 import type { ReadStatus, ReadOptions } from "./query_executor.ts";
 import type { Records } from "./records.ts";
+import type { ValueLoad } from "./memory/mod.ts";
 import type { RevisionTimes } from "./revision_times.ts";
 import type { Settings } from "../wire/mod.ts";
 import type { StoreFiles } from "./store_files.ts";
@@ -99,7 +100,7 @@ export interface KeyValueStore {
    */
   read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus | PendingQuery | Waiting;
   /** Starts to load the values on disk that valid `commands` will probably read. Null if nothing is to wait for. */
-  prefetch(commands: Uint8Array): Waiting | null;
+  prefetch(commands: Uint8Array): ValueLoad | null;
   /** Prepares to serve queries in slices, after {@link read} has returned `unfinished`. */
   longRead(queries: Uint8Array): LongRead;
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */

@@ -24,7 +24,7 @@ import { HashedVersions, ImageRestorer, ImageStream, RestoredVersions, StoreImag
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import { addsData, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
-import type { LargeValues, ValueStorage } from "./memory/mod.ts";
+import type { LargeValues, ValueLoad, ValueStorage } from "./memory/mod.ts";
 import { StoreFiles } from "./store_files.ts";
 import { prefetchValues } from "./value_prefetch.ts";
 import { LongRead } from "./long_read.ts";
@@ -259,8 +259,7 @@ export class Store implements KeyValueStore {
     }
   }
 
-  prefetch(commands: Uint8Array): Waiting | null {
-    if (this.storage?.cache.isWaiting !== false) return null;
+  prefetch(commands: Uint8Array): ValueLoad | null {
     const load = prefetchValues(this.state.keys, commands, true);
     return load?.isWaiting === true ? load : null;
   }

@@ -11,7 +11,7 @@ import {
   wrappedCommand,
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
-import { type Extent, noRow, type Row, type ValueLoad } from "./memory/mod.ts";
+import { type Extent, type Row, type ValueLoad } from "./memory/mod.ts";
 import { decideComparison } from "./txn.ts";
 
 /** More would push the first values out of a small cache before they are used. */
@@ -44,15 +44,17 @@ function* rowsReadBy(keys: KeySpace, commands: Uint8Array, needsResults: boolean
   }
 }
 
-/** Assumes that a comparison holds if it compares a range or needs a value. */
+/** Assumes that a comparison holds if that depends on a value on disk, or on the numbers of a range. */
 function* rowsOfTxn(keys: KeySpace, body: Uint8Array, needsResults: boolean): Iterable<Row> {
   const txn = decodeTxn(body);
   let branch = txn.then;
   for (const comparison of txn.compare) {
-    const row = comparison.end === undefined ? keys.find(comparison.key) : null;
-    const holds = row === null || decideComparison(keys, row, comparison);
-    if (holds === null) yield row ?? noRow;
-    if (holds !== false) continue;
+    const { key: start, end, target } = comparison;
+    const rows =
+      end === undefined ? [keys.find(start)] : target === "value" ? keys.firstRows({ start, end }, rangeKeysMax) : [];
+    const outcomes = rows.map((row) => decideComparison(keys, row, comparison));
+    yield* rows.filter((_, at) => outcomes[at] === null);
+    if (!outcomes.includes(false)) continue;
     branch = txn.else;
     break;
   }

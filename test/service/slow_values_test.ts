@@ -22,7 +22,7 @@ function withColdValue(body): Promise<void> {
       for (const complete of loads.splice(0)) complete();
     };
     const waiting = (count: number) => until(() => loads.length >= count);
-    await body({ ...node, other, release, waiting }).finally(() => other.close());
+    await body({ ...node, disk, other, release, waiting }).finally(() => other.close());
   });
 }
 
@@ -86,3 +86,19 @@ test("a compaction waits until a watch has read the previous values of its event
     ]);
     await events.return();
   }));
+
+test.each([
+  ["compares it", swap],
+  ["compares its range", { if: [{ every: { prefix: "co" }, value: "a", is: ">" }], then: [{ put: "a", value: "" }] }],
+  ["reads it", { then: [{ get: "cold" }, { put: "a", value: "" }] }],
+])("the only voter rejects a transaction on a corrupt value that %s, and keeps running", (_, txn) =>
+  withColdValue(async ({ client, disk, release, waiting }) => {
+    disk.corrupt("0-1.segment", 7);
+    const failure = client.txn(txn).catch(({ code, applied }) => [code, applied]);
+    await waiting(1);
+    release();
+    expect(await failure).toEqual(["DATA_CORRUPT", "no"]);
+    await client.put("cold", "whole");
+    expect((await client.get("cold")).text).toBe("whole");
+  }),
+);

@@ -4,7 +4,7 @@
  */
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog, EventData } from "../../events/mod.ts";
-import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, KeyValueStore } from "../mod.ts";
+import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, KeyValueStore, ValueLoad } from "../mod.ts";
 import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
 import type { GroupId, NodeId, RaftState, Server } from "../../raft/mod.ts";
@@ -21,7 +21,6 @@ import {
   type ReadRequest,
   type TransferOutcome,
   Turns,
-  type Waiting,
   type WriteOutcome,
   type WriteRequest,
   AddressBook,
@@ -185,7 +184,7 @@ export class Node implements NodeService {
     return this.groupOf(group).machine.store.growthBy(commands);
   }
 
-  prefetch(group: GroupId, commands: Uint8Array): Waiting | null {
+  prefetch(group: GroupId, commands: Uint8Array): ValueLoad | null {
     return this.inspect(group).role.kind === "leader" ? this.storeOf(group).prefetch(commands) : null;
   }
 

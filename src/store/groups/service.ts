@@ -10,6 +10,7 @@ import type {
   Records,
   Spaces,
   StoreMemory,
+  ValueLoad,
 } from "../mod.ts";
 import type { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
@@ -23,7 +24,6 @@ import type {
   PeerLoad,
   ReadOutcome,
   TransferOutcome,
-  Waiting,
   WriteOutcome,
   WriteRequest,
 } from "../../driver/mod.ts";
@@ -51,7 +51,7 @@ export interface NodeService {
   /** How many keys the transactions in valid `commands` can visit, after other commands of `backlogBytes`. */
   scanCost(group: GroupId, commands: Uint8Array, backlogBytes: number): Steps<number>;
   /** On a leader, starts to load the values on disk that valid `commands` will read. Null if there is nothing to wait for. */
-  prefetch(group: GroupId, commands: Uint8Array): Waiting | null;
+  prefetch(group: GroupId, commands: Uint8Array): ValueLoad | null;
   /** The spaces other than `default`, as applied on this node. Each change produces a new object. */
   readonly spaces: Spaces;
   /** The cluster records, as far as this node has applied the log. */
