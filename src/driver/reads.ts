@@ -166,7 +166,11 @@ export class Reads {
     const { queue, ports } = this;
     const { view } = ports.raft;
     const { appliedIndex, files } = ports.machine;
-    if (view.awaitsRepair) for (const request of queue.takeBeyond(appliedIndex)) request.done(rejectAsNonLeader(view));
+    // Without a leader, a replica that cannot apply its next entry may never get a snapshot.
+    const isStranded =
+      view.needsRepair && view.leader === null && (view.log.isNextCorrupt || ports.machine.isStuck === true);
+    if (view.awaitsRepair || isStranded)
+      for (const request of queue.takeBeyond(appliedIndex)) request.done(rejectAsNonLeader(view));
     if (this.corrupt.length === 0 || expectsHealthyLeader(view)) return;
     const problem = `${files?.corruption ?? "a stored value is corrupt"}, and no healthy node can serve the read`;
     const error = new ProaError("DATA_CORRUPT", `Cannot read on node ${view.id}: ${problem}`, {
