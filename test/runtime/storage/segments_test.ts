@@ -36,15 +36,17 @@ test("values survive eviction, a transfer, a restart and the loss of their folde
     };
     const stop = (id: number) => nodes.get(id).running.disposeAsync();
     const nodeOf = (id: number) => nodes.get(id).handle.node;
+    const get = async (id: number, at: number): Promise<string> => {
+      const headers = { connection: "close" }; // a kept connection would fail after a restart
+      return (await fetch(`http://127.0.0.1:${ports[id + 2]}/v1/kv/${at}?consistency=stale`, { headers })).text();
+    };
     /** Evicts all values of a node, and reads them from its disk. */
     const expectValues = async (id: number): Promise<void> => {
       const { cache } = nodeOf(id).storeOf(0).files.large.storage;
       cache.bytesMax = 0;
       cache.trim();
       expect(cache.bytes).toBe(0);
-      const get = async (at: number) =>
-        (await fetch(`http://127.0.0.1:${ports[id + 2]}/v1/kv/${at}?consistency=stale`)).text();
-      expect(await Promise.all(values.map((_, at) => get(at)))).toEqual(values);
+      expect(await Promise.all(values.map((_, at) => get(id, at)))).toEqual(values);
     };
     const client = connect({ endpoints: ports.slice(3, 5).map((port) => `127.0.0.1:${port}`), timeoutMs: 30_000 });
     try {
@@ -64,10 +66,9 @@ test("values survive eviction, a transfer, a restart and the loss of their folde
         await stop(3);
         if (losesFolder) rmSync(join(directory, "3", "segments"), { recursive: true });
         await start(3);
-        const isServed = async () => (await fetch(`http://127.0.0.1:${ports[5]}/v1/kv/0?consistency=stale`)).text();
         await until(
           async () =>
-            (await isServed()) === values[0] &&
+            (await get(3, 0)) === values[0] &&
             nodeOf(3).view(0).revision === revision &&
             !nodeOf(3).inspect(0).needsRepair &&
             !nodeOf(3).view(0).isApplying,
