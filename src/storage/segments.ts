@@ -81,7 +81,8 @@ export class SegmentStore {
       if (!isDropped(group)) continue;
       segments.supersede(new Map())(Infinity);
       segments.recordCorruption(null);
-      this.groups.delete(group);
+      // The group may return while a reader still keeps old files, so their numbers are not reused.
+      this.groups.set(group, new Segments(group, this.disk, this.limits, segments.lastNumber));
     }
   }
 }
@@ -110,7 +111,6 @@ export class Segments {
   corruption: string | null = null;
   private isCorruptionRecorded = false;
   private readonly files = new Map<number, Segment>();
-  private lastNumber = 0;
   /** Values have a segment of their own, so that a commit does not wait for their sync. */
   private readonly open: Record<"log" | "values", Segment | null> = { log: null, values: null };
   private readonly unsynced = new Set<Segment>();
@@ -126,6 +126,7 @@ export class Segments {
     private readonly group: GroupId,
     private readonly disk: SegmentDisk,
     readonly limits: SegmentLimits,
+    public lastNumber = 0,
   ) {}
 
   get isEnabled(): boolean {

@@ -75,6 +75,17 @@ test("the segments of a dropped group are deleted, also after an interrupted dro
   expect(disk.list().size).toBe(0);
 });
 
+test("a reader of a dropped group deletes no segment of its successor", () => {
+  const disk = new MemorySegments(true);
+  const store = new SegmentStore(disk, limits);
+  store.of(7).append("values", new Uint8Array(5));
+  const release = store.of(7).hold();
+  store.drop((group) => group === 7);
+  const position = store.of(7).append("values", Uint8Array.of(1));
+  release();
+  expect(store.of(7).read({ ...position, length: 1 })).toEqual(Uint8Array.of(1));
+});
+
 test("segment files return what was appended, and null for what is missing, with few descriptors", () =>
   inTempDirectory(async (directory) => {
     const folder = join(directory, "segments");
