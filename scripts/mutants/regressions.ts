@@ -157,6 +157,11 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "src/store/memory/value_cache.ts", find: " || this.isResuming", replace: "" },
     { file: slowDiskTests, title: "get their own values" },
   ),
+  regression(
+    "a corrupt replica without a leader keeps a read",
+    { file: "src/driver/reads.ts", find: " || isStranded", replace: "" },
+    { file: "test/service/segment_repair_test.ts", title: "rejects a stale read that waits for a corrupt entry" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

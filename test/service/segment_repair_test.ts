@@ -1,6 +1,7 @@
 /** Rule V6 on whole nodes in virtual time. No value is cached, so every read checks a segment. */
 import { expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
+import { encodeQuery } from "../../src/sim/workload/queries.ts";
 import type { MemorySegments } from "../../src/storage/mod.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
@@ -89,4 +90,23 @@ test("V6 if every voter is corrupt, all are repaired once the leader has dropped
     const body = JSON.stringify({ revision: first.node.view(0).revision });
     expect((await cluster.fetch(first.id, "/v1/compact", { method: "POST", body })).status).toBe(200);
     for (const [position, host] of hosts.entries()) await expectRepaired(scene, host, names[position] ?? "");
+  }));
+
+test("a replica without a leader rejects a stale read that waits for a corrupt entry", () =>
+  inVirtualTime({ values }, async ({ cluster, client, follower, world }) => {
+    await client.put("a", valueOf("a"));
+    await world.sleep(500);
+    await client.put("b", ""); // its write records durably that the first one is committed
+    await cluster.caughtUp();
+    const [name = ""] = segmentsOf(follower).list().keys();
+    follower.disk.hasCorruptValues = true;
+    segmentsOf(follower).corrupt(name, 500);
+    await cluster.isolate(follower.id);
+    cluster.kill(follower.id);
+    cluster.start(follower.id);
+    const outcomes = [];
+    const queries = encodeQuery({ kind: "get", key: "a" });
+    follower.node.read(0, { queries, count: 1, consistency: "stale" }, ({ kind }) => outcomes.push(kind));
+    await world.sleep(1000);
+    expect(outcomes).toEqual(["notApplied"]);
   }));
