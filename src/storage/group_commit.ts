@@ -6,6 +6,7 @@
 import { join } from "node:path";
 import { closeSync, fdatasync, fdatasyncSync, openSync } from "node:fs";
 import type { EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
+import { payloadRangeOf } from "./segmented_log.ts";
 import type { SqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./sqlite_database.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
@@ -165,6 +166,7 @@ export class GroupCommitStorage implements Storage {
 
   private shouldSyncInline(writes: readonly Persist[]): boolean {
     if (this.syncMs > inlineSyncMsMax) return false;
+    if (writes.some(({ entries }) => entries.some((entry) => payloadRangeOf(entry) !== null))) return false; // a large write
     return writes.reduce((bytes, write) => bytes + bytesOf(write), 0) <= this.limits.inlineSyncBytesMax;
   }
 
