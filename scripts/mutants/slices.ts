@@ -24,7 +24,7 @@ export const slicesMutants: readonly Mutant[] = [
   }),
   mutant("entries overtake a heavy one", {
     file: "src/driver/applier.ts",
-    find: "if (!machine.apply(entry, this.results)) return;",
+    find: "if (!machine.apply(entry, this.results)) return this.prefetch();",
     replace: "machine.apply(entry, this.results);",
   }),
   mutant("a snapshot is taken of a part of an entry", {

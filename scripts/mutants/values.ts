@@ -78,7 +78,7 @@ export const valueMutants: readonly Mutant[] = [
   }),
   fast("a transaction continues after a failed load", {
     file: large,
-    find: " || (isNeeded && load.error !== null)",
+    find: " || load.error !== null",
     replace: "",
   }),
   whole("a backup continues after a failed load", {

@@ -21,6 +21,7 @@ export class Applier {
   private readonly queue = new RingQueue<{ readonly entry: Entry; readonly isCopy: boolean }>();
   /** The result buffer of the first entry, once it has started. */
   private results: ByteWriter | null = null;
+  private isPrefetched = false;
 
   constructor(private readonly ports: ApplierPorts) {}
 
@@ -32,6 +33,7 @@ export class Applier {
   /** Queues committed entries for {@link run}. With `areCopies`, their payloads are referenced nowhere else. */
   add(entries: readonly Entry[], { areCopies }: { readonly areCopies: boolean }): void {
     for (const entry of entries) this.queue.push({ entry, isCopy: areCopies });
+    this.isPrefetched = false;
   }
 
   /** Applies queued entries until none is left or the machine yields. */
@@ -40,12 +42,20 @@ export class Applier {
     for (let first = this.queue.peek(); first !== undefined; first = this.queue.peek()) {
       const { entry, isCopy } = first;
       if (!machine.isApplying) this.results = resultsFor(entry);
-      if (!machine.apply(entry, this.results)) return;
+      if (!machine.apply(entry, this.results)) return this.prefetch();
       this.queue.shift();
       onApplied(entry);
       // Otherwise replaying a long log would hold it in memory until the next garbage collection.
       if (isCopy) release(entry.payload);
     }
+  }
+
+  /** Otherwise a follower would wait for the disk once for each entry, and fall behind a leader that reads in parallel. */
+  private prefetch(): void {
+    const { machine } = this.ports;
+    if (machine.isWaiting !== true || this.isPrefetched) return;
+    this.isPrefetched = true;
+    machine.prefetch?.(Array.from({ length: this.queue.length - 1 }, (_, at) => this.queue.at(at + 1).entry));
   }
 
   /** Drops the queued entries, which an installed snapshot has superseded. */

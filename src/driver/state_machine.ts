@@ -82,6 +82,8 @@ export interface MachineHooks {
   tick?(now: Millis): void;
   /** Called on a leader before commands with this stamp are queued. Commands that it proposes precede them. */
   beforeWrite?(stamp: number): void;
+  /** Called once for the entries that are queued behind an entry that waits for the disk. */
+  prefetch?(entries: readonly Entry[]): void;
   onLeadershipChange?(isLeader: boolean, now: Millis): void;
   /** Called after the leader's snapshot has replaced the state. */
   onSnapshotInstalled?(): void;

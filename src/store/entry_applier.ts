@@ -8,7 +8,6 @@ import { type CommandCursor, isLeaderCommand, writeResult } from "../wire/mod.ts
 import { type MutableResult, applyCommand, applyToKey } from "./commands.ts";
 import { prefetchFor } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
-import { prefetchValues } from "./value_prefetch.ts";
 import { commandCost, type WorkBudget, type Work } from "./work.ts";
 import { mark } from "../lib/simulation.ts";
 
@@ -59,8 +58,6 @@ export function newResult(): MutableResult {
 export class EntryApplier {
   private readonly prefetch: ReturnType<typeof prefetchFor>;
   private readonly result = newResult();
-  /** Waits for the values that the commands read. */
-  private readonly preparation: Work | undefined;
   /** The remaining work of the current command. */
   private work: Work | null = null;
 
@@ -72,15 +69,13 @@ export class EntryApplier {
     private readonly budget: WorkBudget,
   ) {
     this.prefetch = prefetchFor(of.commands.commands, state.keys);
-    const load = prefetchValues(state.keys, of.commands.commands, results !== null);
-    this.preparation = load === null ? undefined : state.keys.versions.large?.awaiting(load, { isNeeded: false });
   }
 
   /** Runs until the slice is over. Returns whether all commands have been applied. */
   run(): boolean {
     const { state, prefetch, budget, result, results } = this;
     const { commands, index, stamp } = this.of;
-    if (this.preparation?.next().done === false || !this.resumeWork()) return false;
+    if (!this.resumeWork()) return false;
     while (!commands.isAtEnd) {
       if (budget.isSpent) return false;
       commands.next();

@@ -60,7 +60,7 @@ export interface KeyValueStore {
   readonly applyCost: number;
   /** Whether an entry is partly applied. */
   readonly isApplying: boolean;
-  /** Set while the entry waits for a value from disk. If that value is corrupt, the entry never continues. */
+  /** Set while the entry waits for values from disk, possibly before it has begun. If that value is corrupt, the entry never continues. */
   readonly awaited: Waiting | null;
   /** The first value on disk that failed its check, until the state is replaced. */
   readonly corruption: CorruptError | null;
@@ -100,7 +100,7 @@ export interface KeyValueStore {
    */
   read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus | PendingQuery | Waiting;
   /** Starts to load the values on disk that valid `commands` will probably read. Null if nothing is to wait for. */
-  prefetch(commands: Uint8Array): ValueLoad | null;
+  prefetch(commands: Uint8Array, needsResults?: boolean): ValueLoad | null;
   /** Prepares to serve queries in slices, after {@link read} has returned `unfinished`. */
   longRead(queries: Uint8Array): LongRead;
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */

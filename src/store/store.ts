@@ -60,6 +60,7 @@ export class Store implements KeyValueStore {
   private readonly result = newResult();
   private readonly budget = new WorkBudget();
   private lastApplied: Index = 0;
+  private prefetchedIndex: Index = 0;
   private leaseListener: LeaseListener | null = null;
   /** The partly applied entry and the state that is visible until it finishes; null between entries. */
   private inFlight: { readonly applier: EntryApplier; readonly before: PriorStore } | null = null;
@@ -221,6 +222,7 @@ export class Store implements KeyValueStore {
         else applyToKeys(state, commands, { result, results }, budget);
         return true;
       }
+      if (this.awaitsValues(entry, commands.commands, results !== null)) return false;
       const applier = new EntryApplier(state, { index: entry.index, stamp, commands }, results, budget);
       const summary = summarizeStore(state);
       if (applier.run()) return true;
@@ -231,6 +233,16 @@ export class Store implements KeyValueStore {
     if (!this.inFlight.applier.run()) return false;
     this.inFlight = null;
     return true;
+  }
+
+  /** An entry waits for its values before it begins, so that a snapshot can start although entries keep waiting. */
+  private awaitsValues({ index }: Entry, commands: Uint8Array, needsResults: boolean): boolean {
+    const { large } = this;
+    if (large === null) return false;
+    if (this.prefetchedIndex !== index) large.awaited = prefetchValues(this.state.keys, commands, needsResults);
+    this.prefetchedIndex = index;
+    if (large.awaited?.isWaiting !== true) large.awaited = null;
+    return large.awaited !== null;
   }
 
   read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus | PendingQuery | Waiting {
@@ -259,8 +271,8 @@ export class Store implements KeyValueStore {
     }
   }
 
-  prefetch(commands: Uint8Array): ValueLoad | null {
-    const load = prefetchValues(this.state.keys, commands, true);
+  prefetch(commands: Uint8Array, needsResults = true): ValueLoad | null {
+    const load = prefetchValues(this.state.keys, commands, needsResults);
     return load?.isWaiting === true ? load : null;
   }
 

@@ -42,3 +42,17 @@ test("reads that have waited for the disk get their own values from loads that c
       expect((await Promise.all(reads)).map(({ text }) => text)).toEqual(keys.map(large));
     },
   ));
+
+test("a follower loads the values of its queued entries together", () =>
+  inVirtualTime({ values: { loadMs: 200 } }, async ({ world, client, leader, follower }) => {
+    const keys = Array.from({ length: 40 }, (_, at) => `k${at}`);
+    for (const key of keys) await client.put(key, large("a"));
+    await world.sleep(100);
+    follower.node.storeOf(0).files.large.evict(Infinity);
+    follower.disk.hang();
+    for (const key of keys) await client.txn({ if: [{ key, value: large("a") }], then: [{ put: key, value: "" }] });
+    const { revision } = leader.node.view(0);
+    follower.disk.release();
+    await world.sleep(3000); // one load after the other would take 8 s
+    expect(follower.node.view(0).revision).toBe(revision);
+  }));

@@ -98,6 +98,7 @@ test("the values that an entry compares are loaded together", () => {
   subject.cache.bytesMax = 1000;
   const entry = subject.entryOf(...[0, 50, 100].map((at) => swap(`k${at}`, valueOf(at))));
   expect([subject.store.applySlice(entry, null, 1000), subject.pending.length]).toEqual([false, 3]);
+  expect(subject.store.isApplying).toBe(false); // a snapshot may begin
   subject.settle();
   expect([subject.store.applySlice(entry, null, 1000), subject.loads]).toEqual([true, 3]);
 });

@@ -26,6 +26,7 @@ import {
   compactionIn,
   payloadHeaderBytes,
   unsupportedPayloadReason,
+  payloadCursor,
   payloadStamp,
   resultsEnd,
   writePayloadHeader,
@@ -164,6 +165,15 @@ export class StoreMachine implements ReplicatedMachine {
     if (isComplete) this.onApplied(entry);
     else if (this.store.awaited?.isWaiting === true) this.store.awaited.whenReady(this.wake);
     return isComplete;
+  }
+
+  prefetch(entries: readonly Entry[]): void {
+    const { store } = this;
+    for (const { kind, payload } of entries) {
+      if (store.files?.large.storage.cache.isWaiting !== false) return;
+      if (kind === "commands" && unsupportedPayloadReason(payload) === null)
+        store.prefetch(payloadCursor(payload).commands, false);
+    }
   }
 
   query(queries: Uint8Array, responses: ByteWriter): QueryResult {

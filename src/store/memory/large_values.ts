@@ -195,11 +195,11 @@ export class LargeValues implements CacheMember {
     );
   }
 
-  /** Pauses the entry that is being applied until `load` has ended, and for ever if a load that it needs has failed. */
-  *awaiting(load: ValueLoad | null, { isNeeded } = { isNeeded: true }): Generator<undefined, void, undefined> {
+  /** Pauses the entry that is being applied until `load` has ended, and for ever if it has failed. */
+  *awaiting(load: ValueLoad | null): Generator<undefined, void, undefined> {
     if (load?.isWaiting === true) mark("store: entry waits for the disk");
     this.awaited = load;
-    while (load !== null && (load.isWaiting || (isNeeded && load.error !== null))) yield;
+    while (load !== null && (load.isWaiting || load.error !== null)) yield;
     this.awaited = null;
   }
 
