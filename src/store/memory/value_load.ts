@@ -28,8 +28,8 @@ interface Run {
 /** Reading a gap of this size is cheaper than another call. Bytes. */
 const gapBytesMax = 16 * 1024;
 const runBytesMax = 256 * 1024;
-/** Few enough that a scan leaves room in the disk's queue for other clients. */
-const runsInFlightMax = 4;
+/** As many as the disk runs at once. With more, the gets of other clients would queue behind a scan. */
+const runsInFlightMax = 8;
 
 export class ValueLoad {
   /** Set if a value is missing or does not match its checksum. The buffer must then be discarded. */
