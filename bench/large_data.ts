@@ -74,7 +74,7 @@ async function cold(): Promise<string> {
   for (const concurrency of [1, callers]) {
     execFileSync("sync");
     for (const path of cluster.ids.flatMap(filesOf))
-      execFileSync("sh", ["-c", 'dd if="$0" iflag=nocache count=0 status=none || true', path]);
+      execFileSync("sh", ["-c", 'dd if="$0" iflag=nocache count=0 status=none 2>/dev/null || true', path]);
     const count = Math.min(Math.ceil(objects / 20), 2000 * concurrency);
     rates.push(`${await repeat(count, () => check(randomInt(objects)), concurrency)} with ${concurrency} callers`);
   }
