@@ -9,7 +9,7 @@ import process from "node:process";
 import { connect, ProaError } from "../src/mod.ts";
 import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 
-const [seconds = 30, valueBytes = 1000, keys = Infinity] = process.argv.slice(2).map(Number);
+const [seconds = 30, valueBytes = 500, keys = Infinity] = process.argv.slice(2).map(Number);
 const limitBytes = 512e6;
 const cluster = await ProcessCluster.start(3, ["--memory-limit", `${limitBytes}`]);
 const client = connect({ endpoints: cluster.endpoints.split(",") });
