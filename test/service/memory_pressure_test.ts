@@ -1,13 +1,16 @@
 /** What a cluster does when the memory of a member runs short. All times are virtual. */
 import { expect, test } from "bun:test";
+import { defaultSegmentLimits } from "../../src/storage/mod.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 const value = "v".repeat(10_000);
 /** Leaves about 300 kB for keys and history. */
 const smallLimitBytes = 1_000_000;
+/** Keeps `value` in memory, so that a few of them fill it. */
+const inMemory = { values: { limits: { ...defaultSegmentLimits, valueBytesMin: 2 ** 20 } } };
 
 test("overwrites shorten the history to what a follower's memory allows, and a watcher misses none", () =>
-  inVirtualTime(async ({ world, follower, newSession }) => {
+  inVirtualTime(inMemory, async ({ world, follower, newSession }) => {
     world.stateOf(follower).memoryLimitBytes = smallLimitBytes;
     await world.sleep(7000);
     const { library } = newSession();
@@ -26,7 +29,7 @@ test("overwrites shorten the history to what a follower's memory allows, and a w
   }));
 
 test("the memory alarm clears when the host raises the limit", () =>
-  inVirtualTime(async ({ world, follower, newSession }) => {
+  inVirtualTime(inMemory, async ({ world, follower, newSession }) => {
     const { library } = newSession();
     await library.put("large", value.repeat(40));
     world.stateOf(follower).memoryLimitBytes = smallLimitBytes;
@@ -38,7 +41,7 @@ test("the memory alarm clears when the host raises the limit", () =>
   }));
 
 test("the history of an idle space yields to new keys in another space", () =>
-  inVirtualTime(async ({ world, leader, newSession }) => {
+  inVirtualTime(inMemory, async ({ world, leader, newSession }) => {
     const { library } = newSession();
     await library.admin.createSpace({ name: "s" });
     for (const host of world.hosts) world.stateOf(host).memoryLimitBytes = smallLimitBytes;
