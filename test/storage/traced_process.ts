@@ -12,7 +12,14 @@ export async function attach(pid: number, options: readonly string[], onLine = (
     stdio: ["ignore", "ignore", "pipe"],
   });
   const closed = once(strace, "close");
-  await once(createInterface({ input: strace.stderr }).on("line", onLine), "line"); // "Process … attached"
+  let head = "";
+  // strace announces a new thread in the middle of the line of a running call.
+  const rejoin = (part: string): void => {
+    const line = head + part;
+    head = /^(.*)strace: Process \d+ attached$/.exec(line)?.[1] ?? "";
+    if (head === "") onLine(line);
+  };
+  await once(createInterface({ input: strace.stderr }).on("line", rejoin), "line"); // "Process … attached"
   return {
     async [Symbol.asyncDispose](): Promise<void> {
       strace.kill("SIGKILL"); // also ends the delays that are in progress
