@@ -28,18 +28,18 @@ import { submitCommand } from "./command.ts";
 
 type Read<Q> = Omit<Q, "kind"> & { readonly consistency: Consistency };
 
-/** A copy of the state of a key; null if the key does not exist. */
+/** A copy of the state of a key, with the revision of the store that served it; null if the key does not exist. */
 export function readKey(
   call: Call,
   get: Read<GetQuery>,
-): Promise<(KeyState & { readonly value: Uint8Array<ArrayBuffer> }) | null> {
+): Promise<(KeyState & { readonly value: Uint8Array<ArrayBuffer>; readonly storeRevision: number }) | null> {
   return query(
     call,
     get.consistency,
     (writer) => writeGetAt(writer, get),
     (response) => {
-      const { state } = readGetResponse(response);
-      return state === null ? null : { ...state, value: new Uint8Array(state.value) };
+      const { state, revision: storeRevision } = readGetResponse(response);
+      return state === null ? null : { ...state, value: new Uint8Array(state.value), storeRevision };
     },
   );
 }

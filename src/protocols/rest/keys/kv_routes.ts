@@ -52,14 +52,17 @@ async function getKey(exchange: Exchange, key: Uint8Array, query: Query<"GET /v1
   const { match, noneMatch } = conditions;
   if (match !== null && !isListed(match, state.modRevision))
     throw conditionError("get", state.modRevision, conditionHint);
+  const { context } = exchange;
+  const { node, group } = context;
   const headers = {
     etag: tagOfRevision(state.modRevision),
     "x-proa-create-revision": String(state.createRevision),
     "x-proa-mod-revision": String(state.modRevision),
     "x-proa-version": String(state.version),
     "x-proa-lease": String(state.lease),
+    // A replica that awaits its repair reports no revision of its own. The leader has served this read.
+    ...(node.hosts(group) && node.catchUpOf(group) !== "current" && { "x-proa-revision": String(state.storeRevision) }),
   };
-  const { context } = exchange;
   if (noneMatch !== null && isListed(noneMatch, state.modRevision))
     return emptyResponse(context, { status: 304, headers });
   return bytesResponse(context, { status: 200, headers }, state.value);
