@@ -134,6 +134,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
       ...{ raft: this.raft, machine, logger },
       emit: (event) => this.emit(event),
       isRecorded: () => this.snapshotter.isRecorded,
+      compactLog: () => void this.snapshotter.compactLog(this.raft),
       onChange: () => {
         wake();
         this.onChange();

@@ -12,6 +12,8 @@ export interface RepairPorts {
   readonly emit: (event: EventData) => void;
   /** Whether storage has recorded the newest snapshot. */
   readonly isRecorded: () => boolean;
+  /** Starts a snapshot that replaces the applied log. */
+  readonly compactLog: () => void;
   /** Called when {@link Repair.corruption} appears or ends. */
   readonly onChange: () => void;
 }
@@ -47,7 +49,10 @@ export class Repair {
       emit({ kind: "corruption-found", facts: { problem: found } });
       raft.requestRepair(now);
     }
-    if ((before === null) !== (this.corruption === null)) onChange();
+    if ((before === null) === (this.corruption === null)) return;
+    // The next start must need neither the entry that holds the value nor, once it is dropped, the value itself.
+    if (!hasPeers) this.ports.compactLog();
+    onChange();
   }
 
   /** A snapshot has replaced the state, and the log that it covers. */

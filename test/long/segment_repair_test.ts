@@ -317,3 +317,38 @@ test("the only voter exits if it cannot apply a corrupt entry", () =>
     },
     1,
   ));
+
+test("the only voter starts again although a corrupt value was also the payload of a log entry", () =>
+  withSpace(
+    "default",
+    async (space) => {
+      const { cluster } = space;
+      for (const key of ["d", "e"]) await space.put(1, key);
+      for (let at = 0; at < 60; at++) await space.put(1, "filler", "x".repeat(1_000_000)); // more than the cache holds
+      space.corrupt(1, "b");
+      expect(await space.get(1, "kv/b")).toContain("DATA_CORRUPT");
+      await until("a snapshot replaces the log", () => cluster.log(1).includes("snapshot taken"));
+      await space.restart(1);
+      expect(await space.get(1, "kv/b")).toContain("DATA_CORRUPT");
+      const snapshots = (): number => cluster.log(1).split("snapshot taken").length;
+      await space.put(1, "b", "new");
+      const before = snapshots();
+      await cluster.ok("cluster", "compact");
+      await until("a snapshot no longer names the value", () => snapshots() > before);
+      expect(await space.get(1, "kv/e")).toBe(valueOf("e"));
+      await cluster.kill(1, "SIGTERM");
+      expect(await cluster.proa(["log", "verify", cluster.data(1)])).toMatchObject({ status: 0 });
+    },
+    1,
+    ["--memory-limit", "150MiB"],
+  ));
+
+test("the command get succeeds on the follower that finds the corruption", () =>
+  withSpace("default", async (space) => {
+    await space.compactLog();
+    await space.restart(2);
+    await space.makeLeader(1);
+    space.corrupt(2, "b");
+    const result = await space.cluster.proa(["get", "b", "-e", space.cluster.endpoint(2)]);
+    expect([result.status, result.stderr, result.stdout.trim() === valueOf("b")]).toEqual([0, "", true]);
+  }));
