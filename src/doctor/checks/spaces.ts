@@ -1,4 +1,4 @@
-/** Spaces that have no leader or are close to their quota. */
+/** Spaces that have no leader, lack a voter, or are close to their quota. */
 import type { Examination, SpaceReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { unavailableText } from "../../api/cluster_view.ts";
@@ -19,7 +19,18 @@ export function spaceFindings({
   const full = spaces.filter(
     ({ bytes, quota_bytes: quota }) => quota !== null && (bytes ?? 0) >= quotaWarningShare * quota,
   );
-  return [...unavailableFinding(unavailable), ...full.map(quotaFinding)];
+  const moving = spaces.flatMap((space) => movingFinding(space, leader?.members.voters ?? []));
+  return [...unavailableFinding(unavailable), ...moving, ...full.map(quotaFinding)];
+}
+
+/** A new host votes in `default` long before it has received a large space. */
+function movingFinding(space: SpaceReport, clusterVoters: readonly number[]): readonly Finding[] {
+  const missing = (space.wanted_voters ?? clusterVoters).filter((id) => !space.voters.includes(id));
+  if (missing.length === 0 || space.leader === null) return [];
+  const message = `node ${missing.join(", ")} does not vote in the space ${space.name} yet: stop no other voter until it does`;
+  return [
+    { ...common, check: "spaces", severity: "warning", message, command: `proa cluster status --space ${space.name}` },
+  ];
 }
 
 function unavailableFinding(names: readonly string[]): readonly Finding[] {
