@@ -26,3 +26,19 @@ test("large reads in one event loop turn share the free memory", async () => {
   await new Promise<void>((resolve) => systemClock.defer(resolve));
   expect(throttle.admits(1e12)).toBe(true);
 });
+
+test("large reads follow each other quickly while a full cache leaves room for their copies", () => {
+  let now = 0;
+  const platform = {
+    ...systemServicePlatform,
+    clock: { now: () => now, defer: (run) => deferred.push(run) },
+    residentBytes: () => 350e6,
+  };
+  const [throttle, deferred] = [new ReadThrottle(platform, () => 500e6), []];
+  const admitsAt = (time: number): boolean => {
+    now = time;
+    for (const run of deferred.splice(0)) run();
+    return throttle.admits(8e6);
+  };
+  expect([0, 49, 50, 60].map(admitsAt)).toEqual([true, false, true, false]);
+});

@@ -11,6 +11,8 @@ const marginBytes = 160 * 1024 * 1024;
 const escapedCopiesMax = 24;
 /** One large read proceeds in each such interval, even if the memory stays in use. */
 const intervalMs = 1000;
+/** The interval while the copies fit into this share of the limit. A full cache leaves no more room than that. */
+const roomy = { share: 0.85, intervalMs: 50 };
 
 export class ReadThrottle {
   private admittedAt = -Infinity;
@@ -27,8 +29,10 @@ export class ReadThrottle {
     const { clock } = this.platform;
     const now = clock.now();
     const neededBytes = this.reservedBytes + copiesMax * resultBytes;
-    const fits = this.platform.residentBytes() + neededBytes + marginBytes <= this.memoryLimitBytes();
-    if (!fits && now - this.admittedAt < intervalMs) return false;
+    const [usedBytes, limit] = [this.platform.residentBytes() + neededBytes, this.memoryLimitBytes()];
+    const waitMs =
+      usedBytes + marginBytes <= limit ? 0 : usedBytes <= roomy.share * limit ? roomy.intervalMs : intervalMs;
+    if (now - this.admittedAt < waitMs) return false;
     if (this.reservedBytes === 0) clock.defer(() => (this.reservedBytes = 0));
     this.reservedBytes += escapedCopiesMax * resultBytes;
     this.admittedAt = now;
