@@ -1,25 +1,37 @@
 /**
- * Holds a transaction back until the leader has the values that it reads in memory. In the log, it would make every
- * later write wait for the disk. Only the later writes of its own connection wait here, because they keep their order.
+ * Holds back a transaction that reads values, until the leader has them in memory and has room for the results. In the
+ * log, it would make every later write wait for the disk. Only the later writes of its own connection wait here, because
+ * they keep their order.
  */
 import { ProaError } from "../lib/errors.ts";
 import { mark } from "../lib/simulation.ts";
-import type { GroupId, NodeId } from "../raft/mod.ts";
+import type { GroupId } from "../raft/mod.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
 import { areSingleKeyCommands } from "../wire/mod.ts";
 import type { ServiceRequest } from "./request.ts";
 
-type Load = NonNullable<ReturnType<NodeService["prefetch"]>>;
+interface AdmittedWrite {
+  /** The size of the values that it reads. */
+  readonly bytes: number;
+  readonly load: ReturnType<NodeService["prefetch"]>;
+  readonly at: number;
+}
 
 /** How long a transaction that needs a corrupt value waits for the leader to hand over. Milliseconds. */
 const handoverMs = 1000;
+/** What the unfinished transactions may read together. A transaction that reads very little never waits. Bytes. */
+const readBytesMax = 16 * 1024 * 1024;
+const exemptBytesMax = 4096;
 
 export class ValueWaits {
   /** The connections that have a waiting write. A write without a connection stands for itself. */
   private readonly waiting = new Set<object>();
-  /** A write waits only once, even if a small cache has evicted its values again. */
-  private readonly loaded = new WeakMap<Uint8Array, { readonly load: Load; readonly at: number }>();
-  private ended: object[] = [];
+  /** By body. A write loads its values only once, even if a small cache has evicted them again. */
+  private readonly admitted = new Map<Uint8Array, AdmittedWrite>();
+  private readBytes = 0;
+  /** The waiting connections that need room, and those whose wait is over. */
+  private readonly throttled: object[] = [];
+  private readonly ended: object[] = [];
 
   /** `retry` attempts the held writes again, in the order of their arrival. */
   constructor(
@@ -37,37 +49,50 @@ export class ValueWaits {
     const { group, body, connection = body } = request;
     if (this.isHolding(request)) return "later";
     if (areSingleKeyCommands(body)) return null;
-    const earlier = this.loaded.get(body);
-    if (earlier !== undefined) return this.checkLoaded(group, earlier.load, earlier.at);
-    const load = node.prefetch(group, body);
-    if (load === null) return null;
-    mark("router: write waits for values from disk");
+    const earlier = this.admitted.get(body);
+    if (earlier !== undefined) return this.checkLoaded(group, earlier);
+    const bytes = node.bytesReadBy(group, body);
+    if (bytes === 0) return null;
+    if (bytes > exemptBytesMax && this.readBytes > 0 && this.readBytes + bytes > readBytesMax)
+      this.throttled.push(connection);
+    else {
+      const load = node.prefetch(group, body);
+      this.admitted.set(body, { bytes, load, at: clock.now() });
+      this.readBytes += bytes;
+      if (load === null) return null;
+      mark("router: write waits for values from disk");
+      load.whenReady(() => this.resume([connection]));
+    }
     this.waiting.add(connection);
-    this.loaded.set(body, { load, at: clock.now() });
-    load.whenReady(() => {
-      if (this.ended.push(connection) === 1) clock.defer(() => this.resume());
-    });
     return "later";
   }
 
+  /** Call it when a request has ended in any way. */
+  onEnd({ body }: ServiceRequest): void {
+    const write = this.admitted.size === 0 ? undefined : this.admitted.get(body);
+    if (write === undefined) return;
+    this.admitted.delete(body);
+    this.readBytes -= write.bytes;
+    if (this.throttled.length > 0) this.resume(this.throttled.splice(0));
+  }
+
   /** A leader could never apply an entry that needs a corrupt value, and the only voter could not start again. */
-  private checkLoaded(group: GroupId, { error }: Load, startedAt: number): ProaError | "later" | null {
+  private checkLoaded(group: GroupId, { load, at }: AdmittedWrite): ProaError | "later" | null {
     const { node, clock } = this.options;
-    if (error === null || node.view(group).role !== "leader") return null;
-    if (node.servers.length > 1 && clock.now() - startedAt < handoverMs) return "later";
-    return new ProaError("DATA_CORRUPT", `Cannot run the transaction on node ${node.id}: ${error.message}`, {
+    if (load === null || load.error === null || node.view(group).role !== "leader") return null;
+    if (node.servers.length > 1 && clock.now() - at < handoverMs) return "later";
+    return new ProaError("DATA_CORRUPT", `Cannot run the transaction on node ${node.id}: ${load.error.message}`, {
       hint: "start the missing voters, overwrite or delete the key, or restore a backup",
     });
   }
 
-  private resume(): void {
-    for (const connection of this.ended) this.waiting.delete(connection);
-    this.ended = [];
-    this.retry();
+  private resume(connections: readonly object[]): void {
+    const isScheduled = this.ended.length > 0;
+    for (const connection of connections) this.ended.push(connection);
+    if (isScheduled) return;
+    this.options.clock.defer(() => {
+      for (const connection of this.ended.splice(0)) this.waiting.delete(connection);
+      this.retry();
+    });
   }
-}
-
-export function slowDiskError(node: NodeId, timeoutMs: number): ProaError {
-  const reason = `node ${node} did not read the values of a transaction from its disk within ${timeoutMs} ms`;
-  return new ProaError("OVERLOADED", `Cannot write: ${reason}`, { hint: "try again, or check the disk of that node" });
 }

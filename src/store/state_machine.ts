@@ -101,6 +101,8 @@ export interface KeyValueStore {
   read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus | PendingQuery | Waiting;
   /** Starts to load the values on disk that valid `commands` will probably read. Null if nothing is to wait for. */
   prefetch(commands: Uint8Array, needsResults?: boolean): ValueLoad | null;
+  /** The size of the values that valid `commands` will probably read. */
+  bytesReadBy(commands: Uint8Array): number;
   /** Prepares to serve queries in slices, after {@link read} has returned `unfinished`. */
   longRead(queries: Uint8Array): LongRead;
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */

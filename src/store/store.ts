@@ -26,7 +26,7 @@ import { addsData, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
 import type { LargeValues, ValueLoad, ValueStorage } from "./memory/mod.ts";
 import { StoreFiles } from "./store_files.ts";
-import { prefetchValues } from "./value_prefetch.ts";
+import { bytesReadBy, prefetchValues } from "./value_prefetch.ts";
 import { LongRead } from "./long_read.ts";
 import type { ImageSink, ImageSource, ReadStatus, ReadOptions, KeyValueStore, StoreMemory } from "./state_machine.ts";
 import { PriorStore, summarizeStore, type StoreSummary } from "./prior_store.ts";
@@ -274,6 +274,10 @@ export class Store implements KeyValueStore {
   prefetch(commands: Uint8Array, needsResults = true): ValueLoad | null {
     const load = prefetchValues(this.state.keys, commands, needsResults);
     return load?.isWaiting === true ? load : null;
+  }
+
+  bytesReadBy(commands: Uint8Array): number {
+    return bytesReadBy(this.state.keys, commands);
   }
 
   longRead(queries: Uint8Array): LongRead {

@@ -33,6 +33,13 @@ export function prefetchValues(keys: KeySpace, commands: Uint8Array, needsResult
   return extents.size === 0 ? null : large.prefetch([...extents]);
 }
 
+/** The size of the values that `commands` will probably return, or compare after a read from disk. */
+export function bytesReadBy(keys: KeySpace, commands: Uint8Array): number {
+  let bytes = 0;
+  for (const row of rowsReadBy(keys, commands, true)) bytes += keys.versions.rows.length(row);
+  return bytes;
+}
+
 function* rowsReadBy(keys: KeySpace, commands: Uint8Array, needsResults: boolean): Iterable<Row> {
   if (areSingleKeyCommands(commands)) return;
   for (const command = new CommandCursor(commands); command.next();) {

@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
 import { MemorySegments, SegmentStore } from "../../src/storage/mod.ts";
 import { ValueCache } from "../../src/store/mod.ts";
+import { written } from "../../src/lib/byte_writer.ts";
+import { writeGet, writeTxn, writeTxnQuery } from "../../src/wire/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { until } from "../helpers/until.ts";
 
@@ -57,7 +59,7 @@ test("a transaction that times out on the disk is not applied, and names the dis
       then: [{ op: "put", key: "order", value: "" }],
     });
     const response = await fetch(`${url}/v1/txn`, { method: "POST", headers: { "X-Proa-Timeout-Ms": "50" }, body });
-    expect((await response.json()).error.message).toContain("did not read the values of a transaction from its disk");
+    expect((await response.json()).error.message).toContain("did not read the values from its disk");
     release();
     expect(await other.get("order")).toBeNull();
   }));
@@ -102,3 +104,29 @@ test.each([
     expect((await client.get("cold")).text).toBe("whole");
   }),
 );
+
+test("a get that times out on the disk names the disk, and not the leader", () =>
+  withColdValue(async ({ url }) => {
+    const response = await fetch(`${url}/v1/kv/cold`, { headers: { "X-Proa-Timeout-Ms": "200" } });
+    expect((await response.json()).error.message).toContain(
+      "Cannot read: node 1 did not read the values from its disk",
+    );
+  }));
+
+test("concurrent transactions all get their values, although together they exceed the results of one entry", () =>
+  withSingleNode(async ({ client, service, node }) => {
+    await client.put("large", "x".repeat(1_000_000));
+    const branch = written(writeTxnQuery, written(writeGet, Buffer.from("large")));
+    const txn = () => written(writeTxn, { compare: [], then: branch, else: new Uint8Array(0) });
+    const request = { kind: "write", group: 0, hops: 0, count: 1, consistency: "linearizable", timeoutMs: 20_000 };
+    const sizes = await Promise.all(
+      Array.from(
+        { length: 80 },
+        () =>
+          new Promise((resolve) =>
+            service.context.pipeline.submit({ ...request, body: txn() }, ({ body }) => resolve(body.length)),
+          ),
+      ),
+    );
+    expect([sizes.filter((size) => size < 1_000_000), node.view(0).revision]).toEqual([[], 2]);
+  }));

@@ -185,7 +185,15 @@ export class Node implements NodeService {
   }
 
   prefetch(group: GroupId, commands: Uint8Array): ValueLoad | null {
-    return this.inspect(group).role.kind === "leader" ? this.storeOf(group).prefetch(commands) : null;
+    return this.storeOf(group).prefetch(commands);
+  }
+
+  bytesReadBy(group: GroupId, commands: Uint8Array): number {
+    return this.inspect(group).role.kind === "leader" ? this.storeOf(group).bytesReadBy(commands) : 0;
+  }
+
+  isReadingDisk(group: GroupId): boolean {
+    return this.groupOf(group).machine.waitingReads > 0;
   }
 
   get records(): Records {

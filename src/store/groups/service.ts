@@ -50,7 +50,9 @@ export interface NodeService {
   growthBy(group: GroupId, commands: Uint8Array): Steps<number>;
   /** How many keys the transactions in valid `commands` can visit, after other commands of `backlogBytes`. */
   scanCost(group: GroupId, commands: Uint8Array, backlogBytes: number): Steps<number>;
-  /** On a leader, starts to load the values on disk that valid `commands` will read. Null if there is nothing to wait for. */
+  /** On a leader, the size of the values that valid `commands` will probably read; otherwise 0. */
+  bytesReadBy(group: GroupId, commands: Uint8Array): number;
+  /** Starts to load the values on disk that valid `commands` will read. Null if there is nothing to wait for. */
   prefetch(group: GroupId, commands: Uint8Array): ValueLoad | null;
   /** The spaces other than `default`, as applied on this node. Each change produces a new object. */
   readonly spaces: Spaces;
@@ -68,6 +70,8 @@ export interface NodeService {
   corruptionOf(group: GroupId): string | null;
   /** Whether the replica is receiving or loading a snapshot. */
   isInstallingSnapshot(group: GroupId): boolean;
+  /** Whether a read waits for values from disk. */
+  isReadingDisk(group: GroupId): boolean;
   policyFloorOf(group: GroupId): PolicyFloor;
   leasesOf(group: GroupId): LeaseIndex;
   /** Whether this node leads the group and has applied the entries of all earlier leaders. */

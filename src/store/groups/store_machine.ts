@@ -83,7 +83,7 @@ export class StoreMachine implements ReplicatedMachine {
   private readonly onPage: (revision: number) => void;
   private announcedRevision = 0;
   /** The reads that wait for the disk, and whether a compaction waits for one of them. */
-  private waitingReads = 0;
+  waitingReads = 0;
   private isPostponed = false;
   private isLoading = false;
   private readonly wake: () => void;

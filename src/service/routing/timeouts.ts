@@ -1,0 +1,27 @@
+/** Names the cause of a request that has timed out on this node, outside the wait for a leader. */
+import { ProaError } from "../../lib/errors.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
+import { installingError, notCaughtUpError, readTimeoutError, unknownError } from "../errors.ts";
+import type { ServiceRequest } from "../request.ts";
+
+/** `values`: the write was held back for the values that it reads. */
+export function timeoutError(
+  node: NodeService,
+  { kind, timeoutMs, group }: ServiceRequest,
+  waitsFor: "values" | "catchUp" | "node",
+): ProaError {
+  if (waitsFor === "values") return slowDiskError(node, "write", timeoutMs);
+  if (waitsFor === "catchUp") return notCaughtUpError(kind, { node, group }, timeoutMs);
+  if (kind === "write") return unknownError({ kind: "timeout", timeoutMs });
+  if (node.isInstallingSnapshot(group)) return installingError(node.id, timeoutMs);
+  const leader = node.hosts(group) ? node.view(group).leader : null;
+  if (leader !== null && node.isReadingDisk(group)) return slowDiskError(node, "read", timeoutMs);
+  return readTimeoutError({ id: leader, isSelf: leader === node.id }, timeoutMs);
+}
+
+function slowDiskError({ id }: NodeService, action: string, timeoutMs: number): ProaError {
+  const reason = `node ${id} did not read the values from its disk within ${timeoutMs} ms`;
+  return new ProaError("OVERLOADED", `Cannot ${action}: ${reason}`, {
+    hint: "try again, or check the disk and the load of that node",
+  });
+}
