@@ -45,6 +45,7 @@ export interface Launcher {
 
 /** The signals that end a process without a core dump, and that no runtime reserves. */
 const raisableSignals = ["SIGHUP", "SIGINT", "SIGKILL", "SIGALRM", "SIGTERM"] as const;
+const signalDeliveryMsMax = 2000;
 
 export const portableLauncher: Launcher = {
   ignoredSignals: new Set(),
@@ -67,7 +68,10 @@ export const portableLauncher: Launcher = {
   },
   endAs({ signal }) {
     const name = raisableSignals.find((each) => constants.signals[each] === signal);
-    if (name !== undefined && process.platform !== "win32") process.removeAllListeners(name).kill(process.pid, name);
+    if (name === undefined || process.platform === "win32") return;
+    process.removeAllListeners(name).kill(process.pid, name);
+    // Deno keeps its handler, and ends the process from another thread.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, signalDeliveryMsMax);
   },
 };
 
