@@ -24,8 +24,13 @@ export const repairMutants: readonly Mutant[] = [
   }),
   inCore("a corrupt leader hands over to a corrupt voter", "hands over to the healthy voter", {
     file: "src/raft/repair.ts",
-    find: "progress.ackedRound === 0 || progress.needsRepair",
-    replace: "progress.ackedRound === 0",
+    find: "!progress.hasReportedHealth || progress.needsRepair",
+    replace: "!progress.hasReportedHealth",
+  }),
+  inCore("a restarted voter counts as healthy", "only after it has reported its health", {
+    file: "src/raft/progress.ts",
+    find: "    this.hasReportedHealth = false;\n",
+    replace: "",
   }),
   inCore("a leader waits for ever on its corrupt entry", "alone holds a corrupt entry", {
     file: "src/raft/repair.ts",

@@ -30,6 +30,8 @@ export class Progress {
   sending: ChunkWindow | null = null;
   /** Whether the follower's latest heartbeat response reported corruption. */
   needsRepair = false;
+  /** Whether the follower has responded to a heartbeat since it started. */
+  hasReportedHealth = false;
   /** The entry that the snapshot for the current repair attempt must cover; 0 if there is no attempt. */
   repairIndex: Index = 0;
   /** The commit index that was last sent to the follower. */
@@ -204,6 +206,7 @@ export class Progress {
     this.matchIndex = 0;
     this.commitIndexSent = 0;
     this.cannotRead = false;
+    this.hasReportedHealth = false;
     this.endRepair();
     this.snapshotRetryAt = 0;
     this.becomeProbe(nextIndex);

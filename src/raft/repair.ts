@@ -91,7 +91,7 @@ function canTakeOver(
   leader: Leader,
   { id, progress }: { readonly id: NodeId; readonly progress: Progress },
 ): boolean {
-  if (!membership.voters.includes(id) || progress.ackedRound === 0 || progress.needsRepair) return false;
+  if (!membership.voters.includes(id) || !progress.hasReportedHealth || progress.needsRepair) return false;
   if (progress.state !== "replicate" || now - progress.contactAt >= options.electionTimeoutMs) return false;
   return progress.matchIndex >= Math.max(leader.pastLastIndex.earlier, ...log.corrupt);
 }

@@ -168,6 +168,7 @@ function onHeartbeatResponse(
 ): void {
   if (message.round > leader.round) return; // that round was never sent
   if (message.round > progress.ackedRound) {
+    progress.hasReportedHealth = true;
     if (message.needsRepair === true) progress.needsRepair = true;
     else if (progress.needsRepair) progress.endRepair();
   }

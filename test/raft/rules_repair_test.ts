@@ -189,6 +189,22 @@ test("S11 a corrupt leader without a healthy voter keeps leading, and backs off 
   expectHealthy(cluster);
 });
 
+test("S11 a voter that has restarted takes over only after it has reported its health", () => {
+  const cluster = running();
+  cluster.crash(3);
+  corrupt(cluster, 2);
+  cluster.node(1).hasCorruptValue = true;
+  cluster.run(10_000);
+  cluster.crash(2);
+  cluster.restart(2);
+  corrupt(cluster, 2);
+  cluster.propose(1, "c");
+  for (let round = 0; round < 3; round++) deliverAppends(cluster);
+  cluster.timeout(1);
+  expect(cluster.progress(1, 2).state).toBe("replicate");
+  expect(cluster.pool.map(({ kind }) => kind)).not.toContain("TimeoutNow");
+});
+
 test("S11 a failed handover is repeated with another voter, and proposals continue in between", () => {
   const cluster = running();
   corrupt(cluster, 1);
