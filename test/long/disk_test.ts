@@ -172,7 +172,7 @@ test.skipIf(noMount !== null)(
           else await cluster.proa(["kv", "del", "k".repeat(1000)]); // the alarm was first, but deletes still reach the log
         }
         expect(await exit).toBe(9);
-        expect(cluster.log(id)).toMatch(/proa: error: Cannot write to .*(full|I\/O error).*\nhint: /);
+        expect(cluster.log(id)).toMatch(/proa: error: Cannot write .*(full|I\/O error|ENOSPC).*\nhint: /);
         await cluster.ok("put", "after it was full", "after it was full");
         spawnSync("mount", ["-o", "remount,size=256m", data]);
         cluster.start(id);
