@@ -330,11 +330,13 @@ test("the only voter starts again although a corrupt value was also the payload 
       await until("a snapshot replaces the log", () => cluster.log(1).includes("snapshot taken"));
       await space.restart(1);
       expect(await space.get(1, "kv/b")).toContain("DATA_CORRUPT");
-      const snapshots = (): number => cluster.log(1).split("snapshot taken").length;
       await space.put(1, "b", "new");
-      const before = snapshots();
       await cluster.ok("cluster", "compact");
-      await until("a snapshot no longer names the value", () => snapshots() > before);
+      // The compaction also drops the history of the filler, so the snapshot after it is below 10 MB.
+      await until("a snapshot no longer names the value", () =>
+        /snapshot taken .* bytes=\d{1,7} /.test(cluster.log(1)),
+      );
+      await space.put(1, "f"); // stored after the record of that snapshot
       expect(await space.get(1, "kv/e")).toBe(valueOf("e"));
       await cluster.kill(1, "SIGTERM");
       expect(await cluster.proa(["log", "verify", cluster.data(1)])).toMatchObject({ status: 0 });
