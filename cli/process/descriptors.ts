@@ -1,4 +1,5 @@
 /** Complete reads and writes on a file descriptor, without a stream. They wait while a pipe is full or empty. */
+import { sleepSync } from "../../src/lib/sleep.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
 import { constants, fstatSync, openSync, readSync, writeSync } from "node:fs";
 
@@ -78,11 +79,9 @@ function readSome(descriptor: number, buffer: Uint8Array, offset: number): numbe
   }
 }
 
-const waitCell = new Int32Array(new SharedArrayBuffer(4));
-
 /** Waits a millisecond if a non-blocking descriptor is not ready, and rethrows every other error. */
 function waitIfBusy(error: unknown): void {
   if (errorCode(error) !== "EAGAIN") throw error;
   if (limit !== null && performance.now() > limit.deadline) throw limit.error;
-  Atomics.wait(waitCell, 0, 0, 1);
+  sleepSync(1);
 }

@@ -81,3 +81,8 @@ export async function stallAwareTimeout(ms: number): Promise<null> {
   for (let left = ms; left > 0; left -= stepMs) await sleep(Math.min(left, stepMs));
   return null;
 }
+
+/** Blocks the thread, so no timer or handler runs meanwhile. */
+export function sleepSync(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}

@@ -6,6 +6,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
 import process from "node:process";
+import { sleepSync } from "../lib/sleep.ts";
 
 export interface Launch {
   /** The program, which is searched in PATH, and its arguments. On Windows, one command line for the shell. */
@@ -71,7 +72,7 @@ export const portableLauncher: Launcher = {
     if (name === undefined || process.platform === "win32") return;
     process.removeAllListeners(name).kill(process.pid, name);
     // Deno keeps its handler, and ends the process from another thread.
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, signalDeliveryMsMax);
+    sleepSync(signalDeliveryMsMax);
   },
 };
 

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { ownerForFilesIn } from "../lib/atomic_file.ts";
 import { ProaError } from "../lib/errors.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
+import { sleepSync } from "../lib/sleep.ts";
 import { orNull, wrapWriteErrors } from "../lib/system_errors.ts";
 import { SqliteError, type Runtime, type SqliteDatabase } from "../runtime/runtime.ts";
 import { makePrivate } from "./files.ts";
@@ -83,7 +84,7 @@ export function lockFilesIn(location: DirectoryLocation): DirectoryLock {
   for (const deadline = performance.now() + waitMsMax; performance.now() < deadline;) {
     const lock = wrapWriteErrors(`to ${directory}`, () => tryLockFiles(location));
     if (lock !== null) return lock;
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
+    sleepSync(pauseMs);
   }
   throw new ProaError("LOCAL_RESOURCE", `Cannot write to ${directory}: another proa command holds its lock`, {
     hint: "resume or end that command, then try again",
