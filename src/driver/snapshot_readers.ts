@@ -3,6 +3,7 @@ import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { type Progress, progressLog, type ProgressPorts } from "../lib/progress_log.ts";
+import { readExactly } from "../lib/read_exactly.ts";
 import type { ChunkRequest, EntryId, GroupId, InstallSnapshot, NodeId, RaftState } from "../raft/mod.ts";
 import { snapshotName, type SnapshotReader, type SnapshotStore } from "../storage/snapshots.ts";
 import type { ImageSource, ReplicatedMachine } from "./state_machine.ts";
@@ -114,12 +115,7 @@ export class SnapshotReaders {
 
 function readChunk(reader: SnapshotReader, { message: { offset, bytes }, length }: ChunkRequest): Uint8Array {
   assert(reader.bytes === bytes, "the snapshot file has another length than the one that is sent");
-  const first = reader.read({ offset, bytesMax: length });
-  if (first.length === length) return first;
-  const chunk = new ByteWriter(length); // the chunk spans several checksummed blocks of the file
-  while (chunk.length < length)
-    chunk.bytes(reader.read({ offset: offset + chunk.length, bytesMax: length - chunk.length }));
-  return chunk.take();
+  return readExactly(reader, offset, length);
 }
 
 /** The chunks of an expanded checkpoint. It can only be read forwards, so the chunks that may be resent are kept. */

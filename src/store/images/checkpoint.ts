@@ -3,8 +3,9 @@
  * index. It never leaves its node: {@link expandCheckpoint} turns it into the image that every node would write.
  */
 import { ByteReader } from "../../lib/byte_reader.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";
+import { readExactly } from "../../lib/read_exactly.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import type { Index } from "../../raft/mod.ts";
 import type { SnapshotReader } from "../../storage/mod.ts";
@@ -135,12 +136,8 @@ class FileCursor {
 
   bytes(length: number): Uint8Array {
     if (length > this.remaining) throw new CorruptError("the checkpoint is truncated");
-    const first = this.file.read({ offset: this.offset, bytesMax: length });
-    this.offset += first.length;
-    if (first.length === length) return first;
-    const joined = new ByteWriter(length); // the bytes span two chunks of the file
-    joined.bytes(first);
-    joined.bytes(this.bytes(length - first.length));
-    return joined.peek();
+    const bytes = readExactly(this.file, this.offset, length);
+    this.offset += length;
+    return bytes;
   }
 }
