@@ -34,6 +34,10 @@ export class SnapshotReaders {
     private readonly ports: ReaderPorts,
   ) {}
 
+  get isIdle(): boolean {
+    return this.open.size === 0;
+  }
+
   /** Adds `requests`, and builds the messages that are ready. All transfers of a corrupt snapshot end. */
   read(
     requests: readonly ChunkRequest[],

@@ -305,6 +305,7 @@ export class Snapshotter {
    * {@link CorruptError} if that replacement is corrupt too, because the disk is then unusable.
    */
   read(raft: Raft, requests: readonly ChunkRequest[]): readonly InstallSnapshot[] {
+    if (requests.length === 0 && this.readers.isIdle) return []; // as at the end of most turns
     // A request for a corrupt snapshot is from the same loop iteration.
     const corruptIndex = raft.view.snapshotIsCorrupt ? raft.view.snapshot?.index : null;
     const wanted = requests.filter(({ message }) => message.snapshot.index !== corruptIndex);
