@@ -20,8 +20,8 @@ export interface CursorRange extends KeyRange {
 export type VersionVisitor = (key: KeyLocation, state: StoredState, alias: bigint) => void;
 
 export class RangeCursor {
-  /** Whether the second pass may leave holes for {@link fill}. */
-  hasLargeValues = false;
+  /** Whether the first pass met a value that is only on disk. Others may leave memory before the second pass. */
+  hasUncachedValues = false;
   private readonly closeValues: (() => void) | undefined;
   private readonly pinned: PinnedRows;
   /** Compaction can drop an alias between the two passes. */
@@ -51,7 +51,8 @@ export class RangeCursor {
         scan.hasMore = pinned.length === limit;
         if (scan.hasMore) return false;
         pinned.push(row);
-        this.hasLargeValues ||= keys.versions.rows.extent(row) !== 0;
+        const extent = keys.versions.rows.extent(row);
+        this.hasUncachedValues ||= extent !== 0 && keys.versions.large?.isCached(extent) === false;
         const state = keys.versions.show(row);
         visit(keys.table.location(key), state, this.aliasOf(state.lease));
       }

@@ -60,11 +60,11 @@ async function measureRange(
       writeItem(writer, key, state, etcdLeaseId(state.lease, alias), keysOnly);
     while (writer.length < bytesMin) if (!cursor.next(write)) return writer.bytes(tail);
   };
-  const hasHoles = cursor.hasLargeValues && !keysOnly;
+  const checksStart = cursor.hasUncachedValues && !keysOnly;
   let start: Uint8Array | null = head;
-  if (hasHoles) {
+  if (checksStart) {
     // Until the response begins, the general path can still take over a range with a corrupt value.
-    const writer = new ByteWriter();
+    const writer = new ByteWriter(Math.min(bytes, checkedBytesMin + 16 * 1024));
     writer.bytes(head);
     writeItems(writer, checkedBytesMin);
     if ((await new Promise((resolve) => complete(cursor.fill(writer), resolve))) !== null) return null;
@@ -74,10 +74,10 @@ async function measureRange(
     bytes,
     writeNext(writer, bytesMin) {
       if (start !== null) writer.bytes(start);
-      if (start === null || !hasHoles) writeItems(writer, bytesMin);
+      if (start === null || !checksStart) writeItems(writer, bytesMin);
       start = null;
     },
-    ...(hasHoles && { complete: (writer, done) => complete(cursor.fill(writer), done) }),
+    complete: (writer, done) => complete(cursor.fill(writer), done),
     close: () => cursor.close(),
   };
 }
