@@ -31,7 +31,7 @@ export interface BranchResult {
 export class TxnPlan {
   /** The number of store operations. */
   count = 0;
-  private readonly branch = new ByteWriter();
+  private readonly branch: ByteWriter;
   /** The results of ranges at older revisions, which no transaction can change. */
   private readonly historical = new Map<RangeRequest, FoundRange>();
   /** The most keys that one range reads in the log. Together, the ranges leave half of the limit to the comparisons. */
@@ -46,6 +46,7 @@ export class TxnPlan {
       (one) => ((one.request_range ?? one.request_delete_range)?.range_end.length ?? 0) > 0,
     );
     this.rangeKeysMax = Math.floor(scanCostMax / 2 / Math.max(1, wide.length));
+    this.branch = new ByteWriter(operations.reduce((bytes, operation) => bytes + estimatedBytes(operation), 0));
     for (const operation of operations) this.add(operation);
   }
 
@@ -156,6 +157,11 @@ export class TxnPlan {
       ifRevision: null,
     });
   }
+}
+
+/** Avoids that a branch with large values is copied each time its buffer grows. */
+function estimatedBytes({ request_put: put }: RequestOp): number {
+  return put === null ? 256 : 64 + put.key.length + put.value.length;
 }
 
 /** The keys that a query of the branch found; null if its response is incomplete. */
