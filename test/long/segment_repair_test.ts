@@ -235,6 +235,8 @@ test("the alarm lasts across a restart until a healthy voter returns, and the co
     const both = "CORRUPT 1 segment_corrupt,CORRUPT 2 segment_corrupt";
     await until("both nodes raise the alarm", async () => (await alarmsOf(cluster, 1)) === both);
     expect(await space.get(1, "kv/a")).toContain("DATA_CORRUPT");
+    const { nodes } = JSON.parse((await cluster.proa(["cluster", "status", "--json"])).stdout);
+    expect(nodes.map(({ state }) => state)).toEqual(["ok", "catching_up", "unreachable"]);
     await cluster.kill(2);
     cluster.start(2);
     await until("node 2 raises the alarm again", async () => (await alarmsOf(cluster, 2)) === both);
