@@ -31,6 +31,8 @@ export interface LogReport {
   readonly snapshots: number;
   /** One line per problem; empty if a node can start on the directory. */
   readonly problems: readonly string[];
+  /** Whether all problems are corrupt values, which leave the log intact. */
+  readonly hasOnlyCorruptValues: boolean;
 }
 
 type ValueCheck = (snapshot: SnapshotReader, segments: Segments) => readonly string[];
@@ -49,6 +51,7 @@ export function checkDirectory(
 ): LogReport {
   const { directory } = location;
   const issues: string[] = [];
+  let corruptValues = 0;
   const { groups, snapshots } = inspectDirectory(location, (log) => {
     const frame = log.corruptFrame;
     if (frame !== null)
@@ -56,12 +59,17 @@ export function checkDirectory(
     for (const issue of [...log.integrityErrors(), ...identityIssues(directory, log)]) issues.push(issue);
     return {
       groups: log.groups.map((group) => checkGroup(log, group, issues, validatePayload)),
-      snapshots: checkSnapshots(log, issues, checkValues),
+      snapshots: checkSnapshots(log, issues, (snapshot, segments) => {
+        const problems = checkValues(snapshot, segments);
+        corruptValues += problems.length;
+        return problems;
+      }),
     };
   });
+  const hasOnlyCorruptValues = corruptValues === issues.length;
   const more = issues.length - issuesMax;
   if (more > 0) issues.splice(issuesMax, more, `and ${more} more`);
-  return { groups, snapshots, problems: issues };
+  return { groups, snapshots, problems: issues, hasOnlyCorruptValues };
 }
 
 function identityIssues(directory: string, log: StoredLog): readonly string[] {

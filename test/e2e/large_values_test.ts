@@ -179,6 +179,7 @@ test(
     const expected = await contents(c);
     await c.ok("proa node stop --data data");
     corrupt(c, "default4");
+    await c.fails("proa log verify data", 7, "run proa node repair --data");
     const segments = await c.ok("cd data/segments && cksum *");
     await c.ok(`proa node repair --data data -e ${a.service},${b.service}`);
     await start(c, "data", servers, 3);

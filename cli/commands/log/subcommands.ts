@@ -37,7 +37,7 @@ export function showLog(request: RequestOf<"log show">, { runtime, output, globa
 /** Prints the problems of a data directory, if any. */
 export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runtime, output }: Context): void {
   const directory = resolve(typed);
-  const { groups, snapshots, problems } = checkDirectory(
+  const { groups, snapshots, problems, hasOnlyCorruptValues } = checkDirectory(
     { runtime, directory, scratch: scratchDirectory() },
     payloadErrorOf,
     valueProblemsOf,
@@ -65,7 +65,7 @@ export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runti
     "CHECK_FAILED",
     `Verification of ${directory} failed: ${problems[0] ?? ""}${moreSuffix(problems.length - 1)}`,
     {
-      hint: recoveryHint(directory),
+      hint: recoveryHint(directory, { isRepairable: hasOnlyCorruptValues }),
     },
   );
 }

@@ -38,10 +38,12 @@ export function explainCorruption(error: CorruptError, data: string): ProaError 
 }
 
 /** Covers both cases, because a corrupt log may not show whether other voters exist. */
-export function recoveryHint(data: string): string {
+export function recoveryHint(data: string, { isRepairable = false } = {}): string {
+  const withPeers = isRepairable
+    ? `If the other voters are running, run proa node repair --data ${quoteWord(data)} -e OTHER_NODE`
+    : "If a majority of the voters still runs, replace this node by one with a new id and an empty directory";
   return (
-    "keep the directory. If a majority of the voters still runs, replace this node by one with a new id and an empty " +
-    `directory. Otherwise, as with a single voter, run proa backup save rescued.snapshot --data ${quoteWord(data)} ` +
+    `keep the directory. ${withPeers}. Otherwise, as with a single voter, run proa backup save rescued.snapshot --data ${quoteWord(data)} ` +
     "and restore that file; see docs/operating/recovery.md"
   );
 }
