@@ -138,10 +138,19 @@ export const regressionMutants: readonly Mutant[] = [
     "a postponed compaction spins",
     {
       file: "src/store/groups/store_machine.ts",
-      find: "if (this.isPostponed) return false;",
-      replace: "this.isPostponed = false;",
+      find: "if (this.isPostponed || ",
+      replace: "this.isPostponed = false; if (",
     },
     { file: slowDiskTests, title: "while a compaction waits" },
+  ),
+  regression(
+    "a compaction spins while its entry waits for the disk",
+    {
+      file: "src/store/groups/store_machine.ts",
+      find: " || this.awaitsValues) return false;",
+      replace: ") return false;",
+    },
+    { file: "test/store/groups/disk_waits_test.ts", title: "a compaction is not announced again" },
   ),
   regression(
     "a backup spins while an entry waits for the disk",

@@ -41,6 +41,11 @@ export class LongRead {
     return this.attempt?.index ?? this.current()?.appliedIndex ?? 0;
   }
 
+  /** Whether the next query cannot be served while an entry is partly applied. */
+  get isAtLeaseQuery(): boolean {
+    return this.attempt?.executor.isAtLeaseQuery === true;
+  }
+
   /**
    * Runs one slice. Call it again after `unfinished`, and when what it returns has stopped waiting. Only the last call
    * appends to `responses`.

@@ -124,7 +124,11 @@ export class StoreMachine implements ReplicatedMachine {
   }
 
   get isWaiting(): boolean {
-    return this.isPostponed || this.isStuck || this.store.awaited?.isWaiting === true || this.isLoadPaused;
+    return this.isPostponed || this.isStuck || this.awaitsValues || this.isLoadPaused;
+  }
+
+  private get awaitsValues(): boolean {
+    return this.store.awaited?.isWaiting === true;
   }
 
   /** Whether the values of the snapshot that is being loaded are too far ahead of the disk. */
@@ -149,7 +153,8 @@ export class StoreMachine implements ReplicatedMachine {
   }
 
   apply(entry: Entry, results: ByteWriter | null): boolean {
-    if (this.isPostponed) return false; // a listener that is called again may wake the group, in a busy loop
+    // A compaction listener that is called again may wake the group, in a busy loop.
+    if (this.isPostponed || this.awaitsValues) return false;
     // Each call gets a whole slice, so that ordinary batches are not split. A turn thus spends up to two slices.
     if (this.store.applyCost - this.applyCostBeforeTurn >= this.sliceKeys) return false;
     if (this.compactionListeners.size > 0 && entry.kind === "commands" && !this.isApplying) {
@@ -190,7 +195,8 @@ export class StoreMachine implements ReplicatedMachine {
     const end = read.step(responses, this.readOptions(this.longReads));
     const next = (nextResponses: ByteWriter): QueryResult => this.continueRead(read, nextResponses);
     if (typeof end === "object") return this.counted({ waitsFor: end, next });
-    if (end === "unfinished") return next;
+    // An entry that waits may take long to finish, so the read begins again after it instead of polling.
+    if (end === "unfinished") return read.isAtLeaseQuery && this.isApplying && this.isWaiting ? "unsettled" : next;
     if (end === "answered") return { servedAt: read.index };
     return end === "needsClock" ? "needsLeader" : end;
   }
