@@ -153,6 +153,11 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "test/store/groups/disk_waits_test.ts", title: "a compaction is not announced again" },
   ),
   regression(
+    "the reclaimer misses that the disk has room again",
+    { file: "src/store/reclaimer.ts", find: "hasRoomAgain || ", replace: "" },
+    { file: "test/store/disk_values_test.ts", title: "once the disk has room again" },
+  ),
+  regression(
     "a backup spins while an entry waits for the disk",
     {
       file: "src/service/cluster/snapshot_streams.ts",

@@ -28,6 +28,8 @@ export class Reclaimer {
   private load: ValueLoad | null = null;
   /** {@link LargeValues.freedBytes} at the last survey. */
   private surveyedAt = -Infinity;
+  /** The disk space that the last survey lacked for its copies; null if it lacked none. */
+  private lackedBytes: number | null = null;
   /** The segments that hold a corrupt value. */
   private readonly skipped = new Set<number>();
 
@@ -60,7 +62,11 @@ export class Reclaimer {
     this.wake = wake;
     if (this.load?.isWaiting === true) return;
     const { freedBytes, storage } = this.large;
-    if (this.work === null && freedBytes - this.surveyedAt >= storage.segments.limits.segmentBytes / 8) {
+    const hasRoomAgain = this.lackedBytes !== null && this.lackedBytes <= storage.cache.spareDiskBytes;
+    if (
+      this.work === null &&
+      (hasRoomAgain || freedBytes - this.surveyedAt >= storage.segments.limits.segmentBytes / 8)
+    ) {
       const { deadBytes } = this;
       this.survey();
       if (this.deadBytes > deadBytes || this.isUrgent) wake(); // a snapshot may be due
@@ -94,7 +100,8 @@ export class Reclaimer {
     const allowance = Math.max(storage.segments.limits.segmentBytes, garbageShareMax * liveTotal);
     const isDue = garbageBytes > allowance || (this.urgentBytes < Infinity && emptiest.share >= urgentShareMin);
     const copiedBytes = liveBytes.get(emptiest.segment) ?? 0;
-    if (!isDue || copiedBytes > storage.cache.spareDiskBytes) return;
+    this.lackedBytes = isDue && copiedBytes > storage.cache.spareDiskBytes ? copiedBytes : null;
+    if (!isDue || this.lackedBytes !== null) return;
     storage.cache.spareDiskBytes -= copiedBytes;
     this.work = this.evacuate(emptiest.segment);
   }

@@ -216,3 +216,17 @@ test("the reclaimer copies nothing while a transfer keeps superseded segments", 
   subject.checkpoint();
   expect(subject.segments.bytes).toBeLessThan(10_000);
 });
+
+test("the reclaimer continues without a write once the disk has room again", () => {
+  const subject = filled(200);
+  for (let at = 0; at < 200; at++) if (at % 4 > 0) subject.apply(del(`k${at}`));
+  subject.apply(compact(1e9));
+  subject.checkpoint();
+  subject.cache.spareDiskBytes = 0;
+  subject.reclaim();
+  expect(subject.segments.bytes).toBe(20_000);
+  subject.cache.spareDiskBytes = 1e9;
+  subject.reclaim();
+  subject.checkpoint();
+  expect(subject.segments.bytes).toBeLessThan(10_000);
+});
