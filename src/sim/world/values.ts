@@ -73,6 +73,7 @@ export class SimValues extends ValueCache {
       const isSending = transfers.some((transfer) => transfer.snapshot.index >= log.compacted.index);
       if (segments.isHeld && !isSending) return `a reader of the segments of group ${group}`;
       if (segments.compactedIndex !== log.compacted.index) return `the segments of the compacted log of group ${group}`;
+      if (segments.hasObsolete) continue; // the reclaimer waits for that transfer
       let [garbage, dead] = [0, 0];
       for (const { number, bytes } of segments.settled()) {
         const live = node.storeOf(group).files?.large.liveBytes.get(number) ?? 0;
