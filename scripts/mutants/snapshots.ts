@@ -85,7 +85,7 @@ export const snapshotsMutants: readonly Mutant[] = [
   }),
   mutant("request for an entry in a snapshot waits for ever", {
     file: "src/driver/group.ts",
-    find: "this.writes.onSkipped(index);",
-    replace: "void index;",
+    find: "this.writes.onSkipped(chunk.snapshot.index);",
+    replace: "",
   }),
 ];

@@ -328,6 +328,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
       this.apply();
     }
     for (const chunk of ready.chunks) {
+      this.writes.onSkipped(chunk.snapshot.index); // the transfer may take minutes, and reveals no outcome
       if (this.snapshotter.storeChunk(this.raft, chunk)) this.onSnapshotInstalled(chunk.snapshot.index);
     }
     for (const read of ready.reads) this.reads.onDecided(read);
@@ -345,7 +346,6 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
     this.repair.onInstalled();
     if (this.snapshotter.isLoading) this.catchUp.waitFor(index);
     else this.machine.onSnapshotInstalled?.();
-    this.writes.onSkipped(index);
     this.changes.fail("leadershipLost");
     this.onChange();
   }

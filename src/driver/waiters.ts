@@ -60,7 +60,7 @@ export class Waiters {
     assert(offset === results.length, "commands and results differ in number");
   }
 
-  /** A snapshot replaced everything up to `index`, so the outcome of our entries in that range is unknown. */
+  /** A snapshot will replace everything up to `index`, so the outcome of our entries in that range is unknown. */
   onSkipped(index: Index): void {
     for (let first = this.queue.peek(); first !== undefined && first.id.index <= index; first = this.queue.peek()) {
       this.queue.shift();

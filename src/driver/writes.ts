@@ -149,7 +149,7 @@ export class Writes {
     this.waiters.onApplied(entry, this.results.peek(), this.raft.view.leader);
   }
 
-  /** A snapshot replaced everything up to `index`. */
+  /** A snapshot will replace everything up to `index`. */
   onSkipped(index: Index): void {
     if (this.waiters.firstIndex <= index) mark("write: entry skipped by a snapshot");
     this.waiters.onSkipped(index);

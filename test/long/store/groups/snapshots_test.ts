@@ -30,6 +30,20 @@ function fill(
   }
 }
 
+/** How much of a snapshot a follower has confirmed. */
+function sentBytes(leader: Node, to: number): number {
+  const { role } = leader.inspect(0);
+  return role.kind === "leader" ? (role.progress.get(to)?.sending?.received ?? 0) : 0;
+}
+
+/** Checks `condition` after each message, because a whole transfer takes no virtual time. */
+function stepUntil(cluster: TestCluster, condition: () => boolean): void {
+  for (let moves = 0; !condition(); moves++) {
+    if (moves > 100_000) throw new Error("the transfer never began");
+    if (!cluster.clock.runDeferred() && !cluster.network.deliverOne()) cluster.clock.advance(10, () => undefined);
+  }
+}
+
 function hashes(cluster: TestCluster): readonly string[] {
   return cluster.nodes.map((node) => node.status(0).state_hash);
 }
@@ -279,8 +293,8 @@ describe("snapshots", () => {
     expect(puts).toBeLessThan(1.4 * leader.status(0).snapshot_index);
   });
 
-  test("C3 a request whose index is covered by a received snapshot has an unknown outcome", () => {
-    const cluster = new TestCluster({ nodes: 3, limits });
+  test("C3 a request has an unknown outcome once a snapshot that covers its index begins to arrive", () => {
+    const cluster = new TestCluster({ nodes: 3, limits: { ...limits, chunkBytesMax: 20, inflightChunksMax: 1 } });
     const old = cluster.leader();
     cluster.isolate(old.id);
     const waiting = cluster.put(old, "lost", "office");
@@ -290,12 +304,15 @@ describe("snapshots", () => {
     );
     const next = cluster.nodes.find((node) => node !== old && node.view(0).role === "leader");
     if (next === undefined) throw new Error("no leader");
-    cluster.advance(cluster.limits.electionTimeoutMs);
     fill(cluster, next, { from: 0, count: 60 });
+    next.compactLog(0);
+    cluster.settle();
+    expect(waiting.end).toBeNull();
     cluster.network.heal();
+    stepUntil(cluster, () => sentBytes(next, old.id) > 0);
+    expect(waiting.end).toEqual({ kind: "unknown", reason: "leadershipLost" });
     cluster.until(() => old.status(0).applied_index === next.status(0).applied_index);
     expect(old.status(0).snapshot_index).toBeGreaterThan(40);
-    expect(waiting.end).toEqual({ kind: "unknown", reason: "leadershipLost" });
     expect(new Set(hashes(cluster)).size).toBe(1);
   });
 
@@ -307,14 +324,7 @@ describe("snapshots", () => {
     cluster.advance(5000);
     fill(cluster, leader, { from: 0, count: 60 });
     cluster.start(away);
-    const sending = (): number => {
-      const { role } = leader.inspect(0);
-      return role.kind === "leader" ? (role.progress.get(away)?.sending?.received ?? 0) : 0;
-    };
-    for (let moves = 0; sending() < 100; moves++) {
-      if (moves > 100_000) throw new Error("the transfer never began");
-      if (!cluster.clock.runDeferred() && !cluster.network.deliverOne()) cluster.clock.advance(10, () => undefined);
-    }
+    stepUntil(cluster, () => sentBytes(leader, away) >= 100);
     cluster.isolate(leader.id);
     cluster.until(() => cluster.nodes.some((node) => node !== leader && node.view(0).role === "leader"));
     cluster.network.heal();
