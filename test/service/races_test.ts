@@ -93,6 +93,25 @@ test("a deposed leader does not take an acknowledged revision for a future one, 
     expect([(await lease).status, (await leases).answer.count]).toEqual([200, 1]);
   }));
 
+test("a deposed leader does not tell an ended token what is compacted", () =>
+  inVirtualTime(async ({ cluster, world, client, leader, follower, other }) => {
+    await client.admin.compact((await client.put("k", "v")).revision);
+    await client.admin.addUser(root);
+    await client.admin.setAuth(true);
+    const { answer } = await send(leader.url, "POST /v1/auth/token", { body: { user: "root", password: "root" } });
+    cluster.pause(leader.id);
+    await cluster.isolate(leader.id);
+    const { context } = (await cluster.agreedLeader([follower.id, other.id])).service;
+    await endAccessTokens({ context, caller: ownCaller, deadline: context.clock.now() + 1000 });
+    const headers = { authorization: `Bearer ${answer.token}` };
+    const compaction = send(leader.url, "POST /v1/compact", { body: '{"revision":2}', headers });
+    await world.sleep(20);
+    cluster.resume(leader.id);
+    await world.sleep(20);
+    cluster.heal();
+    expect((await compaction).status).toBe(401);
+  }));
+
 test("a watch completes a revision whose later pages have no matching change", () =>
   inVirtualTime({ nodes: 1 }, async ({ world, client, leader }) => {
     await Promise.all(Array.from({ length: 10_001 }, (_, at) => client.put(`k${at}`, "")));

@@ -25,8 +25,8 @@ const anyVersion = { key: Uint8Array.of(0), below: null, limit: 1 };
 
 /** Returns the store's revision. Throws FUTURE_REVISION, or COMPACTED if the revision is already compacted. */
 async function compact(call: Call, target: number): Promise<number> {
-  // This node may have been deposed, or may not have applied the writes of its predecessor.
-  if (target > call.context.node.view(call.context.group).revision) await awaitApplied(call);
+  // This node may have been deposed, or may not have applied the writes and the policy of its predecessor.
+  await awaitApplied(call);
   const { revision, compactedRevision } = await listVersions(call, { ...anyVersion, consistency: "stale" });
   if (target > revision)
     throw new ProaError(
