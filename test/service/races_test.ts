@@ -38,6 +38,28 @@ test("an etcd login that overlaps the end of authentication gets the error that 
     expect(results).toEqual(new Set(["etcdserver: authentication is not enabled", undefined]));
   }));
 
+test.each([
+  ["role/delete", { role: "r" }, "user/grant", { user: "u", role: "r" }, "etcdserver: role name not found"],
+  ["user/grant", { user: "u", role: "r" }, "user/grant", { user: "u", role: "r" }, undefined],
+  ["user/delete", { name: "u" }, "user/revoke", { name: "u", role: "held" }, "etcdserver: user name not found"],
+  ["role/delete", { role: "held" }, "role/revoke", { role: "held", key: "aw==" }, "etcdserver: role name not found"],
+])("an etcd call that is overtaken by %s %j reports the result of %s after it", (first, one, second, other, message) =>
+  inVirtualTime(async ({ world, leader }) => {
+    const call = (path, body) =>
+      send(`http://n${leader.id}:3`, `POST /v3/auth/${path}`, { body: JSON.stringify(body) });
+    await call("user/add", { name: "u", options: { no_password: true } });
+    for (const name of ["r", "held"]) await call("role/add", { name });
+    await call("user/grant", { user: "u", role: "held" });
+    await call("role/grant", { name: "held", perm: { key: "aw==" } });
+    // The second call reads the policy while the first change is not yet committed.
+    for (const host of world.machines) host.disk.hang();
+    const calls = [call(first, one), world.sleep(50).then(() => call(second, other))];
+    await world.sleep(100);
+    for (const host of world.machines) host.disk.release();
+    expect((await Promise.all(calls)).map(({ answer }) => answer.message)).toEqual([undefined, message]);
+  }),
+);
+
 test("a node does not wait for another node of its process before it denies an anonymous client", () =>
   inVirtualTime(async ({ cluster, world, follower, other }) => {
     void follower.service.context.access.renew(anonymousCaller);

@@ -7,6 +7,7 @@ import {
   digestOfPassword,
   disableUsers,
   enableUsers,
+  PolicyChangeError,
   readPolicy,
   readRole,
   readUser,
@@ -82,12 +83,12 @@ function enforcement(): readonly Rpc[] {
       const root = users.get(rootName);
       if (root === undefined) throw etcdError("rootUserNotExist");
       if (!root.roles.includes(rootName)) throw etcdError("rootRoleNotExist");
-      await withEtcdErrors({}, () => enableUsers(clusterCallOf(context)));
+      await withEtcdErrors(enableUsers(clusterCallOf(context)), "enabled");
       return { header: headerOf(context) };
     }),
     rootCall(["AuthDisable", "disable"], EmptyMessage, HeaderOnlyResponse, async (_, { context }) => {
       if ((await readPolicy(clusterCallOf(context))).enabled)
-        await withEtcdErrors({}, () => disableUsers(clusterCallOf(context)));
+        await withEtcdErrors(disableUsers(clusterCallOf(context)), "disabled");
       return { header: headerOf(context) };
     }),
     rootCall(["AuthStatus", "status"], EmptyMessage, AuthStatusResponse, async (_, { context }) => {
@@ -100,26 +101,22 @@ function enforcement(): readonly Rpc[] {
       await awaitApplied(clusterCallOf(context));
       if (!context.service.access.rules.enabled) throw etcdError("authNotEnabled");
       const { name, password } = request;
-      const { token } = await withEtcdErrors({ UNAUTHORIZED: "authFailed" }, () =>
-        signIn(clusterCallOf(context), { name, password, ttlMs: context.settings.tokenTtlMs, isForEtcd: true }),
-      );
+      const login = { name, password, ttlMs: context.settings.tokenTtlMs, isForEtcd: true };
+      const { token } = await signIn(clusterCallOf(context), login).catch((error: unknown) => {
+        throw error instanceof ProaError && error.code === "UNAUTHORIZED" ? etcdError("authFailed") : error;
+      });
       return { header: headerOf(context), token };
     }),
   ];
 }
 
 function users(): readonly Rpc[] {
-  const missing = { NOT_FOUND: "userNotFound" } as const;
   return [
     rootCall(["UserAdd", "user/add"], UserAddRequest, HeaderOnlyResponse, async (request, { context }) => {
       const { name, options } = request;
       if (name === "") throw etcdError("userEmpty");
       const secret = options?.no_password === true ? noBytes : await digestOf(context, request);
-      return change(
-        context,
-        { ALREADY_EXISTS: "userExists" },
-        { kind: "addUser", name: checkedName("user", name), secret },
-      );
+      return change(context, { kind: "addUser", name: checkedName("user", name), secret });
     }),
     call(["UserGet", "user/get"], NameRequest, RolesResponse, async ({ name }, { context }) => {
       const user = await readUser(clusterCallOf(context), name);
@@ -130,14 +127,14 @@ function users(): readonly Rpc[] {
       return { header: headerOf(context), users: [...(await readPolicy(clusterCallOf(context))).users.keys()] };
     }),
     rootCall(["UserDelete", "user/delete"], NameRequest, HeaderOnlyResponse, ({ name }, { context }) =>
-      change(context, { ...missing, INVALID_REQUEST: "invalidManagement" }, { kind: "deleteUser", name }),
+      change(context, { kind: "deleteUser", name }),
     ),
     rootCall(
       ["UserChangePassword", "user/changepw"],
       ChangePasswordRequest,
       HeaderOnlyResponse,
       async (request, { context }) => {
-        return change(context, missing, {
+        return change(context, {
           kind: "setPassword",
           name: request.name,
           secret: await digestOf(context, request),
@@ -153,7 +150,7 @@ function users(): readonly Rpc[] {
         if (!all.has(name)) throw etcdError("userNotFound");
         if (role !== rootName && !known.has(role)) throw etcdError("roleNotFound");
         if (all.get(name)?.roles.includes(role) === true) return { header: headerOf(context) };
-        return change(context, missing, { kind: "giveRole", name, role });
+        return change(context, { kind: "giveRole", name, role });
       },
     ),
     rootCall(
@@ -162,15 +159,13 @@ function users(): readonly Rpc[] {
       HeaderOnlyResponse,
       async ({ name, role }, { context }) => {
         if (!(await readPolicy(clusterCallOf(context))).users.has(name)) throw etcdError("userNotFound");
-        const names = { NOT_FOUND: "roleNotGranted", INVALID_REQUEST: "invalidManagement" } as const;
-        return change(context, names, { kind: "takeRole", name, role });
+        return change(context, { kind: "takeRole", name, role });
       },
     ),
   ];
 }
 
 function roles(): readonly Rpc[] {
-  const missing = { NOT_FOUND: "roleNotFound" } as const;
   return [
     rootCall(["RoleAdd", "role/add"], NameRequest, HeaderOnlyResponse, async ({ name }, { context }) => {
       if (name === "") throw etcdError("roleEmpty");
@@ -178,7 +173,7 @@ function roles(): readonly Rpc[] {
         if (!(await setRootListed(context, true))) throw etcdError("roleExists");
         return { header: headerOf(context) };
       }
-      return change(context, { ALREADY_EXISTS: "roleExists" }, { kind: "addRole", name: checkedName("role", name) });
+      return change(context, { kind: "addRole", name: checkedName("role", name) });
     }),
     call(["RoleGet", "role/get"], RoleRequest, RoleGetResponse, async ({ role }, { context }) => {
       const rights = await readRole(clusterCallOf(context), role);
@@ -194,17 +189,13 @@ function roles(): readonly Rpc[] {
       return { header: headerOf(context), roles: listsRoot ? [...names, rootName].sort() : names };
     }),
     rootCall(["RoleDelete", "role/delete"], RoleRequest, HeaderOnlyResponse, async ({ role: name }, { context }) => {
-      if (name !== rootName) return change(context, missing, { kind: "deleteRole", name });
+      if (name !== rootName) return change(context, { kind: "deleteRole", name });
       const { enabled, users } = await readPolicy(clusterCallOf(context));
       if (enabled) throw etcdError("invalidManagement");
       // The role root always exists, so deleting it only revokes it from all users.
       await setRootListed(context, false);
       const holders = [...users.values()].filter(({ roles }) => roles.includes(rootName));
-      return change(
-        context,
-        {},
-        ...holders.map((user) => ({ kind: "takeRole", name: user.name, role: name }) as const),
-      );
+      return change(context, ...holders.map((user) => ({ kind: "takeRole", name: user.name, role: name }) as const));
     }),
     rootCall(
       ["RoleGrantPermission", "role/grant"],
@@ -214,7 +205,7 @@ function roles(): readonly Rpc[] {
         const right = perm === null ? null : rightOf(perm, context.service.space);
         if (right === null) throw etcdError("permissionNotGiven");
         if (name === rootName) return { header: headerOf(context) }; // root already has all permissions
-        return change(context, missing, {
+        return change(context, {
           kind: "allow",
           name,
           right,
@@ -229,7 +220,7 @@ function roles(): readonly Rpc[] {
         const { role: name } = request;
         if (!(await readPolicy(clusterCallOf(context))).roles.has(name)) throw etcdError("roleNotFound");
         const right = { space: context.service.space, access: "readwrite", ...rangeOf(request) } as const;
-        return change(context, { NOT_FOUND: "permissionNotGranted" }, { kind: "forbid", name, right });
+        return change(context, { kind: "forbid", name, right });
       },
     ),
   ];
@@ -251,24 +242,33 @@ async function setRootListed(context: EtcdContext, isListed: boolean): Promise<b
   return changeRecords(rootCallOf(context), [{ name: rootRoleRecord, ...change }]);
 }
 
-type ErrorNames = Partial<Record<ProaError["code"], EtcdErrorName>>;
-
 async function change(
   context: EtcdContext,
-  names: ErrorNames,
   ...changes: readonly RulesChange[]
 ): Promise<{ readonly header: ReturnType<typeof headerOf> }> {
-  if (changes.length > 0) await withEtcdErrors(names, () => changeRules(clusterCallOf(context), changes));
+  if (changes.length > 0) await withEtcdErrors(changeRules(clusterCallOf(context), changes), "hasRole");
   return { header: headerOf(context) };
 }
 
-/** Runs `work`, and translates its errors to the etcd errors in `names`. */
-async function withEtcdErrors<T>(names: ErrorNames, work: () => Promise<T>): Promise<T> {
+/** A call's own checks are not enough, because another change may be applied after them. */
+const errorsOfRejections: Partial<Record<PolicyChangeError["rejection"], EtcdErrorName>> = {
+  noUser: "userNotFound",
+  noRole: "roleNotFound",
+  noRight: "permissionNotGranted",
+  lacksRole: "roleNotGranted",
+  userExists: "userExists",
+  roleExists: "roleExists",
+  lastRoot: "invalidManagement",
+};
+
+/** Translates the rejection of a change. `harmless` means that the change was already in effect, which etcd accepts. */
+async function withEtcdErrors(work: Promise<unknown>, harmless: PolicyChangeError["rejection"]): Promise<void> {
   try {
-    return await work();
+    await work;
   } catch (error) {
-    const name = error instanceof ProaError ? names[error.code] : undefined;
-    throw name === undefined ? error : etcdError(name);
+    if (!(error instanceof PolicyChangeError)) throw error;
+    const name = errorsOfRejections[error.rejection];
+    if (error.rejection !== harmless) throw name === undefined ? error : etcdError(name);
   }
 }
 

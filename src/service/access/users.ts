@@ -163,10 +163,20 @@ function noRootError(): ProaError {
   });
 }
 
+/** The store has rejected a change of the policy. */
+export class PolicyChangeError extends ProaError {
+  constructor(
+    readonly rejection: RulesRejection["reason"],
+    ...details: ConstructorParameters<typeof ProaError>
+  ) {
+    super(...details);
+  }
+}
+
 function policyChangeError({ reason, name }: RulesRejection): ProaError {
   const quoted = JSON.stringify(name);
   const reject = (detail: string, hint?: Hint, code: ProaError["code"] = "INVALID_REQUEST"): ProaError =>
-    new ProaError(code, `Cannot change users and roles: ${detail}`, { hint });
+    new PolicyChangeError(reason, code, `Cannot change users and roles: ${detail}`, { hint });
   switch (reason) {
     case "noUser":
       return reject(`there is no user ${quoted}`, proa`user ls`, "NOT_FOUND");
