@@ -20,7 +20,9 @@ export interface CursorRange extends KeyRange {
 export type VersionVisitor = (key: KeyLocation, state: StoredState, alias: bigint) => void;
 
 export class RangeCursor {
-  /** Whether the first pass met a value that is only on disk. Others may leave memory before the second pass. */
+  /** Whether the second pass may leave holes for {@link fill}. */
+  hasLargeValues = false;
+  /** Whether the first pass met a value that is only on disk. */
   hasUncachedValues = false;
   private readonly closeValues: (() => void) | undefined;
   private readonly pinned: PinnedRows;
@@ -52,6 +54,7 @@ export class RangeCursor {
         if (scan.hasMore) return false;
         pinned.push(row);
         const extent = keys.versions.rows.extent(row);
+        this.hasLargeValues ||= extent !== 0;
         this.hasUncachedValues ||= extent !== 0 && keys.versions.large?.isCached(extent) === false;
         const state = keys.versions.show(row);
         visit(keys.table.location(key), state, this.aliasOf(state.lease));

@@ -10,8 +10,8 @@ export interface MessageSource {
   readonly bytes: number;
   /** Appends the next part, until `writer` holds at least `bytesMin` bytes or the message is complete. */
   writeNext(writer: ByteWriter, bytesMin: number): void;
-  /** Fills the gaps that {@link writeNext} left. `done` sends the part, or after an error asks the client to retry. */
-  complete(writer: ByteWriter, done: (error: Error | null) => void): void;
+  /** Called after each {@link writeNext} of a source that leaves gaps. The part is sent once it calls `done` without an error. After an error, the client is asked to retry. */
+  complete?(writer: ByteWriter, done: (error: Error | null) => void): void;
   /** Called when the call has ended for any reason. Must be idempotent. */
   close(): void;
 }
@@ -61,6 +61,7 @@ export class SliceSender {
     const start = slice.length;
     source.writeNext(slice, sliceBytes - 16 * 1024); // the last item usually fits without growing the buffer
     const bytes = slice.length - start;
+    if (source.complete === undefined) return this.send(bytes);
     source.complete(slice, (error) =>
       this.unlessClosed(() => (error === null ? this.send(bytes) : this.stream.reset(errorCodes.refused))),
     );

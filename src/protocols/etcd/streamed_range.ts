@@ -60,7 +60,8 @@ async function measureRange(
       writeItem(writer, key, state, etcdLeaseId(state.lease, alias), keysOnly);
     while (writer.length < bytesMin) if (!cursor.next(write)) return writer.bytes(tail);
   };
-  const checksStart = cursor.hasUncachedValues && !keysOnly;
+  const hasHoles = cursor.hasLargeValues && !keysOnly;
+  const checksStart = hasHoles && cursor.hasUncachedValues;
   let start: Uint8Array | null = head;
   if (checksStart) {
     // Until the response begins, the general path can still take over a range with a corrupt value.
@@ -77,7 +78,7 @@ async function measureRange(
       if (start === null || !checksStart) writeItems(writer, bytesMin);
       start = null;
     },
-    complete: (writer, done) => complete(cursor.fill(writer), done),
+    ...(hasHoles && { complete: (writer, done) => complete(cursor.fill(writer), done) }),
     close: () => cursor.close(),
   };
 }

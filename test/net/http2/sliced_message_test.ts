@@ -23,7 +23,6 @@ function startCall() {
   const respond = (): void =>
     calls[0]?.respondFrom({
       bytes,
-      complete: (_, done) => done(null),
       writeNext(writer, bytesMin) {
         for (; writer.length < bytesMin && source.encoded < bytes; source.encoded += 1024)
           writer.bytes(new Uint8Array(1024));
