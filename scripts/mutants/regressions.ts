@@ -59,7 +59,11 @@ export const regressionMutants: readonly Mutant[] = [
   ),
   regression(
     "a deposed leader judges a compaction",
-    { file: "src/service/keys/compaction.ts", find: "await awaitApplied(call)", replace: "void 0" },
+    {
+      file: "src/service/keys/compaction.ts",
+      find: ".revision) await awaitApplied(call)",
+      replace: ".revision) void 0",
+    },
     { file: raceTests, title: "a deposed leader does not take" },
   ),
   regression(

@@ -2,7 +2,7 @@
 import { written } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { readResult, writeCompact, featureLevels } from "../../wire/mod.ts";
-import { type Call, awaitApplied, submitHere } from "../call.ts";
+import { type Call, awaitApplied, reauthorize, submitHere } from "../call.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { groupZero } from "../group.ts";
 import { requestOf } from "../../api/build_request.ts";
@@ -25,18 +25,22 @@ const anyVersion = { key: Uint8Array.of(0), below: null, limit: 1 };
 
 /** Returns the store's revision. Throws FUTURE_REVISION, or COMPACTED if the revision is already compacted. */
 async function compact(call: Call, target: number): Promise<number> {
-  // This node may have been deposed, or may not have applied the writes and the policy of its predecessor.
-  await awaitApplied(call);
+  // This node may have been deposed, or may not have applied the writes of its predecessor.
+  if (target > call.context.node.view(call.context.group).revision) await awaitApplied(call);
   const { revision, compactedRevision } = await listVersions(call, { ...anyVersion, consistency: "stale" });
   if (target > revision)
     throw new ProaError(
       "FUTURE_REVISION",
       `Cannot compact at revision ${target}: the store is at revision ${revision}`,
     );
-  if (target <= compactedRevision)
+  if (target <= compactedRevision) {
+    // No entry will confirm that the policy of this node is current.
+    await awaitApplied(call);
+    await reauthorize(call);
     throw new ProaError("COMPACTED", `Cannot compact at revision ${target}: it is already compacted`, {
       revision: compactedRevision,
     });
+  }
   const retain = call.context.node.view(groupZero).level >= featureLevels.etcd;
   await submitHere(call, written(writeCompact, { revision: target, retain }), readResult);
   return revision;
