@@ -51,5 +51,5 @@ test.skipIf(reason !== null)(
       expect(Math.max(...read("proa_cache_limit_bytes"))).toBeLessThan(largeObjects * large.length);
       expect(Math.max(...read("proa_cache_misses_total"))).toBeGreaterThan(0);
     }),
-  300_000,
+  600_000, // it needs about a minute of CPU time, and shares the machine with other tests
 );
