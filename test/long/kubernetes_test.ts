@@ -51,5 +51,5 @@ test.skipIf(reason !== null)(
       expect(Math.max(...read("proa_cache_limit_bytes"))).toBeLessThan(largeObjects * large.length);
       expect(Math.max(...read("proa_cache_misses_total"))).toBeGreaterThan(0);
     }),
-  600_000, // it needs about a minute of CPU time, and shares the machine with other tests
+  600_000, // it takes 35 s alone, and three minutes beside the other long tests
 );
