@@ -62,6 +62,8 @@ import { readNodeFile } from "../host/node_file.ts";
 export interface Application<T> {
   /** Completes the settings before the directory is opened. */
   provision(settings: NodeSettings): Promise<NodeSettings> | NodeSettings;
+  /** The page size of a new log. */
+  readonly pageBytes?: number;
   /** For a cluster that has its own CA. */
   readonly certificatePolicy?: CertificatePolicy | undefined;
   /** Creates the driver with the state machine. */
@@ -140,7 +142,13 @@ async function start<T>(
     identity,
     storage: log,
     snapshots,
-  } = openDataDirectory({ runtime, directory: data, expected, allowsOtherFiles: etcdMember !== undefined });
+  } = openDataDirectory({
+    runtime,
+    directory: data,
+    expected,
+    allowsOtherFiles: etcdMember !== undefined,
+    pageBytes: application.pageBytes,
+  });
   log.onVerified = progressLog({ logger, now: () => performance.now() }, "verifying log", "entries");
   const storage = new GroupCommitStorage(log, data);
   running.defer(() => storage.close());

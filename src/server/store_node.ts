@@ -15,6 +15,7 @@ import {
   defaultSegmentLimits,
   DiskSpace,
   lockOutEtcd,
+  pageSizes,
   readQuarantine,
   SegmentedLog,
   SegmentFiles,
@@ -53,6 +54,7 @@ export async function startStoreNode(
   const managed = new ManagedNode(environment);
   try {
     return await startServer(options, environment, {
+      pageBytes: pageSizes.small, // large payloads go to segments
       provision: (settings) => managed.provision(settings),
       get certificatePolicy() {
         return managed.certificatePolicy;

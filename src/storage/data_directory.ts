@@ -27,7 +27,7 @@ import {
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import type { SnapshotStore } from "./snapshots.ts";
 import { openSqliteStorage, type SqliteStorage } from "./sqlite.ts";
-import { databaseFile } from "./sqlite_database.ts";
+import { type DatabaseLocation, databaseFile } from "./sqlite_database.ts";
 import { DiskSpace } from "./disk_space.ts";
 import { finishClose } from "./sqlite_abandon.ts";
 
@@ -46,7 +46,7 @@ export const snapshotsDirectory = "snapshots";
  * one. Throws a `ProaError`: DATA_LOCKED, DATA_FOREIGN, DATA_CORRUPT, LOCAL_RESOURCE or DISK_FAILED.
  */
 export function openDataDirectory(
-  options: DirectoryLocation & { readonly expected: Owner; readonly allowsOtherFiles?: boolean },
+  options: DatabaseLocation & { readonly expected: Owner; readonly allowsOtherFiles?: boolean },
 ): DataDirectory {
   const { directory, expected, allowsOtherFiles = false } = options;
   return wrapFileErrors(`open ${directory}`, () => {

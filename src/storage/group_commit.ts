@@ -10,6 +10,7 @@ import { payloadRangeOf } from "./segmented_log.ts";
 import type { SqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./sqlite_database.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
+import { WalPreallocator } from "./wal_preallocator.ts";
 import { changesDisk } from "./write_rules.ts";
 
 /**
@@ -38,6 +39,7 @@ export class GroupCommitStorage implements Storage {
   };
   private readonly log: FileSync;
   private readonly database: FileSync;
+  private readonly preallocator: WalPreallocator;
   /** Writes that are queued while the disk is busy. */
   private waiting: Persist[] = [];
   /** Whether a file is being synced, or {@link checkpointIsDue}. */
@@ -51,10 +53,11 @@ export class GroupCommitStorage implements Storage {
   constructor(
     private readonly store: SqliteStorage,
     directory: string,
-    private readonly limits = { inlineSyncBytesMax },
+    private readonly limits = { inlineSyncBytesMax, inlineSyncMsMax },
   ) {
     this.log = new FileSync(join(directory, `${databaseFile}-wal`), (work) => this.inBackground(work));
     this.database = new FileSync(join(directory, databaseFile), (work) => this.inBackground(work));
+    this.preallocator = new WalPreallocator(join(directory, `${databaseFile}-wal`));
     if (!canSyncInBackground) store.onSynced = (elapsedMs) => this.recordSyncLatency(elapsedMs);
   }
 
@@ -165,7 +168,7 @@ export class GroupCommitStorage implements Storage {
   }
 
   private shouldSyncInline(writes: readonly Persist[]): boolean {
-    if (this.syncMs > inlineSyncMsMax) return false;
+    if (this.syncMs > this.limits.inlineSyncMsMax) return false;
     if (writes.some(({ entries }) => entries.some((entry) => payloadRangeOf(entry) !== null))) return false; // a large write
     return writes.reduce((bytes, write) => bytes + bytesOf(write), 0) <= this.limits.inlineSyncBytesMax;
   }
@@ -176,6 +179,7 @@ export class GroupCommitStorage implements Storage {
     const error = this.log.syncNow();
     if (error !== null) this.store.fail(error);
     this.recordSyncLatency(performance.now() - startedAt);
+    this.preallocator.onWrite();
     this.onDurable(writes, true);
   }
 

@@ -26,6 +26,7 @@ export * from "./files.ts";
 export { MemorySegments } from "./memory_segments.ts";
 export { DiscardedSegments, OfflineSegments } from "./offline_segments.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
+export { pageSizes } from "./sqlite_database.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
 export { unusedPath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";
 export {

@@ -14,7 +14,7 @@ import { OfflineSegments } from "./offline_segments.ts";
 import { segmentsDirectory } from "./segment_files.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { openSqliteStorage } from "./sqlite.ts";
-import { databaseFile } from "./sqlite_database.ts";
+import { databaseFile, pageSizes } from "./sqlite_database.ts";
 import { quarantineFile } from "./quarantine.ts";
 import { incompleteMarks, markIncomplete, markComplete } from "./incomplete_recovery.ts";
 import { lockOutEtcd } from "./etcd_directory.ts";
@@ -141,7 +141,8 @@ export function createRestoredDirectory(
   createDirectory(directory);
   const identity = { ...owner, directoryNumber: newDirectoryNumber() };
   const groups: readonly RestoredGroup[] = [options, ...others];
-  closingAfter(openSqliteStorage(location), (storage) => {
+  const pageBytes = options.segments === undefined ? pageSizes.large : pageSizes.small;
+  closingAfter(openSqliteStorage({ ...location, pageBytes }), (storage) => {
     const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
     for (const group of groups) writeRestoredSnapshot(snapshots, group);
     options.segments?.saveTo(directory);

@@ -8,11 +8,11 @@ import type { Progress } from "../lib/progress_log.ts";
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
 import { SqliteError, type SqliteDatabase } from "../runtime/runtime.ts";
 import { CommitFile, decodeNote, encodeNote, readCommitFile } from "./commit_note.ts";
-import { lockDirectory, type DirectoryLocation, type DirectoryLock } from "./directory_lock.ts";
+import { lockDirectory, type DirectoryLock } from "./directory_lock.ts";
 import { DroppedLogCleaner } from "./dropped_log_cleaner.ts";
 import { checkLog, releasePayloads, loadedState, newGroupState } from "./log_reading.ts";
 import { decodeGroup, encodeEntry, encodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
-import { databaseFile, diskError, formatWithSegments, openDatabase } from "./sqlite_database.ts";
+import { type DatabaseLocation, databaseFile, diskError, formatWithSegments, openDatabase } from "./sqlite_database.ts";
 import { payloadRangeOf } from "./segmented_log.ts";
 import { SqliteEntries } from "./sqlite_entries.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
@@ -52,7 +52,7 @@ interface LoadedGroup {
  * Opens the store of a directory that exists, and holds the directory's lock until it is closed. Throws a `ProaError`:
  * DATA_LOCKED, DATA_CORRUPT, DATA_FOREIGN, LOCAL_RESOURCE or DISK_FAILED.
  */
-export function openSqliteStorage(location: DirectoryLocation): SqliteStorage {
+export function openSqliteStorage(location: DatabaseLocation): SqliteStorage {
   const lock = lockDirectory(location);
   return closingOnError(
     { close: () => lock.release() },
@@ -93,8 +93,8 @@ export class SqliteStorage implements Storage {
     private readonly directory: string,
   ) {
     this.path = join(directory, databaseFile);
-    this.walGauge = new WalGauge(`${this.path}-wal`);
     this.statements = prepareAll(database);
+    this.walGauge = new WalGauge(`${this.path}-wal`, Number(database.prepare("PRAGMA page_size").get()?.["page_size"]));
     this.entries = new SqliteEntries(this.statements);
     this.cleaner = new DroppedLogCleaner(this.statements);
     keepWalOnExit(this.database, this.path);

@@ -9,9 +9,16 @@ import { makePrivate } from "./files.ts";
 
 export const databaseFile = "raft.db";
 
-const pageBytes = 16384;
-/** A page in the write-ahead log, with its header. */
-export const walFrameBytes = 24 + pageBytes;
+/**
+ * A commit syncs whole pages, so small pages suit small entries. Large pages suit a log that holds large payloads itself.
+ * Compatibility (0.3.0): an existing database keeps its pages, because those builds open only large ones.
+ */
+export const pageSizes = { small: 4096, large: 16384 } as const;
+
+export interface DatabaseLocation extends DirectoryLocation {
+  /** The page size of a new database. Default: large. */
+  readonly pageBytes?: number | undefined;
+}
 
 /** The schema version. A higher number in a file means that a newer build wrote it. */
 const format = 3;
@@ -23,12 +30,11 @@ const formatWithIndex = 2;
 /**
  * The settings that durability depends on (rule P9), in the order in which they must be applied. The file is locked
  * exclusively, and each commit is synced (WAL with FULL). Automatic checkpoints are off, because SQLite does not report
- * their failures. Large pages suit large payloads. On macOS, the two `fullfsync` settings make a sync flush the drive's
- * cache; elsewhere they have no effect.
+ * their failures. On macOS, the two `fullfsync` settings make a sync flush the drive's cache; elsewhere they have no
+ * effect.
  */
 const pragmas: readonly (readonly [name: string, value: string | number])[] = [
   ["locking_mode", "exclusive"],
-  ["page_size", pageBytes],
   ["journal_mode", "wal"],
   ["synchronous", 2],
   ["fullfsync", 1],
@@ -72,7 +78,7 @@ const schema = `
   INSERT INTO meta VALUES ('format', '${format}');`;
 
 /** Opens the database of a directory whose lock is held, creating its tables if there are none. */
-export function openDatabase({ runtime, directory }: DirectoryLocation): SqliteDatabase {
+export function openDatabase({ runtime, directory, pageBytes = pageSizes.large }: DatabaseLocation): SqliteDatabase {
   const path = join(directory, databaseFile);
   const corruptFrame = readWal(`${path}-wal`).corruptFrame();
   if (corruptFrame !== null) {
@@ -88,6 +94,7 @@ export function openDatabase({ runtime, directory }: DirectoryLocation): SqliteD
   try {
     database = runtime.openSqlite(path);
     for (const file of [path, `${path}-wal`]) makePrivate(file); // SQLite gives new files the mode of the database
+    database.exec(`PRAGMA page_size = ${pageBytes}`); // has no effect on an existing database
     configure(database, directory);
     prepareTables(database, directory);
     return database;

@@ -3,21 +3,15 @@
  * SQLite treat `wal_checkpoint(NOOP)` as a real checkpoint.
  */
 import { closeSync, openSync, readSync } from "node:fs";
-import { walFrameBytes } from "./sqlite_database.ts";
 
 /**
- * The size of the write-ahead log that triggers a checkpoint, in pages of 16 KiB. A checkpoint blocks the event loop:
- * about 7 ms for 4 MiB, 25 ms for 16 MiB. The throughput is the same.
+ * The size of the pages in the write-ahead log that triggers a checkpoint. A checkpoint blocks the event loop: about
+ * 7 ms for 4 MiB, 25 ms for 16 MiB. The throughput is the same. Bytes.
  */
-const walPagesMax = 256;
+export const walBytesMax = 4 * 1024 * 1024;
 
 const saltsBytes = 8;
-/**
- * The offsets of the salts in the log header and in the last allowed frame. The salts match if the frame was written
- * since the log was last restarted.
- */
 const headerSaltsOffset = 16;
-const lastSaltsOffset = 32 + (walPagesMax - 1) * walFrameBytes + 8; // after the log header and 8 bytes of the frame
 
 /** A measurement takes two system calls, so up to this many small writes share one. Each adds a few frames at most. */
 const smallWritesMax = 8;
@@ -27,8 +21,17 @@ export class WalGauge {
   private file: number | null = null;
   private readonly current = new Uint8Array(saltsBytes);
   private readonly found = new Uint8Array(saltsBytes);
+  /** The offset of the salts in the last allowed frame. They match the header's if it was written since the last restart. */
+  private readonly lastSaltsOffset: number;
 
-  constructor(private readonly path: string) {}
+  constructor(
+    private readonly path: string,
+    pageBytes: number,
+  ) {
+    const [headerBytes, frameHeaderBytes, saltsOffsetInFrame] = [32, 24, 8];
+    const lastFrame = walBytesMax / pageBytes - 1;
+    this.lastSaltsOffset = headerBytes + lastFrame * (frameHeaderBytes + pageBytes) + saltsOffsetInFrame;
+  }
 
   /** Whether the log has reached the frame limit. Call it after a write, when the file exists. */
   isFull({ wasSmall }: { readonly wasSmall: boolean }): boolean {
@@ -40,7 +43,7 @@ export class WalGauge {
 
   private measure(): boolean {
     this.file ??= openSync(this.path, "r");
-    if (readSync(this.file, this.found, 0, saltsBytes, lastSaltsOffset) < saltsBytes) return false;
+    if (readSync(this.file, this.found, 0, saltsBytes, this.lastSaltsOffset) < saltsBytes) return false;
     readSync(this.file, this.current, 0, saltsBytes, headerSaltsOffset);
     return this.found.every((byte, at) => byte === this.current[at]);
   }

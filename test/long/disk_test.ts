@@ -2,16 +2,7 @@
 import { expect, test } from "bun:test";
 import { type ChildProcess, spawn, spawnSync } from "../helpers/child_process.ts";
 import { once } from "node:events";
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ProcessCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
@@ -118,10 +109,10 @@ test(
     const walOf = (id: number): string => join(cluster.data(id), "raft.db-wal");
     const whole = readFileSync(walOf(rotten));
     const damaged = Buffer.from(whole);
-    const middle = Math.floor(damaged.length / 2);
+    const middle = Math.floor(writtenBytesOf(damaged) / 2);
     damaged[middle] = (damaged[middle] ?? 0) ^ 4;
     writeFileSync(walOf(rotten), damaged);
-    truncateSync(walOf(torn), statSync(walOf(torn)).size - 100);
+    truncateSync(walOf(torn), writtenBytesOf(readFileSync(walOf(torn))) - 100);
 
     cluster.start(rotten);
     expect(await cluster.exitOf(rotten)).toBe(9);
@@ -189,3 +180,8 @@ test.skipIf(noMount !== null)(
   },
   90_000,
 );
+
+/** The length of a write-ahead log without its preallocated zeros. */
+function writtenBytesOf(wal: Buffer): number {
+  return wal.findLastIndex((byte) => byte !== 0) + 1;
+}

@@ -7,7 +7,10 @@ import { copyDirectory, openStorage, worldOf } from "./sqlite_world.ts";
 
 export function openGroupCommit(directory: string, quickBytesMax = -1): GroupCommitStorage {
   mkdirSync(directory, { recursive: true });
-  return new GroupCommitStorage(openStorage(directory), directory, { inlineSyncBytesMax: quickBytesMax });
+  return new GroupCommitStorage(openStorage(directory), directory, {
+    inlineSyncBytesMax: quickBytesMax,
+    inlineSyncMsMax: 2,
+  });
 }
 
 /** Confirms before it returns, so that the conformance suite, which has no turns, sees what becomes of each write. */

@@ -10,7 +10,7 @@ import { payloadCursor } from "../../src/wire/mod.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { testIdentity } from "./identities.ts";
-import { copyDirectory, flipBit, openStorage, runSql, walName } from "./sqlite_world.ts";
+import { frameBytes, copyDirectory, flipBit, openStorage, runSql, walName } from "./sqlite_world.ts";
 import { entriesOf, entryOf, group, threeVoters, Writer } from "./writes.ts";
 
 const runtime = { openSqlite };
@@ -92,7 +92,7 @@ describe("data directory check", () => {
       copyDirectory(directory, copy); // as a power cut leaves it
       storage.close();
       const wal = join(copy, walName);
-      flipBit(wal, readFileSync(wal).length - 3 * 16_384);
+      flipBit(wal, readFileSync(wal).length - 3 * frameBytes + 100);
       const before = bytesIn(copy);
       expect(problemsOf(copy)[0]).toMatch(/^raft\.db-wal: frame \d+ is corrupt/);
       expect(bytesIn(copy)).toEqual(before);

@@ -5,11 +5,10 @@ import { join } from "node:path";
 import type { EntryId, Persist } from "../../src/raft/mod.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { copyDirectory, databaseName, flipBit, openStorage, walName } from "./sqlite_world.ts";
+import { frameBytes, copyDirectory, databaseName, flipBit, openStorage, walName } from "./sqlite_world.ts";
 import { entriesOf, entryOf, group, threeVoters, Writer } from "./writes.ts";
 
 const walHeaderBytes = 32;
-const frameBytes = 24 + 16384;
 
 function compaction(compacted: EntryId, snapshot: EntryId = compacted): Persist["compaction"] {
   return { compacted, membership: threeVoters, snapshot };

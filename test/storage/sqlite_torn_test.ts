@@ -6,7 +6,7 @@ import type { Entry, Index } from "../../src/raft/mod.ts";
 import { GroupCommitStorage, type Storage } from "../../src/storage/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { cutPower } from "./power_cut.ts";
-import { copyDirectory, flipBit, openStorage, walName } from "./sqlite_world.ts";
+import { frameBytes, copyDirectory, flipBit, openStorage, walName } from "./sqlite_world.ts";
 import { openGroupCommit } from "./group_commit_world.ts";
 import { entryOf, group, readAll, threeVoters, Writer } from "./writes.ts";
 
@@ -128,7 +128,6 @@ describe("SQLite storage: power cuts with torn blocks", () => {
       const torn = join(root, "torn");
       copyDirectory(directory, torn);
       storage.close();
-      const frameBytes = 24 + 16384;
       const frames = (statSync(join(torn, walName)).size - 32) / frameBytes;
       const firstTorn = frames - 20; // in the middle of the write
       flipBit(join(torn, walName), 32 + firstTorn * frameBytes + 100);
@@ -147,7 +146,7 @@ describe("SQLite storage: power cuts with torn blocks", () => {
           ?.subarray(start, end)
           .equals(written[2]?.subarray(start, end) ?? Buffer.alloc(0));
         if (!wasWritten) continue;
-        for (const offset of [3, 7, 9, 17, 30, 16_000]) {
+        for (const offset of [3, 7, 9, 17, 30, 4000]) {
           const rotten = join(root, `rotten${frame}-${offset}`);
           copyDirectory(torn, rotten);
           flipBit(join(rotten, walName), start + offset);

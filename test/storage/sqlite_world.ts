@@ -3,6 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { openSqliteStorage, type SqliteStorage } from "../../src/storage/sqlite.ts";
+import { pageSizes } from "../../src/storage/sqlite_database.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import type { Storage } from "../../src/storage/mod.ts";
 import type { World } from "./conformance.ts";
@@ -11,8 +12,10 @@ import { group, readAll, threeVoters } from "./writes.ts";
 export const databaseName = "raft.db";
 export const walName = "raft.db-wal";
 
-export function openStorage(directory: string): SqliteStorage {
-  return openSqliteStorage({ runtime: { openSqlite }, directory });
+export const frameBytes = 24 + pageSizes.small;
+
+export function openStorage(directory: string, pageBytes: number = pageSizes.small): SqliteStorage {
+  return openSqliteStorage({ runtime: { openSqlite }, directory, pageBytes });
 }
 
 /** Copies what a power cut at this moment would leave. */

@@ -3,11 +3,10 @@ import { mkdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "
 import { join } from "node:path";
 import type { Persist } from "../../../src/raft/mod.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
-import { copyDirectory, flipBit, logIn, openStorage, walName } from "../../storage/sqlite_world.ts";
+import { frameBytes, copyDirectory, flipBit, logIn, openStorage, walName } from "../../storage/sqlite_world.ts";
 import { entriesOf, entryOf, group, threeVoters, Writer } from "../../storage/writes.ts";
 
 /** One frame of the write-ahead log: its header and a page. */
-const frameBytes = 24 + 16384;
 const walHeaderBytes = 32;
 
 /** The life that all tests cut off at some point; `stages[i]` is what the disk holds after i writes. */
@@ -93,7 +92,7 @@ describe("SQLite storage: power cuts", () => {
     inTempDirectory((root) => {
       const life = live(root);
       const stage = stages.length - 1;
-      for (const offset of [0, 13, 16383]) {
+      for (const offset of [0, 13, 4095]) {
         for (let start = walHeaderBytes; start < life.walBytes(stage - 1); start += 3 * frameBytes) {
           const damaged = life.copy(stage, `bit${start + offset}`);
           flipBit(join(damaged, walName), start + 24 + offset);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
 import type { GroupId } from "../../../src/raft/mod.ts";
+import { pageSizes } from "../../../src/storage/mod.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import {
   copyDirectory,
@@ -153,7 +154,7 @@ describe("SQLite storage: corruption", () => {
       const { storage, cutOff } = live(root);
       const writer = new Writer(storage);
       writer.append({ term: 1, vote: 1 }, entriesOf({ from: 1, to: 30, term: 1 }));
-      const payload = new Uint8Array(5_000_000); // enough to make everything leave the write-ahead log with the next write
+      const payload = new Uint8Array(1222 * 4092 + 600); // enough to make everything leave the write-ahead log with the next write
       writer.write({ entries: [entryOf({ index: 31, term: 1, payload })] });
       writer.write({ entries: [entryOf({ index: 32, term: 1 })] });
       const cut = cutOff();
@@ -162,7 +163,8 @@ describe("SQLite storage: corruption", () => {
       const path = join(cut, databaseName);
       const bytes = readFileSync(path);
       let leaf = 0; // the page that is a leaf of a table and has 32 rows
-      while (leaf < bytes.length && !(bytes[leaf] === 0x0d && bytes.readUInt16BE(leaf + 3) === 32)) leaf += 16384;
+      while (leaf < bytes.length && !(bytes[leaf] === 0x0d && bytes.readUInt16BE(leaf + 3) === 32))
+        leaf += pageSizes.small;
       bytes.writeUInt16BE(31, leaf + 3);
       writeFileSync(path, bytes);
       expect(() => logIn(cut)).toThrow("entry 32 of group 0: missing");
@@ -190,7 +192,7 @@ describe("SQLite storage: corruption", () => {
       const { storage, cutOff } = live(root);
       const writer = new Writer(storage);
       writer.append({ term: 1, vote: 1 }, entriesOf({ from: 1, to: 3, term: 1 }));
-      const payload = new Uint8Array(10_000).fill(7);
+      const payload = new Uint8Array(2500).fill(7);
       writer.write({ entries: [4, 5, 6].map((index) => entryOf({ index, term: 1, payload })) });
       const cut = cutOff();
       runSql(cut, "SELECT 1"); // which takes all into the file, and tells no row
@@ -239,8 +241,8 @@ function live(root: string, groups: readonly GroupId[] = [group]) {
 function losePage(directory: string, content: string | Uint8Array): void {
   const path = join(directory, databaseName);
   const bytes = readFileSync(path);
-  const start = Math.floor(bytes.lastIndexOf(content) / 16384) * 16384;
-  writeFileSync(path, bytes.fill(0xff, start, start + 16384));
+  const start = Math.floor(bytes.lastIndexOf(content) / pageSizes.small) * pageSizes.small;
+  writeFileSync(path, bytes.fill(0xff, start, start + pageSizes.small));
 }
 
 function copied(from: string, to: string): string {

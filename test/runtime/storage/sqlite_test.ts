@@ -40,11 +40,9 @@ describe("SQLite storage: the database file", () => {
       }
     }));
 
-  test("a database with another page size, a foreign schema or a newer format is rejected", () =>
+  test("a database with a foreign schema or a newer format is rejected", () =>
     inTempDirectory((directory) => {
-      runSql(directory, "PRAGMA page_size = 4096; CREATE TABLE t (x)");
-      expect(() => openStorage(directory)).toThrow("raft.db has page_size 4096, not 16384");
-      runSql(directory, "PRAGMA journal_mode = DELETE; PRAGMA page_size = 16384; VACUUM");
+      runSql(directory, "CREATE TABLE t (x)");
       expect(() => openStorage(directory)).toThrow("raft.db was not written by proa");
       runSql(directory, "DROP TABLE t; VACUUM");
       openStorage(directory).close();
