@@ -59,6 +59,8 @@ export class Turns {
   private stopped = false;
   /** Committed payload that this turn has handed to state machines. */
   private appliedBytes = 0;
+  /** The first group in the write that storage is accepting. At light load it is the only one. */
+  private persisting: HostedGroup | null = null;
 
   constructor(private readonly ports: TurnPorts) {}
 
@@ -88,6 +90,13 @@ export class Turns {
       hosted.group.raft.leaderDown(now);
       this.wake(hosted);
     }
+  }
+
+  /** Storage has made the write `seq` of a group durable. */
+  onPersisted(hosted: HostedGroup, seq: number): void {
+    hosted.onPersisted(seq);
+    // A write that is synced inline is processed by its own turn.
+    if (this.persisting !== hosted) this.wake(hosted);
   }
 
   /** Schedules a group for the next turn. */
@@ -171,8 +180,7 @@ export class Turns {
     this.appliedBytes = 0;
     for (let round = 0; round < rounds && active.length > 0 && this.appliedBytes < appliedPerTurnMax; round++)
       active = this.processReady(active, now);
-    const isBudgetLimited = groups.length > 1 || this.appliedBytes >= appliedPerTurnMax;
-    if (isBudgetLimited) for (const hosted of active) this.wake(hosted); // they may have more to do
+    for (const hosted of active) this.wake(hosted); // they may have more to do
   }
 
   /** Polls each core once and processes its output. Returns the groups that had any. */
@@ -205,8 +213,15 @@ export class Turns {
       writes.push(ready.persist);
     }
     if (writes.length === 0) return;
+    this.persisting = outputs[0]?.hosted ?? null;
     this.ports.storage.persist(writes);
-    for (const { hosted } of outputs) hosted.processPersisted(now);
+    this.persisting = null;
+    for (const { hosted } of outputs) {
+      const { log } = hosted.group.raft.view;
+      const { commitIndex } = log;
+      hosted.processPersisted(now);
+      if (log.commitIndex > commitIndex) this.wake(hosted); // commands may have waited for room in the pipeline
+    }
   }
 
   private endTurnOf(hosted: HostedGroup): void {

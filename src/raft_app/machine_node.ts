@@ -141,10 +141,7 @@ export class MachineNode {
 
   private connect(): void {
     const { storage, transport } = this.ports;
-    storage.onPersisted = (_group, seq) => {
-      this.hosted.onPersisted(seq);
-      this.wake();
-    };
+    storage.onPersisted = (_group, seq) => this.turns.onPersisted(this.hosted, seq);
     storage.onSynced = (elapsedMs) => this.syncs.record(elapsedMs);
     transport.onMessage = (message) => {
       if (message.kind === "Propose") this.onForwarded(message);

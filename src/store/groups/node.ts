@@ -110,10 +110,7 @@ export class Node implements NodeService {
     });
     this.boot = this.groups.zero.events.boot;
     storage.onPersisted = (group, seq) => {
-      if (!this.groups.has(group)) return; // it was dropped meanwhile
-      const hosted = this.groups.of(group);
-      hosted.onPersisted(seq);
-      this.turns.wake(hosted);
+      if (this.groups.has(group)) this.turns.onPersisted(this.groups.of(group), seq); // or it was dropped meanwhile
     };
     storage.onSynced = (elapsedMs) => this.syncs.record(elapsedMs);
     this.heartbeats = new NodeHeartbeats({
