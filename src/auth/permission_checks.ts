@@ -6,7 +6,7 @@ import {
   type CommandDefinition,
   commandTable,
   decodeLease,
-  decodeOnce,
+  readOnce,
   decodeQuery,
   decodeTxn,
   isFingerprintLeaseId,
@@ -54,7 +54,7 @@ function missingForCommand(cursor: CommandCursor, rights: Rights): MissingPermis
     case "txn":
       return missingForTxn(cursor.body(), rights);
     case "once":
-      return missingForCommands(decodeOnce(cursor.body()).commands, rights);
+      return missingForCommands(readOnce(cursor.body()).commands, rights);
     case "query":
       return missingForQuery(decodeQuery(cursor.body()), rights);
     case "as":

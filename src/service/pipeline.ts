@@ -12,7 +12,7 @@ import {
   hasRequestId,
   supportedLevel,
   CommandCursor,
-  decodeOnce,
+  readOnce,
   leaseError,
   readResult,
   writeResult,
@@ -252,7 +252,7 @@ function redactLeaseDenials(
     } else if (isOnce && result.body !== undefined) {
       result = {
         ...result,
-        body: redactLeaseDenials(decodeOnce(cursor.body()).commands, result.body, rights, onDenial),
+        body: redactLeaseDenials(readOnce(cursor.body()).commands, result.body, rights, onDenial),
       };
     }
     writeResult(writer, result);

@@ -8,6 +8,7 @@ import {
   areSingleKeyCommands,
   CommandCursor,
   decodeOnce,
+  readOnce,
   decodeQuery,
   decodeTxn,
   type KeyRange,
@@ -38,7 +39,7 @@ interface Scan {
 export function mayScan(commands: Uint8Array, count: number): boolean {
   if (areSingleKeyCommands(commands)) return false;
   for (const command = new CommandCursor(commands); command.next();) {
-    if (command.kind === "once" && (count > 1 || mayScan(decodeOnce(command.body()).commands, 1))) return true;
+    if (command.kind === "once" && (count > 1 || mayScan(readOnce(command.body()).commands, 1))) return true;
     if (command.kind !== "txn") continue;
     const txn = decodeTxn(command.body());
     if (comparisonScans(txn).length + branchOf(txn.then).scans.length + branchOf(txn.else).scans.length > 0)

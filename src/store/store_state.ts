@@ -44,16 +44,17 @@ export class StoreState {
   /** The result outlives a released state, so no closure in this method may use `this`: they share one scope. */
   private digest(keys: StateHash, leases: readonly number[]): () => string {
     const { level, settings, rules, spaces, records } = this;
-    const stored = Object.values(storedSettings(settings)).map(Number);
     const times = this.keys.times.hashNumbers();
-    const first = [...stored, ...this.sessions.hashNumbers(), ...leases];
-    const etcd = [...this.keys.leases.aliases.hashNumbers(), ...this.keys.compactedKeys.hashNumbers()];
+    const sessions = this.sessions.hashNumbers();
+    const aliases = this.keys.leases.aliases.hashNumbers();
+    const compacted = this.keys.compactedKeys.hashNumbers();
     return () => {
+      const stored = Object.values(storedSettings(settings)).map(Number);
       // Compatibility (0.1.0): state of later levels is omitted while it is empty, so that all nodes compute the same
       // hash.
       const agreed =
         level === 0 ? [] : [level, ...rules.hashNumbers(), ...spaces.hashNumbers(), ...records.hashNumbers()];
-      return keys.with([...first, ...agreed, ...etcd, ...times]).digest();
+      return keys.with([...stored, ...sessions, ...leases, ...agreed, ...aliases, ...compacted, ...times]).digest();
     };
   }
 }

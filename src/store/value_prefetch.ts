@@ -2,14 +2,7 @@
  * Finds the values on disk that commands will probably read, so that they are loaded together and early. A wrong guess
  * only costs time: a transaction waits for any value that it still lacks. Puts and deletes read no value.
  */
-import {
-  areSingleKeyCommands,
-  CommandCursor,
-  decodeOnce,
-  decodeQuery,
-  decodeTxn,
-  wrappedCommand,
-} from "../wire/mod.ts";
+import { areSingleKeyCommands, CommandCursor, readOnce, decodeQuery, decodeTxn, wrappedCommand } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import { type Extent, type Row, type ValueLoad } from "./memory/mod.ts";
 import { decideComparison } from "./txn.ts";
@@ -44,7 +37,7 @@ function* rowsReadBy(keys: KeySpace, commands: Uint8Array, needsResults: boolean
   if (areSingleKeyCommands(commands)) return;
   for (const command = new CommandCursor(commands); command.next();) {
     const { kind } = command;
-    if (kind === "once") yield* rowsReadBy(keys, decodeOnce(command.body()).commands, true);
+    if (kind === "once") yield* rowsReadBy(keys, readOnce(command.body()).commands, true);
     else if (kind === "as" || kind === "within")
       yield* rowsReadBy(keys, wrappedCommand(command).commands, needsResults);
     else if (kind === "txn") yield* rowsOfTxn(keys, command.body(), needsResults);

@@ -41,7 +41,9 @@ export interface OnceRequest extends RequestId {
 const flagOrigin = 0x80;
 const utf8 = new TextEncoder();
 const ascii = new TextDecoder("latin1");
-const sessionPattern = /^[A-Za-z0-9_]{1,64}$/;
+const sessionBytesMax = 64;
+/** 1 for each byte that a session's name may have. */
+const isNameByte = Uint8Array.from({ length: 256 }, (_, byte) => Number(/\w/.test(String.fromCharCode(byte))));
 
 /** Appends one command that wraps all of `commands`. */
 export function writeOnce(writer: ByteWriter, { commands, ...id }: OnceRequest): void {
@@ -70,21 +72,28 @@ export const endOnce = endBodyCommand;
 
 /** Throws {@link CorruptError}. The commands are not validated. */
 export function decodeOnce(body: Uint8Array): OnceRequest {
+  const { nameBytes, born, seq, origin, commands } = readOnce(body);
+  return { session: ascii.decode(body.subarray(1, 1 + nameBytes)), born, seq, origin, commands };
+}
+
+/** Like {@link decodeOnce}, but does not turn the session's name into text, which is most of the cost. */
+export function readOnce(body: Uint8Array): Omit<OnceRequest, "session"> & { readonly nameBytes: number } {
   const reader = new ByteReader(body);
   const first = reader.u8();
-  const session = ascii.decode(reader.bytes(first & ~flagOrigin));
-  if (!sessionPattern.test(session)) throw new CorruptError("a session that has no name");
+  const nameBytes = first & ~flagOrigin;
+  let isName = nameBytes > 0 && nameBytes <= sessionBytesMax;
+  for (let left = nameBytes; left > 0; left--) if (isNameByte[reader.u8()] === 0) isName = false;
+  if (!isName) throw new CorruptError("a session that has no name");
   const born = reader.u53();
   const seq = reader.u53();
   const origin = (first & flagOrigin) === 0 ? undefined : { fingerprint: reader.u53(), owner: reader.u53() };
-  return { session, born, seq, origin, commands: reader.bytes(reader.remaining) };
+  return { nameBytes, born, seq, origin, commands: reader.bytes(reader.remaining) };
 }
 
 /** Whether `matches` holds for one of these valid commands, including those inside requests with an id. */
 export function someCommand(commands: Uint8Array, matches: (command: CommandCursor) => boolean): boolean {
   for (const cursor = new CommandCursor(commands); cursor.next();)
-    if (cursor.kind === "once" ? someCommand(decodeOnce(cursor.body()).commands, matches) : matches(cursor))
-      return true;
+    if (cursor.kind === "once" ? someCommand(readOnce(cursor.body()).commands, matches) : matches(cursor)) return true;
   return false;
 }
 

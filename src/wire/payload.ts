@@ -18,7 +18,7 @@ import {
 } from "./limits.ts";
 import { validateTtl } from "./lease_codec.ts";
 import { featureLevels } from "./level.ts";
-import { decodeOnce } from "./once_codec.ts";
+import { readOnce } from "./once_codec.ts";
 import { decodeQuery, validateQuery } from "./query_codec.ts";
 import { comparesRanges, decodeTxn, validateTxn } from "./txn_codec.ts";
 
@@ -138,7 +138,7 @@ function validateTxnBody(body: Uint8Array, limits: CommandLimits): ValidationFai
 
 /** Validates a request with an id, and its commands. */
 function validateOnce(body: Uint8Array, inside: NestingContext, limits: CommandLimits): ValidationFailure | null {
-  const { origin, commands } = decodeOnce(body);
+  const { origin, commands } = readOnce(body);
   const belowLevel = origin === undefined ? null : validateLevel("write", featureLevels.origins, limits);
   const check = belowLevel ?? validateNested(inside, commands, limits);
   return check.ok ? null : check;
@@ -205,7 +205,7 @@ function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
       return;
     case "once": {
       const inside = insideOnce(enclosing);
-      for (const nested = new CommandCursor(decodeOnce(cursor.body()).commands); nested.next();)
+      for (const nested = new CommandCursor(readOnce(cursor.body()).commands); nested.next();)
         checkBody(nested, inside);
       return;
     }

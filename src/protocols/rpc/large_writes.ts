@@ -8,7 +8,7 @@ import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { anonymousCaller } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { failed, type ServiceOutcome, type ServiceRequest } from "../../service/request.ts";
-import { CommandCursor, decodeOnce, decodeTxn } from "../../wire/mod.ts";
+import { CommandCursor, readOnce, decodeTxn } from "../../wire/mod.ts";
 
 /** The most operations that are checked at once. A frame of 256 KiB, which is the largest of the library, has fewer. */
 const operationsMax = 32_768;
@@ -96,7 +96,7 @@ function operationsIn(commands: Uint8Array, depth: number): number {
 function operationsOf(cursor: CommandCursor, depth: number): number {
   const { kind } = cursor;
   if (kind === "put" || kind === "delete" || kind === "deleteRange" || kind === "query") return 1;
-  if (kind === "once" && depth === 0) return 1 + operationsIn(decodeOnce(cursor.body()).commands, 1);
+  if (kind === "once" && depth === 0) return 1 + operationsIn(readOnce(cursor.body()).commands, 1);
   if (kind !== "txn" || depth > 1) return 1 + Math.floor(cursor.body().length / bytesPerOperation);
   const txn = decodeTxn(cursor.body());
   return 1 + txn.compare.length + operationsIn(txn.then, 2) + operationsIn(txn.else, 2);

@@ -8,7 +8,7 @@ import {
   CommandCursor,
   type CommandResult,
   decodeLease,
-  decodeOnce,
+  readOnce,
   decodeTxn,
   readResult,
   readTxnResult,
@@ -87,7 +87,7 @@ function visitCommands(
     const result = reader.remaining > 0 ? readResult(reader) : null;
     if (command.kind !== "once") visit(command, result);
     else
-      visitCommands(decodeOnce(command.body()).commands, result?.body ?? null, (inner, own) =>
+      visitCommands(readOnce(command.body()).commands, result?.body ?? null, (inner, own) =>
         visit(inner, own ?? result),
       );
   }

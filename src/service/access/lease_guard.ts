@@ -16,6 +16,7 @@ import {
   CommandCursor,
   decodeLease,
   decodeOnce,
+  readOnce,
   decodeTxn,
   endOnce,
   isFingerprintLeaseId,
@@ -141,7 +142,7 @@ function leaseUses(commands: Uint8Array, found: LeaseUses | null): LeaseUses | n
       const keys = attached.get(cursor.lease) ?? [];
       attached.set(cursor.lease, keys);
       keys.push(cursor.keyView());
-    } else if (cursor.kind === "once") uses = leaseUses(decodeOnce(cursor.body()).commands, uses);
+    } else if (cursor.kind === "once") uses = leaseUses(readOnce(cursor.body()).commands, uses);
     else if (cursor.kind === "txn") {
       const txn = decodeTxn(cursor.body());
       uses = leaseUses(txn.else, leaseUses(txn.then, uses));
