@@ -101,8 +101,10 @@ export class SendQueue {
     while (this.socket.writableLength < chunkBytesMax) {
       const bytes = this.next();
       if (bytes === null) return;
-      if (this.socket.writableLength === 0) this.progressMs = performance.now();
-      this.socket.write(bytes, this.onWritten);
+      const isIdle = this.socket.writableLength === 0;
+      if (isIdle) this.progressMs = performance.now();
+      // A callback costs a tick of its own. Nothing waits for a small write that cannot fill the socket.
+      this.socket.write(bytes, isIdle && bytes.length <= copiedPayloadBytesMax ? undefined : this.onWritten);
     }
   }
 
