@@ -76,10 +76,14 @@ export function applyCommand(
   result: MutableResult,
   context: CommandContext,
 ): Work | null {
-  if (command.kind !== "put" && command.kind !== "delete") return applyCompoundCommand(state, command, result, context);
+  if (!isKeyCommand(command)) return applyCompoundCommand(state, command, result, context);
   applyToKey(state.keys, command, result);
   context.budget.spend(commandCost + copyCost(command.keyLength + command.restLength));
   return null;
+}
+
+function isKeyCommand({ kind }: CommandCursor): boolean {
+  return kind === "put" || kind === "delete";
 }
 
 /** Applies a put or delete of one key. */
@@ -283,10 +287,10 @@ function* runAll(state: StoreState, { commands, origin }: OnceRequest, context: 
   const result: MutableResult = { status: "ok", revision: 0, modRevision: 0, changed: 0, body: undefined };
   for (const command = new CommandCursor(commands); command.next();) {
     if (context.budget.isSpent) yield;
-    const work = applyCommand(state, command, result, {
-      ...context,
-      responseBytesMax: txnResponseBytesMax - results.length,
-    });
+    const inner = isKeyCommand(command)
+      ? context
+      : { ...context, responseBytesMax: txnResponseBytesMax - results.length };
+    const work = applyCommand(state, command, result, inner);
     if (work !== null) yield* work;
     writeResult(results, result);
   }
