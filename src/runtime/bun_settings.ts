@@ -2,7 +2,7 @@
 import { realpathSync } from "node:fs";
 import type { MemoryMode } from "./runtime.ts";
 
-/** Each group but the last two saves more than 10% of CPU time or memory on a workload of bench/compare.ts. */
+/** Each group but the last two saves more than 10% of CPU time, latency or memory on a workload of bench/compare.ts. */
 const normal: Readonly<Record<string, string>> = {
   // Keep freed memory for 10 s. Under load it is reused at once, and returning it doubles the page faults.
   MIMALLOC_PURGE_DELAY: "10000",
@@ -18,13 +18,21 @@ const normal: Readonly<Record<string, string>> = {
   // Reserve the last compiler tier for the hottest code, which includes loops over batches. This halves compile time.
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   BUN_JSC_ftlTierUpCounterIncrementForLoop: "15",
+  // Compile early, because most clusters get few requests. Still lower thresholds double the CPU time of a start.
+  BUN_JSC_thresholdForJITAfterWarmUp: "50",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "300",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "300",
+  BUN_JSC_thresholdForOptimizeSoon: "300",
+  // Keep compiled code. By default, it is discarded when it has not run for a minute or two.
+  BUN_JSC_codeBlockAgingLeaseMultiplier: "1000000",
+  BUN_JSC_optimizedCodeAgingQuietAllocationMB: "0",
   // A member may return under its name at another address. By default, Bun would use the old one for 30 s.
   BUN_CONFIG_DNS_TIME_TO_LIVE_SECONDS: "1",
   // Threads for parallel reads from disk, beside syncs and password checks. The default is one for each core.
   UV_THREADPOOL_SIZE: "16",
 };
 
-/** `--memory small` returns freed memory at once, collects sooner, and omits the last compiler tier. */
+/** `--memory small` returns freed memory at once, collects sooner, and compiles and keeps less code. */
 const small: typeof normal = {
   ...normal,
   MIMALLOC_PURGE_DELAY: "0",
@@ -33,6 +41,12 @@ const small: typeof normal = {
   BUN_JSC_largeHeapSize: `${8 * 2 ** 20}`,
   BUN_GC_TIMER_INTERVAL: "1000",
   BUN_JSC_useFTLJIT: "0",
+  BUN_JSC_thresholdForJITAfterWarmUp: "500",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "1000",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "1000",
+  BUN_JSC_thresholdForOptimizeSoon: "1000",
+  BUN_JSC_codeBlockAgingLeaseMultiplier: "3",
+  BUN_JSC_optimizedCodeAgingQuietAllocationMB: "1",
 };
 
 /** A node that starts with these variables does not need to re-execute itself. */
