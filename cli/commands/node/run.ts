@@ -17,6 +17,7 @@ import { hasIdentity } from "../../../src/storage/mod.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
 import { NodeLog } from "./node_log.ts";
 import type { EtcdMemberOptions, StartOptions } from "../../../src/server/settings.ts";
+import type { WarmUpOptions } from "../../../src/server/warm_up/warm_up.ts";
 import { startStoreNode } from "../../../src/server/store_node.ts";
 import { membersDirectory } from "../../../src/demo/paths.ts";
 import { isManaged } from "../../../src/server/managed/pki_directory.ts";
@@ -101,6 +102,8 @@ export async function runNode(
     manager.follow(node);
     process.on("SIGHUP", reload);
     if (etcd !== undefined) stopWhenRemoved(node);
+    const servesEtcd = etcd !== undefined || options.etcdPort !== undefined;
+    if (values.memory !== "small") started.running.defer(scheduleWarmUp(node, { servesEtcd, logger }));
     if (configuration.atStart.data === undefined && !isManaged(options))
       warnIfOtherContext(started.self.service, env, logger);
   }
@@ -109,6 +112,24 @@ export async function runNode(
   if (started !== null) logger.log("info", `node ${String(id)} stops`);
   await started?.running.disposeAsync();
   process.exit(exit);
+}
+
+/** The start and the catching up come first, and a node that runs only briefly needs no warm-up. Milliseconds. */
+const warmUpDelayMs = 10_000;
+
+/** Returns a function that ends the warm-up. */
+function scheduleWarmUp(node: Node, options: Pick<WarmUpOptions, "servesEtcd" | "logger">): () => void {
+  const stop = new AbortController();
+  const timer = setTimeout(() => {
+    const hasUsers = (): boolean => node.rules(0).enabled;
+    import("../../../src/server/warm_up/warm_up.ts")
+      .then(({ warmUp }) => warmUp({ ...options, hasUsers, signal: stop.signal }))
+      .catch(() => undefined); // an upgrade of the npm package may have removed the module
+  }, warmUpDelayMs);
+  return () => {
+    clearTimeout(timer);
+    stop.abort();
+  };
 }
 
 /** As etcd does. While a removed member accepts connections, clients keep sending it writes that fail. */

@@ -25,7 +25,7 @@ export function encodeHeaders(fields: readonly HeaderField[]): Uint8Array<ArrayB
   return writer.take();
 }
 
-function writeString(writer: ByteWriter, text: string): void {
+export function writeString(writer: ByteWriter, text: string): void {
   writeInteger(writer, 0, 7, text.length);
   writer.latin1(text);
 }

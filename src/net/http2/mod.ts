@@ -10,3 +10,5 @@ export { MessageReader, prefixBytes } from "./message_reader.ts";
 export { grpcCodes, type GrpcStatus } from "./status.ts";
 export { serveHttp2 } from "./server.ts";
 export type { MessageSource } from "./sliced_message.ts";
+export { frameFlags, FrameReader, frameTypes, preface, writeFrameHeader } from "./frames.ts";
+export { writeString } from "./hpack_encoder.ts";

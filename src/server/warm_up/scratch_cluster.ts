@@ -1,0 +1,151 @@
+/** Three nodes of the real classes that exist only in memory. They share no state with the node of this process. */
+import { written } from "../../lib/byte_writer.ts";
+import type { Disposals } from "../../lib/disposals.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { silentLogger as logger } from "../../lib/logger.ts";
+import { seededRandom } from "../../lib/random.ts";
+import { serveHttp } from "../../net/http/server.ts";
+import type { ServeOptions } from "../../net/http/types.ts";
+import { newMembership, type NodeId } from "../../raft/mod.ts";
+import { timeOfDay } from "../../runtime/system_clock.ts";
+import type { ServiceContext } from "../../service/context.ts";
+import { groupZero } from "../../service/group.ts";
+import { serviceLimitsFor } from "../../service/limits.ts";
+import { type ServicePlatform, systemServicePlatform } from "../../service/platform.ts";
+import {
+  defaultSegmentLimits,
+  MemorySegments,
+  MemorySnapshots,
+  MemoryStorage,
+  SegmentedLog,
+  SegmentStore,
+} from "../../storage/mod.ts";
+import { type Clock, defaultLimits, Node } from "../../store/groups/mod.ts";
+import { Store, ValueCache } from "../../store/mod.ts";
+import { clusterIdBytes, defaultSpace, supportedLevel, writeLevel, writeRules } from "../../wire/mod.ts";
+import { GuardedTransport, HealthMonitor } from "../health/mod.ts";
+import { withFailureBoundary } from "../node_boundary.ts";
+import { createService } from "../service_port.ts";
+import { MemoryNetwork } from "./memory_network.ts";
+
+const ids = [1, 2, 3];
+const clusterId = "5c".repeat(16);
+const user = "scratch";
+/** What each node believes it has of memory and of disk. */
+const capacityBytes = 2 ** 32;
+
+export const ports = { peer: 1, service: 2, etcd: 3 } as const;
+export const hostOf = (id: NodeId): string => `scratch-${id}.invalid`;
+
+export class ScratchCluster {
+  readonly network: MemoryNetwork;
+  readonly platform: ServicePlatform;
+  readonly members: ServiceContext[] = [];
+
+  constructor(readonly clock: Clock) {
+    const network = (this.network = new MemoryNetwork(clock, clusterIdBytes(clusterId)));
+    const refuse = (): Promise<never> => Promise.reject(new ProaError("UNREACHABLE", "A scratch node has no network"));
+    this.platform = {
+      ...systemServicePlatform,
+      openWebSocket: (endpoint, path, { headers }) => network.openWebSocket(endpoint, path, headers),
+      residentBytes: () => 0,
+      fetch: refuse,
+      resolveHost: refuse,
+      openBackupTarget: refuse,
+    };
+  }
+
+  /** Null while no leader is ready. */
+  get leader(): ServiceContext | null {
+    return this.members.find(({ node }) => node.isEstablishedLeader(groupZero)) ?? null;
+  }
+
+  /** Starts the nodes, which stop with `running`. Calls `beforeNode` for each. */
+  async start(running: Disposals, servesEtcd: boolean, beforeNode: () => Promise<void>): Promise<void> {
+    const { platform, network } = this;
+    const runtime = { listen: network.listen, serve: (options: ServeOptions) => serveHttp(options, network.listen) };
+    const limits = serviceLimitsFor(capacityBytes);
+    for (const id of ids) {
+      await beforeNode();
+      const [node, hostname] = [withFailureBoundary(this.startNode(id, running)), hostOf(id)];
+      const service = await createService({ node, runtime, platform, logger, limits, hostname, port: ports.service });
+      running.defer(() => service.stop());
+      this.members.push(service.context);
+      if (!servesEtcd) continue;
+      const { startEtcdServer } = await import("../../protocols/etcd/mod.ts");
+      const listener = { hostname, port: ports.etcd, address: `${hostname}:${ports.etcd}`, allowedHosts: [] };
+      const server = await startEtcdServer({ service: service.context, runtime, ...listener });
+      running.defer(() => server.stop());
+    }
+  }
+
+  /** Raises the feature level. With `hasUsers`, also enables authentication, and returns the token of a user. */
+  async configure({ node, access }: ServiceContext, hasUsers: boolean): Promise<string | null> {
+    const write = (commands: Uint8Array): Promise<unknown> =>
+      new Promise((done) => node.write(groupZero, { commands, count: 1 }, done));
+    await write(written(writeLevel, supportedLevel));
+    if (!hasUsers) return null;
+    const secret = new Uint8Array(0);
+    const right = { access: "readwrite", space: defaultSpace, start: Buffer.from("/"), end: Buffer.from("0") } as const;
+    await write(
+      written(writeRules, [
+        { kind: "addUser", name: "root", secret },
+        { kind: "giveRole", name: "root", role: "root" },
+        { kind: "addRole", name: user },
+        { kind: "allow", name: user, right },
+        { kind: "addUser", name: user, secret },
+        { kind: "giveRole", name: user, role: user },
+        { kind: "enable", secret: this.platform.randomBytes(32) },
+      ]),
+    );
+    const created = access.rules.users.get(user);
+    return created === undefined ? null : access.tokenOf(created, 3_600_000, { isForEtcd: true });
+  }
+
+  private startNode(id: NodeId, running: Disposals): Node {
+    const { clock } = this;
+    const servers = ids.map((member) => ({
+      id: member,
+      replicate: `${hostOf(member)}:${ports.peer}`,
+      service: `${hostOf(member)}:${ports.service}`,
+    }));
+    const transport = new GuardedTransport(this.network.transportOf(id));
+    const segments = new SegmentStore(new MemorySegments(), defaultSegmentLimits);
+    const cache = new ValueCache();
+    const node = new Node(
+      {
+        ...{ id, clusterId, servers, cluster: "scratch", version: "0", pid: 0, transportKind: "tcp", clusterKey: null },
+        directoryNumber: 2 ** 47 + id, // real ones do not fit 32 bits either
+        bootstrap: newMembership({ voters: ids, servers }),
+        limits: defaultLimits,
+      },
+      {
+        ...{ transport, logger, timeOfDay, clock },
+        storage: new SegmentedLog(new MemoryStorage({ autoComplete: true }), segments),
+        snapshots: new MemorySnapshots(),
+        random: seededRandom(id),
+        newMachine: (group) => new Store(id, { segments: segments.of(group), cache }),
+      },
+    );
+    const nothing = (): void => undefined;
+    const monitor = new HealthMonitor(node, {
+      ...{ transport, logger, clock, cache, process: id, quarantine: null },
+      ...{ shrinkLog: nothing, collectGarbage: nothing, saveQuarantine: nothing },
+      disk: {
+        measure: () => null,
+        usage: () => ({ log: 0, snapshots: 0, partialSnapshots: 0 }),
+        ensureReserve: nothing,
+        shrinkReserveIfFull: nothing,
+      },
+      readMemoryLimit: () => capacityBytes,
+      residentBytes: () => 0,
+    });
+    node.health = monitor;
+    running.defer(() => {
+      monitor.stop();
+      node.stop();
+      transport.close();
+    });
+    return node;
+  }
+}
