@@ -41,6 +41,7 @@ export const markNames = [
   "store: entry waits for the disk",
   "store: segment reclaimed",
   "watch: changes delivered before a compaction",
+  "watch: changes found by key",
   "watch: revision larger than a page",
   "watch: starts at the compacted revision",
   "watch: waits for a newer policy",

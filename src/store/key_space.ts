@@ -317,6 +317,30 @@ export class KeySpace {
     return count;
   }
 
+  /** See `ReadableKeys.changesIn`. `revision` must be above the compacted one. */
+  changesIn(range: KeyRange, revision: number, stepsMax: number, budget: WorkBudget): Row[] | null {
+    const bounds = this.bounds(range);
+    const sets = revision > this.deletedRevision ? [this.order] : [this.order, this.deletedKeys];
+    let steps = sets.reduce((sum, keys) => sum + keys.count(bounds), 0);
+    if (steps > stepsMax) return null;
+    const { rows } = this.versions;
+    const found: Row[] = [];
+    const visit = (key: KeyNumber): boolean => {
+      for (
+        let row = this.table.newest(key);
+        row !== noRow && rows.modRevision(row) >= revision;
+        row = rows.previous(row)
+      ) {
+        if (++steps > stepsMax) return false;
+        found.push(row);
+      }
+      return true;
+    };
+    for (const keys of sets) keys.scan(bounds, visit);
+    budget.spend(steps);
+    return steps > stepsMax ? null : found;
+  }
+
   private at(key: KeyNumber, revision: number): Row {
     const row = this.versions.at(this.table.newest(key), revision);
     return this.versions.isTombstone(row) ? noRow : row;

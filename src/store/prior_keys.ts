@@ -76,6 +76,11 @@ export class PriorKeys implements ReadableKeys {
     this.keys.scanAt(this.revision, range, visit);
   }
 
+  changesIn(range: KeyRange, revision: number, stepsMax: number, budget: WorkBudget): Row[] | null {
+    const rows = this.keys.changesIn(range, revision, stepsMax, budget);
+    return rows?.filter((row) => this.versions.rows.modRevision(row) <= this.revision) ?? null;
+  }
+
   countAt(revision: number, range: KeyRange, changesMax: number, budget: WorkBudget): number | null {
     return this.keys.countAt(revision, range, changesMax, budget);
   }

@@ -37,6 +37,8 @@ export interface ReadableKeys {
   /** Visits the keys of `range` in byte order until `visit` returns false. `visit` must not modify the store. */
   scan(range: KeyRange, visit: KeyVisitor): void;
   scanAt(revision: number, range: KeyRange, visit: KeyVisitor): void;
+  /** The changes of `range` from `revision` on, in any order. Null if finding them by key takes over `stepsMax` steps. */
+  changesIn(range: KeyRange, revision: number, stepsMax: number, budget: WorkBudget): Row[] | null;
   /** Counts without a scan, from at most `changesMax` changes since `revision`. Null if the range must be scanned. */
   countAt(revision: number, range: KeyRange, changesMax: number, budget: WorkBudget): number | null;
 }

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { Store } from "../../src/store/mod.ts";
-import { readChangesResponse, writeChanges } from "../../src/wire/mod.ts";
+import { keyText, readChangesResponse, writeChanges } from "../../src/wire/mod.ts";
 import type { ChangesResponse, ChangesQuery } from "../../src/wire/mod.ts";
 import { hexOf } from "../wire/damage.ts";
 import { apply, applyOne, bytes, compact, del, delRange, put, read } from "./driver.ts";
@@ -107,15 +107,64 @@ test("a revision too large for one response is split and resumes at the right ch
 
 test("a query without matches scans a bounded part of the history and reports its progress", () => {
   const store = new Store();
+  apply(store, ...Array.from({ length: 6000 }, (_, i): TestCommand => put(`zz${i}`, "v"))); // too many to look up
   apply(store, ...Array.from({ length: 25_000 }, (_, i): TestCommand => put(`k${i % 7}`, "v")));
   const places: number[] = [];
-  for (let from = { revision: 2, skip: 0 }; from.revision <= store.revision;) {
+  for (let from = { revision: 6002, skip: 0 }; from.revision <= store.revision;) {
     const { changes, next } = ask(store, { ...everything, start: bytes("zz"), from });
     expect(changes).toEqual([]);
     places.push(next.revision);
     from = next;
   }
-  expect(places).toEqual([10_002, 20_002, 25_002]);
+  expect(places).toEqual([16_002, 26_002, 31_002]);
+});
+
+test("a narrow range finds its changes without a scan of the history, also in a large revision", () => {
+  const store = new Store();
+  apply(store, ...Array.from({ length: 25_000 }, (_, i): TestCommand => put(`k${i}`, "v")));
+  applyOne(store, delRange("k", null));
+  const query = { ...everything, start: bytes("k9999"), end: bytes("k9999\0"), from: { revision: 2, skip: 0 } };
+  const { changes, next } = ask(store, query);
+  expect(changes.map(({ state }) => `${state.modRevision} ${state.version}`)).toEqual(["10001 1", "25002 0"]);
+  expect(next).toEqual({ revision: 25_003, skip: 0 });
+  expect(ask(store, { ...query, from: { revision: 25_002, skip: 0 } }).changes).toHaveLength(1);
+});
+
+test("a narrow range has the changes of the whole history that are in it, from every position", () => {
+  for (let seed = 1; seed <= 10; seed++) {
+    const random = seededRandom(seed);
+    const store = new Store();
+    const key = (): string => `k${random.integer(0, 29).toString().padStart(2, "0")}`;
+    const value = (): Uint8Array => new Uint8Array(random.integer(0, 11) === 0 ? 400_000 : 1); // some end a response
+    for (let i = 0; i < 150; i++) {
+      const puts = [...new Set([key(), key(), key(), key()])].map((name) => put(name, value()));
+      const txn: TestCommand = { kind: "txn", compare: [], then: puts, else: [] };
+      applyOne(store, [txn, put(key(), value()), del(key()), delRange(key(), key())][random.integer(0, 4)] ?? txn);
+    }
+    applyOne(store, compact(20));
+    const linesOf = (query: Omit<ChangesQuery, "kind">): readonly string[] => {
+      const lines: string[] = [];
+      for (let { from } = query; from.revision <= store.revision;) {
+        const { changes, next } = ask(store, { ...query, from });
+        lines.push(...changes.map(({ key: name, state }) => `${keyText(name)} ${state.modRevision} ${state.version}`));
+        from = next;
+      }
+      return lines;
+    };
+    for (let i = 0; i < 40; i++) {
+      const from = { revision: random.integer(21, store.revision), skip: random.integer(0, 3) };
+      const first = random.integer(0, 27);
+      const [start = "", end = ""] = [first, first + random.integer(1, 3)].map((at) => `k${`${at}`.padStart(2, "0")}`);
+      const query = {
+        ...everything,
+        previous: false,
+        only: (["put", "delete"] as const)[random.integer(0, 3)] ?? null,
+        from,
+      };
+      const expected = linesOf(query).filter((line) => line >= start && line < end);
+      expect(linesOf({ ...query, start: bytes(start), end: bytes(end) }), `seed ${seed}`).toEqual(expected);
+    }
+  }
 });
 
 test("a future revision returns no changes, and a compacted revision is rejected", () => {
