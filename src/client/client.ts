@@ -51,6 +51,7 @@ import { processSecurity, type Security } from "./security.ts";
 import { watchWithInitialState } from "./watch/initial_state.ts";
 import { type MirroredState, mirrorNewest } from "./watch/mirror.ts";
 import { type WaitCondition, waitFor, type WaitResult } from "./watch/wait_for.ts";
+import { SharedPolls } from "./watch/shared_polls.ts";
 import { untilAborted, watchRange, type WatchedRevision } from "./watch/watch.ts";
 import {
   checkedLimit,
@@ -102,6 +103,7 @@ export class Client {
   private readonly sessions: LeaseSessions;
   private readonly closing = new AbortController();
   private readonly router: EndpointRouter;
+  private readonly polls: SharedPolls;
   private readonly pipeline: CallPipeline;
   private readonly updater: Updater;
   private readonly root: View<string>;
@@ -134,6 +136,7 @@ export class Client {
     };
     this.httpOptions = target;
     this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });
+    this.polls = new SharedPolls(this.router);
     this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal);
     this.pipeline = new CallPipeline({
       router: this.router,
@@ -265,11 +268,11 @@ export class Client {
     const from = checkedRevision(options.from);
     const stops = { signal: options.signal, closing: this.closing.signal };
     const { signal } = stops;
-    const { router, clock } = this;
+    const { router, polls, clock } = this;
     const newest = (): Promise<number> => this.revision({ signal });
     const pin = HistoryPin.of(options) ?? new HistoryPin();
     const changes = (begin: Promise<number>): AsyncGenerator<WatchedRevision, void, void> =>
-      watchRange({ ...range, previous, only, progress, begin, newest, pin, ...stops }, { router, clock });
+      watchRange({ ...range, previous, only, progress, begin, newest, pin, ...stops }, { router, polls, clock });
     if (options.initial === true) {
       if (from !== null) throw invalidCall("Cannot watch: from and initial are mutually exclusive");
       const read = (page: KeyRange, revision: number | null): Promise<RangePage> => {

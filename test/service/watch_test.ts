@@ -51,6 +51,25 @@ test("a watch delivers each revision once, filtered by its selection and options
     expect(await take(from({ key: "nothing" }, { progress: true }), 1)).toEqual(["6: "]);
   }));
 
+test("watches of the same keys share one poll, but neither their bytes nor their end", () =>
+  withSingleNode(async ({ client, service }) => {
+    const stop = new AbortController();
+    const watch = (options: WatchOptions = {}) => client.watch({ prefix: "a" }, { from: 2, ...options });
+    const aborted = watch({ signal: stop.signal }).next().catch(String);
+    const firsts = Array.from({ length: 20 }, () => watch().next());
+    const others = [take(watch({ previous: true }), 2), take(watch({ only: "delete" }), 1)];
+    await until(() => service.context.watches.count >= 3);
+    expect(service.context.watches.count).toBe(3);
+    stop.abort(new Error("enough"));
+    expect(await aborted).toBe("Error: enough");
+    await client.put("a", "1");
+    const values = (await Promise.all(firsts)).map(({ value }) => value?.events[0]?.now?.value ?? new Uint8Array());
+    values[0]?.fill(0);
+    expect(values.slice(1).map(String)).toEqual(Array(19).fill("49"));
+    await client.delete("a");
+    expect(await Promise.all(others)).toEqual([["2: a=1", "3: a=(1)"], ["3: a="]]);
+  }));
+
 test("a revision that is transferred in several parts is delivered as one", () =>
   withSingleNode(async ({ client }) => {
     const value = "v".repeat(400 * 1024);

@@ -1,9 +1,7 @@
 /** Client-side watches: fetches batches of changes from any reachable node, and tracks the position. */
-import { written } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import {
   readChangesResponse,
-  writeChanges,
   type Change,
   type ChangesResponse,
   type ChangesPosition,
@@ -13,13 +11,13 @@ import { futureRevisionError, transientCodes } from "../call_errors.ts";
 import { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { Attempts, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
-import { endpointFailureIn, failureOf, type RpcOutcome } from "../rpc/connection.ts";
-import type { ClientClock, Route, EndpointRouter } from "../rpc/router.ts";
+import { endpointFailureIn, failureOf } from "../rpc/connection.ts";
+import type { ClientClock, EndpointRouter } from "../rpc/router.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 import { TimeBudget } from "../../lib/time_budget.ts";
-import { onAbort } from "../../lib/signals.ts";
-import { pause, abortReason, throwIfAborted } from "../../lib/sleep.ts";
+import { pause, throwIfAborted } from "../../lib/sleep.ts";
+import { selectionKeyOf, type SharedPolls } from "./shared_polls.ts";
 
 /** One key that was changed. */
 export type WatchEvent =
@@ -60,6 +58,7 @@ type Steps = AsyncGenerator<WatchedRevision, void, void>;
 
 interface WatchDependencies {
   readonly router: EndpointRouter;
+  readonly polls: SharedPolls;
   readonly clock: ClientClock;
 }
 
@@ -77,13 +76,18 @@ export async function* watchRange(
   request: WatchRequest,
   dependencies: WatchDependencies,
 ): AsyncGenerator<WatchedRevision, void, void> {
+  const selection = selectionKeyOf(request);
   let position: ChangesPosition = { revision: Math.max(2, await request.begin), skip: 0 }; // revision 1 is the empty store
   let reported = position.revision - 1;
   let pending: { readonly revision: number; readonly events: WatchEvent[] } | null = null;
   for (let isFirst = true; ; isFirst = false) {
     // Only a matching change ends a poll early, and the rest of a revision may have none.
     const isShort = isFirst || position.skip > 0;
-    const { changes, next, revision: reached } = await fetchChanges(request, { from: position, isShort }, dependencies);
+    const {
+      changes,
+      next,
+      revision: reached,
+    } = await fetchChanges(request, { selection, from: position, isShort }, dependencies);
     if (reached + 1 < position.revision) await rejectFutureRevision(request, position.revision);
     const budget = new TimeBudget(dependencies.clock);
     for (const change of changes) {
@@ -143,65 +147,31 @@ export function isTransient(error: unknown): boolean {
 /** Fetches the next batch of changes from any node, retrying until one responds. */
 async function fetchChanges(
   request: WatchRequest,
-  { from, isShort }: { readonly from: ChangesPosition; readonly isShort: boolean },
+  {
+    selection,
+    from,
+    isShort,
+  }: { readonly selection: string; readonly from: ChangesPosition; readonly isShort: boolean },
   dependencies: WatchDependencies,
 ): Promise<ChangesResponse> {
-  const { router, clock } = dependencies;
+  const { router, polls, clock } = dependencies;
   const timeoutMs = isShort ? firstPollMs : pollMs;
-  const query = written(writeChanges, { ...request, from });
   let timeouts = 0;
   for (const attempts = new Attempts(); ;) {
     // A large response on a slow link needs more time than the latency suggests, so the allowance grows with each timeout.
     const travelMs = router.discovery.travelMs + Math.min(jitterMs * 2 ** timeouts, nodeTimeoutMsMax);
     const startedAt = clock.now();
-    const { endpoint, history, outcome } = await pollNode({ query, timeoutMs, travelMs }, request, router);
+    const result = await polls.poll({ selection, from, timeoutMs, travelMs }, request);
+    const { endpoint, history, outcome } = result;
     if (!request.pin.allows(history)) throw otherHistoryError("watch");
     request.pin.history = history;
-    if (outcome.kind === "done") return decodeChanges(outcome.response.body);
+    if (outcome.kind === "done") return (result.changes ??= decodeChanges(outcome.response.body));
     if (outcome.kind !== "refused" && clock.now() - startedAt >= travelMs) timeouts++;
     const decision = attempts.after("read", endpoint, failureOf(outcome));
     if (outcome.kind === "refused" && decision !== "retry") throw outcomeError(outcome.error);
     router.onFailure(endpoint, endpointFailureIn(outcome));
     await pause(clock, backoffMs(attempts.count), request);
   }
-}
-
-/** Polls one node. Rejects with the reason of either signal, or if every node rejects this client. */
-function pollNode(
-  { query, timeoutMs, travelMs }: { readonly query: Uint8Array; readonly travelMs: number; readonly timeoutMs: number },
-  { signal, closing }: WatchRequest,
-  router: EndpointRouter,
-): Promise<{ readonly endpoint: string; readonly history: string; readonly outcome: RpcOutcome }> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => {
-      waiter.isWaiting = false;
-      stopListening();
-      reject(abortReason(signal?.aborted === true ? signal : closing, "watch"));
-    };
-    const cancels = [onAbort(signal, abort), onAbort(closing, abort)];
-    const stopListening = (): void => cancels.forEach((cancel) => cancel());
-    const waiter = {
-      isWaiting: true,
-      onRoute({ endpoint, connection, history }: Route): void {
-        const header = { kind: "watch", consistency: "stale", hops: 0, group: 0, timeoutMs, count: 1 } as const;
-        connection.request(
-          { ...header, body: query },
-          (outcome) => {
-            stopListening();
-            if ("response" in outcome) router.onResponse(endpoint, outcome.response);
-            resolve({ endpoint, history, outcome });
-          },
-          travelMs,
-        );
-      },
-      onRejected(error: ProaError): void {
-        stopListening();
-        reject(outcomeError(error));
-      },
-    };
-    if (signal?.aborted === true || closing.aborted) return abort();
-    router.seek(waiter);
-  });
 }
 
 function decodeChanges(body: Uint8Array): ChangesResponse {
@@ -213,6 +183,7 @@ function decodeChanges(body: Uint8Array): ChangesResponse {
   }
 }
 
+/** Each watch gets its own copy of the bytes. */
 function eventOf({ key, state, previous }: Change): WatchEvent {
   const keyCopy = key.slice();
   const before = previous === null ? null : new KeyValue(keyCopy, previous.value.slice(), previous);
