@@ -2,6 +2,8 @@
 import type { Edit, Mutant, Scenario } from "./mutant.ts";
 
 const groupTests = "test/store/groups/groups_test.ts";
+const changesTests = "test/store/changes_test.ts";
+const largeEventTests = "test/protocols/etcd/large_events_test.ts";
 const raceTests = "test/service/races_test.ts";
 const slowDiskTests = "test/service/slow_disk_test.ts";
 const simulatorTests = "test/sim/regressions_test.ts";
@@ -179,6 +181,40 @@ export const regressionMutants: readonly Mutant[] = [
     "a corrupt replica without a leader keeps a read",
     { file: "src/driver/reads.ts", find: " || isStranded", replace: "" },
     { file: "test/service/segment_repair_test.ts", title: "rejects a stale read that waits for a corrupt entry" },
+  ),
+  regression(
+    "a narrow watch ignores the order within a revision",
+    { file: "src/store/changes.ts", find: " || revision === revisionOf(rows[at + 1])", replace: "" },
+    { file: changesTests, title: "a narrow range has the changes" },
+  ),
+  regression(
+    "a narrow watch repeats a partly read revision",
+    { file: "src/store/changes.ts", find: "if (isPartlyRead || ", replace: "if (" },
+    { file: changesTests, title: "a narrow range has the changes" },
+  ),
+  regression(
+    "a narrow watch misses a deletion",
+    { file: "src/store/key_space.ts", find: "revision > this.deletedRevision ?", replace: "revision > 0 ?" },
+    { file: changesTests, title: "a narrow range has the changes" },
+  ),
+  regression(
+    "watchers do not wait for room in the output",
+    { file: "src/net/http/output_budget.ts", find: "bytes <= exemptBytesMax ||", replace: "bytes >= 0 ||" },
+    { file: largeEventTests, title: "waiting etcd watchers" },
+  ),
+  regression(
+    "an overload cancels an etcd watch",
+    {
+      file: "src/protocols/etcd/range_watch.ts",
+      find: 'page.code === "OVERLOADED"',
+      replace: 'page.code === "INTERNAL"',
+    },
+    { file: largeEventTests, title: "outlasts an overload" },
+  ),
+  regression(
+    "watches with different options share a poll",
+    { file: "src/client/watch/shared_polls.ts", find: "${previous} ${only} ", replace: "" },
+    { file: "test/service/watch_test.ts", title: "share one poll" },
   ),
 ];
 

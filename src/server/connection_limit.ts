@@ -41,7 +41,9 @@ export interface ConnectionLimitOptions {
   readonly access: Access;
 }
 
-export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionLimit {
+export function newConnectionLimit(
+  options: ConnectionLimitOptions,
+): ConnectionLimit & { readonly output: OutputBudget } {
   const { node, clock, logger, spareDescriptors, access } = options;
   const counts = { closed: 0, refused: 0 };
   let loggedAt = -Infinity;

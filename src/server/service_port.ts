@@ -124,8 +124,12 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     router,
     raiseLevel: (call, level) => agreeOnLevel({ ...call, context }, level),
   });
+  const { spareDescriptors = Infinity } = options;
+  const { memoryLimitBytes } = limits;
+  const connectionLimit = newConnectionLimit({ node, clock, logger, access, spareDescriptors, memoryLimitBytes });
+  const { output } = connectionLimit;
   const newWatches = ({ name: space, id: group }: NamedSpace): Watches =>
-    new Watches({ node, clock, limits, access, space, group });
+    new Watches({ node, clock, limits, access, output, space, group });
   const watches = newWatches({ name: defaultSpace, id: groupZero });
   const events = new EventStreams({ node, clock, limits });
   const snapshots = new SnapshotStreams({ node, clock, platform, limits });
@@ -168,6 +172,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     platform,
     limits,
     bodies,
+    output,
     requests,
     machine,
     start,
@@ -180,9 +185,6 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     allowedHosts: options.allowedHosts ?? [],
     servers: () => node.servers,
   });
-  const { spareDescriptors = Infinity } = options;
-  const { memoryLimitBytes } = options.limits;
-  const connectionLimit = newConnectionLimit({ node, clock, logger, access, spareDescriptors, memoryLimitBytes });
   const server = options.runtime.serve({
     hostname: options.hostname,
     port: options.port,

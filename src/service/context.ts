@@ -15,6 +15,7 @@ import type { ServedSpaces } from "./spaces/served_spaces.ts";
 import type { Watches } from "./watch/watches.ts";
 import type { Json } from "../api/types.ts";
 import type { ServicePlatform } from "./platform.ts";
+import type { OutputBudget } from "../net/http/output_budget.ts";
 import type { UsedCertificate } from "../net/tls/node_tls.ts";
 
 /** The service as seen from one space. This node may or may not host that space. */
@@ -32,6 +33,8 @@ export interface ServiceContext {
   readonly snapshots: SnapshotStreams;
   readonly surveys: NodeSurveys;
   readonly bodies: BodyReceiver;
+  /** The unsent output of all client connections. */
+  readonly output: OutputBudget;
   readonly requests: RequestCounts;
   /** Null if process and disk statistics are unavailable. */
   readonly machine: HostStatistics | null;

@@ -1,4 +1,5 @@
 /** Limits the unsent output of all connections. Each protocol limits only its own connection. */
+import { eventLoop } from "../../lib/event_loop.ts";
 import { catchInternalErrors } from "./failure_boundary.ts";
 import { defaultOutputLimits, type OutputLimits } from "./limits.ts";
 
@@ -19,11 +20,16 @@ const stalledChecksMin = 8;
 /** A single connection may hold this much, or twice the whole budget if that is more. Every single response fits. */
 const connectionLimitBytesMin = 128 * 1024 * 1024;
 
+/** Less output than this never waits for room. */
+const exemptBytesMax = 16 * 1024;
+
 export class OutputBudget {
   private readonly backlogs = new Map<OutputHolder, Backlog>();
   private totalBytes = 0;
   private isCheckScheduled = false;
   private isShedScheduled = false;
+  private readonly waiting = new Set<() => void>();
+  private isWakeScheduled = false;
 
   constructor(
     /** Called for each connection that the budget closes. */
@@ -39,10 +45,46 @@ export class OutputBudget {
     else if (backlog === undefined) this.backlogs.set(holder, { bytes, sentBytes: holder.sentBytes, stalledChecks: 0 });
     else backlog.bytes = bytes;
     this.scheduleCheck();
+    this.scheduleWake();
     if (this.totalBytes <= this.limits.totalBytesMax || this.isShedScheduled) return;
     this.isShedScheduled = true;
     queueMicrotask(this.shedExcess); // the caller is in the middle of a write
   }
+
+  /** Whether output that could also be produced later may be sent now. If not, discard it and call {@link whenRoom}. */
+  admits(bytes: number, { hasWaited }: { readonly hasWaited: boolean }): boolean {
+    return bytes <= exemptBytesMax || (this.hasRoom && (hasWaited || this.waiting.size === 0));
+  }
+
+  /** Calls `callback` once there is room. Callers take turns, so that each one's output is counted. */
+  whenRoom(callback: () => void): void {
+    this.waiting.add(callback);
+    this.scheduleWake();
+  }
+
+  get waitingCount(): number {
+    return this.waiting.size;
+  }
+
+  /** The mark is above the share of stalled clients, so that they cannot hold up the others. */
+  private get hasRoom(): boolean {
+    return this.totalBytes <= (this.limits.stalledBytesMax + this.limits.totalBytesMax) / 2;
+  }
+
+  private scheduleWake(): void {
+    if (this.waiting.size === 0 || this.isWakeScheduled || !this.hasRoom) return;
+    this.isWakeScheduled = true;
+    eventLoop.defer(this.wake);
+  }
+
+  private readonly wake = catchInternalErrors(() => {
+    this.isWakeScheduled = false;
+    const [first] = this.waiting;
+    if (first === undefined || !this.hasRoom) return;
+    this.waiting.delete(first);
+    this.scheduleWake();
+    first();
+  });
 
   private scheduleCheck(): void {
     if (this.totalBytes <= this.limits.stalledBytesMax || this.isCheckScheduled) return;

@@ -1,6 +1,6 @@
 /** One watch. It receives changes from the change feed while it is synced, and reads the history while it is behind. */
 import { nextTurn } from "../../lib/event_loop.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { asProaError, ProaError } from "../../lib/errors.ts";
 import { type ChangeFeed, changesOrError, type Subscriber } from "../../service/watch/change_feed.ts";
 import {
   type Change,
@@ -14,6 +14,7 @@ import { rangeOf } from "./key_values.ts";
 import type { WatchCreateRequest } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { encodeEvent, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
+import { pause } from "../../lib/sleep.ts";
 import { pageSize } from "../../lib/simulation.ts";
 
 /** The most revisions in one response from the history, as in etcd. */
@@ -23,12 +24,19 @@ const replayBytesMax = 16 * 1024 * 1024;
 /** The same for a watch that fell behind. Its client expects small responses, and may accept only 4 MiB. Bytes. */
 const lagBytesMax = 1024 * 1024;
 
+/** While more streams than this catch up, each gathers only as much as a watch that fell behind. */
+const replaysMax = 4;
+/** The pause before the history is read again after the node was overloaded. Milliseconds. */
+const overloadPauseMs = 100;
+
 const filters = { noPut: 0, noDelete: 1 } as const;
 
 /** What a watch needs from its stream. */
 export interface WatchOwner {
   readonly context: EtcdContext;
   readonly outbox: WatchOutbox;
+  /** Shared by all streams of the port. */
+  readonly counts: { catchingUp: number };
   /** Schedules a call of {@link RangeWatch.catchUp}. */
   onUnsynced(watch: RangeWatch): void;
 }
@@ -49,6 +57,8 @@ export class RangeWatch implements Subscriber, Recipient {
   private from = 0;
   private isReplaying = true;
   private isStopped = false;
+  /** Whether the next response has waited for room in the node's output. */
+  private hasWaited = false;
 
   constructor(
     private readonly owner: WatchOwner,
@@ -94,6 +104,9 @@ export class RangeWatch implements Subscriber, Recipient {
       return this.onDropped(this.feed?.unsubscribe(this) ?? this.from);
     const events: Uint8Array[] = [];
     for (const change of changes) if (this.wants(change)) events.push(encodeEvent(change, this.range.previous));
+    // Events that join the queue of a busy stream are shared, and take no room.
+    if (outbox.isIdle && !context.service.output.admits(bytesOf(events), { hasWaited: false }))
+      return this.onDropped(this.feed?.unsubscribe(this) ?? this.from);
     this.deliver(events, changes.at(-1)?.state.modRevision ?? 0);
   }
 
@@ -108,16 +121,30 @@ export class RangeWatch implements Subscriber, Recipient {
    * from which a watch can start. Throws a {@link ProaError} if the history cannot be read.
    */
   async catchUp(): Promise<number | null> {
-    const bytesMax = this.isReplaying ? replayBytesMax : lagBytesMax;
+    const { counts, context } = this.owner;
+    counts.catchingUp++;
+    const outcome = await this.readBatch().finally(() => counts.catchingUp--);
+    if (typeof outcome !== "string") return outcome;
+    // The wait is part of the call, so that the stream reports no progress meanwhile.
+    if (outcome === "overloaded") await pause(context.service.clock, overloadPauseMs);
+    else await new Promise<void>((resolve) => context.service.output.whenRoom(resolve));
+    this.hasWaited = true;
+    if (!this.isStopped) this.owner.onUnsynced(this);
+    return null;
+  }
+
+  private async readBatch(): Promise<number | "overloaded" | "noRoom" | null> {
     const batch = { events: [] as Uint8Array[], bytes: 0, revisions: 0, revision: 0 };
     for (let position = { revision: this.from, skip: 0 }; ;) {
       const page = await this.read(position);
       if (this.isStopped) return null;
       if (page instanceof ProaError) {
+        if (page.code === "OVERLOADED") return "overloaded"; // clients would not resume a watch after this error
         if (page.code !== "COMPACTED" || page.revision === undefined) throw page;
         // Revision 1 has no changes, and counts as compacted in a store that was never compacted.
         return page.revision === 1 ? this.finish([], 2) : Math.max(page.revision, position.revision + 1);
       }
+      const bytesMax = this.isReplaying && this.owner.counts.catchingUp <= replaysMax ? replayBytesMax : lagBytesMax;
       for (const change of page.changes) {
         const { modRevision } = change.state;
         if (!this.wants(change)) continue;
@@ -145,12 +172,14 @@ export class RangeWatch implements Subscriber, Recipient {
     } = this.owner.context;
     if (!spaces.has(group)) throw spaces.unknown(space);
     const query = { ...this.range, from, extended: node.hosts(group) || level.isAgreed };
-    const reader = await store.read((writer) => writeChanges(writer, query), 1, "stale");
-    return changesOrError(reader.bytes(reader.remaining));
+    const reader = await store.read((writer) => writeChanges(writer, query), 1, "stale").catch(asProaError);
+    return reader instanceof ProaError ? reader : changesOrError(reader.bytes(reader.remaining));
   }
 
-  private finish(events: Uint8Array[], next: number): null {
-    const { router, group } = this.owner.context.service;
+  private finish(events: Uint8Array[], next: number): "noRoom" | null {
+    const { router, group, output } = this.owner.context.service;
+    if (!output.admits(bytesOf(events), { hasWaited: this.hasWaited })) return "noRoom";
+    this.hasWaited = false;
     this.deliver(events, Math.max(next - 1, router.viewOf(group).revision)); // as in etcd, the header has the current revision
     this.resume(next);
     return null;
@@ -165,6 +194,10 @@ export class RangeWatch implements Subscriber, Recipient {
     this.hasSent = true;
     this.owner.outbox.add(this, { events, revision });
   }
+}
+
+function bytesOf(events: readonly Uint8Array[]): number {
+  return events.reduce((bytes, { length }) => bytes + length, 0);
 }
 
 /** The query of a watch, without its position. */

@@ -26,6 +26,7 @@ export class Traffic {
   readonly byApiVersion = new Map([["unknown", this.unknown]]);
   readonly healthChecks = { passed: 0, failed: 0 };
   watches = 0;
+  catchingUp = 0;
   receivedBytes = 0;
   sentBytes = 0;
 

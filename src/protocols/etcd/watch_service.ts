@@ -22,12 +22,13 @@ const progressMsMin = 100;
 
 type Request = MessageOf<typeof WatchRequest>;
 
-/** Counts the open watches of one etcd port. */
+/** Counts the open watches of one etcd port, and those that are reading the history. */
 export interface WatchCounts {
   watches: number;
+  catchingUp: number;
 }
 
-export function watchService(counts: WatchCounts = { watches: 0 }): readonly Rpc[] {
+export function watchService(counts: WatchCounts = { watches: 0, catchingUp: 0 }): readonly Rpc[] {
   return [
     streaming(
       ["/etcdserverpb.Watch/Watch", "/v3/watch"],
@@ -56,7 +57,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   constructor(
     readonly context: EtcdContext,
     private readonly sink: Sink<Partial<WatchResponse>>,
-    private readonly counts: WatchCounts,
+    readonly counts: WatchCounts,
   ) {
     this.outbox = new WatchOutbox(context, sink);
     this.stopListening = context.service.node.onChange(() => this.checkPermissions());
