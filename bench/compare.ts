@@ -1,20 +1,22 @@
 /** Compares proa with etcd on the workloads of a control plane. docs/reference/benchmarks.md describes the method. */
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { buildBinary } from "../scripts/build.ts";
 import { Cluster, type ClusterOptions } from "./compare/cluster.ts";
 import { startDongting } from "./compare/dongting.ts";
+import { startFloor } from "./compare/floor.ts";
 import { buildGoLoad } from "./compare/go_load.ts";
-import { type Measured, report, summary } from "./compare/report.ts";
-import { type Result, type Row, suites } from "./compare/rows.ts";
+import { libraryColumn, type Measured, report, summary } from "./compare/report.ts";
+import { type Result, type Row, type Suite, suites } from "./compare/rows.ts";
 import { soak } from "./compare/soak.ts";
 import { headOf } from "./markdown.ts";
 
 type Store = Pick<Cluster, "run" | "stop">;
 
-const rowNames = suites(1).flatMap((suite) => suite.map(({ name }) => name));
-const comparing = ["etcd", "before", "dongting", "library", "only", "rounds", "seconds"];
+const rowNames = suites(1).flatMap((suite) => suite.rows.map(({ name }) => name));
+const comparing = ["etcd", "before", "dongting", "library", "only", "rounds", "seconds", "delay"];
 const options = new Command("bun bench/compare.ts")
   .option("--etcd <program>", "the etcd executable, 3.5.30 or newer")
   .option("--proa <program>", "the proa executable (default: built from these sources)")
@@ -23,10 +25,9 @@ const options = new Command("bun bench/compare.ts")
   .option("--no-library", "omit the column of proa's client library")
   .addOption(new Option("--only <rows...>", "the rows to run").choices(rowNames))
   .option("--rounds <number>", "measured runs of each row", positive, 3)
-  .option("--seconds <number>", "the duration of a timed run", positive, 5)
+  .option("--seconds <number>", "the duration of a timed run", positive, 1.5)
   .option("--scale <factor>", "multiplies objects, watchers, leases and the rate of --soak", positive, 1)
-  .option("--delay <ms>", "one-way delay between nodes", positive)
-  .option("--tls", "use TLS for clients and between nodes")
+  .option("--delay <ms>", "the one-way delay between the nodes of the secure rows", positive, 2)
   .addOption(
     new Option("--soak <seconds>", "run a mixed load on proa instead").argParser(positive).conflicts(comparing),
   )
@@ -39,48 +40,79 @@ const proa = resolve(options.proa ?? buildBinary());
 buildGoLoad();
 if (options.soak === undefined) await compare();
 else {
-  const cluster = await start("proa", proa);
+  const cluster = await Cluster.start({ kind: "proa", program: proa, client: "etcd", delayMs: 0, issuer: null });
   await soak(cluster, { seconds: options.soak, scale: options.scale }).finally(cluster.stop);
 }
 
 async function compare(): Promise<void> {
-  const { etcd, before, dongting, library, only = rowNames } = options;
-  if (dongting !== undefined && (options.tls ?? options.delay) !== undefined)
-    throw new Error("--dongting supports neither --tls nor --delay");
+  const { etcd, only = rowNames } = options;
   const version = etcd === undefined ? "" : execFileSync(etcd, ["--version"], { encoding: "utf8" }).split("\n")[0];
-  const columns = new Map<string, () => Promise<Store>>([["proa", () => start("proa", proa)]]);
-  if (etcd !== undefined) columns.set("etcd", () => start("etcd", etcd));
-  if (library) columns.set("proa, library", () => start("proa", proa, "library"));
-  if (before !== undefined) columns.set("before", () => start("proa", before));
-  if (dongting !== undefined) columns.set("Dongting", () => startDongting(dongting));
-
-  const measured: Measured[] = [];
+  const measured = { plain: [] as Measured[], secure: [] as Measured[] };
   for (const suite of suites(options.scale)) {
-    if (!suite.some(({ name }) => only.includes(name))) continue;
-    const stores = new Map<string, Store>();
-    try {
-      for (const [column, begin] of columns) stores.set(column, await begin());
-      for (const row of suite)
-        if (row.mode === "setup" || only.includes(row.name)) measured.push(await measure(row, stores));
-    } finally {
-      for (const store of stores.values()) store.stop();
-    }
+    if (!suite.rows.some(({ name }) => only.includes(name))) continue;
+    const rows = suite.rows.filter(({ name, mode }) => mode === "setup" || only.includes(name));
+    measured[suite.isSecure ? "secure" : "plain"].push(...(await measureSuite({ ...suite, rows })));
   }
   console.log(`${headOf(["bun bench/compare.ts", ...process.argv.slice(2)].join(" "))} ${version}\n`);
-  console.log(report([...columns.keys()], measured));
+  if (measured.plain.length > 0) console.log(report(measured.plain));
+  if (measured.secure.length > 0)
+    console.log(`With TLS, users and ${options.delay} ms between nodes:\n\n${report(measured.secure)}`);
+}
+
+/** The function that starts the cluster of each column. */
+function columnsOf({ rows, isSecure }: Suite): ReadonlyMap<string, () => Promise<Store>> {
+  const { etcd, before, dongting, library } = options;
+  const delayMs = isSecure ? options.delay : 0;
+  const cluster = (kind: ClusterOptions["kind"], program: string, client: ClusterOptions["client"] = "etcd") => {
+    return () => Cluster.start({ kind, program, client, delayMs, issuer: isSecure ? proa : null });
+  };
+  const has = (...names: readonly string[]): boolean => rows.some(({ workload: [name] }) => names.includes(name));
+  const columns = new Map<string, () => Promise<Store>>([["proa", cluster("proa", proa)]]);
+  if (etcd !== undefined) columns.set("etcd", cluster("etcd", etcd));
+  if (before !== undefined) columns.set("before", cluster("proa", before));
+  if (library) columns.set(libraryColumn, cluster("proa", proa, "library"));
+  if (has("put", "first-puts")) columns.set("floor", () => startFloor("Go", delayMs));
+  if (has("put", "first-puts") && !isSecure) columns.set("bare Bun", () => startFloor("Bun", delayMs));
+  if (dongting !== undefined && has("put", "get-lease") && !isSecure)
+    columns.set("Dongting", () => startDongting(dongting));
+  return columns;
+}
+
+async function measureSuite(suite: Suite): Promise<readonly Measured[]> {
+  const stores = new Map<string, Store>();
+  const isRenewed = suite.rows.every(({ mode }) => mode === "new");
+  try {
+    for (const [column, start] of columnsOf(suite)) stores.set(column, isRenewed ? renewed(start) : await start());
+    await sleep(suite.idleSeconds * 1000);
+    const measured: Measured[] = [];
+    for (const row of suite.rows) measured.push(await measure(row, stores));
+    return measured;
+  } finally {
+    for (const store of stores.values()) store.stop();
+  }
+}
+
+/** A store that starts a new cluster for each run. */
+function renewed(start: () => Promise<Store>): Store {
+  return {
+    run: (...args) => start().then((store) => store.run(...args).finally(store.stop)),
+    stop: () => undefined,
+  };
 }
 
 /** The stores take turns in each round, so that a disturbance affects all of them. A failure leaves the cell empty. */
 async function measure(row: Row, stores: ReadonlyMap<string, Store>): Promise<Measured> {
-  const rounds = new Map([...stores.keys()].map((column): [string, Result[]] => [column, []]));
-  const last = row.mode === "setup" ? 1 : options.rounds;
-  for (let round = row.mode === "warm" ? 0 : 1; round <= last; round++) {
+  const { mode, seconds = options.seconds } = row;
+  const isOmitted = (column: string): boolean => row.omitsLibrary === true && column === libraryColumn;
+  const rounds = new Map([...stores.keys()].flatMap((column) => (isOmitted(column) ? [] : [[column, [] as Result[]]])));
+  const last = mode === "once" || mode === "setup" ? 1 : options.rounds;
+  for (let round = mode === "warm" ? 0 : 1; round <= last; round++) {
     for (const [column, store] of stores) {
       if (!rounds.has(column)) continue;
       const label = `${row.name}, ${round === 0 ? "warm-up" : `round ${round}`}, ${column}:`;
       try {
-        const result = await store.run(row.workload, options.seconds);
-        console.error(label, summary(row, result));
+        const result = await store.run(row.workload, seconds);
+        if (Object.keys(result).length > 0) console.error(label, summary(row, result));
         if (round > 0) rounds.get(column)?.push(result);
       } catch (error) {
         console.error(label, error);
@@ -90,10 +122,6 @@ async function measure(row: Row, stores: ReadonlyMap<string, Store>): Promise<Me
     }
   }
   return { row, rounds };
-}
-
-function start(kind: "proa" | "etcd", program: string, client: ClusterOptions["client"] = "etcd"): Promise<Cluster> {
-  return Cluster.start({ kind, program, client, delayMs: options.delay ?? 0, issuer: options.tls ? proa : null });
 }
 
 function positive(text: string): number {

@@ -1,4 +1,4 @@
-/** Three nodes of proa or etcd on loopback, optionally with TLS and with delay between the nodes. Linux only. */
+/** Three nodes of proa or etcd on loopback, optionally with TLS and users, and with delay between the nodes. Linux only. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ export interface ClusterOptions {
   readonly client: "etcd" | "library";
   /** One-way delay between nodes. */
   readonly delayMs: number;
-  /** The proa executable that issues the certificates; null for plain connections. */
+  /** The proa executable that issues the certificates; null for a cluster without TLS and users. */
   readonly issuer: string | null;
 }
 
@@ -27,6 +27,7 @@ type PortName = (typeof portNames)[number];
 export class Cluster {
   readonly pids: number[] = [];
   private readonly processes = new Processes();
+  private hasUsers = false;
   readonly stop = this.processes.stop;
 
   private constructor(
@@ -38,6 +39,8 @@ export class Cluster {
     const cluster = new Cluster(options, await freePorts(nodes.length * portNames.length));
     cluster.prepareNetwork();
     await cluster.startNodes(nodes);
+    if (options.issuer !== null) await cluster.load(["add-users"], "etcd");
+    cluster.hasUsers = options.issuer !== null;
     return cluster;
   }
 
@@ -46,6 +49,7 @@ export class Cluster {
     if (workload[0] === "restart") return client === "etcd" ? this.startNodes(nodes) : {};
     if (workload[0] === "failover") return this.failOver();
     let cpuBefore = 0;
+    const writtenBefore = this.procField("io", "write_bytes");
     const result = await this.load(workload, client, seconds, () => (cpuBefore = processorMicros(this.pids)));
     const { operations, ms } = result;
     if (operations === undefined || ms === undefined) return {};
@@ -54,7 +58,8 @@ export class Cluster {
       perSecond: (operations * 1000) / ms,
       cpuMicros: (processorMicros(this.pids) - cpuBefore) / operations,
       peakMb: (Math.max(...this.procField("status", "VmHWM")) * 1024) / 1e6,
-      writtenMb: Math.max(...this.procField("io", "write_bytes")) / 1e6,
+      writtenMb:
+        Math.max(...this.procField("io", "write_bytes").map((bytes, node) => bytes - (writtenBefore[node] ?? 0))) / 1e6,
     };
   }
 
@@ -89,7 +94,8 @@ export class Cluster {
 
   private load(workload: Workload, client: "etcd" | "library", seconds = 0, onStart = (): void => undefined) {
     const endpoints = nodes.map((node) => this.address(node, client === "etcd" ? "etcd" : "service"));
-    const options = { endpoints, ca: this.options.issuer === null ? null : this.path("tls/ca.crt"), seconds, onStart };
+    const ca = this.options.issuer === null ? null : this.path("tls/ca.crt");
+    const options = { endpoints, ca, hasUsers: this.hasUsers, seconds, onStart };
     return client === "etcd" ? goLoad(workload, options, this.processes.signal) : libraryLoad(workload, options);
   }
 

@@ -9,24 +9,34 @@ export interface LoadOptions {
   readonly endpoints: readonly string[];
   /** The CA file; null for plain connections. */
   readonly ca: string | null;
+  /** Whether to sign in as {@link user}. */
+  readonly hasUsers?: boolean;
   readonly seconds: number;
   /** Called when the setup is done and the measurement starts. */
   readonly onStart?: () => void;
 }
+
+/** The workload `add-users` creates this user, whose password is its name. */
+export const user = "bench";
 
 export const goProgram = join(import.meta.dirname, "..", "..", "dist", "etcd-load");
 
 /** Requires Debian's golang-go and golang-etcd-server-dev. */
 export function buildGoLoad(): void {
   const env = { ...process.env, GO111MODULE: "off", GOPATH: "/usr/share/gocode", GOFLAGS: "" };
-  const args = ["build", "-o", goProgram, "load.go", "relay.go"];
+  const args = ["build", "-o", goProgram, "load.go", "relay.go", "floor.go"];
   execFileSync("go", args, { cwd: import.meta.dirname, env, stdio: "inherit" });
 }
 
 export async function goLoad(workload: Workload, options: LoadOptions, signal: AbortSignal): Promise<Result> {
-  if (workload[0] === "get-lease") return {}; // the etcd API has no lease reads
-  const { endpoints, ca, seconds, onStart } = options;
-  const flags = [`-endpoints=${endpoints.join()}`, `-ca=${ca ?? ""}`, `-seconds=${seconds}`];
+  if (workload[0] === "get-lease" || workload[0] === "first-puts") return {}; // rows of the library
+  const { endpoints, ca, hasUsers = false, seconds, onStart } = options;
+  const flags = [
+    `-endpoints=${endpoints.join()}`,
+    `-ca=${ca ?? ""}`,
+    `-user=${hasUsers ? user : ""}`,
+    `-seconds=${seconds}`,
+  ];
   const child = spawn(goProgram, [...flags, ...workload.map(String)], { stdio: ["ignore", "pipe", "pipe"], signal });
   let [result, lastError] = ["", ""];
   createInterface(child.stderr).on("line", (line) => (lastError = line));

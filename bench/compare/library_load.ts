@@ -2,13 +2,13 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, connect } from "../../src/connect.ts";
-import type { LoadOptions } from "./go_load.ts";
+import { type LoadOptions, user } from "./go_load.ts";
 import type { Result, Workload } from "./rows.ts";
 
 const objects = "/registry/pods/";
 const noise = new Uint8Array(randomBytes(4 << 20));
-/** A connection has a limited number of open watches. */
-const watchesPerClient = 250;
+/** As in load.go. */
+const watchingClients = 8;
 
 /** Returns an empty result for a workload that the library has no call for. */
 export async function libraryLoad([name, ...numbers]: Workload, options: LoadOptions): Promise<Result> {
@@ -26,6 +26,11 @@ export async function libraryLoad([name, ...numbers]: Workload, options: LoadOpt
 
 const workloads: Readonly<Record<string, (run: Run, ...numbers: number[]) => Promise<void>>> = {
   put: (run, callers) => run.closedLoop(callers, () => run.put(`/small/${below(10_000)}`)),
+  async "first-puts"(run, count) {
+    run.start();
+    for (let now = performance.now(); run.operations < count; now = run.record(now))
+      await run.put(`/small/${below(10_000)}`);
+  },
   get: (run, callers) => getAll(run, callers, "linearizable"),
   "get-lease": (run, callers) => getAll(run, callers, "lease"),
 
@@ -54,11 +59,20 @@ const workloads: Readonly<Record<string, (run: Run, ...numbers: number[]) => Pro
   },
   leases: (run, callers) => run.closedLoop(callers, () => putLeased(run.client, `/leased/${randomUUID()}`, 3600)),
   async expiry(run, leases, ttlSeconds) {
-    await run.watch(1, () => ({ prefix: "/expiring/" }));
-    await each(leases, 128, (i) => putLeased(run.client, `/expiring/${i}`, ttlSeconds));
-    await sleep(ttlSeconds * 1000);
+    const endsAt = new Map<string, number>();
+    const deletions = run.client.watch(
+      { prefix: "/expiring/" },
+      { only: "delete", from: (await run.client.revision()) + 1 },
+    );
     run.start();
-    await run.awaitEvents(2 * leases);
+    each(leases, 64, (i) => {
+      endsAt.set(`/expiring/${i}`, performance.now() + ttlSeconds * 1000);
+      return putLeased(run.client, `/expiring/${i}`, ttlSeconds);
+    }).catch(run.failure.reject);
+    for await (const { events } of deletions) {
+      for (const { key } of events) run.record(endsAt.get(Buffer.from(key).toString()) ?? NaN);
+      if (run.operations === leases) return;
+    }
   },
   async fill(run, count, bytes) {
     run.start();
@@ -158,7 +172,7 @@ class Run {
 
   /** Opens `count` watches and counts their events. */
   async watch(count: number, selectionOf: (i: number) => Parameters<Client["watch"]>[0]): Promise<void> {
-    const clients = Array.from({ length: Math.ceil(count / watchesPerClient) }, () => this.connect());
+    const clients = Array.from({ length: watchingClients }, () => this.connect());
     await each(count, 2000, async (i) => {
       const changes = (clients[i % clients.length] ?? this.client).watch(selectionOf(i));
       const consume = async (): Promise<void> => {
@@ -196,7 +210,7 @@ class Run {
     for (const client of this.clients) client.close();
   }
 
-  private record(since: number): number {
+  record(since: number): number {
     const now = performance.now();
     this.latencies.push(now - since);
     this.operations++;
@@ -209,8 +223,13 @@ async function getAll(run: Run, callers: number, consistency: "linearizable" | "
   await run.closedLoop(callers, () => run.client.get(`/small/${below(1000)}`, { consistency }));
 }
 
-function connectTo({ endpoints, ca }: LoadOptions): Client {
-  return connect({ endpoints, timeoutMs: 30_000, ...(ca !== null && { tls: { ca } }) });
+function connectTo({ endpoints, ca, hasUsers }: LoadOptions): Client {
+  return connect({
+    endpoints,
+    timeoutMs: 30_000,
+    ...(ca !== null && { tls: { ca } }),
+    ...(hasUsers === true && { credentials: { user, password: user } }),
+  });
 }
 
 async function putLeased(client: Client, key: string, ttlSeconds: number): Promise<number> {

@@ -1,6 +1,6 @@
 // Runs one workload with etcd's Go client against any server of etcd's API. See rows.ts for the workloads.
 //
-//	load -endpoints LIST [-ca FILE] [-seconds N] WORKLOAD [NUMBER...]
+//	load -endpoints LIST [-ca FILE] [-user NAME] [-seconds N] WORKLOAD [NUMBER...]
 //
 // Prints the line "start" when the setup is done, and then the result as one line of JSON. A failed call ends the run.
 package main
@@ -38,6 +38,7 @@ const (
 var (
 	endpointList = flag.String("endpoints", "", "comma-separated host:port")
 	caFile       = flag.String("ca", "", "connect with TLS and trust this CA")
+	user         = flag.String("user", "", "sign in as this user, whose password is its name")
 	seconds      = flag.Float64("seconds", 5, "duration of timed workloads")
 
 	ctx        = context.Background()
@@ -52,6 +53,18 @@ var (
 )
 
 var workloads = map[string]func(){
+	"add-users": func() {
+		start()
+		for _, name := range []string{"root", "bench"} {
+			must(client(0).UserAdd(ctx, name, name))
+			if _, err := client(0).RoleGet(ctx, name); err != nil {
+				must(client(0).RoleAdd(ctx, name))
+			}
+			must(client(0).UserGrantRole(ctx, name, name))
+		}
+		must(client(0).RoleGrantPermission(ctx, "bench", "/", "0", clientv3.PermissionType(clientv3.PermReadWrite)))
+		must(client(0).AuthEnable(ctx))
+	},
 	"put": func() {
 		closedLoop(number(0), func(i int) { put(i, fmt.Sprint("/small/", rand.Intn(smallKeys))) })
 	},
@@ -87,12 +100,26 @@ var workloads = map[string]func(){
 		var next int64
 		closedLoop(number(0), func(i int) { putLeased(client(i), fmt.Sprint(prefix, atomic.AddInt64(&next, 1)), 3600) })
 	},
+	// Records the time from the end of each lease to the event of its key's deletion.
 	"expiry": func() {
-		watch(client(0), "/expiring/", &operations, clientv3.WithPrefix(), clientv3.WithFilterPut())
-		each(number(0), 128, func(i int) { putLeased(client(i), fmt.Sprint("/expiring/", i), int64(number(1))) })
-		time.Sleep(time.Duration(number(1)) * time.Second)
+		var endsAt sync.Map
+		responses := client(0).Watch(ctx, "/expiring/", clientv3.WithPrefix(), clientv3.WithFilterPut(), clientv3.WithCreatedNotify())
+		created := <-responses
+		check(created.Err())
 		start()
-		await(&operations, int64(number(0)))
+		go each(number(0), 64, func(i int) {
+			key := fmt.Sprint("/expiring/", i)
+			endsAt.Store(key, time.Now().Add(time.Duration(number(1))*time.Second))
+			putLeased(client(i), key, int64(number(1)))
+		})
+		for operations < int64(number(0)) {
+			response := <-responses
+			check(response.Err())
+			for _, event := range response.Events {
+				end, _ := endsAt.Load(string(event.Kv.Key))
+				record(end.(time.Time))
+			}
+		}
 	},
 	"fill": func() {
 		const perTxn = 5
@@ -177,10 +204,15 @@ func main() {
 	if flag.Arg(0) == "relay" {
 		relay(time.Duration(*seconds*1e9), flag.Args()[1:])
 	}
+	if flag.Arg(0) == "floor" {
+		floorNode(flag.Arg(1), flag.Arg(2), flag.Args()[3:])
+	}
 	time.AfterFunc(time.Duration(*seconds*1e9)+10*time.Minute, func() { log.Fatal("the workload timed out") })
 	if flag.Arg(0) == "ready" {
 		start()
 		each(len(endpoints), len(endpoints), awaitNode)
+	} else if flag.Arg(0) == "floor-put" {
+		floorPuts(endpoints[0])
 	} else {
 		random := make([]byte, 4<<20)
 		rand.Read(random)
@@ -229,7 +261,7 @@ func awaitNode(i int) {
 }
 
 func connect(endpoints ...string) *clientv3.Client {
-	config := clientv3.Config{Endpoints: endpoints}
+	config := clientv3.Config{Endpoints: endpoints, Username: *user, Password: *user}
 	if *caFile != "" {
 		pem, err := ioutil.ReadFile(*caFile)
 		check(err)

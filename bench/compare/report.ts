@@ -10,15 +10,19 @@ export interface Measured {
 
 type Field = keyof typeof units;
 
+export const libraryColumn = "proa, library";
+
 /** Columns with the same kind of client. */
 const comparedColumns = [
   ["proa", "etcd"],
   ["proa", "before"],
-  ["proa, library", "Dongting"],
+  [libraryColumn, "Dongting"],
+  [libraryColumn, "floor"],
 ] as const;
 
 /** The medians of all figures, and then the CPU time per operation of the throughput rows. */
-export function report(columns: readonly string[], measured: readonly Measured[]): string {
+export function report(measured: readonly Measured[]): string {
+  const columns = [...new Set(measured.flatMap(({ rounds }) => [...rounds.keys()]))];
   const pairs = comparedColumns.filter((pair) => pair.every((name) => columns.includes(name)));
   const head = [...columns, ...pairs.map((pair) => pair.join(" ÷ "))];
   const line = ({ rounds }: Measured, field: Field, title: string): readonly string[] => {

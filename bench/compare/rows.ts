@@ -25,65 +25,121 @@ export interface Row {
   readonly workload: Workload;
   /** The title in the table of each reported field. */
   readonly figures: Partial<Record<keyof typeof units, string>>;
-  /** `warm`: an unmeasured run precedes the rounds. `setup`: runs once, and the later rows of the suite depend on it. */
-  readonly mode?: "warm" | "setup";
+  /**
+   * `warm`: an unmeasured run precedes the rounds. `once`: has one round, because it changes what it measures. `setup`:
+   * the same, and the later rows of the suite depend on it. `new`: each round has new nodes.
+   */
+  readonly mode?: "warm" | "once" | "setup" | "new";
+  /** Default: `--seconds`. */
+  readonly seconds?: number;
+  /** The nodes of the library's column are no longer idle after its own row. */
+  readonly omitsLibrary?: true;
 }
 
-/** The rows of a suite run in order on the same new clusters. `scale` multiplies objects, watchers and leases. */
-export function suites(scale: number): readonly (readonly Row[])[] {
+/** Rows that run in order on the same clusters. */
+export interface Suite {
+  readonly rows: readonly Row[];
+  /** How long the new clusters stay idle. The warm-up of proa's nodes would otherwise slow down the other columns. */
+  readonly idleSeconds: number;
+  /** With TLS, users, and a delay between the nodes. */
+  readonly isSecure?: true;
+}
+
+/** `scale` multiplies objects, watchers and leases. */
+export function suites(scale: number): readonly Suite[] {
   const scaled = (count: number): number => Math.max(1, Math.round(count * scale));
-  const [objects, watchers, listeners, leases] = [scaled(50_000), scaled(10_000), scaled(1000), scaled(20_000)];
+  const [objects, watchers, listeners, leases] = [scaled(50_000), scaled(10_000), scaled(1000), scaled(5000)];
   const throughput = (name: string, workload: Workload, title: string): Row => {
     return { name, workload, figures: { perSecond: title }, mode: "warm" };
   };
   const latency = (title: string): Row["figures"] => ({ p50Ms: `${title}: p50`, p99Ms: `${title}: p99` });
+  const steady = { workload: ["rate", 1000], seconds: 5 } as const;
+  const puts = throughput("put", ["put", 128], "Puts, 128 callers");
+  const gets = throughput("get", ["get", 128], "Gets, 128 callers");
+  const onePut: Row = {
+    name: "put-one",
+    workload: ["put", 1],
+    figures: { meanMs: "Puts, one caller: mean" },
+    mode: "warm",
+  };
+  const rate: Row = {
+    name: "rate",
+    workload: ["rate", 1000],
+    figures: { ...latency("1,000 puts/s"), cpuMicros: "1,000 puts/s: CPU time of all nodes per put" },
+    mode: "warm",
+  };
+  const main: readonly Row[] = [
+    {
+      name: "first-puts",
+      workload: ["first-puts", 2000],
+      figures: { meanMs: "The first 2,000 puts of one caller, after an idle minute: mean" },
+      mode: "once",
+    },
+    {
+      name: "idle",
+      ...steady,
+      figures: latency("1,000 puts/s after an idle minute"),
+      mode: "once",
+      omitsLibrary: true,
+    },
+    onePut,
+    puts,
+    {
+      name: "put-many",
+      workload: ["put", 2000],
+      figures: { perSecond: "Puts, 2,000 callers", peakMb: "Peak memory of a node after the puts" },
+      mode: "warm",
+    },
+    rate,
+    gets,
+    throughput("get-lease", ["get-lease", 128], "Gets by lease, 128 callers"),
+    { name: "get-one", workload: ["get", 1], figures: { meanMs: "Gets, one caller: mean" }, mode: "warm" },
+    throughput("fanout", ["fanout", listeners, 300], `Events to ${grouped(listeners)} watchers of one prefix`),
+    throughput("watched", ["watched", watchers], `Puts to ${grouped(watchers)} keys with one watcher each`),
+    throughput("leases", ["leases", 128], "Lease grants with one key each, 128 callers"),
+    throughput("update", ["update", 4096, 64], "Compare-and-swap of 4 KiB, 64 callers"),
+    throughput("update-large", ["update", 65_536, 16], "Compare-and-swap of 64 KiB, 16 callers"),
+  ];
+  const large: readonly Row[] = [
+    {
+      name: "expiry",
+      workload: ["expiry", leases, 2],
+      figures: latency(`Delay of the expiry of ${grouped(leases)} leases`),
+      mode: "once",
+    },
+    {
+      name: "fill",
+      workload: ["fill", objects, 4096],
+      figures: { ms: `Store ${grouped(objects)} objects of 4 KiB`, writtenMb: "Disk writes per node to store them" },
+      mode: "setup",
+    },
+    { name: "pages", workload: ["list", objects, 500], figures: { ms: "List the objects in pages of 500" } },
+    {
+      name: "list",
+      workload: ["list", objects, 0],
+      figures: {
+        ms: "List the objects without a limit",
+        slowestPutMs: "Slowest put during that list",
+        peakMb: "Peak memory of a node after the lists",
+      },
+    },
+    { name: "count", workload: ["count", objects], figures: { p50Ms: "Count the objects" } },
+    { name: "restart", workload: ["restart"], figures: { ms: "Restart all nodes with the objects" } },
+  ];
+  const failover: Row = {
+    name: "failover",
+    workload: ["failover"],
+    figures: { ms: "`kill -9` of the leader to the next put" },
+  };
   return [
-    [{ name: "cold", workload: ["rate", 1000], figures: latency("1,000 puts/s on new nodes"), mode: "setup" }],
-    [
-      throughput("put", ["put", 128], "Puts, 128 callers"),
-      {
-        name: "put-many",
-        workload: ["put", 2000],
-        figures: { perSecond: "Puts, 2,000 callers", peakMb: "Peak memory of a node after the puts" },
-        mode: "warm",
-      },
-      { name: "put-one", workload: ["put", 1], figures: { meanMs: "Puts, one caller: mean" }, mode: "warm" },
-      throughput("get", ["get", 128], "Gets, 128 callers"),
-      throughput("get-lease", ["get-lease", 128], "Gets by lease, 128 callers"),
-      { name: "get-one", workload: ["get", 1], figures: { meanMs: "Gets, one caller: mean" }, mode: "warm" },
-      throughput("update", ["update", 4096, 64], "Compare-and-swap of 4 KiB, 64 callers"),
-      throughput("update-large", ["update", 65_536, 16], "Compare-and-swap of 64 KiB, 16 callers"),
-      {
-        name: "rate",
-        workload: ["rate", 1000],
-        figures: { ...latency("1,000 puts/s"), cpuMicros: "1,000 puts/s: CPU time of all nodes per put" },
-        mode: "warm",
-      },
-      throughput("fanout", ["fanout", listeners, 300], `Events to ${grouped(listeners)} watchers of one prefix`),
-      throughput("watched", ["watched", watchers], `Puts to ${grouped(watchers)} keys with one watcher each`),
-      throughput("leases", ["leases", 128], "Lease grants with one key each, 128 callers"),
-    ],
-    [
-      {
-        name: "fill",
-        workload: ["fill", objects, 4096],
-        figures: { ms: `Store ${grouped(objects)} objects of 4 KiB`, writtenMb: "Disk writes per node to store them" },
-        mode: "setup",
-      },
-      { name: "pages", workload: ["list", objects, 500], figures: { ms: "List the objects in pages of 500" } },
-      {
-        name: "list",
-        workload: ["list", objects, 0],
-        figures: {
-          ms: "List the objects without a limit",
-          slowestPutMs: "Slowest put during that list",
-          peakMb: "Peak memory of a node after the lists",
-        },
-      },
-      { name: "count", workload: ["count", objects], figures: { p50Ms: "Count the objects" } },
-      { name: "restart", workload: ["restart"], figures: { ms: "Restart all nodes with the objects" } },
-    ],
-    [{ name: "expiry", workload: ["expiry", leases, 5], figures: { ms: `Expiry lag of ${grouped(leases)} leases` } }],
-    [{ name: "failover", workload: ["failover"], figures: { ms: "`kill -9` of the leader to the next put" } }],
+    { rows: [{ name: "cold", ...steady, figures: latency("1,000 puts/s on new nodes"), mode: "new" }], idleSeconds: 0 },
+    { rows: main, idleSeconds: 60 },
+    { rows: large, idleSeconds: 30 },
+    { rows: [failover], idleSeconds: 0 },
+    {
+      rows: [onePut, puts, rate, gets].map((row) => ({ ...row, name: `secure-${row.name}` })),
+      idleSeconds: 30,
+      isSecure: true,
+    },
   ];
 }
