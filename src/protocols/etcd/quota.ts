@@ -52,10 +52,15 @@ async function raiseAlarm(context: ServiceContext): Promise<void> {
   await tryToCatchUp(call);
 }
 
+/** Whether a version of the records has any manual alarm. Every put asks. */
+const hasAlarmRecords = new WeakMap<object, boolean>();
+
 /** While `NOSPACE` is raised, etcd also refuses a put that shrinks a value, because the history grows. */
 function hasAlarm({ service: { node } }: EtcdContext): boolean {
   const { records } = node;
-  return records.size > 0 && node.servers.some(({ id }) => records.get(`${manualAlarmPrefix}${id}`) !== null);
+  let hasAny = hasAlarmRecords.get(records);
+  if (hasAny === undefined) hasAlarmRecords.set(records, (hasAny = records.list(manualAlarmPrefix).length > 0));
+  return hasAny && node.servers.some(({ id }) => records.get(`${manualAlarmPrefix}${id}`) !== null);
 }
 
 function exceededQuota(context: EtcdContext, bytes: number): "alarm" | "backend" | "data" | null {
