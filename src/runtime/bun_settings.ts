@@ -11,8 +11,10 @@ const normal: Readonly<Record<string, string>> = {
   // would let garbage grow to a multiple of the data.
   BUN_JSC_heapGrowthMaxIncrease: "0.2",
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
-  // Let a small heap reach 40 MiB first. A fifth of it fills so fast that full collections add to the tail latency.
-  BUN_JSC_largeHeapSize: `${40 * 2 ** 20}`,
+  // Let a small heap reach 30 MiB first. A fifth of it fills so fast that full collections add to the tail latency.
+  BUN_JSC_largeHeapSize: `${30 * 2 ** 20}`,
+  // Collect only new objects until the heap has grown by a third. Otherwise every second collection marks all compiled code.
+  BUN_JSC_minEdenToOldGenerationRatio: "0.15",
   // Allocation triggers enough collections, so the timer runs every 30 s instead of every second.
   BUN_GC_TIMER_INTERVAL: "30000",
   // Reserve the last compiler tier for the hottest code, which includes loops over batches. This halves compile time.
@@ -39,6 +41,7 @@ const small: typeof normal = {
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "100",
   BUN_JSC_heapGrowthMaxIncrease: "0.1",
   BUN_JSC_largeHeapSize: `${8 * 2 ** 20}`,
+  BUN_JSC_minEdenToOldGenerationRatio: "0.33",
   BUN_GC_TIMER_INTERVAL: "1000",
   BUN_JSC_useFTLJIT: "0",
   BUN_JSC_thresholdForJITAfterWarmUp: "500",
