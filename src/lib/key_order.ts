@@ -31,3 +31,10 @@ export function compareBytes(a: Uint8Array, bytes: Uint8Array, start = 0, end = 
   }
   return a.length - (end - start);
 }
+
+/** Whether the range from `start` to `end` holds only the key `start`. */
+export function isSingleKey({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | null }): boolean {
+  if (end?.length !== start.length + 1 || end[start.length] !== 0) return false;
+  for (let at = 0; at < start.length; at++) if (start[at] !== end[at]) return false;
+  return true;
+}

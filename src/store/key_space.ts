@@ -4,6 +4,7 @@
  */
 import { assert } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
+import { isSingleKey } from "../lib/key_order.ts";
 import { Scratch } from "../lib/scratch.ts";
 import { type CommandCursor, type KeyRange, type StoredState, keyText } from "../wire/mod.ts";
 import { History } from "./history.ts";
@@ -319,10 +320,7 @@ export class KeySpace {
 
   /** See `ReadableKeys.changesIn`. `revision` must be above the compacted one. */
   changesIn(range: KeyRange, revision: number, stepsMax: number, budget: WorkBudget): Row[] | null {
-    const bounds = this.bounds(range);
-    const sets = revision > this.deletedRevision ? [this.order] : [this.order, this.deletedKeys];
-    let steps = sets.reduce((sum, keys) => sum + keys.count(bounds), 0);
-    if (steps > stepsMax) return null;
+    let steps = 0;
     const { rows } = this.versions;
     const found: Row[] = [];
     const visit = (key: KeyNumber): boolean => {
@@ -336,7 +334,14 @@ export class KeySpace {
       }
       return true;
     };
-    for (const keys of sets) keys.scan(bounds, visit);
+    if (isSingleKey(range)) visit(this.table.find(range.start));
+    else {
+      const bounds = this.bounds(range);
+      const sets = revision > this.deletedRevision ? [this.order] : [this.order, this.deletedKeys];
+      steps = sets.reduce((sum, keys) => sum + keys.count(bounds), 0);
+      if (steps > stepsMax) return null;
+      for (const keys of sets) keys.scan(bounds, visit);
+    }
     budget.spend(steps);
     return steps > stepsMax ? null : found;
   }

@@ -2,7 +2,7 @@
  * Estimates the work that transactions spend on reading, which the size of a request does not limit. The log waits for
  * this work, so the leader rejects a request that needs too much. Range deletes are free: each key is deleted only once.
  */
-import { compareBytes } from "../lib/key_order.ts";
+import { isSingleKey } from "../lib/key_order.ts";
 import type { Steps } from "../lib/steps.ts";
 import {
   areSingleKeyCommands,
@@ -117,8 +117,4 @@ function branchOf(branch: Uint8Array): { readonly puts: number; readonly reads: 
       scans.push({ range: query, keysMax: Math.min(query.limit ?? Infinity, pageKeysMax), costPerKey: 1 });
   }
   return { puts, reads, scans };
-}
-
-function isSingleKey({ start, end }: KeyRange): boolean {
-  return end?.length === start.length + 1 && end.at(-1) === 0 && compareBytes(start, end, 0, start.length) === 0;
 }

@@ -1,5 +1,6 @@
 /** Compares the index of watched ranges with a linear search. */
 import { expect, test } from "bun:test";
+import { successor } from "../../src/lib/key_order.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { RangeIndex } from "../../src/service/watch/range_index.ts";
 import type { KeyRange } from "../../src/wire/mod.ts";
@@ -11,7 +12,11 @@ test("the index finds exactly the ranges that contain a key", () => {
   const ranges = new Map<number, KeyRange>();
   for (let step = 0; step < 2000; step++) {
     const id = random.integer(0, 150);
-    const range = ranges.get(id) ?? { start: key(), end: id % 10 === 0 ? null : key() };
+    const first = key();
+    const range = ranges.get(id) ?? {
+      start: first,
+      end: id % 10 === 0 ? null : id % 3 === 0 ? successor(first) : key(),
+    };
     if (ranges.delete(id)) index.delete(range, id);
     else {
       ranges.set(id, range);

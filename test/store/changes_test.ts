@@ -154,14 +154,15 @@ test("a narrow range has the changes of the whole history that are in it, from e
     for (let i = 0; i < 40; i++) {
       const from = { revision: random.integer(21, store.revision), skip: random.integer(0, 3) };
       const first = random.integer(0, 27);
-      const [start = "", end = ""] = [first, first + random.integer(1, 3)].map((at) => `k${`${at}`.padStart(2, "0")}`);
+      const [start = "", next = ""] = [first, first + random.integer(1, 3)].map((at) => `k${`${at}`.padStart(2, "0")}`);
+      const end = i % 4 === 0 ? `${start}\0` : next;
       const query = {
         ...everything,
         previous: false,
         only: (["put", "delete"] as const)[random.integer(0, 3)] ?? null,
         from,
       };
-      const expected = linesOf(query).filter((line) => line >= start && line < end);
+      const expected = linesOf(query).filter((line) => line >= start && line.slice(0, 3) < end);
       expect(linesOf({ ...query, start: bytes(start), end: bytes(end) }), `seed ${seed}`).toEqual(expected);
     }
   }

@@ -1,4 +1,5 @@
 /** Finds the items whose key range contains a key, in logarithmic time per matching range. */
+import { isSingleKey } from "../../lib/key_order.ts";
 import { type KeyRange, keyText } from "../../wire/mod.ts";
 
 /** Sorts after every key, because the text of a key has one code unit per byte. */
@@ -23,18 +24,27 @@ type Tree<Item> = Interval<Item> | null;
 
 export class RangeIndex<Item> {
   private root: Tree<Item> = null;
+  /** Most ranges are single keys, and a long poll adds and deletes its range for each event. */
+  private readonly byKey = new Map<string, Set<Item>>();
 
   add(range: KeyRange, item: Item): void {
-    this.root = insert(this.root, boundsOf(range), item);
+    if (!isSingleKey(range)) return void (this.root = insert(this.root, boundsOf(range), item));
+    const key = keyText(range.start);
+    this.byKey.set(key, (this.byKey.get(key) ?? new Set<Item>()).add(item));
   }
 
   delete(range: KeyRange, item: Item): void {
-    this.root = remove(this.root, boundsOf(range), item);
+    if (!isSingleKey(range)) return void (this.root = remove(this.root, boundsOf(range), item));
+    const key = keyText(range.start);
+    const items = this.byKey.get(key);
+    if (items?.delete(item) === true && items.size === 0) this.byKey.delete(key);
   }
 
   /** `visit` must not change the index. */
   match(key: Uint8Array, visit: (item: Item) => void): void {
-    search(this.root, keyText(key), visit);
+    const text = keyText(key);
+    for (const item of this.byKey.get(text) ?? []) visit(item);
+    search(this.root, text, visit);
   }
 }
 
