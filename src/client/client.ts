@@ -136,7 +136,7 @@ export class Client {
     };
     this.httpOptions = target;
     this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });
-    this.polls = new SharedPolls(this.router);
+    this.polls = new SharedPolls(this.router, this.closing.signal);
     this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal);
     this.pipeline = new CallPipeline({
       router: this.router,

@@ -1,7 +1,7 @@
 /** The long polls of one client. Watches of the same keys at the same position share one request and its response. */
 import { written } from "../../lib/byte_writer.ts";
 import { onAbort } from "../../lib/signals.ts";
-import { abortReason } from "../../lib/sleep.ts";
+import { abortReason, throwIfAborted } from "../../lib/sleep.ts";
 import {
   type ChangesPosition,
   type ChangesQuery,
@@ -36,65 +36,78 @@ interface PollResult {
   changes?: ChangesResponse;
 }
 
-interface Member {
-  resolve(result: PollResult): void;
-  reject(error: unknown): void;
-  readonly stopListening: () => void;
+interface Poll {
+  readonly request: PollRequest;
+  readonly result: Promise<PollResult>;
+  /** The watches that wait for the result. */
+  members: number;
+  /** Lets no further watch join. */
+  readonly remove: () => void;
 }
 
 export class SharedPolls {
-  private readonly polls = new Map<string, Set<Member>>();
+  /** By selection, and then by revision. */
+  private readonly polls = new Map<string, Map<number, Poll>>();
 
-  constructor(private readonly router: EndpointRouter) {}
+  /** `closing` is aborted when the client is closed. */
+  constructor(
+    private readonly router: EndpointRouter,
+    private readonly closing: AbortSignal,
+  ) {}
 
-  /** Polls one node. Rejects with the reason of either signal, or if every node rejects this client. */
-  poll(
-    request: PollRequest,
-    watch: Selection & { readonly signal: AbortSignal | undefined; readonly closing: AbortSignal },
-  ): Promise<PollResult> {
-    const { signal, closing } = watch;
-    const key = `${request.from.revision} ${request.from.skip} ${request.timeoutMs} ${request.selection}`;
+  /** Polls one node. Rejects with the reason of the watch's signal or of `closing`, or if every node rejects this client. */
+  poll(request: PollRequest, watch: Selection & { readonly signal: AbortSignal | undefined }): Promise<PollResult> {
+    const { signal } = watch;
+    throwIfAborted(signal, "watch");
+    throwIfAborted(this.closing, "watch");
+    const { selection, from, timeoutMs } = request;
+    const found = this.polls.get(selection)?.get(from.revision);
+    const isEqual = found?.request.from.skip === from.skip && found.request.timeoutMs === timeoutMs;
+    if (isEqual) found.members++;
+    const poll = isEqual ? found : this.start(request, written(writeChanges, { ...watch, from }));
+    if (signal === undefined) return poll.result;
     return new Promise((resolve, reject) => {
-      const fail = (): void => reject(abortReason(signal?.aborted === true ? signal : closing, "watch"));
-      if (signal?.aborted === true || closing.aborted) return fail();
-      const members = this.polls.get(key) ?? new Set();
-      const leave = (): void => {
-        member.stopListening();
-        members.delete(member);
-        if (members.size === 0) this.polls.delete(key);
-        fail();
-      };
-      const cancels = [onAbort(signal, leave), onAbort(closing, leave)];
-      const member = { resolve, reject, stopListening: () => cancels.forEach((cancel) => cancel()) };
-      if (members.add(member).size > 1) return;
-      this.polls.set(key, members);
-      this.send(request, written(writeChanges, { ...watch, from: request.from }), members, key);
+      const stopListening = onAbort(signal, () => {
+        if (--poll.members === 0) poll.remove();
+        reject(abortReason(signal, "watch"));
+      });
+      void poll.result.then(resolve, reject).finally(stopListening);
     });
   }
 
-  private send({ timeoutMs, travelMs }: PollRequest, body: Uint8Array, members: Set<Member>, key: string): void {
-    const { router, polls } = this;
-    const end = (settle: (member: Member) => void): void => {
-      if (members.size > 0) polls.delete(key); // otherwise the key may belong to a later poll
-      for (const member of members) {
-        member.stopListening();
-        settle(member);
-      }
+  private start(request: PollRequest, body: Uint8Array): Poll {
+    const { router, closing, polls } = this;
+    const { selection, from, timeoutMs, travelMs } = request;
+    let settle: { resolve(result: PollResult): void; reject(error: unknown): void };
+    const result = new Promise<PollResult>((resolve, reject) => (settle = { resolve, reject }));
+    const remove = (): void => {
+      stopListening();
+      const byRevision = polls.get(selection);
+      if (byRevision?.get(from.revision) === poll) byRevision.delete(from.revision);
+      if (byRevision?.size === 0) polls.delete(selection);
     };
+    const fail = (error: unknown): void => {
+      remove();
+      settle.reject(error);
+    };
+    const stopListening = onAbort(closing, () => fail(abortReason(closing, "watch")));
+    const poll = { request, result, members: 1, remove };
+    polls.set(selection, (polls.get(selection) ?? new Map<number, Poll>()).set(from.revision, poll));
     router.seek({
       get isWaiting() {
-        return members.size > 0;
+        return poll.members > 0 && !closing.aborted;
       },
       onRoute({ endpoint, connection, history }) {
         const header = { kind: "watch", consistency: "stale", hops: 0, group: 0, timeoutMs, count: 1 } as const;
         const onOutcome = (outcome: RpcOutcome): void => {
+          remove();
           if ("response" in outcome) router.onResponse(endpoint, outcome.response);
-          const result = { endpoint, history, outcome };
-          end((member) => member.resolve(result));
+          settle.resolve({ endpoint, history, outcome });
         };
         connection.request({ ...header, body }, onOutcome, travelMs);
       },
-      onRejected: (error) => end((member) => member.reject(outcomeError(error))),
+      onRejected: (error) => fail(outcomeError(error)),
     });
+    return poll;
   }
 }
