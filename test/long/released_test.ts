@@ -185,6 +185,20 @@ test(
   }),
 );
 
+// The node was killed, so all its data is in the write-ahead log, before the preallocated zeros.
+test(
+  "a directory with pages of 4 KiB has the values of its write-ahead log",
+  onLoneNode(async (lone) => {
+    const directory = join(lone.directory, "small_pages");
+    unpack(join(import.meta.dirname, "..", "released", "small_pages", "nodes.tar.gz"), directory);
+    await lone.ok("log", "verify", join(directory, "n1"));
+    await lone.kill(1);
+    lone.start(1, join(directory, "n1"));
+    await lone.leader();
+    expect(await Promise.all([1, 2, 3].map((n) => lone.ok("kv", "get", `k${n}`)))).toEqual(["v1", "v2", "v3"]);
+  }),
+);
+
 // The sample is a single node of 33df7d8 after one put and an etcd UserDelete with a name of 70,000 bytes.
 test(
   "a directory with an unreadable log entry is recovered as documented",
