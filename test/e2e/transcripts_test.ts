@@ -14,8 +14,8 @@ const binary = proaBinary();
 
 /** The executable contains these modules but cannot load them: Bun has its own bcrypt, and only the library has `backup()`. */
 const unreachable = ["node_modules/bcryptjs/index.js", "src/client/backup_download.ts"];
-/** The AWS SDK loads its credential providers itself. */
-const sdkModule = /^node_modules\/@(aws-sdk|smithy)\//;
+/** The AWS SDK loads its credential providers itself. test/long/server/warm_up_test.ts waits for the warm-up. */
+const exemptModule = /^node_modules\/@(aws-sdk|smithy)\/|^src\/server\/warm_up\//;
 const formatOptions: Readonly<Record<string, string>> = { "kv import": "from", "kv export": "format" };
 
 test(
@@ -32,7 +32,7 @@ test(
         return [name, ...(options[formatOptions[name] ?? ""]?.words ?? []).map((format) => `${name} ${format}`)];
       });
       expect(uses).toEqual(expect.arrayContaining(["kv import properties", "kv export yaml"]));
-      const unloaded = lazyModules().filter(({ source, chunk }) => !covered.has(chunk) && !sdkModule.test(source));
+      const unloaded = lazyModules().filter(({ source, chunk }) => !covered.has(chunk) && !exemptModule.test(source));
       const untested = [...uses.filter((use) => !covered.has(use)), ...unloaded.map(({ source }) => source).sort()];
       expect(untested, "add a step for each to test/e2e/other_verbs.txt").toEqual(unreachable);
     }),

@@ -139,10 +139,10 @@ test("a watch completes a revision whose later pages have no matching change", (
     await Promise.all(Array.from({ length: 10_001 }, (_, at) => client.put(`k${at}`, "")));
     const { revision } = await client.deleteRange({ prefix: "k" });
     let text = "";
-    for await (const chunk of (await fetch(`${leader.url}/v1/watch?key=k0&from=${revision}`)).body)
+    for await (const chunk of (await fetch(`${leader.url}/v1/watch?start=k0&end=k10&from=${revision}`)).body)
       if (/^(id|): /m.test((text += Buffer.from(chunk)))) break;
     expect(text).toEndWith(`"more":true}\n\nid: ${revision}\ndata: {"revision":${revision},"events":[]}\n\n`);
-    const first = client.watch({ key: "k0" }, { from: revision }).next();
+    const first = client.watch({ start: "k0", end: "k10" }, { from: revision }).next();
     expect((await Promise.race([first, world.sleep(1000)]))?.value.revision).toBe(revision);
   }));
 

@@ -164,7 +164,13 @@ const expensive: Readonly<Record<string, (writer: ByteWriter, revision: number) 
   "gets at an old revision": (writer, revision) => writeGetAt(writer, { key: bytes("hot"), revision }),
   histories: (writer) => writeHistory(writer, { key: bytes("hot"), below: null, limit: null }),
   "watches without a match": (writer, revision) =>
-    writeChanges(writer, { start: bytes("x"), end: null, from: { revision, skip: 0 }, previous: false, only: null }),
+    writeChanges(writer, {
+      start: bytes("k"),
+      end: null,
+      from: { revision: revision + 1, skip: 0 },
+      previous: false,
+      only: null,
+    }),
 };
 
 for (const [name, write] of Object.entries(expensive))

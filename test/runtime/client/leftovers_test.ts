@@ -28,7 +28,7 @@ test("concurrent sessions, watches and calls raise no warning, and leave no list
     const leases = await times(100, async () =>
       client.lease.keepAlive((await client.lease.grant({ ttlMs })).id, { signal }),
     );
-    await until(async () => (await watchers()) === 2100);
+    await until(async () => (await watchers()) === 1101); // the equal watches share one poll
     await Promise.all([
       times(30, (at) => client.incr(`n${at % 3}`, 1, { signal })),
       times(30, () => client.admin.status({ signal })),
