@@ -199,7 +199,7 @@ export const regressionMutants: readonly Mutant[] = [
   ),
   regression(
     "watchers do not wait for room in the output",
-    { file: "src/net/http/output_budget.ts", find: "bytes <= exemptBytesMax ||", replace: "bytes >= 0 ||" },
+    { file: "src/net/http/output_budget.ts", find: "if (bytes <= exemptBytesMax)", replace: "if (bytes >= 0)" },
     { file: largeEventTests, title: "waiting etcd watchers" },
   ),
   regression(

@@ -163,6 +163,12 @@ export function readChangesResponse(response: Uint8Array): ChangesResponse {
   return { revision, next, changes };
 }
 
+/** Whether two valid responses differ at most in the store's revision and in the next position. */
+export function haveSameChanges(a: Uint8Array, b: Uint8Array): boolean {
+  const countOffset = 4 + 1 + 8 + 8 + 4;
+  return a.length === b.length && Buffer.compare(a.subarray(countOffset), b.subarray(countOffset)) === 0;
+}
+
 function responseBody(response: Uint8Array): ByteReader {
   const reader = new ByteReader(response);
   if (reader.u32() !== reader.remaining) throw new CorruptError("a response shorter than its declared length");

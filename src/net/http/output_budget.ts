@@ -22,6 +22,7 @@ const connectionLimitBytesMin = 128 * 1024 * 1024;
 
 /** Less output than this never waits for room. */
 const exemptBytesMax = 16 * 1024;
+const turnShare = 1 / 32;
 
 export class OutputBudget {
   private readonly backlogs = new Map<OutputHolder, Backlog>();
@@ -30,6 +31,8 @@ export class OutputBudget {
   private isShedScheduled = false;
   private readonly waiting = new Set<() => void>();
   private isWakeScheduled = false;
+  /** In this turn of the event loop. */
+  private admittedBytes = 0;
 
   constructor(
     /** Called for each connection that the budget closes. */
@@ -51,9 +54,17 @@ export class OutputBudget {
     queueMicrotask(this.shedExcess); // the caller is in the middle of a write
   }
 
-  /** Whether output that could also be produced later may be sent now. If not, discard it and call {@link whenRoom}. */
-  admits(bytes: number, { hasWaited }: { readonly hasWaited: boolean }): boolean {
-    return bytes <= exemptBytesMax || (this.hasRoom && (hasWaited || this.waiting.size === 0));
+  /**
+   * Asks to send output that could also be produced later. If it is refused, discard it and call {@link whenRoom}. A turn
+   * admits only a share of the budget, because output is counted after it is encoded, and encoding leaves garbage.
+   */
+  admit(bytes: number, { hasWaited }: { readonly hasWaited: boolean }): boolean {
+    if (bytes <= exemptBytesMax) return true;
+    const isTurnSpent = this.admittedBytes >= turnShare * this.limits.totalBytesMax;
+    if (isTurnSpent || !this.hasRoom || (!hasWaited && this.waiting.size > 0)) return false;
+    if (this.admittedBytes === 0) eventLoop.defer(() => (this.admittedBytes = 0));
+    this.admittedBytes += bytes;
+    return true;
   }
 
   /** Calls `callback` once there is room. Callers take turns, so that each one's output is counted. */

@@ -71,18 +71,27 @@ export class ResponseWriter {
       this.stream.destroy();
     });
     if (this.isClosed) this.cancelBody();
-    while (!this.isClosed) {
-      this.idleSince = performance.now();
-      const next = await reader.read().catch(() => null); // reported above
-      this.idleSince = null;
-      if (next === null) return this.stream.destroy();
-      if (next.done) break;
-      const { length } = next.value;
-      if (!isChunked) await this.writeSlices("", next.value, "");
-      else if (length > 0) await this.writeSlices(`${length.toString(16)}\r\n`, next.value, "\r\n");
-    }
+    let step = "sent";
+    while (!this.isClosed && step === "sent") step = await this.sendChunk(reader, isChunked);
+    if (step === "failed") return this.stream.destroy();
     if (isChunked) this.write("0\r\n\r\n");
     this.cancelBody = null;
+  }
+
+  /** A separate call, because a waiting loop would keep its last chunk in memory. */
+  private async sendChunk(
+    reader: ReadableStreamDefaultReader<Uint8Array>,
+    isChunked: boolean,
+  ): Promise<"sent" | "ended" | "failed"> {
+    this.idleSince = performance.now();
+    const next = await reader.read().catch(() => null); // reported by the caller
+    this.idleSince = null;
+    if (next === null) return "failed";
+    if (next.done) return "ended";
+    const { length } = next.value;
+    if (!isChunked) await this.writeSlices("", next.value, "");
+    else if (length > 0) await this.writeSlices(`${length.toString(16)}\r\n`, next.value, "\r\n");
+    return "sent";
   }
 
   private async writeSlices(start: string, bytes: Uint8Array, end: string): Promise<void> {

@@ -105,7 +105,7 @@ export class RangeWatch implements Subscriber, Recipient {
     const events: Uint8Array[] = [];
     for (const change of changes) if (this.wants(change)) events.push(encodeEvent(change, this.range.previous));
     // Events that join the queue of a busy stream are shared, and take no room.
-    if (outbox.isIdle && !context.service.output.admits(bytesOf(events), { hasWaited: false }))
+    if (outbox.isIdle && !context.service.output.admit(bytesOf(events), { hasWaited: false }))
       return this.onDropped(this.feed?.unsubscribe(this) ?? this.from);
     this.deliver(events, changes.at(-1)?.state.modRevision ?? 0);
   }
@@ -178,7 +178,7 @@ export class RangeWatch implements Subscriber, Recipient {
 
   private finish(events: Uint8Array[], next: number): "noRoom" | null {
     const { router, group, output } = this.owner.context.service;
-    if (!output.admits(bytesOf(events), { hasWaited: this.hasWaited })) return "noRoom";
+    if (!output.admit(bytesOf(events), { hasWaited: this.hasWaited })) return "noRoom";
     this.hasWaited = false;
     this.deliver(events, Math.max(next - 1, router.viewOf(group).revision)); // as in etcd, the header has the current revision
     this.resume(next);

@@ -9,7 +9,7 @@ import { until } from "../../helpers/until.ts";
 import { bytes, EtcdClient, withEtcdCluster } from "./etcd_cluster.ts";
 import { createRequest } from "./more_calls.ts";
 
-const value = new Uint8Array(1_000_000);
+const value = new Uint8Array(1_000_000).fill(0x76);
 const watchers = 24;
 /** The node may hold 8 MiB of output, which is a sixth of what its watchers receive. */
 const limits = { memoryLimitBytes: 64 * 2 ** 20 };
@@ -25,10 +25,17 @@ async function etcdEventBytes(client: EtcdClient): Promise<number> {
   return (event?.kv?.value.length ?? 0) + (event?.prev_kv?.value.length ?? 0);
 }
 
-const protocols: Record<"etcd" | "library", Watcher> = {
+const protocols: Record<"etcd" | "library" | "http", Watcher> = {
   async etcd(_, port) {
     const client = await EtcdClient.connect(port);
     return etcdEventBytes(client).finally(() => client.close());
+  },
+  async http({ url }) {
+    let text = "";
+    for await (const chunk of (await fetch(`${url}/v1/watch?key=k&from=3&previous=true`)).body ?? [])
+      if ((text += Buffer.from(chunk).toString()).endsWith("}\n\n")) break;
+    const [{ value: now, previous }] = JSON.parse(text.slice(text.indexOf("data: ") + 6)).events;
+    return now.length + previous.value.length;
   },
   async library({ endpoint }) {
     using client = connect({ endpoints: [endpoint] });
@@ -40,6 +47,8 @@ const protocols: Record<"etcd" | "library", Watcher> = {
 test.each([
   ["waiting etcd watchers", protocols.etcd],
   ["resuming etcd watchers", protocols.etcd],
+  ["waiting HTTP watchers", protocols.http],
+  ["resuming HTTP watchers", protocols.http],
   ["waiting library watchers", protocols.library],
   ["resuming library watchers", protocols.library],
 ])("%s all receive a large event, without a reconnect", (title, watch) => {

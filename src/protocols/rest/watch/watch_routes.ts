@@ -2,22 +2,15 @@
  * `GET /v1/watch`: changes as server-sent events, one for each revision, read from the history at the client's pace.
  */
 import { futureRevisionError } from "../../../client/call_errors.ts";
-import { eventJson } from "../../../client/watch/event_json.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import { prefixEnd, successor } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { ensureAllowed, newestRevision } from "../../../service/call.ts";
 import { watchChanges } from "../../../service/watch/watch_changes.ts";
-import {
-  type Change,
-  type ChangesResponse,
-  type ChangesPosition,
-  type ChangesQuery,
-  type KeyRange,
-  readChangesResponse,
-} from "../../../wire/mod.ts";
+import { type ChangesPosition, type ChangesQuery, type KeyRange, readChangesSummary } from "../../../wire/mod.ts";
 import type { Exchange, RequestHeaders } from "../request/exchange.ts";
 import { eventStreamResponse } from "../request/responses.ts";
+import { EventBatch, eventText } from "./event_batch.ts";
 import { readState, type WatchState } from "./watch_state.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import type { Query } from "../../../api/types.ts";
@@ -67,10 +60,15 @@ const noKeys = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
  */
 const keepAliveMs = 3000;
 
+interface Polled {
+  readonly batch: EventBatch;
+  readonly next: ChangesPosition;
+}
+
 /** One stream: its position, and its next event. */
 class Watch {
   /** The changes that were read before the stream began. */
-  private first: ChangesResponse | null = null;
+  private first: Polled | null = null;
   private cancelPoll: () => void = () => undefined;
   private reported: number;
   /** The revision of the last event, if that event had `more`. */
@@ -96,7 +94,8 @@ class Watch {
       {
         pull: async (controller) => {
           try {
-            controller.enqueue(utf8.encode(await this.next()));
+            const next = await this.next();
+            controller.enqueue(typeof next === "string" ? utf8.encode(next) : next);
           } catch (error) {
             if (!(error instanceof ProaError)) throw error;
             controller.enqueue(utf8.encode(`event: error\ndata: ${JSON.stringify(error)}\n\n`));
@@ -109,13 +108,14 @@ class Watch {
     );
   }
 
-  private async next(): Promise<string> {
+  private async next(): Promise<string | Uint8Array<ArrayBuffer>> {
     if (this.state !== null) {
       const event = await this.state.events.next();
       if (event.done !== true) return event.value;
       this.state = null;
     }
-    const { changes, next } = this.first ?? (await this.poll(this.unfinished === null ? keepAliveMs : 1));
+    const { batch, next } = this.first ?? (await this.poll(this.unfinished === null ? keepAliveMs : 1));
+    const { changes } = batch;
     this.first = null;
     this.query = { ...this.query, from: next };
     const newest = next.revision - 1;
@@ -125,50 +125,26 @@ class Watch {
     if (changes.length > 0 || isCompleted) {
       this.reported = newest;
       this.unfinished = changes.at(-1)?.state.modRevision === next.revision ? next.revision : null;
-      return (isCompleted ? eventText(unfinished, [], false) : "") + revisionsText(changes, next);
+      const events = batch.encode(next);
+      return isCompleted ? Buffer.concat([utf8.encode(eventText(unfinished, [], false)), events]) : events;
     }
     if (!this.withProgress || next.skip > 0 || newest <= this.reported) return `: revision ${newest}\n\n`;
     this.reported = newest;
     return `event: progress\nid: ${newest}\ndata: ${JSON.stringify({ revision: newest })}\n\n`;
   }
 
-  private poll(timeoutMs: number): Promise<ChangesResponse> {
+  private poll(timeoutMs: number): Promise<Polled> {
     return new Promise((resolve, reject) => {
       const { context, caller, label } = this.exchange;
       this.cancelPoll = watchChanges(context, { query: this.query, timeoutMs, caller, label }, (outcome) => {
         if (outcome.kind === "failed") reject(outcome.error);
-        // Copied, because the body is valid only during the callback.
-        else resolve(readChangesResponse(new Uint8Array(outcome.body)));
+        else resolve({ batch: EventBatch.of(outcome.body), next: readChangesSummary(outcome.body).next });
       });
     });
   }
 }
 
 const utf8 = new TextEncoder();
-
-/**
- * One event for each revision. A revision that continues in the next batch has `more` and no id, so that no client
- * treats it as complete.
- */
-function revisionsText(changes: readonly Change[], next: ChangesPosition): string {
-  let text = "";
-  for (let at = 0; at < changes.length;) {
-    const revision = changes[at]?.state.modRevision ?? 0;
-    const begin = at;
-    while (changes[at]?.state.modRevision === revision) at++;
-    text += eventText(revision, changes.slice(begin, at), next.revision === revision);
-  }
-  return text;
-}
-
-function eventText(revision: number, changes: readonly Change[], more: boolean): string {
-  const data = { revision, events: changes.map(jsonOf), ...(more && { more }) };
-  return `${more ? "" : `id: ${revision}\n`}data: ${JSON.stringify(data)}\n\n`;
-}
-
-function jsonOf({ key, state, previous }: Change): Readonly<Record<string, unknown>> {
-  return eventJson({ key, modRevision: state.modRevision, now: state.version === 0 ? null : state, previous });
-}
 
 function rangeOf({ key, prefix, start, end }: WatchQuery): KeyRange {
   const selectorCount = [key, prefix, start ?? end].filter(Boolean).length;
