@@ -26,6 +26,8 @@ const tests = ["test", parallel, "--no-isolate", "--timings=test/timings.json", 
 const seldomCompiled = {
   BUN_JSC_thresholdForJITAfterWarmUp: "2000",
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "1000",
+  BUN_JSC_thresholdForOptimizeSoon: "1000",
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
 };
 /** An exception that a node would only log and count fails the test. The AWS SDK must not ask the host for a role. */

@@ -11,6 +11,7 @@ export type { ChildProcess, ChildProcessByStdio, SpawnOptions } from "node:child
 const inherited = /^(PATH|TMPDIR|DENO_DIR|XDG_CACHE_HOME|BUN_JSC_(threshold\w+|numberOfGCMarkers)|PROA_E2E_\w+)$/;
 
 export const fixedEnvironment = {
+  TEST_PROA_WARM_UP: "off",
   HOME: join(tmpdir(), `proa-test-home-${crypto.randomUUID()}`), // no contexts, no demo and no credentials
   XDG_CACHE_HOME: join(homedir(), ".cache"),
   SHELL: "/bin/sh",

@@ -103,7 +103,9 @@ export async function runNode(
     process.on("SIGHUP", reload);
     if (etcd !== undefined) stopWhenRemoved(node);
     const servesEtcd = etcd !== undefined || options.etcdPort !== undefined;
-    if (values.memory !== "small") started.running.defer(scheduleWarmUp(node, { servesEtcd, logger }));
+    // The tests run dozens of nodes on few cores.
+    if (values.memory !== "small" && env["TEST_PROA_WARM_UP"] !== "off")
+      started.running.defer(scheduleWarmUp(node, { servesEtcd, logger }));
     if (configuration.atStart.data === undefined && !isManaged(options))
       warnIfOtherContext(started.self.service, env, logger);
   }
