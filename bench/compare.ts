@@ -25,7 +25,7 @@ const options = new Command("bun bench/compare.ts")
   .option("--no-library", "omit the column of proa's client library")
   .addOption(new Option("--only <rows...>", "the rows to run").choices(rowNames))
   .option("--rounds <number>", "measured runs of each row", positive, 3)
-  .option("--seconds <number>", "the duration of a timed run", positive, 1.5)
+  .option("--seconds <number>", "the duration of a timed run", positive, 1.2)
   .option("--scale <factor>", "multiplies objects, watchers, leases and the rate of --soak", positive, 1)
   .option("--delay <ms>", "the one-way delay between the nodes of the secure rows", positive, 2)
   .addOption(

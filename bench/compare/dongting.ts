@@ -38,8 +38,8 @@ export async function startDongting(classes: string): Promise<Pick<Cluster, "run
     const op = name === "put" ? name : "get";
     // Many callers would need as many threads; its benchmark keeps their requests in flight instead.
     const way = callers === 1 ? ["--sync", "--thread-count", "1"] : ["--async", "--max-pending", `${callers}`];
-    const args = [...java("DtBenchmark"), "-s", client, "-g", "0", "--op", op, ...way, "--duration", `${seconds}`];
-    const { stdout, stderr } = await run("java", [...args, "--use-nanos"]);
+    const args = [...java("DtBenchmark"), "-s", client, "-g", "0", "--op", op, ...way, "--use-nanos"];
+    const { stdout, stderr } = await run("java", [...args, "--duration", `${Math.ceil(seconds)}`]);
     const [, perSecond, micros] = /\[Final\] TPS: ([\d,]+),.* Avg: ([\d,]+) us/.exec(stdout) ?? [];
     if (perSecond === undefined || micros === undefined) throw new Error(`Dongting did not serve: ${stdout}${stderr}`);
     return { perSecond: numberIn(perSecond), meanMs: numberIn(micros) / 1000 };
