@@ -13,8 +13,9 @@ const normal: Readonly<Record<string, string>> = {
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
   // Let a small heap reach 30 MiB first. A fifth of it fills so fast that full collections add to the tail latency.
   BUN_JSC_largeHeapSize: `${30 * 2 ** 20}`,
-  // Collect only new objects until the heap has grown by a third. Otherwise every second collection marks all compiled code.
-  BUN_JSC_minEdenToOldGenerationRatio: "0.15",
+  // Collect only new objects until the heap has grown by about half. With 0.15 or more, the survivors of one collection
+  // under write load make the next one full, and a full collection marks all compiled code.
+  BUN_JSC_minEdenToOldGenerationRatio: "0.11",
   // Allocation triggers enough collections, so the timer runs every 30 s instead of every second.
   BUN_GC_TIMER_INTERVAL: "30000",
   // Reserve the last compiler tier for the hottest code, which includes loops over batches. This halves compile time.
