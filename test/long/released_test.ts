@@ -191,7 +191,7 @@ test(
   onLoneNode(async (lone) => {
     const directory = join(lone.directory, "small_pages");
     unpack(join(import.meta.dirname, "..", "released", "small_pages", "nodes.tar.gz"), directory);
-    await lone.ok("log", "verify", join(directory, "n1"));
+    expect((await lone.proa(["log", "verify", join(directory, "n1")])).status).toBe(0);
     await lone.kill(1);
     lone.start(1, join(directory, "n1"));
     await lone.leader();
