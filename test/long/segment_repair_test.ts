@@ -240,8 +240,10 @@ test("the alarm lasts across a restart until a healthy voter returns, and the co
     await cluster.kill(2);
     cluster.start(2);
     await until("node 2 raises the alarm again", async () => (await alarmsOf(cluster, 2)) === both);
-    await space.put(1, "d");
-    expect((await cluster.fetch(2, "/readyz")).status).toBe(503);
+    // Node 1 steps down if the restart takes longer than an election timeout, and then either node can lead.
+    await space.put(await cluster.leader(), "d");
+    const follower = (await cluster.leader()) === 1 ? 2 : 1;
+    expect((await cluster.fetch(follower, "/readyz")).status).toBe(503);
     expect(await (await cluster.fetch(2, "/metrics")).text()).toContain('proa_alarm{kind="CORRUPT"} 1');
     for (const args of [["cluster", "status"], ["doctor"]])
       expect((await cluster.proa(args)).stdout).toContain("node 2 has corrupt data in space default");
