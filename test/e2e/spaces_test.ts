@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
+import { withCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
 
 const onCluster = shareCluster();
@@ -61,3 +62,13 @@ test(
   }),
   120_000,
 );
+
+test("a node that relays a stream ends it when the host of the space crashes, and keeps running", () =>
+  withCluster(async (cluster) => {
+    await cluster.ok("space", "create", "alone", "--voters", "2");
+    const streams = await Promise.all(["watch", "events"].map((path) => cluster.fetch(1, `/v1/spaces/alone/${path}`)));
+    const ends = Promise.allSettled(streams.map((response) => response.text()));
+    await cluster.kill(2);
+    expect((await ends).map(({ status }) => status)).toEqual(["rejected", "rejected"]);
+    expect((await cluster.proa(["kv", "put", "k", "v"], { endpoints: cluster.endpoint(1) })).status).toBe(0);
+  }));

@@ -29,8 +29,17 @@ export async function relayToHost(exchange: Exchange): Promise<ServerResponse> {
     ...(request.body !== null && { body: new Uint8Array(await bodies.receive(request, bodyRequest)) }),
   });
   if (error !== null) deny(exchange, error); // the host does not audit forwarded requests
-  return new ServerResponse(body, {
-    status,
-    headers: body instanceof Uint8Array ? headers : { ...headers, ...chunkedHeaders },
-  });
+  if (body instanceof Uint8Array) return new ServerResponse(body, { status, headers });
+  return new ServerResponse(relayedBody(body), { status, headers: { ...headers, ...chunkedHeaders } });
+}
+
+/** A broken connection fails the body of a `fetch` with a `TypeError`, which the server would report as a bug. */
+function relayedBody(source: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
+  const reader = source.getReader();
+  const pull = (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> =>
+    reader.read().then(
+      ({ done, value }) => (done ? controller.close() : controller.enqueue(value)),
+      (cause: unknown) => controller.error(new Error("the relayed response was interrupted", { cause })),
+    );
+  return new ReadableStream({ pull, cancel: () => reader.cancel().catch(() => undefined) }, { highWaterMark: 0 });
 }
