@@ -27,6 +27,7 @@ export async function withPage(address: string, body: (page: Page) => Promise<vo
     args: quietFlags,
     env: { ...fixedEnvironment, HOME: profile },
     ignoreHTTPSErrors: true, // a secure demo has its own CA
+    timeout: 60_000, // shorter than that of the tests, so that a failure shows the output of the browser
     chromiumSandbox: process.getuid?.() !== 0,
   });
   try {

@@ -6,6 +6,7 @@ import { connect } from "../../src/mod.ts";
 import { browserIsMissing, withPage } from "./browser.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { spawn } from "../helpers/child_process.ts";
+import { until } from "../helpers/until.ts";
 import { withHosts } from "./host.ts";
 import { type LocalDemo, withDemo } from "./local_demo.ts";
 
@@ -191,7 +192,8 @@ async function linksAreCutAndHealed(page: Page, demo: LocalDemo): Promise<void> 
 /** The page shows a new leader after a kill, and the old leader as a follower after its restart. */
 async function leadersFollowEachOther(page: Page, demo: LocalDemo): Promise<void> {
   let { leader, nodes } = await demo.status();
-  while (leader === null) ({ leader, nodes } = await demo.status()); // a busy machine can cause an election
+  // A busy machine can cause an election.
+  await until("there is a leader", async () => ({ leader, nodes } = await demo.status()).leader !== null);
   await page.locator(`tr.leader[data-row="${leader}"]`).waitFor();
   process.kill(nodes.find(({ id }) => id === leader)?.pid ?? Number.NaN, "SIGKILL");
   await page.locator(`tr.leader:not([data-row="${leader}"])`).waitFor();
