@@ -100,14 +100,17 @@ function renewed(start: () => Promise<Store>): Store {
   };
 }
 
-/** The stores take turns in each round, so that a disturbance affects all of them. A failure leaves the cell empty. */
+/**
+ * The stores take turns in each round, so that a disturbance affects all of them. The order is random, because a store
+ * that has had its turn still compacts or compiles. A failure leaves the cell empty.
+ */
 async function measure(row: Row, stores: ReadonlyMap<string, Store>): Promise<Measured> {
   const { mode, seconds = options.seconds } = row;
   const isOmitted = (column: string): boolean => row.omitsLibrary === true && column === libraryColumn;
   const rounds = new Map([...stores.keys()].flatMap((column) => (isOmitted(column) ? [] : [[column, [] as Result[]]])));
   const last = mode === "once" || mode === "setup" ? 1 : options.rounds;
   for (let round = mode === "warm" ? 0 : 1; round <= last; round++) {
-    for (const [column, store] of stores) {
+    for (const [column, store] of shuffled([...stores])) {
       if (!rounds.has(column)) continue;
       const label = `${row.name}, ${round === 0 ? "warm-up" : `round ${round}`}, ${column}:`;
       try {
@@ -122,6 +125,11 @@ async function measure(row: Row, stores: ReadonlyMap<string, Store>): Promise<Me
     }
   }
   return { row, rounds };
+}
+
+function shuffled<T>(items: readonly T[]): readonly T[] {
+  const ranked = items.map((item) => ({ item, rank: Math.random() }));
+  return ranked.toSorted((a, b) => a.rank - b.rank).map(({ item }) => item);
 }
 
 function positive(text: string): number {

@@ -53,7 +53,7 @@ export function suites(scale: number): readonly Suite[] {
     return { name, workload, figures: { perSecond: title }, mode: "warm" };
   };
   const latency = (title: string): Row["figures"] => ({ p50Ms: `${title}: p50`, p99Ms: `${title}: p99` });
-  const steady = { workload: ["rate", 1000], seconds: 5 } as const;
+  const steady = { workload: ["rate", 1000], seconds: 4 } as const;
   const puts = throughput("put", ["put", 128], "Puts, 128 callers");
   const gets = throughput("get", ["get", 128], "Gets, 128 callers");
   const onePut: Row = {
