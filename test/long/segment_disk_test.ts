@@ -96,15 +96,20 @@ for (const name of variants(["the executable"], { nightly: ["a pool of two threa
         await client.delete("cold/20");
         await until("a reclamation waits", () => reads.hits > 0);
         const { revision } = await client.delete("cold/19");
-        const slow = {
-          gets: Promise.all(cold.slice(0, 19).map((key) => expectValues(client, [key]))),
-          scan: client.range({ prefix: "cold/" }),
-          watch: client.watch({ prefix: "cold/" }, { from: revision, previous: true }).next(),
-          backup: cluster
-            .fetch(1, "/v1/snapshot")
-            .then(async (response) => expect((await response.bytes()).length).toBeGreaterThan(800_000)),
-        };
-        for (const [kind, work] of Object.entries(slow)) waiting.push(work.finally(() => completed.push(kind)));
+        // The library may repeat these reads on another node, whose disk works. The HTTP requests stay on node 1.
+        waiting.push(
+          ...cold.slice(0, 19).map((key) => expectValues(client, [key])),
+          client.range({ prefix: "cold/" }),
+          client.watch({ prefix: "cold/" }, { from: revision, previous: true }).next(),
+        );
+        const sizes = { "/v1/kv/cold/0": 40_000, "/v1/kv?prefix=cold/": 700_000, "/v1/snapshot": 800_000 };
+        for (const [path, bytesMin] of Object.entries(sizes)) {
+          const read = async (): Promise<void> => {
+            const response = await cluster.fetch(1, path, { headers: { "x-proa-timeout-ms": "30000" } });
+            expect((await response.bytes()).length).toBeGreaterThanOrEqual(bytesMin);
+          };
+          waiting.push(read().finally(() => completed.push(path)));
+        }
         void Promise.allSettled(waiting); // a failure is reported below
         await expectService(cluster);
         await cluster
