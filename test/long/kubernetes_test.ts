@@ -9,6 +9,8 @@ import { eventually, members } from "../programs/scenario.ts";
 const reason = missing(["kube-apiserver", "kubectl", "etcdctl", "curl"]);
 /** Of 1 MB each. */
 const largeObjects = 100;
+/** Other tests can stall the disk for seconds. An election would fail the write in flight, which kubectl does not repeat. */
+const sharedDisk = ["--heartbeat-interval=500", "--election-timeout=5000"];
 
 test.skipIf(reason !== null)(
   `kube-apiserver stores more than the cache holds and keeps a watch through the loss of the leader${leftOut(reason)}`,
@@ -17,8 +19,8 @@ test.skipIf(reason !== null)(
       const kubectl = (line: string): Promise<string> => site.run("kubectl", ...kubectlFlags, ...line.split(" "));
       const untilWatched = (name: string): Promise<void> =>
         eventually(`the watch has seen ${name}`, () => Promise.resolve(site.log("watch").includes(name)));
-      for (const member of members)
-        site.start(`m${member}`, ["env", "PROA_MEMORY_LIMIT=300MiB", proaAsEtcd, ...site.flags(member, members)]);
+      const program = ["env", "PROA_MEMORY_LIMIT=300MiB", proaAsEtcd, ...sharedDisk];
+      for (const member of members) site.start(`m${member}`, [...program, ...site.flags(member, members)]);
       for (const member of members) await site.untilHealthy(member);
       await startApiServer(site);
       const large = "x".repeat(1e6);
