@@ -7,6 +7,7 @@ import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts"
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
+import { variants } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 
 const snapshotEntries = 100;
@@ -137,12 +138,18 @@ async function alarmsOf(cluster: ProcessCluster, id: number): Promise<string> {
   return health?.alarms.map(({ kind, node, cause }) => `${kind} ${node} ${cause}`).join() ?? "";
 }
 
-const samples = [
-  ["flipped", "default"],
-  ["truncated", "app"],
-  ["deleted", "default"],
-  ["flipped", "app"],
-] as const;
+const samples = variants(
+  [
+    ["flipped", "default"],
+    ["truncated", "app"],
+  ],
+  {
+    nightly: [
+      ["deleted", "default"],
+      ["flipped", "app"],
+    ],
+  },
+);
 
 for (const [fault, name] of samples) {
   for (const role of ["follower", "leader"]) {
