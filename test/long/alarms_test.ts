@@ -47,7 +47,8 @@ async function fillMemory(cluster: ProcessCluster): Promise<string> {
     const puts = await Promise.allSettled(
       Array.from({ length: 1000 }, (_, at) => client.put(`big/${round}/${at}`, value)),
     );
-    const rejected = puts.find(({ status }) => status === "rejected");
+    // If the node pauses just before the alarm, the client resends a batch, and cannot tell whether the first was applied.
+    const rejected = puts.find(({ status, reason }) => status === "rejected" && reason.code !== "OUTCOME_UNKNOWN");
     if (rejected !== undefined) return rejected.reason.message;
   }
   return "no put was rejected";
