@@ -4,6 +4,8 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command, InvalidArgumentError, Option } from "@commander-js/extra-typings";
 import { buildBinary } from "../scripts/build.ts";
+import { seededRandom } from "../src/lib/random.ts";
+import { shuffled } from "../src/sim/run/random_draws.ts";
 import { Cluster, type ClusterOptions } from "./compare/cluster.ts";
 import { startDongting } from "./compare/dongting.ts";
 import { startFloor } from "./compare/floor.ts";
@@ -15,6 +17,7 @@ import { headOf } from "./markdown.ts";
 
 type Store = Pick<Cluster, "run" | "stop">;
 
+const random = seededRandom(Date.now() >>> 0);
 const rowNames = suites(1).flatMap((suite) => suite.rows.map(({ name }) => name));
 const comparing = ["etcd", "before", "dongting", "library", "only", "rounds", "seconds", "delay"];
 const options = new Command("bun bench/compare.ts")
@@ -110,7 +113,7 @@ async function measure(row: Row, stores: ReadonlyMap<string, Store>): Promise<Me
   const rounds = new Map([...stores.keys()].flatMap((column) => (isOmitted(column) ? [] : [[column, [] as Result[]]])));
   const last = mode === "once" || mode === "setup" ? 1 : options.rounds;
   for (let round = mode === "warm" ? 0 : 1; round <= last; round++) {
-    for (const [column, store] of shuffled([...stores])) {
+    for (const [column, store] of shuffled(random, [...stores])) {
       if (!rounds.has(column)) continue;
       const label = `${row.name}, ${round === 0 ? "warm-up" : `round ${round}`}, ${column}:`;
       try {
@@ -125,11 +128,6 @@ async function measure(row: Row, stores: ReadonlyMap<string, Store>): Promise<Me
     }
   }
   return { row, rounds };
-}
-
-function shuffled<T>(items: readonly T[]): readonly T[] {
-  const ranked = items.map((item) => ({ item, rank: Math.random() }));
-  return ranked.toSorted((a, b) => a.rank - b.rank).map(({ item }) => item);
 }
 
 function positive(text: string): number {
