@@ -191,9 +191,11 @@ async function linksAreCutAndHealed(page: Page, demo: LocalDemo): Promise<void> 
 
 /** The page shows a new leader after a kill, and the old leader as a follower after its restart. */
 async function leadersFollowEachOther(page: Page, demo: LocalDemo): Promise<void> {
-  let { leader, nodes } = await demo.status();
   // A busy machine can cause an election.
-  await until("there is a leader", async () => ({ leader, nodes } = await demo.status()).leader !== null);
+  const { leader, nodes } = await until("there is a leader", async () => {
+    const status = await demo.status();
+    return status.leader !== null && status;
+  });
   await page.locator(`tr.leader[data-row="${leader}"]`).waitFor();
   process.kill(nodes.find(({ id }) => id === leader)?.pid ?? Number.NaN, "SIGKILL");
   await page.locator(`tr.leader:not([data-row="${leader}"])`).waitFor();
