@@ -31,7 +31,8 @@ export async function withPage(address: string, body: (page: Page) => Promise<vo
     chromiumSandbox: process.getuid?.() !== 0,
   });
   try {
-    const page = await context.newPage();
+    const [page] = context.pages(); // the launch waits for this page, whereas newPage() has no time limit
+    if (page === undefined) throw new Error("the browser has opened no page");
     const problems: string[] = [];
     page.on("pageerror", (error) => problems.push(error.message));
     page.on("console", (message) => {
