@@ -5,7 +5,7 @@ import { send } from "../service/users.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { browserIsMissing, type Page, withPage } from "../e2e/browser.ts";
+import { browserIsMissing, type Page, withPage } from "../browser/browser.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
 import { withNginx } from "../e2e/nginx.ts";
 

@@ -9,7 +9,7 @@ import { leftOut, missing } from "../helpers/tools.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
-import { browserIsMissing, type Page, type Route, withPage } from "../e2e/browser.ts";
+import { browserIsMissing, type Page, type Route, withPage } from "../browser/browser.ts";
 import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { Terminal, withDemo } from "../e2e/local_demo.ts";
 

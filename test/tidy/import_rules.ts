@@ -241,7 +241,7 @@ function problemOfTest(from: string, item: Import): string | null {
   if (specifier === "typescript" && /^test\/(tidy|limits\/|long\/api_changes\.ts)/.test(from)) return null;
   if (specifier === "esbuild" && from === "test/long/consumers.ts") return null;
   if (["@grpc/grpc-js", "protobufjs"].includes(specifier) && from.startsWith("test/conformance/")) return null;
-  if (specifier === "playwright-core" && /^test\/e2e\/(browser|ui_test)\.ts$/.test(from)) return null;
+  if (specifier === "playwright-core" && from.startsWith("test/browser/")) return null;
   if (["bun:sqlite", "bun:ffi"].includes(specifier) && /^test\/(helpers|storage|runtime)\//.test(from)) return null;
   return "a test imports only bun:test, node:* and files of the project";
 }

@@ -7,8 +7,8 @@ import { browserIsMissing, withPage } from "./browser.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { until } from "../helpers/until.ts";
-import { withHosts } from "./host.ts";
-import { type LocalDemo, withDemo } from "./local_demo.ts";
+import { withHosts } from "../e2e/host.ts";
+import { type LocalDemo, withDemo } from "../e2e/local_demo.ts";
 
 const name = `the dashboard shows what happens, and does what it is told${browserIsMissing === null ? "" : ` (${browserIsMissing})`}`;
 
