@@ -67,8 +67,11 @@ test("a transaction that times out on the disk is not applied, and names the dis
 test("a compaction waits until a watch has read the previous values of its events", () =>
   withColdValue(async ({ client, other, node, release, waiting }) => {
     const events = client
-      .watch({ key: "cold" }, { previous: true, from: node.view(0).revision + 1 })
+      .watch({ prefix: "co" }, { previous: true, from: node.view(0).revision + 1 })
       [Symbol.asyncIterator]();
+    // A compaction can overtake a watch between two polls, and the first poll is short.
+    await other.put("cover", "");
+    await events.next();
     const first = events.next();
     await other.put("unrelated", "");
     await other.get("unrelated");
