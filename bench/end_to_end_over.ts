@@ -4,8 +4,8 @@
  *     bun bench/end_to_end_over.ts udp [test files]
  *     bun bench/end_to_end_over.ts tcp [test files]
  *
- * Every packet of the other protocol to a replicate port is dropped. Default: all files of test/e2e and test/long that start
- * real nodes as ProcessCluster does. Ends with the status of the tests.
+ * Every packet of the other protocol to a replicate port is dropped. Default: all files of test/browser, test/e2e
+ * and test/long that start real nodes as ProcessCluster does. Ends with the status of the tests.
  */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { fileURLToPath } from "node:url";
 import { onlyProtocol } from "../test/cluster/process_cluster.ts";
 import { enterNamespaces } from "../test/e2e/namespaces.ts";
 
-const folders = ["e2e", "long"].map((name) => fileURLToPath(new URL(`../test/${name}/`, import.meta.url)));
+const folders = ["browser", "e2e", "long"].map((name) => fileURLToPath(new URL(`../test/${name}/`, import.meta.url)));
 
 enterNamespaces(fileURLToPath(import.meta.url));
 const [protocol = "udp", ...named] = process.argv.slice(2);
