@@ -7,7 +7,8 @@ import { seededRandom } from "../../src/lib/random.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
 import { PATH, proaBinary } from "../helpers/binary.ts";
-import { type ChildProcess, execFileSync, spawn } from "../helpers/child_process.ts";
+import { type ChildProcess, spawn } from "../helpers/child_process.ts";
+import { faketimeArguments } from "../helpers/faketime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 
@@ -34,8 +35,7 @@ const job = `unset LD_PRELOAD; rm -f ${faketimeFiles("$$").join(" ")}
 export async function runCronHosts(periods: number): Promise<CronReport> {
   const report: CronReport = { periodsRun: 0, retries: 0, hostKills: 0, nodeKills: 0, exits: {} };
   await inTempDirectory(async (directory) => {
-    const preload = execFileSync("faketime", ["now", "printenv", "LD_PRELOAD"], { encoding: "utf8" }).trim();
-    const faketime = [`LD_PRELOAD=${preload}`, "FAKETIME_DONT_FAKE_MONOTONIC=1"];
+    const faketime = faketimeArguments();
     const offsetOf = (ms: number): string => `${ms < 0 ? "" : "+"}${ms / 1000}`;
     const clockFile = (id: number): string => join(directory, `clock-${id}`);
     const setClock = (id: number, aheadMs: number): void => {
@@ -138,7 +138,7 @@ async function checkFaketime(
   expect(yearsAhead(JSON.parse(await cluster.ok("get", "owner")).since)).toBe(3);
 }
 
-/** libfaketime leaves these behind, and the program faketime fails if it gets the same process id later. */
+/** libfaketime leaves these behind when a process is killed. */
 function faketimeFiles(pid: string): readonly string[] {
   return [`/dev/shm/faketime_shm_${pid}`, `/dev/shm/sem.faketime_sem_${pid}`];
 }

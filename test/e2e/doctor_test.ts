@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
+import { faketimeArguments } from "../helpers/faketime.ts";
 import { runFile } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -67,16 +68,12 @@ test("doctor passes a healthy demo, and reports an at-risk or lost quorum with a
 
 const reason = missing(["strace", "faketime", "mount"], { root: true });
 
-/** As the program faketime does it, which would stay between us and the node. */
-const wrongClock = `FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME=+1h \\
-  LD_PRELOAD=$(ls /usr/lib/*/faketime/libfaketime.so.1 | head -n 1) exec "$0" "$@"`;
-
 test.skipIf(reason !== null)(
   `doctor detects problems with certificates, descriptors, disk space, clocks, disk latency and builds${leftOut(reason)}`,
   async () => {
     const programs = {
       1: ["sh", "-c", 'ulimit -n 120; exec "$0" "$@"', binary],
-      2: ["sh", "-c", wrongClock, binary],
+      2: ["env", ...faketimeArguments(), "FAKETIME=+1h", binary],
       3: [...runFile, sources],
     };
     let small = "";

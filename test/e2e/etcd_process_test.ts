@@ -3,6 +3,7 @@ import { expect } from "bun:test";
 import { createPublicKey, verify } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { as, proa, proaAsEtcd, siteTest } from "../helpers/etcd_site.ts";
+import { faketimeArguments } from "../helpers/faketime.ts";
 import { until } from "../helpers/until.ts";
 
 const members = [1, 2, 3];
@@ -153,14 +154,13 @@ siteTest(
     await site.etcdctl(1, "user", "add", "root:secret");
     await site.etcdctl(1, "auth", "enable");
     const { token } = JSON.parse(await post("auth/authenticate", { name: "root", password: "secret" }));
-    const preload = (await site.run("faketime", "-m", "now", "printenv", "LD_PRELOAD")).trim();
     for (const [minutes, response] of [
       [40, "revision"],
       [80, "revision"],
       [150, "invalid auth token"],
     ]) {
       await site.stop("m1", "SIGTERM");
-      const clock = [`LD_PRELOAD=${preload}`, `FAKETIME=+${minutes}m`, "FAKETIME_DONT_FAKE_MONOTONIC=1"];
+      const clock = [...faketimeArguments("libfaketimeMT.so.1"), `FAKETIME=+${minutes}m`];
       site.start("m1", ["env", ...clock, proaAsEtcd, ...site.flags(1, [1]), ...flags]);
       await site.untilHealthy(1);
       expect(await post("kv/put", { key: "aw==" }, token)).toContain(response);

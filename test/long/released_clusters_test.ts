@@ -8,6 +8,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Host } from "../e2e/host.ts";
+import { faketimeVariables } from "../helpers/faketime.ts";
 import { latestRelease } from "../helpers/released_build.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -28,11 +29,7 @@ function withArchive(name: string, use: (operator: Host, nodes: readonly Host[])
     const [operator, nodes] = [hostOf("operator"), ["1", "2", "3"].map(hostOf)];
     try {
       const seconds = Math.round((openedAt - Date.now()) / 1000);
-      const env = {
-        LD_PRELOAD: await operator.ok("faketime now printenv LD_PRELOAD"),
-        FAKETIME: `${seconds < 0 ? "" : "+"}${seconds}`,
-        FAKETIME_DONT_FAKE_MONOTONIC: "1",
-      };
+      const env = { ...faketimeVariables(), FAKETIME: `${seconds < 0 ? "" : "+"}${seconds}` };
       await operator.ok(`cp '${samples}'/* . && chmod 600 * && tar -xzf ${name} -C ..`);
       for (const { options } of [operator, ...nodes]) Object.assign(options.env, env);
       await use(operator, nodes);

@@ -1,5 +1,6 @@
 /** A node on an imperfect host: late DNS, unreachable peers, wrong clocks, containers, foreign certificates and owners. */
 import { expect } from "bun:test";
+import { faketimeArguments } from "../helpers/faketime.ts";
 import { until } from "../helpers/until.ts";
 import { hostsTest } from "../long/host_network.ts";
 
@@ -42,10 +43,7 @@ hostsTest(
   ["a", "b"],
   async (host) => {
     const [a, b] = [host("a"), host("b")];
-    const library = await a.ok("faketime now printenv LD_PRELOAD");
-    await a.start(
-      `LD_PRELOAD='${library}' FAKETIME=-400d FAKETIME_DONT_FAKE_MONOTONIC=1 proa node start --init --advertise a`,
-    );
+    await a.start(`${faketimeArguments().join(" ")} FAKETIME=-400d proa node start --init --advertise a`);
     await b.start(`proa node start --join a --token ${await a.token()}`, "ahead of the cluster's clock");
     await a.kill();
     await a.start("proa node start", "certificate renewed");
