@@ -11,14 +11,15 @@ import { leftOut, missing } from "../helpers/tools.ts";
 
 /**
  * `setup` creates the state that a page assumes. With `isScript`, the commands share one shell and have no terminal.
+ * `varying` matches output that depends on the earlier examples of the page.
  * runbook_test.ts and raft_examples_test.ts run the two tutorials.
  */
 const pages = [
   { page: "etcd.md" },
   { page: "reference/http.md" },
   { page: "reference/limits.md" },
-  { page: "guides/keys.md", setup: "export PROA_EDITOR='sed -i s/80/8080/'" },
-  { page: "guides/recipes.md", isScript: true },
+  { page: "guides/keys.md", setup: "export PROA_EDITOR='sed -i s/8000/8080/'" },
+  { page: "guides/recipes.md", isScript: true, varying: /(?<=^(?:then rev=|else rev=|lease ))\d+/g },
   { page: "reference/scripts.md" },
   { page: "guides/contexts.md", setup: "proa cert ca && proa cert client ada" },
   {
@@ -35,9 +36,12 @@ const pages = [
   },
 ];
 
+/** The date and time of a timestamp. Midnight stays, because it is the start of a period and not the time of the run. */
+const timestamp = /\d{4}-\d\d-\d\d(?:T(?!00:00:00)\d\d:\d\d:\d\d|(?=T))/g;
+
 const reason = missing(["script", "curl", "etcdctl"]);
 
-for (const { page, setup = "true", nodes = 1, isScript = false } of pages) {
+for (const { page, setup = "true", nodes = 1, isScript = false, varying } of pages) {
   test.skipIf(reason !== null)(`the examples in docs/${page} print their documented output${leftOut(reason)}`, () =>
     withDemo(async (demo) => {
       const etcdPort = await freePort();
@@ -51,10 +55,8 @@ for (const { page, setup = "true", nodes = 1, isScript = false } of pages) {
       const steps = [...text.matchAll(/^```console\n([^]*?)^```/gm)].flatMap(([, block]) => stepsOf(block));
       expect(steps.length).toBeGreaterThan(0);
       const lines = steps.flatMap(({ command, expected }) => [
-        isScript
-          ? `$ ${command.replaceAll("\n", "\n> ")}`
-          : `$ script -qc ${quoteWord(command)} /dev/null | tr -d '\\r'`,
-        ...expected,
+        `$ ${isScript ? command : `script -qc ${quoteWord(command)} /dev/null | tr -d '\\r'`}`.replaceAll("\n", "\n> "),
+        ...expected.map((line) => (varying ? line.replaceAll(varying, "…") : line).replaceAll(timestamp, "…")),
       ]);
       const transcript = join(demo.home, "transcript");
       writeFileSync(transcript, [`$ { ${setup.replaceAll("\n", " ")}; } >/dev/null 2>&1`, ...lines].join("\n"));
@@ -63,6 +65,7 @@ for (const { page, setup = "true", nodes = 1, isScript = false } of pages) {
         PATH,
         XDG_CONFIG_HOME: demo.home,
         NO_COLOR: "1",
+        TZ: "UTC",
       };
       expect(await deviations(transcript, { directory: demo.home, env })).toEqual([]);
     }),

@@ -1,4 +1,16 @@
-/** Maps times to revisions and revisions to times, in the space of the call. */
+/**
+ * Maps times to revisions and revisions to times, in the space of the call. A clock error of more than
+ * {@link clockSkewSecondsMax} makes these times unknown:
+ *
+ * - While the leader's clock differs from that of every other voter that responds: all times.
+ * - If the newest write is dated in the future: all times before it. Recording resumes when that write is compacted.
+ * - If the leader's clock is set back, or a new leader's clock is behind: all earlier times, because the old clock may
+ *   have been ahead for any period, and later times up to the next write that has a time.
+ *
+ * A clock that jumps and returns between two writes has no effect. A clock that is only set forward looks like an idle
+ * period, so writes from a clock that was behind from the start keep their early times. A correction can also go
+ * unnoticed if all nodes restart before the next write.
+ */
 import { unreachable } from "../../lib/assert.ts";
 import { durationText } from "../../lib/duration.ts";
 import { type Hint, proa, ProaError } from "../../lib/errors.ts";
