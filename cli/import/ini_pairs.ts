@@ -2,6 +2,9 @@
  * Reads INI files as PHP, Python, git, MySQL and systemd write them. Where the dialects disagree, a value stays as
  * written or a note names its line. The `ini` package is not used because it cuts `a#b` to `a`, turns `'1.10'` into
  * `1.1`, and splits a multi-line value into names, all without an error.
+ *
+ * Nothing is expanded or inherited, and no other file is read: `!includedir` is a key like any other. A name without a
+ * value has the empty value. A repeated name, or `a[] = 1`, gives a JSON list of strings.
  */
 import { badLine, pairOf, shortList } from "./pair.ts";
 import type { FlatDocument } from "./tree.ts";
