@@ -1,6 +1,8 @@
 /**
  * The queue for all password hashing of a process. Sources take turns, and so do the users of one source. Hashing
  * shares the runtime's thread pool with fsync, so the queue always leaves a thread free.
+ *
+ * In the single-file module for Deno and Node.js, bcrypt runs on the event loop, for up to 100 ms at a time.
  */
 import { availableParallelism } from "node:os";
 import process from "node:process";

@@ -1,6 +1,18 @@
 /**
  * Runs a job at most once in each period of the cluster's clock. The holder of a lock claims the period in a record
- * before the job starts, and undoes the claim if the job fails. docs/internals/formats.md describes the record.
+ * before the job starts, and undoes the claim if the job fails.
+ *
+ * The record is the key `/proa/lock/NAME`, with `NAME` percent-encoded. It has no lease and no trailing slash, so it is
+ * outside the queue of the lock. Its value is a JSON object:
+ *
+ *     claimed_at                 the cluster's time at the claim, in RFC 3339. Clients read no other field
+ *     period, period_ms          the start and the length of the claimed period
+ *     token                      the fencing token of the holder, which makes the value unique
+ *     host, user, pid, command   the holder, as it describes itself
+ *
+ * A period is claimed if it began at or before `claimed_at`. A claim is a transaction that compares the create revision
+ * of the holder's key and the mod revision of the record. An undo compares the value of the record, and restores the
+ * previous value. If the job has started, the undo also compares the holder's key.
  */
 import { asProaError, nullIfFailed, proa, type ProaError } from "../lib/errors.ts";
 import { isRecord, parseJson } from "../lib/json.ts";

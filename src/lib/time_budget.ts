@@ -1,6 +1,11 @@
 /**
  * Limits how long a series of small steps holds the event loop. Connections, large responses, the client library and an
  * application's state machine all use this budget. Only the store counts its work instead, to stay deterministic.
+ *
+ * Some steps are not sliced, and can take several times as long as the budget: checking a write of up to 32,768
+ * operations or a nested etcd transaction, decoding one page of a listing or history, counting up to 200,000 keys at an
+ * old revision, listing or restoring a policy with hundreds of thousands of permissions, and the first request of a
+ * user who has them.
  */
 import { eventLoop, nextTurn } from "./event_loop.ts";
 

@@ -1,4 +1,10 @@
-/** Limits the unsent output of all connections. Each protocol limits only its own connection. */
+/**
+ * Limits the unsent output of all connections. Each protocol limits only its own connection.
+ *
+ * When the budget is exceeded, the connections that hold the most are closed. While three quarters of it are in use,
+ * watchers wait for their turn to send more than 16 KiB. The budget counts encoded responses; building them takes
+ * additional memory.
+ */
 import { eventLoop } from "../../lib/event_loop.ts";
 import { catchInternalErrors } from "./failure_boundary.ts";
 import { defaultOutputLimits, type OutputLimits } from "./limits.ts";
