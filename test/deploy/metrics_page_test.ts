@@ -6,12 +6,17 @@ import { metrics } from "../../src/service/metrics/table.ts";
 const page = readFileSync(new URL("../../docs/operating/monitoring.md", import.meta.url), "utf8");
 
 test("docs/operating/monitoring.md lists every metric as the node describes it", () => {
-  const expected = metrics.map(
-    ({ name, type, labels = [], help }) =>
-      `| \`${name}\` | ${type} | ${labels.map((label) => `\`${label}\``).join(", ")} | ${help} |`,
-  );
-  const found = page.split("\n").filter((line) => /^\| `(proa|process)_/.test(line));
-  expect(found).toEqual(expected);
+  const rows = (isOfSpace: boolean): readonly string[] =>
+    metrics
+      .filter(({ labels = [] }) => labels.includes("space") === isOfSpace)
+      .map(({ name, labels = [], help }) => {
+        const others = labels.filter((label) => label !== "space").join(",");
+        return `| \`${name}${others === "" ? "" : `{${others}}`}\` | ${help} |`;
+      });
+  const found = page
+    .split("### Metrics of a node")
+    .map((part) => part.split("\n").filter((line) => /^\| `(proa|process)_/.test(line)));
+  expect(found).toEqual([rows(true), rows(false)]);
 });
 
 test("metric names are unique and have the correct unit and counter suffixes", () => {
@@ -20,6 +25,7 @@ test("metric names are unique and have the correct unit and counter suffixes", (
   for (const { name, type, unit = "" } of metrics) {
     const family = name.replace(/_total$/, "");
     expect([name, name.endsWith("_total")]).toEqual([name, type === "counter"]);
+    expect([name, name.endsWith("_duration_seconds")]).toEqual([name, type === "histogram"]);
     expect([name, /_(seconds|bytes)$/.exec(family)?.[1] ?? ""]).toEqual([name, unit]);
   }
 });
