@@ -42,8 +42,16 @@ interface Row<V> {
   readonly sample?: TomlValue;
   /** Whether a node cannot start without it. */
   readonly isNeeded?: true;
+  /** Whether a restart does not inherit it: it selects the directory, applies once, or the node's data already holds it. */
+  readonly isOneTime?: true;
+  /** Whether even a start without `--existing` inherits it. See src/server/recorded_security.ts. */
+  readonly isSecurity?: true;
+  /** A start that gives one of these settings does not inherit this one. */
+  readonly replacedBy?: readonly Replacement[];
   readonly description: string;
 }
+
+type Replacement = "insecure" | "cert" | "auditLog" | "servers" | "advertise" | "join" | "transport";
 
 /** One setting. `V` is the type of its value. */
 export interface NodeSetting<V> extends Row<V> {
@@ -56,47 +64,59 @@ const mtuMin = 512;
 /** The largest UDP payload over IPv4. */
 const mtuMax = 65_507;
 
+const security = (...others: readonly Replacement[]) =>
+  ({ isSecurity: true, replacedBy: ["insecure", ...others] }) as const;
+const securityOfAddresses = security("servers", "advertise", "join");
+
 export const nodeSettings = {
   // Identity, addresses and the data directory.
   id: setting({
+    isOneTime: true,
     type: integerOf("number", integer(1, nodeIdMax)),
     sample: 1,
     isNeeded: true,
     description: "the id of this node in the server list",
   }),
   servers: setting({
+    isOneTime: true,
     type: servers,
     sample: ["1,127.0.0.1:4001", "2,127.0.0.1:4002", "3,127.0.0.1:4003"],
     isNeeded: true,
     description: "all nodes, as 'id,host:peer[,host:client];…'; the client port defaults to the peer port + 1000",
   }),
   members: setting({
+    isOneTime: true,
     type: listOf("ids", idList),
     sample: "1,2,3",
     description: "the initial voters in the server list, such as 1,2,3; default: all nodes except --learners",
   }),
   learners: setting({
+    isOneTime: true,
     type: listOf("ids", idList),
     sample: "4,5",
     description: "the initial learners (non-voting nodes) in the server list, such as 4,5",
   }),
   join: setting({
+    isOneTime: true,
     type: listOf("list", joinAddresses),
     sample: "host-a",
     description:
       "join the cluster at these client addresses, host[:5001],…; a first start requires --token, or --id after proa cluster add",
   }),
   listen: setting({
+    ...securityOfAddresses,
     type: listenAddress,
     sample: "0.0.0.0:4001",
     description: "the bind address for peers, if it differs from the server list: 0.0.0.0, 10.0.0.1:4001, [::]:4001",
   }),
   listenClient: setting({
+    ...securityOfAddresses,
     type: listenAddress,
     sample: "0.0.0.0:5001",
     description: "the bind address for clients: 0.0.0.0, 127.0.0.1:5001, [::]:5001",
   }),
   data: setting({
+    isOneTime: true,
     type: pathOf("directory"),
     sample: "./n1",
     isNeeded: true,
@@ -104,10 +124,13 @@ export const nodeSettings = {
       "the data directory, created if missing; without --id and --servers it defaults to ~/.local/state/proa/node",
   }),
   existing: setting({
+    isOneTime: true,
     type: onOrOff,
-    description: "never create a cluster: fail on an empty data directory, unless --join is given",
+    description:
+      "never create a cluster: fail on an empty data directory, unless --join is given; as a flag, also keep the settings of the last start",
   }),
   cluster: setting({
+    isOneTime: true,
     type: textOf("name", clusterName),
     defaultText: "proa",
     description: "the name of the cluster: nodes with another name are refused",
@@ -115,24 +138,29 @@ export const nodeSettings = {
 
   // Clusters that issue their own certificates.
   init: setting({
+    isOneTime: true,
     type: onOrOff,
     description: "create a cluster with its own CA, TLS and users, and print a join token",
   }),
   advertise: setting({
+    isOneTime: true,
     type: advertised,
     sample: "host-a",
     description: "where other hosts reach this node: host, host:4001 or host:4001,host:5001 (peer port, client port)",
   }),
   tokenFile: setting({
+    isOneTime: true,
     type: pathOf("file"),
     sample: "./join-token",
     description: "a file with the join token; read only at the first start",
   }),
   learner: setting({
+    isOneTime: true,
     type: onOrOff,
     description: "stay a learner after joining with a token",
   }),
   tlsSan: setting({
+    ...security("cert"),
     type: listOf("names", certificateNames),
     key: "tls.san",
     sample: "kv.example.org",
@@ -140,12 +168,14 @@ export const nodeSettings = {
       "additional names for the certificate that the cluster issues to this node, such as that of a load balancer",
   }),
   certLifetime: setting({
+    ...security("cert"),
     type: durationOf(durationBetween(5000, 3650 * 86_400_000)),
     key: "tls.cert_lifetime",
     sample: "365d",
     description: "the lifetime of that certificate, 365d unless given; it is renewed after half of this time",
   }),
   insecure: setting({
+    isOneTime: true,
     type: onOrOff,
     description:
       "drop the security settings that the data directory remembers, and allow an unauthenticated peer port in a cluster with users",
@@ -192,12 +222,14 @@ export const nodeSettings = {
 
   // The peer transport and TLS.
   transport: setting({
+    ...securityOfAddresses,
     type: choiceOf("kind", ["tcp", "udp"]),
     key: "transport.kind",
     defaultText: "tcp",
     description: "the peer transport, tcp or udp; must be the same on all nodes",
   }),
   mtu: setting({
+    replacedBy: ["transport", ...securityOfAddresses.replacedBy],
     type: integerOf("bytes", sizeBetween(mtuMin, mtuMax)),
     key: "transport.mtu",
     sample: 1200,
@@ -205,36 +237,42 @@ export const nodeSettings = {
       "the largest datagram that --transport udp sends; 16384 to a peer on the same machine and 1200 to others unless given",
   }),
   clusterKeyFile: setting({
+    ...security(),
     type: pathOf("file"),
     key: "transport.cluster_key_file",
     sample: "./cluster.key",
     description: "a file with the secret that all nodes share, such as one made by: openssl rand -hex 32 > cluster.key",
   }),
   cert: setting({
+    ...security(),
     type: pathOf("file"),
     key: "tls.cert",
     sample: "./tls/node-1.crt",
     description: "this node's certificate; enables TLS on all ports, see docs/operating/tls.md",
   }),
   key: setting({
+    ...security("cert"),
     type: pathOf("file"),
     key: "tls.key",
     sample: "./tls/node-1.key",
     description: "the private key; defaults to the file next to the certificate, such as node-1.key for node-1.crt",
   }),
   ca: setting({
+    ...security("cert"),
     type: pathOf("file"),
     key: "tls.ca",
     sample: "./tls/ca.crt",
     description: "the CAs of node and client certificates; defaults to ca.crt next to the certificate",
   }),
   tls: setting({
+    ...security("cert"),
     type: choiceOf("mode", ["required", "both"]),
     key: "tls.mode",
     sample: "required",
     description: "with --cert: required (the default), or both to also accept plaintext during a migration",
   }),
   clientCerts: setting({
+    ...security("cert"),
     type: choiceOf("need", ["required", "optional"]),
     key: "tls.client_certs",
     sample: "required",
@@ -244,6 +282,7 @@ export const nodeSettings = {
 
   // Client ports and logs.
   allowedHosts: setting({
+    ...securityOfAddresses,
     type: listOf("names", hostNames),
     sample: "kv.example.org",
     description:
@@ -264,6 +303,7 @@ export const nodeSettings = {
     description: "the space for etcd clients that do not select one (default: default)",
   }),
   auditLog: setting({
+    ...security(),
     type: pathOf("file"),
     key: "audit.log",
     sample: "./audit.jsonl",
@@ -272,6 +312,7 @@ export const nodeSettings = {
       "docs/operating/users.md",
   }),
   auditWrites: setting({
+    ...security("auditLog"),
     type: onOrOff,
     key: "audit.writes",
     description: "also record every key write in the audit log",
@@ -294,11 +335,13 @@ export const nodeSettings = {
     description: "the name of this node in the etcd member list (default: CLUSTER-ID)",
   }),
   etcdClientUrls: setting({
+    replacedBy: ["advertise"],
     type: listOf("urls", list(",", memberUrl)),
     sample: "https://10.0.0.1:2379",
     description: "the client URLs of this node in the etcd member list (default: that of --etcd-port)",
   }),
   etcdPeerUrls: setting({
+    replacedBy: ["advertise"],
     type: listOf("urls", list(",", memberUrl)),
     sample: "https://10.0.0.1:2380",
     description: "the peer URLs of this node in the etcd member list (default: that of the peer port)",

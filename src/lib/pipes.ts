@@ -23,7 +23,8 @@ export function dependsOnPipes(values: unknown): boolean {
   return contents.size > 0 || /\/(?:dev|proc\/self)\/fd\/\d/.test(JSON.stringify(values));
 }
 
-/** Whether `path` is `-`, a pipe or a device. */
+/** Whether `path` is `-`, a pipe, a device or a descriptor of this process, so that no other process can read it later. */
 export function isPipe(path: string): boolean {
-  return path === "-" || orNull(() => statSync(path))?.isFile() === false; // after an error, the read reports it
+  if (path === "-" || contents.has(path) || /^\/(?:dev\/stdin|(?:dev|proc\/self)\/fd\/\d+)$/.test(path)) return true;
+  return orNull(() => statSync(path))?.isFile() === false; // after an error, the read reports it
 }

@@ -4,7 +4,7 @@ import type { SecurityOptions, StartOptions, NodeSettings, EtcdMemberOptions } f
 import { durationMs } from "../lib/duration.ts";
 import { certificateLifetimeMsDefault } from "../net/tls/member_certificate.ts";
 import { parseListenAddress, formatListenAddress } from "../api/listen_address.ts";
-import { ProaError } from "../lib/errors.ts";
+import { ProaError, unlessFailed } from "../lib/errors.ts";
 import { readOnce } from "../lib/pipes.ts";
 import { readClusterKey } from "../transport/mod.ts";
 import { writeStateFile, hasIdentity, readStateJson, securityFile } from "../storage/mod.ts";
@@ -12,6 +12,8 @@ import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { restartCommand } from "../host/node_process.ts";
 import { isRecord } from "../lib/json.ts";
 import type { Server } from "../raft/mod.ts";
+import type { Logger } from "../lib/logger.ts";
+import { readStartRecord, type StartRecord } from "./start_record.ts";
 import { serviceAddresses } from "../lib/member_url.ts";
 
 /** The checks of `proa etcd`, with the flags that provide each. A restart does not inherit them, and must repeat them. */
@@ -118,27 +120,38 @@ export function keepsServicePort(data: string, { replicate, service }: Server): 
 }
 
 /** Requires the lock of the data directory. */
-export function recordSecurity(settings: NodeSettings, hasServicePort: boolean): void {
+export function recordSecurity(settings: NodeSettings, hasServicePort: boolean, logger: Logger): void {
   const { data, etcdMember, insecure } = settings;
   const kept = insecure === true ? [] : protectionsIn(readRecord(data));
   const protections = etcdMember === undefined ? kept : protectionsOf(etcdMember);
-  writeStateFile(
-    join(data, securityFile),
-    securityRecordOf(settings, {
-      ...(protections.length > 0 && { [protectionsKey]: protections.join() }),
-      ...(!hasServicePort && { [servicePortKey]: "closed" }),
-    }),
-  );
+  const etcdFields = {
+    ...(protections.length > 0 && { [protectionsKey]: protections.join() }),
+    ...(!hasServicePort && { [servicePortKey]: "closed" }),
+  };
+  const write = (start: StartRecord | undefined): void =>
+    writeStateFile(join(data, securityFile), securityRecordOf(settings, etcdFields, start));
+  try {
+    write(settings.startRecord);
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.code !== "DISK_FAILED") throw error;
+    // A node must start on a full disk. Unless its security has changed, this call has nothing to write.
+    write(unlessFailed(() => readStartRecord(data)) ?? undefined);
+    logger.log("warn", "cannot remember the settings of this start", { reason: error.message });
+  }
 }
 
 /** The contents of the file. */
-export function securityRecordOf(options: SecurityOptions, etcdFields: Readonly<Record<string, string>> = {}): string {
+export function securityRecordOf(
+  options: SecurityOptions,
+  etcdFields: Readonly<Record<string, string>> = {},
+  start?: StartRecord,
+): string {
   const record = { ...etcdFields };
   for (const name of Object.keys(fields) as Name[]) {
     const [key, , format] = fields[name] as Field<unknown>;
     if (options[name] !== undefined) record[key] = format(options[name]);
   }
-  return `${JSON.stringify({ format: 1, settings: record }, null, 2)}\n`;
+  return `${JSON.stringify({ format: 1, settings: record, start }, null, 2)}\n`;
 }
 
 /** Null for a node without a certificate. Throws USAGE if a CA or key is given without one. */

@@ -10,6 +10,7 @@ import type { Runtime } from "../runtime/runtime.ts";
 import type { JoinToken } from "../auth/join_token.ts";
 import type { ClusterKey } from "../transport/mod.ts";
 import type { Member } from "./member.ts";
+import type { StartRecord } from "./start_record.ts";
 import type { JwtTokens } from "../auth/jwt.ts";
 
 /** The options that a data directory records in `security.json`. A start that omits one inherits it. */
@@ -58,6 +59,8 @@ export interface StartOptions extends SecurityOptions {
   readonly existing?: boolean | undefined;
   /** Drops the recorded security settings, and allows an open peer port in a cluster with users. */
   readonly insecure?: boolean | undefined;
+  /** Recorded together with the security settings. */
+  readonly startRecord?: StartRecord | undefined;
   readonly managed?: ManagedOptions;
   readonly limits: NodeLimits;
   /** The memory that the process must stay under. */

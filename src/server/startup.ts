@@ -231,7 +231,7 @@ async function start<T>(
     followMember: (server) => discovery.follow(server),
   });
   // Only a start that succeeds changes the recorded security, the cluster's addresses, or files outside the directory.
-  recordSecurity(secured, hasServicePort);
+  recordSecurity(secured, hasServicePort, logger);
   const recordMember = memberRecorder(settings, member, environment);
   member.onChange(recordMember);
   recordMember();

@@ -7,6 +7,7 @@ import { explainDataError } from "./corrupt_data.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err } from "../../output/output.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
+import type { Start } from "../../config/remembered.ts";
 import { productVersion } from "../../version.ts";
 import { serviceManager } from "../../process/service_manager.ts";
 import { firstStopSignal } from "../../process/stop_signals.ts";
@@ -80,6 +81,8 @@ export async function runNode(
   if (flags.usesPipes && Object.keys(runtime.nodeEnvironment).some((name) => env[name] === undefined))
     logger.log("info", "the engine runs with its default settings, because a setting comes from a pipe");
 
+  logRemembered(configuration, values.logLevel, logger);
+
   await etcd?.prepare(logger);
   const starting = startStoreNode(options, {
     runtime,
@@ -106,14 +109,22 @@ export async function runNode(
     // The tests run dozens of nodes on few cores.
     if (values.memory !== "small" && env["TEST_PROA_WARM_UP"] !== "off")
       started.running.defer(scheduleWarmUp(node, { servesEtcd, logger }));
-    if (configuration.atStart.data === undefined && !isManaged(options))
-      warnIfOtherContext(started.self.service, env, logger);
+    if (configuration.hasDefaultData && !isManaged(options)) warnIfOtherContext(started.self.service, env, logger);
   }
   const exit = await ended;
   manager.stopping(drainMs + closeTimeoutMs);
   if (started !== null) logger.log("info", `node ${String(id)} stops`);
   await started?.running.disposeAsync();
   process.exit(exit);
+}
+
+function logRemembered({ inherited, dropped }: Configuration, minLevel: LogLevel, logger: Logger): void {
+  // A remembered setting may open a port, so no log level hides it.
+  const atLeast = (level: LogLevel): LogLevel => (priority[minLevel] < priority[level] ? minLevel : level);
+  if (inherited !== "") logger.log(atLeast("info"), "using settings of the last start", { settings: inherited });
+  if (dropped === "") return;
+  const hint = "to keep them, restart the node with these flags";
+  logger.log(atLeast("warn"), "dropping settings of the last start", { settings: dropped, hint });
 }
 
 /** The start and the catching up come first, and a node that runs only briefly needs no warm-up. Milliseconds. */
@@ -173,7 +184,7 @@ function startOptionsOf(
 ): StartOptions {
   const {
     etcd,
-    configuration: { atStart },
+    configuration: { atStart, record },
   } = flags;
   const { servers, learners } = initialMembersOf(values);
   const addedHosts = etcd?.allowedHosts ?? [];
@@ -186,6 +197,7 @@ function startOptionsOf(
     ...(addedHosts.length > 0 && { allowedHosts: [...(values.allowedHosts ?? []), ...addedHosts] }),
     tlsMode: values.tls,
     data: resolve(values.data),
+    startRecord: etcd === undefined ? record : undefined,
     hasDefaultServers: (atStart.id ?? atStart.servers) === undefined,
     joinAuthorization: context.authorization,
     joinTimeoutMs: Math.max(timeoutMsDefault, context.globals.timeoutMs ?? 0),
@@ -255,8 +267,9 @@ function endOfInput(): Promise<void> {
   });
 }
 
-/** The settings from flags, variables and the file, without those that the data directory supplies. */
-interface Configuration {
+/** The settings from flags, variables, the file and the last start, without the node's identity and addresses. */
+interface Configuration extends Omit<Start, "sources"> {
+  readonly hasDefaultData: boolean;
   readonly atStart: Partial<NodeSettingValues>;
   readonly read: () => Promise<Partial<NodeSettingValues>>;
 }

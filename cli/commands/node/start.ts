@@ -2,6 +2,8 @@
 import { accessSync, constants, statSync } from "node:fs";
 import { join } from "node:path";
 import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts";
+import { combineStarts, lastStartOf } from "../../config/remembered.ts";
+import { defaultDataDirectory } from "../../../src/demo/paths.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
@@ -19,9 +21,14 @@ interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, Fl
 }
 
 export async function startNodeWith(options: StartRequest, context: Context): Promise<never> {
-  const sources = { typed: options, env: context.env, file: await configFile(options, context) };
+  const given = { typed: options, env: context.env, file: await configFile(options, context) };
+  const own = valuesOf(sourcedSettings(given));
+  const data = own.data ?? ((own.id ?? own.servers) === undefined ? defaultDataDirectory(context.env) : null);
+  if (data !== null) checkFileOwnership(data);
+  // `proa etcd` takes only the flags that it is given, as etcd does.
+  const last = data === null || options.etcd !== undefined ? null : lastStartOf(data, given);
+  const { sources, ...memo } = await combineStarts(given, data ?? "", last);
   const atStart = valuesOf(sourcedSettings(sources));
-  if (atStart.data !== undefined) checkFileOwnership(atStart.data);
   const values = resolveNode({
     ...sources,
     ownerOf: (directory) => readIdentityOrExplain({ runtime: context.runtime, directory }),
@@ -39,11 +46,13 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
     );
   }
   const { runNode } = await import("./run.ts");
-  const read = async (): Promise<typeof atStart> =>
-    valuesOf(sourcedSettings({ ...sources, file: await configFile(options, context) }));
+  const read = async (): Promise<typeof atStart> => {
+    const now = await combineStarts({ ...given, file: await configFile(options, context) }, data ?? "", last);
+    return valuesOf(sourcedSettings(now.sources));
+  };
   return runNode(
     { ...values, memory, memoryLimit: limit, isMemoryLimitDetected: values.memoryLimit === undefined },
-    { ...options, usesPipes, configuration: { atStart, read } },
+    { ...options, usesPipes, configuration: { ...memo, atStart, read, hasDefaultData: own.data === undefined } },
     context,
   );
 }

@@ -1,0 +1,30 @@
+/** What a restart inherits from the last start of a node. */
+import { expect, test } from "bun:test";
+import { freePorts } from "../helpers/free_port.ts";
+import { withHosts } from "./host.ts";
+
+test(
+  "--existing keeps flags, variables and the file, also in a moved directory, and other starts name what they drop",
+  withHosts(async (a) => {
+    const [port] = await freePorts(1);
+    const servesEtcd = async (): Promise<boolean> => (await a.run(`curl -s 127.0.0.1:${port}/version`)).status === 0;
+    await a.ok(`echo 'log_format = "json"' > node.toml`);
+    await a.start(`PROA_NO_UI=1 proa node start --data n --advertise ${a.at} --etcd-port ${port} --config node.toml`);
+    await a.ok("proa node stop --data n && mkdir other && mv n other/moved");
+
+    await a.start("env -C other proa node start --existing --data moved");
+    expect(a.log).toContain(`"settings":"--no-ui --etcd-port ${port} --config ${a.home}/node.toml"`);
+    expect(await servesEtcd()).toBe(true);
+    await a.ok(": > node.toml");
+    a.signal("SIGHUP");
+    await a.logs(" configuration reloaded");
+    expect(a.log).not.toContain("require a restart");
+    await a.ok("proa node stop --data other/moved && rm node.toml");
+    await a.fails("proa node start --existing --data other/moved", 2, "the node was last started with this file");
+
+    // The released unit sets this variable.
+    await a.start("PROA_EXISTING=true proa node start --data other/moved --no-ui");
+    expect(a.log).toContain(`dropping settings of the last start settings="--etcd-port ${port} --config `);
+    expect(await servesEtcd()).toBe(false);
+  }),
+);
