@@ -1,4 +1,22 @@
-/** The workloads of the comparison, and the figures that each contributes to the table. */
+/**
+ * The workloads of the comparison, and the figures that each contributes to the table.
+ *
+ *     put, put-many, put-one, first-puts   a closed loop over 10,000 keys
+ *     get, get-lease, get-one              a closed loop over 1,000 keys; the etcd API has no reads by lease
+ *     update, update-large                 each caller updates its own key with the transaction of kube-apiserver
+ *     rate, cold, idle                     an open loop with Poisson arrivals; cold starts new nodes for each round
+ *     fanout                               300 sequential puts, until every watcher has received every event
+ *     watched                              32 callers put random watched keys, until all events have arrived
+ *     leases                               each caller grants a lease and puts a key with it
+ *     expiry                               from the end of each TTL until a watcher has seen the key deleted
+ *     fill, pages, list, count             objects under one prefix; the library always reads in pages
+ *     restart                              kill -9 of all nodes, until every node serves reads
+ *     failover                             the Go client starts a put on a follower every 5 ms; the library retries one
+ *     secure-put and others                with TLS, users, and relays that delay the traffic between nodes
+ *
+ * A failed call or a wrong number of keys fails the row. Dongting's client is a new JVM in each round, which runs for 2
+ * s, and needs the modules `client`, `client-ex`, `server` and `dist`.
+ */
 import { grouped } from "../markdown.ts";
 
 /** The name and the numbers of a workload in load.go and library_load.ts. */

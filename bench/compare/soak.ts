@@ -1,4 +1,10 @@
-/** Runs a mixed load through both APIs, and prints the memory and the file descriptors of each node over time. */
+/**
+ * Runs a mixed load through both APIs, and prints the memory and the file descriptors of each node over time.
+ *
+ * The load is 1,000 puts, reads, compare-and-swaps and deletes per second, with 1,100 open watches. Ten clients per
+ * second connect, open a watch, keep a lease alive, and disconnect without cleaning up. Memory grows until the history
+ * reaches its retention limit.
+ */
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { grouped, tableOf } from "../markdown.ts";

@@ -1,6 +1,9 @@
 /**
  * The health model: the state of each node, and one verdict for a space, from the statuses of the nodes. Every command,
  * `proa doctor`, the dashboard and the metrics use it. Counts and the verdict follow from the states. Sends no requests.
+ *
+ * A node that is silent to clients counts only if the quorum depends on it and the leader has just heard from it, so
+ * closed ports do not look like a lost quorum.
  */
 import { type NodeReport, type PeerReport, keyOf } from "./node_status.ts";
 import { type Alarm, blocksSpace, stopsNode } from "../lib/alarms.ts";

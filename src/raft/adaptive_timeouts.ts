@@ -5,6 +5,18 @@
  *
  * Safety does not depend on these timeouts. Each node decides for itself and never waits less than its election
  * timeout, which is all that a lease assumes ({@link Lease}).
+ *
+ * | observation | extended timeout | limit, in election timeouts |
+ * |---|---|---|
+ * | three late heartbeats, quorum responses or local timers | tolerated silence: four times the delay | 5 |
+ * | one slow disk write | an election or a transfer: four times the write's duration | 10 |
+ * | one slow disk write | a leader's wait for its own disk: twice the previous row | 20 |
+ *
+ * A single delay, or a pause longer than the limit, extends nothing. A follower adds random jitter of up to one
+ * election timeout or half the tolerated silence, whichever is longer. If its own timer fired late, it reads its
+ * sockets for another half election timeout. In the worst case, an election therefore starts after 8 election timeouts.
+ *
+ * The default election timeout is 1 s, because 400 ms lost leaders on two cores with 8 to 64 busy loops.
  */
 import type { Millis } from "./types.ts";
 

@@ -8,6 +8,16 @@
  * strict, and a restarted node knows no other. A leader's messages are checked against the committed configuration
  * only, because that leader's log may overwrite an uncommitted binding that contradicts it. Only a committed, and
  * therefore permanent, binding is reported to the affected node.
+ *
+ * Each directory has a random number, and every message carries the number of its sender. The leader proposes the
+ * bindings: for itself and its electors in the second entry of its term, and for other nodes when they respond.
+ * Bindings neither change quorums nor delay membership changes. A learner is bound when it is promoted, and may restart
+ * with an empty directory until then.
+ *
+ * A voter counts on any directory until its binding is known. A loss therefore goes unnoticed if it precedes the
+ * entry's arrival on a second voter, or if a voter that never saw the entry holds an election with the affected node.
+ * With three nodes, this takes one lost disk, one node down, and one node that has heard no leader since the first
+ * joined.
  */
 import { directoryOf, votersOf } from "./membership.ts";
 import type { DirectoryRefused, Message } from "./message.ts";

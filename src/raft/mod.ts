@@ -1,6 +1,6 @@
 /**
  * The Raft core. Section numbers (§) refer to the paper. Additional rules are cited as P1, E4 or M13 (for durability,
- * elections, membership, …): docs/internals/correctness.md explains each in a line and names its test.
+ * elections, membership, …): docs/internals/correctness.md states each, and test/rule_index.ts names its tests.
  * docs/internals/architecture.md is the map of all folders.
  *
  * {@link Raft} is a state machine driven by inputs: peer messages (`step`), time (`tick`), proposals, reads, and

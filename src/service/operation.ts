@@ -1,4 +1,10 @@
-/** Defines a typed operation once for all protocols, with its permission, its audit event and the node that runs it. */
+/**
+ * Defines a typed operation once for all protocols, with its permission, its audit event and the node that runs it.
+ *
+ * Only an operation that must run on the leader needs `forward`. The others use `submit` and `query` of `call.ts`,
+ * which work on any node. That file also has `catchUp` for reads from this node, `afterChange` for the steps after a
+ * commit, and `streamGuard` for streams.
+ */
 import { ProaError } from "../lib/errors.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { auditChange } from "./access/audit.ts";

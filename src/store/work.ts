@@ -1,6 +1,9 @@
 /**
  * Time slicing for large entries, expensive commands and long reads. They yield so that the node can process peer
  * messages. The same steps run in the same order however the work is sliced.
+ *
+ * Until an entry is complete, reads, watches, snapshots, the applied index and the state hash show the previous state.
+ * A query that the entry invalidates, such as a read of a revision that it compacts, waits for the entry.
  */
 import type { Steps } from "../lib/steps.ts";
 

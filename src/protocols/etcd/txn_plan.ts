@@ -1,4 +1,8 @@
-/** One branch of a transaction: converts its operations for the store, and builds the responses from the results. */
+/**
+ * One branch of a transaction: converts its operations for the store, and builds the responses from the results.
+ *
+ * A range with too many keys for the log is read afterwards, at the transaction's revision.
+ */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter, written } from "../../lib/byte_writer.ts";
 import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";

@@ -2,6 +2,10 @@
  * Lets the engine compile the request path before clients need it. Code is compiled only after it has run hundreds of
  * times, so a quiet cluster would interpret its requests for hours, and a follower would become leader with cold code.
  * While the process is idle, it sends requests to a scratch cluster in memory, in which it is leader and follower.
+ *
+ * It uses the real classes and the bytes that real clients send, because compiled code is specific to the types that it
+ * has seen. With several nodes in the process the compiler can assume less, which costs a few percent of the peak
+ * throughput.
  */
 import { Disposals } from "../../lib/disposals.ts";
 import type { Logger } from "../../lib/logger.ts";

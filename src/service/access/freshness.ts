@@ -8,6 +8,8 @@
  *   that revision.
  * - A linearizable request needs a policy that the leader of `default` confirmed within {@link policyLeaseMs}. A change
  *   that takes a permission away is acknowledged only after that time.
+ *
+ * Without that lease, every request to another space would need a round trip for a read index of `default`.
  */
 import { written } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";

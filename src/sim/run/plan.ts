@@ -11,57 +11,57 @@ import type { DatagramLimits, DatagramPath } from "../../transport/mod.ts";
  * the core, or would break an assumption of locks.
  */
 const faultModes = {
-  loss: "both",
-  duplicates: "fast",
+  loss: "both", // up to 30% of the frames
+  duplicates: "fast", // up to 50% of the frames
   delays: "both",
-  replays: "fast",
+  replays: "fast", // frames arrive again, up to 4 s later
   stragglers: "fast",
   shuffles: "fast",
-  corruption: "fast",
+  corruption: "fast", // truncated frames and flipped bits
   partitions: "both",
   "one-way": "both",
   rings: "fast",
   bridges: "both",
   flapping: "both",
   swizzle: "fast",
-  crashes: "both",
-  "sudden-crashes": "fast",
-  kills: "both",
+  crashes: "both", // power cuts, which keep any prefix of the writes in flight and may restore deleted files
+  "sudden-crashes": "fast", // power cuts at a disk or network call
+  kills: "both", // crashes that peers notice at once
   stops: "both",
-  resets: "both",
+  resets: "both", // false reports of a crash, about a leader that still serves lease reads
   "slow-disk": "both",
-  "slow-loads": "both",
+  "slow-loads": "both", // the load of a value stalls for up to two election timeouts
   "hung-disk": "both",
-  "disk-errors": "fast",
+  "disk-errors": "fast", // full disks, and failed writes and syncs
   "bit-rot": "fast",
-  "segment-rot": "both",
-  wipes: "fast",
+  "segment-rot": "both", // on a minority, a segment gets a flipped bit, is truncated or disappears
+  wipes: "fast", // a disk is replaced
   pauses: "both",
-  busy: "both",
+  busy: "both", // CPU starvation and slow writes, which alone must cause almost no elections
   drift: "both",
-  leaps: "fast",
+  leaps: "fast", // a clock jumps forward; if it is a follower's, lease reads are checked as stale reads
   transfers: "both",
-  handovers: "both",
-  "late-answers": "fast",
-  echoes: "fast",
-  revivals: "fast",
-  timeouts: "fast",
+  handovers: "both", // transfers that the old leader never hears of
+  "late-answers": "fast", // a leader learns late that it was replaced
+  echoes: "fast", // frames of an earlier term or incarnation
+  revivals: "fast", // all followers restart at once
+  timeouts: "fast", // restarts with a quarter to four times the election timeout of the others
   members: "both",
-  rules: "both",
-  spaces: "both",
-  silence: "whole",
-  ports: "whole",
-  moves: "whole",
-  "slow-links": "whole",
-  "slow-replays": "whole",
-  "wall-clocks": "whole",
-  "backup-target": "whole",
-  alarms: "whole",
-  levels: "whole",
-  blackouts: "whole",
-  lags: "whole",
-  "client-pauses": "whole",
-  restores: "whole",
+  rules: "both", // changes of users and roles
+  spaces: "both", // up to three further spaces are created, moved and removed
+  silence: "whole", // connections stop delivering, and do not close
+  ports: "whole", // some nodes and clients cannot reach a node's client ports
+  moves: "whole", // a machine vanishes, and its name moves to another address
+  "slow-links": "whole", // a node receives 40 kB/s
+  "slow-replays": "whole", // a restarted node applies its log slowly
+  "wall-clocks": "whole", // the time of day jumps by up to four months in either direction
+  "backup-target": "whole", // the target denies requests, corrupts a file, or loses a response
+  alarms: "whole", // a node runs out of disk space or memory
+  levels: "whole", // nodes report a lower feature level until they are upgraded, one by one
+  blackouts: "whole", // the leader freezes with writes in flight, and the packets for it are dropped
+  lags: "whole", // one replica receives no entries, but keeps its leader
+  "client-pauses": "whole", // a client freezes for up to three seconds
+  restores: "whole", // at the end, a cluster that is restored from a backup takes over the addresses
 } as const;
 
 export type FaultName = keyof typeof faultModes;

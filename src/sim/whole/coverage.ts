@@ -1,4 +1,9 @@
-/** The routes, parameters, etcd methods, log commands and marks that a run has reached. The tables supply the lists. */
+/**
+ * The routes, parameters, etcd methods, log commands and marks that a run has reached. The tables supply the lists.
+ *
+ * A successful run lists those that no seed has reached, and `--json` has them as `unreached`. A diagnostic route is
+ * checked only against its permission and its response schema.
+ */
 import type { RouteDefinition } from "../../api/route_definition.ts";
 import { apiRoutes } from "../../api/routes.ts";
 import { spaceInPath } from "../../api/space_path.ts";

@@ -5,6 +5,13 @@
  * A node must never create or join a group whose votes or entries it has discarded (rule G1). It discards only groups
  * that the directory has removed, and records the log index of that removal. After a restart, it replays the log and
  * follows the directory only from that index on. The removal is known by then, and ids are never reused.
+ *
+ * A founder of a space creates the group when it applies the creation, and takes part once the first configuration is
+ * on disk. A node that is added later starts with an empty log when the group's leader first contacts it. A node that
+ * missed both the creation and the removal, or received a snapshot instead, compares its groups with the directory.
+ *
+ * If the entry that adds a node is lost with its leader and the move is then cancelled, that node keeps an unused
+ * replica and forwards the requests for the space.
  */
 import { EventLog } from "../../events/mod.ts";
 import { assert } from "../../lib/assert.ts";
