@@ -1,8 +1,9 @@
-/** docs/internals/correctness.md explains every rule that the sources cite, and names tests and mutants for it that exist. */
+/** docs/internals/correctness.md explains every rule that the sources cite, and the tests and mutants in its index exist. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { mutants } from "../scripts/mutants/list.ts";
+import { ruleIndex } from "./rule_index.ts";
 
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "internals", "correctness.md"), "utf8");
@@ -10,12 +11,12 @@ const page = readFileSync(join(root, "docs", "internals", "correctness.md"), "ut
 /** How many rules there are of each kind. */
 const kinds = { P: 16, E: 9, L: 15, R: 8, M: 13, G: 5, T: 3, S: 11, V: 6, C: 5, X: 5 };
 
-/** The rows of the table of rules: the name of a rule, what it says, its tests and its mutants. */
+/** The rows of the table of rules: the name of a rule, and what it says. */
 const rows = page
   .split("\n")
   .filter((line) => /^\| [PELRMGTSVCX]\d+ +\|/.test(line))
   .map((line) => line.split("|").map((cell) => cell.trim()))
-  .map(([, rule = "", statement = "", tests = "", bugs = ""]) => ({ rule, statement, tests, bugs }));
+  .map(([, rule = "", statement = ""]) => ({ rule, statement }));
 
 /** What a text cites: rules, as in "rule P1" or "rules R4, R7 and X2", and the invariants of the simulator, as in "I7". */
 function citedIn(text: string): readonly string[] {
@@ -28,12 +29,13 @@ function hasTitle(text: string, rule: string): boolean {
   return new RegExp(`^ *(?:test|describe)(?:\\.skipIf\\(.*\\)|\\S*)\\(\\s*["'\`].*\\b${rule}\\b`, "m").test(text);
 }
 
-test("every rule has exactly one row", () => {
+test("every rule has exactly one row, and a test in the index", () => {
   const expected = Object.entries(kinds).flatMap(([kind, count]) =>
     Array.from({ length: count }, (_, position) => `${kind}${position + 1}`),
   );
   expect(rows.map(({ rule }) => rule)).toEqual(expected);
-  expect(rows.filter(({ statement, tests }) => statement === "" || tests === "")).toEqual([]);
+  expect(Object.keys(ruleIndex)).toEqual(expected);
+  expect(rows.filter(({ rule, statement }) => statement === "" || ruleIndex[rule]?.tests.length === 0)).toEqual([]);
 });
 
 test("every rule cited in the sources is documented", () => {
@@ -47,14 +49,15 @@ test("every rule cited in the sources is documented", () => {
   expect([...new Set(cited)].filter((rule) => !explained.has(rule))).toEqual([]);
 });
 
-describe("references in docs/internals/correctness.md", () => {
+describe("the index of rules", () => {
   test("every referenced test exists, by its title or by the rule id in a title", () => {
-    const missing = rows.flatMap(({ rule, tests }) =>
-      tests.split("<br>").flatMap((cell) => {
-        const [, file = "", title] = /^`([^`]+_test\.ts)`(?:: (.+))?$/.exec(cell) ?? [];
-        const text = file !== "" && existsSync(join(root, file)) ? readFileSync(join(root, file), "utf8") : "";
+    const missing = Object.entries(ruleIndex).flatMap(([rule, { tests }]) =>
+      tests.flatMap((reference) => {
+        const [file, title] = typeof reference === "string" ? [reference] : reference;
+        const isTestFile = file.endsWith("_test.ts") && existsSync(join(root, file));
+        const text = isTestFile ? readFileSync(join(root, file), "utf8") : "";
         const isThere = title === undefined ? hasTitle(text, rule) : text.includes(title);
-        return isThere ? [] : [`${rule}: ${cell}`];
+        return isThere ? [] : [`${rule}: ${String(reference)}`];
       }),
     );
     expect(missing).toEqual([]);
@@ -62,7 +65,7 @@ describe("references in docs/internals/correctness.md", () => {
 
   test("every referenced mutant exists", () => {
     const names = new Set(mutants.map(({ name }) => name));
-    const claimed = rows.flatMap(({ bugs }) => (bugs === "" ? [] : bugs.split("<br>")));
+    const claimed = Object.values(ruleIndex).flatMap((evidence) => evidence.mutants ?? []);
     expect(claimed.filter((name) => !names.has(name))).toEqual([]);
   });
 });

@@ -1,0 +1,316 @@
+/** The tests and mutants of each rule of docs/internals/correctness.md. `correctness_test.ts` checks that they exist. */
+
+export interface RuleEvidence {
+  /** A file with a test whose title names the rule, or a file and a part of the title of its test. */
+  readonly tests: readonly (string | readonly [file: string, title: string])[];
+  /** The names of the mutants in scripts/mutants that break the rule. */
+  readonly mutants?: readonly string[];
+}
+
+export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
+  P1: {
+    tests: ["test/raft/rules_storage_test.ts"],
+    mutants: ["vote not persisted", "vote leaves before the disk has it"],
+  },
+  P2: {
+    tests: ["test/raft/rules_storage_test.ts", "test/store/groups/node_test.ts"],
+    mutants: [
+      "leader counts itself before its disk",
+      "acknowledgement leaves before the disk has it",
+      "acknowledgement of an earlier term kept",
+    ],
+  },
+  P3: {
+    tests: ["test/raft/rules_storage_test.ts", "test/nightly/power_cut_test.ts"],
+    mutants: ["term persisted after its entries"],
+  },
+  P4: { tests: ["test/raft/rules_storage_test.ts"], mutants: ["vote forgotten on restart", "two votes in a term"] },
+  P5: { tests: ["test/raft/rules_storage_test.ts", "test/nightly/power_cut_test.ts"] },
+  P6: { tests: ["test/raft/rules_storage_test.ts"], mutants: ["late disk completion after truncation counted"] },
+  P7: { tests: ["test/long/disk_test.ts", "test/runtime/storage/data_directory_test.ts"] },
+  P8: { tests: ["test/long/disk_test.ts", "test/runtime/storage/data_directory_test.ts"] },
+  P9: { tests: ["test/runtime/storage/sqlite_test.ts"] },
+  P10: { tests: ["test/storage/snapshots_test.ts"] },
+  P11: {
+    tests: ["test/long/disk_test.ts", "test/storage/sqlite_compaction_test.ts", "test/storage/sqlite_torn_test.ts"],
+  },
+  P12: {
+    tests: ["test/long/store/groups/snapshots_test.ts", "test/storage/memory_test.ts"],
+    mutants: ["payloads are not checked"],
+  },
+  P13: {
+    tests: [
+      "test/raft/rules_directory_test.ts",
+      "test/raft/rules_reversion_test.ts",
+      "test/runtime/storage/data_directory_test.ts",
+      "test/nightly/amnesia_test.ts",
+    ],
+    mutants: ["removed node is taken back", "empty directory may vote"],
+  },
+  P14: {
+    tests: ["test/raft/rules_storage_test.ts", "test/long/store/groups/snapshots_test.ts"],
+    mutants: ["apply twice after restart"],
+  },
+  P15: {
+    tests: [
+      "test/raft/rules_snapshots_test.ts",
+      "test/raft/rules_storage_test.ts",
+      ["test/storage/commit_note_test.ts", "a commit note for an entry that is not in the log"],
+      ["test/store/groups/lone_survivor_test.ts", "a node that starts without a majority"],
+    ],
+  },
+  P16: {
+    tests: ["test/raft/rules_adaptive_timeouts_test.ts", "test/raft/rules_disk_test.ts", "test/long/disk_test.ts"],
+  },
+  E1: {
+    tests: ["test/raft/rules_elections_test.ts", "test/raft/rules_snapshots_test.ts"],
+    mutants: ["vote for a shorter log"],
+  },
+  E2: { tests: ["test/raft/rules_elections_test.ts"], mutants: ["votes although a leader is heard"] },
+  E3: { tests: ["test/raft/rules_elections_test.ts"], mutants: ["pre-vote counted as a vote"] },
+  E4: { tests: ["test/raft/rules_elections_test.ts"] },
+  E5: {
+    tests: [
+      "test/raft/rules_adaptive_timeouts_test.ts",
+      ["test/nightly/busy_test.ts", "machines that are busy for a hundred election timeouts"],
+      "test/raft/rules_elections_test.ts",
+      "test/store/groups/node_test.ts",
+    ],
+    mutants: ["isolated leader never steps down"],
+  },
+  E6: { tests: ["test/raft/rules_elections_test.ts"] },
+  E7: { tests: ["test/raft/rules_elections_test.ts"], mutants: ["candidate wins before its own vote is durable"] },
+  E8: { tests: ["test/raft/rules_elections_test.ts", "test/raft/rules_members_test.ts"] },
+  E9: {
+    tests: ["test/store/groups/failover_test.ts", "test/raft/rules_lease_test.ts"],
+    mutants: ["closed connection ends the lease"],
+  },
+  L1: { tests: ["test/raft/rules_replication_test.ts"], mutants: ["no no-op, read index at once"] },
+  L2: {
+    tests: ["test/raft/rules_replication_test.ts"],
+    mutants: ["commit an older term by counting", "acknowledge before quorum"],
+  },
+  L3: {
+    tests: ["test/raft/rules_replication_test.ts"],
+    mutants: ["followers commit min(leaderCommit, own last index)", "heartbeat tells the leader's commit index"],
+  },
+  L4: {
+    tests: ["test/raft/rules_replication_test.ts"],
+    mutants: ["truncate on any append", "append without looking at the previous entry"],
+  },
+  L5: { tests: ["test/raft/rules_replication_test.ts"] },
+  L6: { tests: ["test/raft/rules_replication_test.ts"] },
+  L7: { tests: ["test/raft/rules_replication_test.ts"] },
+  L8: { tests: ["test/raft/rules_replication_test.ts"] },
+  L9: { tests: ["test/raft/rules_replication_test.ts"] },
+  L10: {
+    tests: ["test/raft/rules_flow_test.ts", "test/raft/rules_snapshots_test.ts"],
+    mutants: ["lost window is never sent again"],
+  },
+  L11: {
+    tests: ["test/raft/rules_flow_test.ts", "test/raft/rules_members_test.ts"],
+    mutants: ["stale append response after restart counted"],
+  },
+  L12: { tests: ["test/raft/rules_flow_test.ts", "test/store/groups/node_test.ts"] },
+  L13: { tests: [["test/e2e/values_test.ts", "a value of one mebibyte"]] },
+  L14: { tests: ["test/wire/frame_test.ts"], mutants: ["frames are not checked"] },
+  L15: { tests: ["test/raft/rules_members_test.ts"] },
+  R1: {
+    tests: ["test/raft/rules_lease_test.ts", "test/raft/rules_reads_test.ts"],
+    mutants: ["no no-op, read index at once"],
+  },
+  R2: {
+    tests: ["test/raft/rules_reads_test.ts"],
+    mutants: ["reads without a round", "read round from before the read counted"],
+  },
+  R3: {
+    tests: ["test/raft/rules_reads_test.ts", "test/store/groups/node_test.ts"],
+    mutants: ["read answered before its index is applied", "old answer settles a newer question"],
+  },
+  R4: {
+    tests: [
+      "test/raft/rules_adaptive_timeouts_test.ts",
+      "test/raft/rules_lease_test.ts",
+      "test/store/groups/node_test.ts",
+    ],
+    mutants: ["lease of two timeouts", "lease of an unanswered round"],
+  },
+  R5: { tests: ["test/raft/rules_lease_test.ts"], mutants: ["lease kept after TimeoutNow"] },
+  R6: {
+    tests: ["test/raft/rules_lease_test.ts", "test/store/groups/failover_test.ts"],
+    mutants: ["no vote refusal after boot", "restart waits only the node's own timeout"],
+  },
+  R7: {
+    tests: ["test/raft/rules_lease_test.ts", "test/store/groups/node_test.ts"],
+    mutants: ["lease against a clock read earlier"],
+  },
+  R8: { tests: ["test/raft/rules_reads_test.ts"], mutants: ["a lease settles questions that do not trust it"] },
+  M1: {
+    tests: ["test/raft/rules_membership_test.ts"],
+    mutants: ["configuration acts at apply", "configuration stays when its entry is cut"],
+  },
+  M2: { tests: ["test/raft/rules_membership_test.ts"], mutants: ["two changes at once"] },
+  M3: { tests: ["test/raft/rules_membership_test.ts"] },
+  M4: {
+    tests: ["test/raft/quorum_test.ts", "test/raft/rules_membership_test.ts"],
+    mutants: ["joint configuration commits by its new half alone", "joint configuration elects by its new half alone"],
+  },
+  M5: {
+    tests: ["test/raft/rules_membership_test.ts"],
+    mutants: ["joint configuration left before it is committed", "joint configuration is never left"],
+  },
+  M6: { tests: ["test/raft/quorum_test.ts", "test/raft/rules_membership_test.ts"] },
+  M7: { tests: ["test/raft/rules_membership_test.ts"], mutants: ["learner counted in quorums"] },
+  M8: {
+    tests: ["test/raft/rules_members_test.ts", "test/store/groups/membership_test.ts"],
+    mutants: ["new leader counts on voters it has not heard"],
+  },
+  M9: { tests: ["test/raft/rules_members_test.ts"], mutants: ["removed leader goes on counting itself"] },
+  M10: { tests: ["test/raft/rules_members_test.ts"] },
+  M11: {
+    tests: ["test/raft/rules_members_test.ts", "test/service/pipeline_test.ts"],
+    mutants: ["removed node campaigns"],
+  },
+  M12: { tests: ["test/raft/rules_members_test.ts"], mutants: ["snapshot without configuration"] },
+  M13: {
+    tests: [
+      "test/long/hostile_test.ts",
+      ["test/runtime/storage/data_directory_test.ts", "a directory of another node, another cluster or a newer format"],
+    ],
+  },
+  G1: { tests: ["test/store/groups/groups_test.ts"], mutants: ["removed group is founded again"] },
+  G2: {
+    tests: ["test/store/groups/groups_test.ts"],
+    mutants: ["a write of one group lets go the promises of another"],
+  },
+  G3: { tests: ["test/store/groups/groups_test.ts"] },
+  G4: { tests: ["test/store/groups/groups_test.ts"] },
+  G5: { tests: ["test/store/groups/groups_test.ts"], mutants: ["node is removed before its spaces have moved"] },
+  T1: { tests: ["test/raft/rules_transfer_test.ts"], mutants: ["transfer goes on proposing"] },
+  T2: { tests: ["test/raft/rules_transfer_test.ts"] },
+  T3: { tests: ["test/raft/rules_members_test.ts", "test/raft/rules_transfer_test.ts"] },
+  S1: {
+    tests: ["test/raft/rules_snapshots_test.ts", "test/e2e/snapshots_test.ts"],
+    mutants: ["log compacted before the snapshot is durable", "snapshot says that it holds what is committed"],
+  },
+  S2: { tests: ["test/raft/rules_snapshots_test.ts"], mutants: ["snapshot drops a matching tail"] },
+  S3: {
+    tests: ["test/raft/rules_snapshots_test.ts", "test/long/store/groups/snapshots_test.ts"],
+    mutants: ["installed snapshot leaves the old log on disk"],
+  },
+  S4: { tests: ["test/raft/rules_snapshots_test.ts"] },
+  S5: { tests: ["test/raft/rules_snapshots_test.ts", "test/long/store/groups/snapshots_test.ts"] },
+  S6: { tests: ["test/raft/rules_snapshots_test.ts"], mutants: ["leader never leaves the snapshot state"] },
+  S7: { tests: ["test/long/store/groups/snapshots_test.ts"] },
+  S8: { tests: ["test/long/store/groups/snapshots_test.ts"], mutants: ["a released store serves reads"] },
+  S9: {
+    tests: ["test/raft/rules_repair_test.ts"],
+    mutants: [
+      "a corrupt follower goes on applying",
+      "an old snapshot repairs a follower",
+      "a corrupt follower stays quiescent",
+    ],
+  },
+  S10: { tests: ["test/raft/rules_repair_test.ts"], mutants: ["a repair drops acknowledged entries"] },
+  S11: {
+    tests: ["test/raft/rules_repair_test.ts"],
+    mutants: [
+      "a corrupt leader hands over to a corrupt voter",
+      "a leader waits for ever on its corrupt entry",
+      "a corrupt leader resends failing snapshots at once",
+    ],
+  },
+  V1: {
+    tests: ["test/storage/segmented_log_test.ts", "test/store/disk_values_test.ts"],
+    mutants: [
+      "values: a log row is written before its payload is synced",
+      "values: a sync covers what was appended while it ran",
+      "values: a checkpoint is stored before its values are synced",
+    ],
+  },
+  V2: {
+    tests: ["test/store/disk_values_test.ts"],
+    mutants: [
+      "values: a value is not checked",
+      "values: a log payload is not checked",
+      "values: a transaction continues after a failed load",
+      "values: a backup continues after a failed load",
+      "values: a response is released with its holes",
+      "values: a transaction compares a value before it is loaded",
+    ],
+  },
+  V3: {
+    tests: ["test/store/disk_values_test.ts"],
+    mutants: [
+      "values: a segment is deleted before its snapshot is recorded",
+      "values: a segment is deleted while the log needs it",
+      "values: a start forgets the segments of the log",
+      "values: a segment is deleted during a load",
+      "values: a segment is deleted while its checkpoint is sent",
+    ],
+  },
+  V4: {
+    tests: [["test/store/disk_values_test.ts", "results, reads and images do not depend"]],
+    mutants: [
+      "values: the cache fills a reused extent",
+      "values: the reclaimer moves a reused extent",
+      "values: a checkpoint is sent with the size of its file",
+    ],
+  },
+  V5: {
+    tests: ["test/storage/segmented_log_test.ts", "test/store/disk_values_test.ts"],
+    mutants: [
+      "values: segments are enabled below level 7",
+      "values: a payload goes to a segment below level 7",
+      "values: a checkpoint is written below level 7",
+    ],
+  },
+  V6: {
+    tests: ["test/service/segment_repair_test.ts"],
+    mutants: ["a restart forgets a corrupt segment", "a paused replica counts as current"],
+  },
+  C1: {
+    tests: [
+      "test/store/sessions_test.ts",
+      ["test/client/repeat_test.ts", "a write that was not answered is sent again"],
+      ["test/long/sim/seeds_test.ts", "4 seeds"],
+    ],
+    mutants: ["a repeated request is carried out again", "sessions are not in the snapshot"],
+  },
+  C2: {
+    tests: [
+      ["test/store/groups/node_test.ts", "a partitioned leader reports an unknown outcome"],
+      ["test/long/sim/seeds_test.ts", "4 seeds"],
+    ],
+    mutants: ["lost leadership refuses what is in the log"],
+  },
+  C3: {
+    tests: ["test/long/store/groups/snapshots_test.ts", "test/store/groups/node_test.ts"],
+    mutants: ["waiter keyed by index only"],
+  },
+  C4: { tests: [["test/service/forwarding_test.ts", "a write in a forwarding loop"]] },
+  C5: { tests: [["test/long/sim/seeds_test.ts", "4 seeds"]], mutants: ["memory sorts a failed condition as done"] },
+  X1: {
+    tests: [
+      ["test/long/tidy_test.ts", "the repository is tidy"],
+      ["test/long/sim/seeds_test.ts", "a three-node cluster survives each fault on its own"],
+    ],
+  },
+  X2: {
+    tests: [
+      "test/raft/rules_adaptive_timeouts_test.ts",
+      "test/raft/rules_elections_test.ts",
+      "test/store/groups/process_rules_test.ts",
+    ],
+  },
+  X3: { tests: ["test/nightly/power_cut_test.ts", "test/long/store/groups/process_test.ts"] },
+  X4: {
+    tests: [
+      "test/raft/rules_members_test.ts",
+      "test/store/groups/versions_test.ts",
+      "test/raft/rules_replication_test.ts",
+      "test/wire/membership_codec_test.ts",
+    ],
+  },
+  X5: { tests: ["test/store/groups/process_rules_test.ts", "test/long/store/groups/process_test.ts"] },
+};
