@@ -1,0 +1,65 @@
+/** Samples of the small formats that 0.4.0 added (docs/internals/formats.md). Later builds must keep reading them. */
+import { expect, test } from "bun:test";
+import { createSecretKey } from "node:crypto";
+import { fileURLToPath } from "node:url";
+import { JwtTokens } from "../src/auth/jwt.ts";
+import { withBackup } from "../src/recovery/backup_reader.ts";
+import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
+import { authorityIn, replacedKeyIds } from "../src/service/join/join_records.ts";
+import { MemorySegments, SegmentStore } from "../src/storage/mod.ts";
+import { fieldsOf } from "../src/wire/message_codec.ts";
+import { packFields } from "../src/wire/msgpack.ts";
+import { hexOf } from "./wire/damage.ts";
+
+const recordsWith = (name: string, value: string) => ({
+  get: (wanted: string) => (wanted === name ? { value } : null),
+});
+
+test("a request for a repair is encoded as false and true after the heartbeat's fields", () => {
+  const envelope = { group: 0, from: 1, to: 2, term: 9, directory: 8 };
+  const fields = fieldsOf({ kind: "HeartbeatResponse", ...envelope, round: 3, session: 4, boot: 5, needsRepair: true });
+  expect(hexOf(packFields(fields))).toBe("970908030405c2c3");
+});
+
+test("the marker of a pending repair applies to its group", () => {
+  const disk = new MemorySegments(true);
+  disk.append("3.corrupt", 0, new TextEncoder().encode("3-1.segment is corrupt"));
+  const segments = new SegmentStore(disk);
+  expect([segments.of(0).corruption, segments.of(3).corruption]).toEqual([null, "3-1.segment is corrupt"]);
+});
+
+test("the backup of a single space has the level of its cluster", async () => {
+  const path = fileURLToPath(new URL("released/space_level_7.snapshot", import.meta.url));
+  const facts = await withBackup({ path, name: "the sample" }, { proa: ({ main }) => main.facts, etcd: () => null });
+  expect(facts).toMatchObject({ space: "team", keys: 1, level: 7 });
+});
+
+test("a stopped schedule keeps its retention", () => {
+  const records = recordsWith(
+    "backup/schedule",
+    '{"stopped":{"to":"/b","intervalMs":60000,"keep":5,"since":1,"clusterId":"ab","keepsUpTo":{"index":9,"at":2}}}',
+  );
+  expect(scheduleIn(records)).toBeNull();
+  expect(stoppedScheduleIn(records)).toMatchObject({ to: "/b", keep: 5, keepsUpTo: { index: 9, at: 2 } });
+});
+
+test("the result of a scheduled backup has the revision of the records", () => {
+  const sample = '{"since":1,"startedAt":2,"recordsRevision":7,"wrote":true,"error":null,"last":null}';
+  expect(resultIn(recordsWith("backup/result", sample))?.recordsRevision).toBe(7);
+});
+
+test("the record of the CA lists the CAs that have ended", () => {
+  const authority = authorityIn(recordsWith("join/ca", '{"cert":"","key":"","ended":["0b","0a"]}'));
+  expect(replacedKeyIds(authority)).toEqual(["0b", "0a"]);
+});
+
+test("a JWT names the cluster that issued it", async () => {
+  const key = createSecretKey(new Uint8Array(32).fill(1));
+  const tokens = new JwtTokens({ method: "HS256", signingKey: null, verifyingKey: key, ttlMs: 1000 });
+  const sample = [
+    "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9",
+    "eyJ1c2VybmFtZSI6ImFkYSIsInJldmlzaW9uIjozLCJwcm9hX2NsdXN0ZXIiOiJhYiIsImV4cCI6MX0",
+    "apXAarT64rX8rzS6tcmrrns1wD4MHHcFWlkwf55v4rI",
+  ].join(".");
+  expect(await tokens.verify(sample, 0)).toEqual({ name: "ada", revision: 3, clusterId: "ab", expiresAt: 1000 });
+});
