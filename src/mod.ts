@@ -26,7 +26,8 @@ export interface NodeHandle {
 /**
  * Starts a node that serves until it is stopped. If startup fails, throws a {@link ProaError} and leaves nothing
  * running. A later disk failure raises an uncaught exception that ends the process, because the node can no longer
- * guarantee durability.
+ * guarantee durability. A start that omits `tls` or `clusterKeyFile` inherits them from the data directory, unless it
+ * passes `insecure`.
  */
 export async function startNode(options: NodeOptions): Promise<NodeHandle> {
   const { logger = silentLogger } = options;

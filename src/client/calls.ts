@@ -7,8 +7,8 @@ import type { Consistency, Operation } from "./operation.ts";
 
 export interface ConnectOptions {
   /**
-   * Service ports of some nodes, as `host:port` or `https://host:port`; the client discovers the others. Default:
-   * 127.0.0.1:5001, :5002 and :5003.
+   * Service ports of some nodes, as `host:port` or `https://host:port`; the client discovers the others. The URL of a
+   * reverse proxy may have a path. `HTTP_PROXY` is ignored. Default: 127.0.0.1:5001, :5002 and :5003.
    */
   readonly endpoints?: readonly string[];
   /** Enables TLS with these certificates. By default, TLS is used only if the endpoints begin with `https://`. */
@@ -41,7 +41,10 @@ export interface TlsFiles {
   readonly key?: string;
 }
 
-/** Options that every call accepts. */
+/**
+ * Options that every call accepts. An options object may also hold other fields, which are ignored. A wrong type, a
+ * misspelled option, and a condition that the call cannot check are rejected with `INVALID_REQUEST`.
+ */
 export interface CallOptions {
   /** The timeout in milliseconds, including retries and reconnects. */
   readonly timeoutMs?: number | undefined;
@@ -134,7 +137,10 @@ export type WatchSelection = { readonly key: Bytes } | (Selection & { readonly k
 export interface WatchOptions {
   /** The start revision, inclusive. Default: only changes after the call. */
   readonly from?: number | undefined;
-  /** Instead of `from`: first the existing keys, as puts of one revision, then every change after it. */
+  /**
+   * Instead of `from`: first the existing keys, as puts of one revision that are marked `initial`, then a result without
+   * events, then every later change.
+   */
   readonly initial?: boolean | undefined;
   /** Includes the key's previous version in each event. */
   readonly previous?: boolean | undefined;

@@ -196,7 +196,10 @@ export class Client {
     return conditionFailureOf(result) ?? deleteResultOf(result);
   }
 
-  /** Deletes all keys of a range in one revision. */
+  /**
+   * Deletes all keys of a range in one revision. An undefined or unknown field and an empty `end` are rejected; omit a
+   * bound to leave the range open.
+   */
   async deleteRange(selection: Selection, options: CallOptions = {}): Promise<DeleteResult> {
     const range = rangeToDelete(selection);
     const isEverything = Object.keys(selection).length === 0;
@@ -326,7 +329,10 @@ export class Client {
     return tryLock(name, options, this.sessions);
   }
 
-  /** Puts a key on a lease that is renewed, and puts the key again whenever it is lost. See {@link Registration}. */
+  /**
+   * Puts a key on a lease that is renewed, and puts the key again whenever it is lost. Needs read and write permission.
+   * See {@link Registration}.
+   */
   async register(key: Bytes, value: Bytes, options: RegisterOptions = {}): Promise<Registration> {
     checkFields(options, shapes.register, "register options", isCondition);
     return register({ key, value }, options, this.sessions);
@@ -335,6 +341,7 @@ export class Client {
   /**
    * Runs `job` under the lock `name`, unless a call has run it in the current period. Periods are multiples of `periodMs`
    * since 1970 on the cluster's clock. If `job` throws while the lock is held, a later call in the period runs it again.
+   * The period stays claimed if the lock is lost or the process dies. `periodMs` must be whole seconds.
    */
   oncePer<T>(name: string, periodMs: number, job: Job<T>, options: OncePerOptions = {}): Promise<OncePerResult<T>> {
     const { platform, timeoutMs, closing } = this.sessions;
@@ -370,7 +377,11 @@ export class Client {
     return this.root.update(key, change, options);
   }
 
-  /** Adds to a 64-bit counter and returns the sum. A missing key counts as 0. The key keeps its lease. */
+  /**
+   * Adds to a 64-bit counter and returns the sum; pass a `bigint` for sums above 2^53. A missing key counts as 0. The key
+   * keeps its lease, so create an expiring counter with `put`. Concurrent calls on one key share a write, unless they
+   * have their own `timeoutMs` or `signal`. Each call gets its own sum, and watchers see only the last.
+   */
   incr(key: Bytes, by?: number, options?: CallOptions): Promise<number>;
   incr(key: Bytes, by: bigint, options?: CallOptions): Promise<bigint>;
   async incr(key: Bytes, by: number | bigint = 1, options: CallOptions = {}): Promise<number | bigint> {

@@ -127,8 +127,8 @@ export class KeptLease {
   }
 
   /**
-   * Aborted with `LEASE_LOST` when the lease has ended, or is about to expire because its renewals failed or were
-   * stopped. {@link revoke} is not a loss.
+   * Aborted with `LEASE_LOST` when a renewal finds that the lease has ended, or at 70% of the TTL if the renewals failed
+   * or were stopped. `client.close({ release: true })` aborts it at once. {@link revoke} is not a loss.
    */
   get lost(): AbortSignal {
     return this.session.lost;

@@ -26,7 +26,7 @@ export interface LockOptions {
   readonly holders?: number | undefined;
   /** How long to wait for the lock, in milliseconds. Default: no limit, once the cluster has responded. */
   readonly timeoutMs?: number | undefined;
-  /** Aborts the wait, which rejects with the signal's reason. */
+  /** Aborts the wait, which rejects with the signal's reason after up to 500 ms for leaving the queue. */
   readonly signal?: AbortSignal | undefined;
   /** The value of this client's key in the queue, for others to read. Default: a description of this process. */
   readonly value?: Bytes | undefined;
@@ -40,7 +40,7 @@ export interface LockOptions {
 
 const nameBytesMax = 1024;
 
-/** A lock that is held. */
+/** A lock that is held. `await using` releases it, and ignores an outage. */
 export class Lock {
   readonly name: string;
   /** The key that represents it in the store. */
@@ -57,9 +57,10 @@ export class Lock {
   }
 
   /**
-   * Aborted with LOCK_LOST when another client may soon acquire the lock, or already can: the renewals have failed, the
-   * lease has ended, the key was deleted or detached from the lease, or the client was closed. Stop the protected work
-   * before {@link heldUntil}. A release is not a loss.
+   * Aborted with LOCK_LOST when another client may soon acquire the lock, or already can: no renewal was confirmed for
+   * 70% of the TTL, the lease has ended, the key was deleted or detached from the lease (the reasons `key_deleted` and
+   * `key_detached`), the cluster was restored, or the client was closed. Stop the protected work before
+   * {@link heldUntil}. A release is not a loss.
    */
   get lost(): AbortSignal {
     return this.session.lost;
@@ -72,7 +73,7 @@ export class Lock {
 
   /**
    * The time until which the lease guarantees the lock, in `performance.now()` milliseconds. If the key or the lease is
-   * removed, this moves to the end of a short grace period, which may overlap with the next holder.
+   * removed, this leaves 20% of the TTL, at most 3 s, while the next holder may already run.
    */
   get heldUntil(): number {
     return this.session.validity.expiresAt;
@@ -83,7 +84,10 @@ export class Lock {
     this.session.check();
   }
 
-  /** Releases the lock. Idempotent. Rejects if the cluster does not respond; the lock then expires with its lease. */
+  /**
+   * Releases the lock. Idempotent. Rejects if the cluster does not respond; the lock then expires with its lease. Release
+   * a lost lock too: that deletes a detached key, which would never expire.
+   */
   release(): Promise<void> {
     return this.session.release();
   }

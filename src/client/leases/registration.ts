@@ -52,7 +52,10 @@ export async function register(
   }
 }
 
-/** A registered key. While a newer registration has the key, this one stands by until the key disappears. */
+/**
+ * A registered key. While a newer registration has the key, this one reports the reason `key_taken`, and takes the key
+ * back when it disappears or has no lease. A denial is reported once, and retried every 5 s.
+ */
 export class Registration {
   private readonly releasing = new AbortController();
   /** The last session that put the key. Its lease may still have the key after the session was lost. */

@@ -104,7 +104,10 @@ export class View<Output, Input = Output> {
     for await (const item of items) yield await unlessAborted(this.entryOf(item), signal);
   }
 
-  /** Yields all values now and after every change. Each map is the state at one revision. */
+  /**
+   * Yields all values now and after every change, and reloads them after a compaction or a restore. Each map is a copy of
+   * the state at one revision; for a large prefix that changes often, see {@link FollowOptions.shared}.
+   */
   async *follow(options: FollowOptions = {}): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
     checkFields(options, shapes.follow, "follow options");
     const { store, clock } = this.client;
