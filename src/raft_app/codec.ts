@@ -18,6 +18,9 @@ let active = exact;
 
 /**
  * Supports JSON values, `Uint8Array`, `Buffer`, `Date`, `Map`, `Set` and `bigint`. Class instances decode as plain objects.
+ * Functions and other built-in objects are rejected, and so is a command that is nested more than 100 levels deep.
+ * Properties that are `undefined` are dropped, an invalid `Date` becomes `new Date(0)`, and an object that is referenced
+ * twice decodes as two objects.
  */
 export const messagePack: Codec = { encode: (value) => active.encode(value), decode: (bytes) => exact.decode(bytes) };
 

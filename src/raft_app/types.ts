@@ -11,6 +11,7 @@ export interface StateMachine<
   /**
    * Executes a committed command. The result and the new state must depend only on the arguments and the old state.
    * Throw {@link RejectedError}, before changing anything, to reject the command. Any other exception stops the replica.
+   * So does a result that the codec cannot encode: on the proposing replica, or with a request id on every replica.
    */
   apply(command: Command, context: ApplyContext): Result;
   /** Reads the state without changing it. An exception fails only this read. */
@@ -27,7 +28,7 @@ export interface StateMachine<
   readonly stableSnapshots?: boolean;
   /** Replaces the whole state with what {@link snapshot} returned, possibly on another replica. */
   restore(state: State): void;
-  /** Runs on the proposing replica. Throwing or returning false keeps the command out of the log. */
+  /** Runs on the proposing replica, whose state may be stale. Throwing or returning false keeps the command out of the log. */
   validate?(command: Command): unknown;
   /** Releases resources when the replica stops. */
   close?(): void;
@@ -49,7 +50,10 @@ export interface AppliedCommand<Command = unknown, Result = unknown> extends App
   readonly isReplay: boolean;
 }
 
-/** Callbacks for changes of a replica's state. They run between two commands, from before `startReplica` resolves. */
+/**
+ * Callbacks for changes of a replica's state. They run between two commands, from before `startReplica` resolves, and
+ * may call the replica. An exception in them is an uncaught exception of the program, and does not stop the replica.
+ */
 export interface StateListeners<Command = unknown, Result = unknown> {
   /** Called in order after each command that `apply` did not reject. */
   onApplied?(applied: AppliedCommand<Command, Result>): void;
@@ -71,10 +75,14 @@ export interface Codec {
 /**
  * Why a command did not take effect. `invalid`: it failed validation, cannot be encoded, is too large or reuses a
  * request id. `rejected`: `apply` rejected it. The other reasons concern this replica, and a retry is safe.
+ * `overloaded`: it has 200,000 unsent commands, or 32 MiB of them.
  */
 export type NotAppliedReason = "invalid" | "rejected" | "noLeader" | "overloaded" | "stopped" | "removed";
 
-/** The three outcomes of a proposal (rule C2). */
+/**
+ * The three outcomes of a proposal (rule C2). It is `unknown` if, after the command was sent, the timeout expires, the
+ * replica stops, or the replica catches up by snapshot.
+ */
 export type Outcome<Result = unknown> =
   | { readonly status: "applied"; readonly result: Result; readonly sequence: number }
   | { readonly status: "notApplied"; readonly reason: NotAppliedReason; readonly message: string }

@@ -30,10 +30,18 @@ export interface ReplicaOptions<Machine = StateMachine>
   readonly codec?: Codec;
   /**
    * Whether `messagePack` keeps a `Buffer`, and `undefined` in an array, map or set. The data directory records it.
-   * Default: true, except in a cluster that was upgraded from version 0.2.0.
+   * Default: true, except in a cluster that was upgraded from version 0.2.0, which a new replica detects by asking the
+   * other members on their client ports. `GET /v1/status` reports the result as `exact_values`.
+   *
+   * After a change to true, a command with such values differs from the same command under an earlier request id. Pass
+   * false to keep the conversions of 0.2.0 after a restore, or on a new replica that cannot reach the other client ports.
+   * A replica of 0.2.0 may join only a cluster that has always had the conversions.
    */
   readonly exactValues?: boolean;
-  /** The number of log entries between snapshots. An entry holds one or more commands. Default: 10,000. */
+  /**
+   * The number of log entries between snapshots. An entry holds one or more commands. Default: 10,000. A snapshot is also
+   * taken after 16 MiB of commands, or the size of the last snapshot if that is more. Both limits get up to 50% jitter.
+   */
   readonly snapshotEntries?: number;
 }
 
@@ -98,7 +106,10 @@ export interface Replica<
   status(): ReplicaStatus;
   /** Writes a snapshot of this replica's applied commands to its data directory, and resolves when it is there. */
   snapshot(): Promise<{ readonly index: number; readonly bytes: number }>;
-  /** Saves the state to a file, for `restoreReplica`. `options` apply to the wait for acknowledged commands. */
+  /**
+   * Saves the state to a file, for `restoreReplica`. `options` apply to the wait for acknowledged commands. Without
+   * `stableSnapshots`, an iterator is first encoded into memory, so that a slow reader does not delay commands.
+   */
   backup(file: string, options?: ReadOptions): Promise<{ readonly sequence: number; readonly bytes: number }>;
   /** Transfers leadership to a voter, by default the most up-to-date follower. Resolves to the new leader's id. */
   transferLeadership(to?: number, options?: AdminOptions): Promise<number>;

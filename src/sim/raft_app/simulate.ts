@@ -14,7 +14,17 @@ import { startFaults } from "../faults/start_faults.ts";
 /** How long a healed cluster may take to finish. Virtual milliseconds. */
 const healMs = 600_000;
 
-/** Runs synchronously in virtual time. Throws a {@link SimulationError} for the first seed that fails. */
+/**
+ * Runs real replicas synchronously in virtual time, with power cuts, leadership transfers, backups, partitions, and lost,
+ * repeated, reordered and corrupted messages. Throws a {@link SimulationError} for the first seed that fails.
+ *
+ * `Date`, `performance.now`, `Math.random` and the global `crypto.randomUUID` return seeded values, so failures that they
+ * cause replay exactly. Other sources, such as SQLite's clock, are found only if the instances happen to differ. A field
+ * that is missing from the snapshot is found only if it affects a result, a query, the invariant or another field.
+ *
+ * The global timers, `queueMicrotask`, `nextTick` and `then` callbacks that the machine schedules run after the command.
+ * Code after an `await`, the timers of `node:timers`, and the program's own code that holds the machine do not run.
+ */
 export function simulate<Machine extends StateMachine>(options: SimulateOptions<Machine>): SimulationReport {
   checkOptionNames(options, [
     "machine",
