@@ -1,6 +1,7 @@
 /**
  * Explores what the other tests repeat: new seeds in both modes of the simulator, all mutants, longer fuzzing, the
- * randomized suites and the real programs. Each step runs even if an earlier one has failed.
+ * randomized suites, the real programs and the downloads of each platform. Each step runs even if an earlier one has
+ * failed. The step `platforms` builds a release, unless `PROA_RELEASE` names the folder of one.
  *
  *     npm run nightly [-- [--seed FIRST] [--minutes N] [STEP...]]
  */
@@ -40,6 +41,10 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
   ["deno", { command: ["sh", "-c", "npm run check:deno && npm run test:deno"], env: { ALL_SETUPS: "1" } }],
   ["node", { command: ["sh", "-c", "npm run test:node -- test/client/*_test.ts test/long/client/*_test.ts"] }],
   ["programs", { command: [process.execPath, "scripts/real_programs.ts"] }],
+  [
+    "platforms",
+    { command: ["sh", "-c", `{ [ -n "$PROA_RELEASE" ] || npm run release; } && npm test -- test/platforms/`] },
+  ],
   ["mutants", { command: [process.execPath, "scripts/mutants.ts", "--seeds", "2000", "--jobs", jobs] }],
 ]);
 

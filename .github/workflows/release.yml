@@ -1,4 +1,5 @@
-# Tests every change and builds the release files. A tag v* also runs the nightly steps, and creates a draft release.
+# Tests every change, then builds and runs the release files.
+# A tag v* also runs the nightly steps, and creates a draft release.
 name: Test and release
 
 on:
@@ -52,9 +53,29 @@ jobs:
           name: release
           path: dist/release
 
+  platforms: # runs the files that publish attaches
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    container:
+      image: node:22-bookworm
+      options: --privileged --init # the emulator is registered in a private namespace
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+          path: dist/release
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: git config --global --add safe.directory '*'
+      - run: PROA_RELEASE=dist/release .ci/run nightly platforms
+
   publish:
     if: github.ref_type == 'tag'
-    needs: [test, nightly, build]
+    needs: [test, nightly, build, platforms]
     runs-on: ubuntu-latest
     permissions:
       contents: write

@@ -1,0 +1,64 @@
+/** Runs the files of a release on every platform that this machine can emulate. Nothing here is ever skipped. */
+import { describe, expect, test } from "bun:test";
+import { freePorts } from "../helpers/free_port.ts";
+import { type Download, withDownload } from "./download.ts";
+import { oldCpu, type Platform, platforms } from "./platforms.ts";
+
+function testOn(platform: Platform, title: string, body: (download: Download) => Promise<void>): void {
+  test(title, () => withDownload(platform, body), 1_200_000);
+}
+
+for (const platform of platforms)
+  describe(platform.download, () => {
+    testOn(platform, "the demo keeps its keys through a crash, a restart and a restore", demo);
+    testOn(platform, "a node from --init serves over TLS, warms up and runs programs", async (download) => {
+      const [peer, client] = await freePorts(2);
+      const node = await download.startNode(`--init --data n1 --advertise 127.0.0.1:${peer},127.0.0.1:${client}`);
+      await download.proa("put app/greeting hello");
+      if (platform.download.startsWith("linux")) await runPrograms(download);
+      await node.logged(/warm-up (finished|ended early.*the node is busy)/);
+      await download.proa("node stop --data n1");
+      await node.ended;
+    });
+  });
+
+testOn(oldCpu, "linux-x64 without AVX: a node keeps its keys through a restart", async (download) => {
+  const [peer, client] = await freePorts(2);
+  const first = await download.startNode(`--id 1 --servers 1,127.0.0.1:${peer},127.0.0.1:${client} --data n1`);
+  await download.proa(`put greeting hello --endpoints 127.0.0.1:${client}`);
+  await download.proa("node stop --data n1");
+  await first.ended;
+  await download.startNode("--existing --data n1");
+  expect(await download.proa(`get greeting --endpoints 127.0.0.1:${client}`)).toBe("hello");
+});
+
+async function demo(download: Download): Promise<void> {
+  try {
+    await download.proa("demo up");
+    await download.proa("put before crash");
+    await download.proa("demo kill 1");
+    await download.proa("put after crash");
+    await download.proa("demo restart 1");
+    await download.proa("demo kill 2"); // the next read needs node 1 for its quorum
+    expect(await download.proa("get before")).toBe("crash");
+    await download.proa("backup save backup.snapshot");
+  } finally {
+    await download.run("demo down --wipe");
+  }
+  const [peer, client] = await freePorts(2);
+  await download.proa(
+    `backup restore backup.snapshot --id 1 --servers 1,127.0.0.1:${peer},127.0.0.1:${client} --data n1`,
+  );
+  await download.startNode("--existing --data n1");
+  expect(await download.proa(`get after --endpoints 127.0.0.1:${client}`)).toBe("crash");
+}
+
+/** Only the launcher that calls the C library adopts orphans. If it fails to load, proa silently uses another. */
+async function runPrograms(download: Download): Promise<void> {
+  expect(await download.proa("run --prefix app/ -- sh -c", 'echo "$GREETING"')).toBe("hello");
+  const script = `orphan=$(sleep 600 >/dev/null 2>&1 & echo $!)
+    parent=$(cut -d " " -f 4 /proc/$orphan/stat)
+    kill $orphan
+    test $parent = $PPID && exit 7`;
+  expect(await download.run("lock job -- sh -c", script)).toMatchObject({ status: 7 });
+}
