@@ -12,4 +12,12 @@ export const usersMutants: readonly Mutant[] = [
     find: "state.rules = Rules.decode(new ByteReader(bytes))",
     replace: "Rules.decode(new ByteReader(bytes))",
   }),
+  {
+    ...mutant("a WebSocket that closes early makes a call with an empty request", {
+      file: "src/protocols/etcd/json_web_socket.ts",
+      find: 'throw new BadRequest(400, "the connection was closed");',
+      replace: "return;",
+    }),
+    scenario: { file: "test/protocols/etcd/web_socket_test.ts", title: "closes without a message" },
+  },
 ];

@@ -19,7 +19,7 @@ const version = spawnSync("etcd", ["--version"], { encoding: "utf8" });
 const hasEtcd = version.status === 0;
 /** Debian's etcd 3.4 loses the deletes of the compacted revision, and its JSON gateway differs from later versions. */
 const isOld = hasEtcd && version.stdout.includes("Version: 3.4.");
-const files = ["kv", "txn", "lease", "watch", "auth", "maintenance", ...(isOld ? [] : ["gateway"])];
+const files = ["kv", "txn", "lease", "watch", "auth", "maintenance", "web_socket", ...(isOld ? [] : ["gateway"])];
 const seed = Number(process.env["SEED"] ?? 1);
 
 /** Runs `use` with the client ports of an empty etcd cluster. */

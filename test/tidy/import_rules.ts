@@ -241,6 +241,7 @@ function problemOfTest(from: string, item: Import): string | null {
   if (specifier === "typescript" && /^test\/(tidy|limits\/|long\/api_changes\.ts)/.test(from)) return null;
   if (specifier === "esbuild" && from === "test/long/consumers.ts") return null;
   if (["@grpc/grpc-js", "protobufjs"].includes(specifier) && from.startsWith("test/conformance/")) return null;
+  if (specifier === "ws" && from === "test/protocols/etcd/json_socket.ts") return null;
   if (specifier === "playwright-core" && from.startsWith("test/browser/")) return null;
   if (["bun:sqlite", "bun:ffi"].includes(specifier) && /^test\/(helpers|storage|runtime)\//.test(from)) return null;
   return "a test imports only bun:test, node:* and files of the project";

@@ -76,8 +76,10 @@ export interface SwitchedProtocol extends StreamReceiver {
 export type Upgrade = (headers: Readonly<Record<string, string>>) => ServerResponse | null;
 
 export interface WebSocketHandler {
-  /** The largest message accepted, in bytes; a connection that sends a larger one, or text, is closed (1009, 1003). */
+  /** The largest message accepted, in bytes; a connection that sends a larger one is closed (1009). */
   readonly messageBytesMax: number;
+  /** Sends text, and accepts text without validating it. Otherwise a connection that sends text is closed (1003). */
+  readonly isText?: boolean;
   /** Called after `fetch` has accepted a handshake. Returns the receiver of the connection's messages. */
   open(socket: ServerWebSocket, handshake: ServerRequest): WebSocketReceiver;
 }

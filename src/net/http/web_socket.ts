@@ -1,4 +1,4 @@
-/** The server side of a WebSocket (RFC 6455) after the handshake. Sends and receives binary messages. */
+/** The server side of a WebSocket (RFC 6455) after the handshake. */
 import { isUtf8 } from "node:buffer";
 import process from "node:process";
 import { ByteWriter } from "../../lib/byte_writer.ts";
@@ -103,13 +103,14 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
 
   send(data: Uint8Array<ArrayBuffer>): void {
     if (this.isClosed) return;
+    const opcode = this.handler.isText === true ? opcodes.text : opcodes.binary;
     if (data.length > coalescedBytesMax) {
-      writeFrameHeader(this.coalesced, opcodes.binary, data.length);
+      writeFrameHeader(this.coalesced, opcode, data.length);
       this.flush();
       this.stream.write(data);
       return;
     }
-    this.enqueueFrame(opcodes.binary, data);
+    this.enqueueFrame(opcode, data);
   }
 
   get bufferedBytes(): number {
@@ -262,7 +263,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   private validateHeader(first: number, second: number, shortLength: number): [number, string] | null {
     const opcode = first & 0x0f;
     const isControl = opcode >= opcodes.close;
-    if (opcode === opcodes.text) return [1003, "only binary messages"];
+    if (opcode === opcodes.text && this.handler.isText !== true) return [1003, "only binary messages"];
     const isValidControl = !isControl || (shortLength < 126 && (first & 0x80) !== 0);
     const isInOrder = isControl || (opcode === opcodes.continuation) === (this.fragments !== null);
     const isKnown = opcode <= opcodes.binary || (isControl && opcode <= opcodes.pong);

@@ -1,8 +1,8 @@
-/** The etcd port: gRPC over HTTP/2, and the JSON gateway and plain paths over HTTP/1.1 or HTTP/2. */
+/** The etcd port: gRPC over HTTP/2, and the JSON gateway and plain paths over HTTP/1.1 or HTTP/2, and WebSockets. */
 import { ProaError } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import { ServerResponse } from "../../net/http/response.ts";
-import type { ConnectionLimit, HttpServer, ServerRequest } from "../../net/http/types.ts";
+import type { ConnectionLimit, HttpServer, ServerRequest, Upgrade } from "../../net/http/types.ts";
 import { grpcCodes, type GrpcMethod, serveHttp2 } from "../../net/http2/mod.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { Caller } from "../../service/access/caller.ts";
@@ -19,6 +19,7 @@ import { withMetrics } from "./call_metrics.ts";
 import { electionService } from "./election_service.ts";
 import { withInterceptors } from "./interceptors.ts";
 import { forbidden, JsonGateway } from "./json_gateway.ts";
+import { JsonWebSocket, subprotocolHeaders } from "./json_web_socket.ts";
 import { kvService } from "./kv_service.ts";
 import { leaseService } from "./lease_service.ts";
 import { lockService } from "./lock_service.ts";
@@ -71,6 +72,7 @@ interface Api {
   readonly plain: PlainPort;
   readonly traffic: Traffic;
   readonly messageBytesMax: number;
+  readonly jsonBytesMax: number;
 }
 
 export interface EtcdServerOptions extends EtcdListener {
@@ -137,6 +139,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     plain: { service, contextOf, traffic, scrape: scraper(metrics, settings.hasPublicMetrics ? "nothing" : "user") },
     traffic,
     messageBytesMax,
+    jsonBytesMax,
   };
   const first = serve(options, api, options);
   const servers = [first];
@@ -177,6 +180,7 @@ function serve(
   const { node } = service;
   const { methods, traffic, messageBytesMax } = api;
   const gateway = serves === "metrics" ? null : api.gateway;
+  const rpcOf = ({ url }: ServerRequest): Rpc | undefined => gateway?.rpcAt(new URL(url).pathname);
   const originCheck = new OriginCheck({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
   const http2 = serveHttp2({
     methods: serves === "all" ? methods : new Map(),
@@ -195,12 +199,15 @@ function serve(
     isPaced: (path) => pacedPaths.test(path),
     fetch,
   });
-  async function fetch(request: ServerRequest): Promise<ServerResponse> {
+  async function fetch(request: ServerRequest, upgrade?: Upgrade): Promise<ServerResponse> {
     const rejection = admit(service, request.client, () => {
       // No browser reaches a Unix socket, and its clients send any host name.
       if (ownListen === undefined) originCheck.check(request.headers);
       if (tls !== null) checkClient(request.client, "/", tls);
     });
+    const mayUpgrade = rejection === null && request.method === "GET" && rpcOf(request) !== undefined;
+    const switched = mayUpgrade ? upgrade?.(subprotocolHeaders(request)) : null;
+    if (switched) return switched;
     const { status, headers, body } =
       rejection === null ? await handleHttp(request, { ...api, gateway }) : forbidden(rejection);
     return new ServerResponse(body, { status, headers: { ...headers, ...originCheck.headersFor(request.headers) } });
@@ -214,8 +221,10 @@ function serve(
     http2,
     ...(connectionLimit && { connectionLimit }),
     webSocket: {
-      messageBytesMax: 0,
-      open: (socket) => ({ message: () => socket.close(1003, ""), close: () => undefined }),
+      messageBytesMax: api.jsonBytesMax,
+      isText: true,
+      open: (socket, handshake) =>
+        new JsonWebSocket(socket, handshake, rpcOf(handshake)?.kind === "unary", (request) => handleHttp(request, api)),
     },
   });
 }

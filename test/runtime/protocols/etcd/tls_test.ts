@@ -8,6 +8,7 @@ import { silentLogger } from "../../../../src/lib/logger.ts";
 import { listenWithTls } from "../../../../src/net/tls/terminator.ts";
 import { exchangeable, localNode, TestAuthority } from "../../../net/tls/certificates.ts";
 import { withSingleNode } from "../../../cluster/single_node.ts";
+import { JsonSocket } from "../../../protocols/etcd/json_socket.ts";
 import { serve, listen } from "../../../helpers/runtime.ts";
 
 const range = "/etcdserverpb.KV/Range";
@@ -50,6 +51,11 @@ test("a client with a certificate from the CA is served, and other clients are d
         expect(error?.code).toBe(grpcCodes.permissionDenied);
         expect(error?.message).toContain("Cannot serve this client");
       }
+      const url = `wss://127.0.0.1:${port}/v3/watch`;
+      await expect(JsonSocket.open(url, [], { ca: node.ca })).rejects.toThrow("403");
+      const socket = await JsonSocket.open(url, [], { ca: node.ca, cert: ada.cert, key: ada.key });
+      socket.send({ create_request: { key: btoa("a") } });
+      expect(await socket.next()).toMatchObject({ result: { created: true } });
     } finally {
       await server.stop();
     }
