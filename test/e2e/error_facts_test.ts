@@ -99,6 +99,7 @@ test(
     if (b.log.includes("leader=2")) await b.ok(`${proa} leader transfer --to 1`);
     expect((await errorOf(b, `${proa} put k v --timeout 2s`))["message"]).toContain("certificate refused");
     await b.logs('cannot forward requests to the leader, node 1 reason="certificate refused');
+    await b.logs("or their peer ports under proa etcd");
     // These go over /rpc, and over HTTP without a readiness check.
     const overRpc = await errorOf(b, `echo k=v | ${proa} kv import - --from env --timeout 3s`);
     const curl = `curl -s --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key -H 'x-proa-timeout-ms: 2000'`;

@@ -96,7 +96,7 @@ export class ForwardMonitor {
       this.warnedAt = clock.now();
       logger.log("warn", `cannot forward requests to the leader, node ${leader}`, {
         reason,
-        hint: "every node must be able to reach the client ports of the others",
+        hint: "every node must be able to reach the client ports of the others, or their peer ports under proa etcd",
       });
     }
     return reason;
