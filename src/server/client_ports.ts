@@ -95,6 +95,7 @@ export async function openClientPorts(
       ...{ service: service.context, runtime, ...listener, others },
       address: etcdAddressOf(self, settings) ?? "",
       settings: settings.etcd,
+      electionTimeoutMs: settings.limits.electionTimeoutMs,
       ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
       allowedHosts: settings.allowedHosts ?? [],
       connectionLimit: service.connectionLimit,

@@ -4,14 +4,15 @@ import { type EtcdError, etcdError } from "./errors.ts";
 import type { EtcdMembers } from "./members.ts";
 import { openObserved, rejectedStream, type Rpc, type RpcCall, type StreamRpc, type UnaryRpc } from "./rpc.ts";
 
-/** How long an open stream that requires a leader survives without one. An ordinary election is shorter. Milliseconds. */
-const leaderlessMsMax = 3000;
+/** As in etcd, an open stream that requires a leader survives this many election timeouts without a leader. */
+const leaderlessTimeoutsMax = 3;
 
 /** A learner also serves serializable ranges. */
 const learnerCalls = /\/(Status|Snapshot|Check|Authenticate)$|Health\/Watch$/;
 
-export function withInterceptors(rpc: Rpc, members: EtcdMembers): Rpc {
-  return rpc.kind === "unary" ? interceptUnary(rpc, members) : interceptStream(rpc, members);
+export function withInterceptors(rpc: Rpc, members: EtcdMembers, electionTimeoutMs: number): Rpc {
+  const leaderlessMsMax = leaderlessTimeoutsMax * electionTimeoutMs;
+  return rpc.kind === "unary" ? interceptUnary(rpc, members) : interceptStream(rpc, members, leaderlessMsMax);
 }
 
 function interceptUnary(rpc: UnaryRpc, members: EtcdMembers): UnaryRpc {
@@ -34,12 +35,13 @@ function interceptUnary(rpc: UnaryRpc, members: EtcdMembers): UnaryRpc {
   };
 }
 
-function interceptStream(rpc: StreamRpc, members: EtcdMembers): StreamRpc {
+function interceptStream(rpc: StreamRpc, members: EtcdMembers, leaderlessMsMax: number): StreamRpc {
   return {
     ...rpc,
     open(call, sink) {
       const rejection = rejectionOf(call, call.context, members.isLearner && !learnerCalls.test(rpc.path));
-      if (rejection === null) return requiresLeader(call) ? openRequiringLeader(rpc, call, sink) : rpc.open(call, sink);
+      if (rejection === null)
+        return requiresLeader(call) ? openRequiringLeader(rpc, leaderlessMsMax, call, sink) : rpc.open(call, sink);
       sink.end(rejection);
       return rejectedStream;
     },
@@ -63,6 +65,7 @@ function hasLeader({ service: { node, group }, cluster }: EtcdContext): boolean 
 /** Opens a stream that ends when the node stays without a leader, so that the client moves to another node. */
 function openRequiringLeader(
   rpc: StreamRpc,
+  leaderlessMsMax: number,
   ...[call, sink]: Parameters<StreamRpc["open"]>
 ): ReturnType<StreamRpc["open"]> {
   const { node, clock } = call.context.service;

@@ -82,6 +82,8 @@ export interface EtcdServerOptions extends EtcdListener {
   /** The space of calls that name no space. Default: `default`. */
   readonly space?: string;
   readonly settings?: EtcdOptions | undefined;
+  /** The election timeout of the node. Default: 1000, as in etcd. */
+  readonly electionTimeoutMs?: number;
   /** Further listeners, besides the one that these options describe. */
   readonly others?: readonly EtcdListener[];
   /** Where clients reach this port, as `host:port`. */
@@ -106,7 +108,7 @@ export interface EtcdServer {
 
 /** Listens. Throws a {@link ProaError} with PORT_BUSY when the port is taken. */
 export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdServer> {
-  const { service, tls = null, others = [] } = options;
+  const { service, tls = null, others = [], electionTimeoutMs = 1000 } = options;
   const { clock } = service;
   const settings = etcdSettings(options.settings);
   const messageBytesMax = messageBytesMaxOf(settings);
@@ -120,7 +122,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const traffic = new Traffic();
   const compactions = new Compactions(service.node);
   const rpcs = rpcsOf(members, traffic, compactions)
-    .map((rpc) => withInterceptors(rpc, members))
+    .map((rpc) => withInterceptors(rpc, members, electionTimeoutMs))
     .map((rpc) => withMetrics(rpc, service.requests, traffic));
   const receive = (request: ServerRequest): Promise<Uint8Array> =>
     service.bodies.receive(request, {

@@ -1,6 +1,9 @@
-/** Reads that are waiting when a new leader is elected. */
+/** Reads and streams that are waiting when the leader is lost. */
 import { expect, test } from "bun:test";
-import { type EtcdClient, withEtcdCluster } from "./etcd_cluster.ts";
+import { WatchRequest, WatchResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { connectGrpc } from "../../cluster/virtual_network.ts";
+import { EtcdClient, withEtcdCluster } from "./etcd_cluster.ts";
 import { opGet, put, range, txn } from "./kv_calls.ts";
 
 /** Reads one key, a streamed range, a filtered range and a transaction. Returns each result or error message. */
@@ -24,3 +27,19 @@ test("a leader change fails the Go client's pending ranges, and all other reads 
     expect(await ofGo).toEqual([changed, changed, changed, "then, [k=1]/1"]);
     expect(await ofOther).toEqual(["k=1", "k=1", "k=1", "then, [k=1]/1"]);
   }));
+
+for (const electionTimeoutMs of [400, 2500])
+  test(`a stream that requires a leader ends after three election timeouts of ${electionTimeoutMs} ms without one`, () =>
+    inVirtualTime({ electionTimeoutMs }, async ({ cluster, world, follower }) => {
+      const dial = connectGrpc.bind(null, world, world.newClient("etcd"));
+      const client = await EtcdClient.connect(3, { host: `n${follower.id}`, dial, metadata: { hasleader: "true" } });
+      const stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+      let error: string | undefined;
+      void stream.ended().then((end) => (error = end?.message));
+      await range(client, "k");
+      await cluster.loseLeader(follower.id);
+      await world.sleep(2.5 * electionTimeoutMs);
+      expect(error).toBeUndefined();
+      await world.sleep(electionTimeoutMs);
+      expect(error).toBe("etcdserver: no leader");
+    }));

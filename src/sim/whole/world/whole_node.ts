@@ -172,6 +172,7 @@ export class WholeNode {
       address: `${hostname}:3`,
       allowedHosts: [],
       settings: this.cluster.etcdOptions,
+      electionTimeoutMs: this.cluster.plan.limits.electionTimeoutMs,
     });
     for (const rpc of rpcs) this.cluster.etcdMethods.set(etcdMethodName(rpc.path), rpc);
     for (const [port, listener] of listeners) this.process.ports.set(port, { ...listener, methods });
