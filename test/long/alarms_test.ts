@@ -193,6 +193,12 @@ test.skipIf(noMount !== null)(
         cluster.start(3);
         await cluster.caughtUp();
         await alarmsAre(cluster, 3, ["NOSPACE 3"]);
+        await alarmsAre(cluster, await cluster.leader(), ["NOSPACE 3"]);
+        const page = readFileSync(join(import.meta.dirname, "../../docs/operating/troubleshooting.md"), "utf8");
+        const [quoted] = /^proa: error: .*NOSPACE.*: (?=\d)/m.exec(page.replace("node 1 is", "node 3 is")) ?? [
+          "not quoted",
+        ];
+        expect((await cluster.proa(["put", "new", "v"])).stderr).toStartWith(quoted);
         await succeed(cluster, "snapshot", "save", join(cluster.directory, "backup"));
         await succeed(cluster, "del", "--prefix", "big/");
         await until("node 3 has given space back", () => {

@@ -5,9 +5,13 @@ import { join } from "node:path";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { withDemo } from "../e2e/local_demo.ts";
 import { deviations, stepsOf } from "../e2e/transcript.ts";
-import { PATH } from "../helpers/binary.ts";
+import { nightlyTest } from "../helpers/all_setups.ts";
+import { PATH, proaBinary } from "../helpers/binary.ts";
+import { faketimeVariables } from "../helpers/faketime.ts";
 import { freePort } from "../helpers/free_port.ts";
+import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
 
 /**
  * `setup` creates the state that a page assumes. With `isScript`, the commands share one shell and have no terminal.
@@ -71,6 +75,41 @@ for (const { page, setup = "true", nodes = 1, isScript = false, varying } of pag
     }),
   );
 }
+
+/** alarms_test.ts checks the error of a full disk, which needs a mount. */
+nightlyTest("troubleshooting.md quotes the errors that commands print", () =>
+  withDemo(async (demo) => {
+    const succeed = async (line: string): Promise<void> => expect(await demo.proa(line)).toMatchObject({ status: 0 });
+    const errors: string[] = [];
+    const fail = async (line: string): Promise<unknown> => errors.push((await demo.proa(line)).stderr.split("\n")[0]);
+
+    await succeed("demo up --secure --nodes 1");
+    const endpoint = `-e ${(await demo.status()).nodes[0].service}`;
+    const ca = join(demo.directory, "tls", "ca.crt");
+    const env = { ...faketimeVariables(), FAKETIME: "-3d" };
+    const issue = ["cert", "client", "ada", "--days", "1", "--ca", ca, "--ca-key", ca.replace(/crt$/, "key")];
+    expect(await run(proaBinary(), issue, { cwd: demo.home, env })).toMatchObject({ status: 0 });
+    const withoutDemo = await run(proaBinary(), `get greeting ${endpoint}`.split(" "), { env: { HOME: demo.home } });
+    errors.push(withoutDemo.stderr.split("\n")[0]);
+    await fail(`get greeting ${endpoint} --ca ${ca} --cert ${join(demo.home, "tls", "ada.crt")}`);
+    await succeed("demo down --wipe");
+    await fail(`get greeting ${endpoint} --timeout 1s`);
+
+    for (const line of ["demo up", "user add root:secret", "user add ada:secret", "auth enable"]) await succeed(line);
+    await fail("get greeting");
+    await fail("get greeting --user ada:wrong");
+    await fail("get app/port --user ada:secret");
+    await succeed("auth disable --user root:secret");
+    await succeed("demo kill 2 3");
+    await until("node 1 knows no leader", async () => (await demo.json("node status"))["leader"] === null);
+    await fail("put greeting hello --timeout 2s");
+
+    const page = readFileSync(join(import.meta.dirname, "../../docs/operating/troubleshooting.md"), "utf8");
+    const quoted = page.split("\n").filter((line) => line.startsWith("proa: error:") && !line.includes("NOSPACE"));
+    const withoutDetails = (line: string): string => line.replace(/ \(.*\)$/, "").replaceAll(/\d+/g, "0");
+    expect(quoted.map(withoutDetails).sort()).toEqual(errors.map(withoutDetails).sort());
+  }),
+);
 
 test("every recipe has fewer than 20 lines, and shows output", () => {
   const [, ...recipes] = readFileSync(join(import.meta.dirname, "../../docs/guides/recipes.md"), "utf8").split(/^## /m);
