@@ -44,6 +44,11 @@ export class Download {
     return run(program, [...before, ...line.split(" "), ...more], { cwd: this.directory, env: this.env });
   }
 
+  /** Runs a shell script in which `"$@"` stands for proa. */
+  shell(script: string): Promise<Finished> {
+    return run("sh", ["-c", script, "sh", ...this.runner.command], { cwd: this.directory, env: this.env });
+  }
+
   /** The output of a command that must succeed. */
   async proa(line: string, ...more: readonly string[]): Promise<string> {
     const { status, stdout, stderr } = await this.run(line, ...more);

@@ -53,12 +53,9 @@ async function demo(download: Download): Promise<void> {
   expect(await download.proa(`get after --endpoints 127.0.0.1:${client}`)).toBe("crash");
 }
 
-/** Only the launcher that calls the C library adopts orphans. If it fails to load, proa silently uses another. */
+/** Only the launcher that calls the C library passes descriptors on. If it fails to load, proa silently uses another. */
 async function runPrograms(download: Download): Promise<void> {
   expect(await download.proa("run --prefix app/ -- sh -c", 'echo "$GREETING"')).toBe("hello");
-  const script = `orphan=$(sleep 600 >/dev/null 2>&1 & echo $!)
-    parent=$(cut -d " " -f 4 /proc/$orphan/stat)
-    kill $orphan
-    test $parent = $PPID && exit 7`;
-  expect(await download.run("lock job -- sh -c", script)).toMatchObject({ status: 7 });
+  const locked = await download.shell(`echo inherited | "$@" lock job -- sh -c 'cat <&3; exit 7' 3<&0 </dev/null`);
+  expect(locked).toMatchObject({ status: 7, stdout: "inherited\n" });
 }
