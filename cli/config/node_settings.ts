@@ -248,7 +248,7 @@ export const nodeSettings = {
     type: pathOf("file"),
     key: "tls.cert",
     sample: "./tls/node-1.crt",
-    description: "this node's certificate; enables TLS on all ports, see docs/operating/tls.md",
+    description: "this node's certificate; enables TLS on all ports, see proa help cert",
   }),
   key: setting({
     ...security("cert"),
@@ -285,8 +285,7 @@ export const nodeSettings = {
     ...securityOfAddresses,
     type: listOf("names", hostNames),
     sample: "kv.example.org",
-    description:
-      "host names that browsers may use for this node besides those of the members: kv.example.org,…; see docs/reference/http.md",
+    description: "host names that browsers may use for this node besides those of the members: kv.example.org,…",
   }),
   noUi: setting({
     type: onOrOff,
@@ -295,7 +294,7 @@ export const nodeSettings = {
   etcdPort: setting({
     type: integerOf("port", integer(1, 65_535)),
     sample: 2379,
-    description: "also serve the etcd API on this port, usually 2379; see docs/etcd.md",
+    description: "also serve the etcd API on this port, usually 2379",
   }),
   etcdSpace: setting({
     type: textOf("name", spaceName),
@@ -307,9 +306,7 @@ export const nodeSettings = {
     type: pathOf("file"),
     key: "audit.log",
     sample: "./audit.jsonl",
-    description:
-      "append a JSON line for each change of settings, users, members and leaders, and each denied request: see " +
-      "docs/operating/users.md",
+    description: "append a JSON line for each change of settings, users, members and leaders, and each denied request",
   }),
   auditWrites: setting({
     ...security("auditLog"),

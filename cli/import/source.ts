@@ -112,7 +112,7 @@ function isJsonFormat(form: ImportFormat): form is JsonFormat {
 const formatHints: readonly (readonly [RegExp, Hint])[] = [
   [/^(?:put|get|del)[ \t]/, [proa`kv batch`, " runs such lines"]],
   [/^"ClusterID" *:/, 'import the output of etcdctl get --prefix "" -w json'],
-  [/^\d+\) |^\*\d+$|^SET /, "import the output of redis-cli --json; see docs/guides/importing.md"],
+  [/^\d+\) |^\*\d+$|^SET /, "import the output of redis-cli --json, such as that of HGETALL, with --from json"],
   [/^</, "it is an HTML page, possibly an error page"],
 ];
 

@@ -1,4 +1,5 @@
-# A three-node proa cluster with TLS and users. See docs/operating/kubernetes.md.
+# A three-node proa cluster with TLS and users.
+# Make the image with ../container/image.sh first, or name another one in PROA_IMAGE.
 #
 #     echo "PROA_JOIN_TOKEN=$(openssl rand -hex 32)" > .env
 #     docker compose up -d

@@ -9,7 +9,7 @@ Makes a container image of proa, as an OCI image layout.
 
 Usage: image.sh EXECUTABLE DIRECTORY [TAG]
 
-  EXECUTABLE  proa as it was built or released for this kind of machine
+  EXECUTABLE  proa for this kind of machine, such as the file that install.sh installed
   DIRECTORY   where the image goes; it must not exist yet
   TAG         its name in the layout (default: latest)
 
@@ -124,7 +124,7 @@ blob() {
 
 write_config() {
   cat <<CONFIG
-{"architecture":"$architecture","os":"linux","config":{"User":"$uid:$uid","ExposedPorts":{"4001/tcp":{},"4001/udp":{},"5001/tcp":{}},"Env":["PATH=/usr/bin","HOME=/data","PROA_DATA=/data","PROA_LISTEN=0.0.0.0","PROA_LISTEN_SERVICE=0.0.0.0"],"Entrypoint":["/usr/bin/proa"],"Cmd":["node","start"],"Volumes":{"/data":{}},"WorkingDir":"/data","StopSignal":"SIGTERM","Labels":{"org.opencontainers.image.title":"proa","org.opencontainers.image.licenses":"Apache-2.0"}},"rootfs":{"type":"layers","diff_ids":["sha256:$1"]},"history":[{"created_by":"deploy/container/image.sh"}]}
+{"architecture":"$architecture","os":"linux","config":{"User":"$uid:$uid","ExposedPorts":{"4001/tcp":{},"4001/udp":{},"5001/tcp":{}},"Env":["PATH=/usr/bin","HOME=/data","PROA_DATA=/data","PROA_LISTEN=0.0.0.0","PROA_LISTEN_SERVICE=0.0.0.0"],"Entrypoint":["/usr/bin/proa"],"Cmd":["node","start"],"Volumes":{"/data":{}},"WorkingDir":"/data","StopSignal":"SIGTERM","Labels":{"org.opencontainers.image.title":"proa","org.opencontainers.image.licenses":"Apache-2.0"}},"rootfs":{"type":"layers","diff_ids":["sha256:$1"]},"history":[{"created_by":"image.sh"}]}
 CONFIG
 }
 

@@ -1,4 +1,4 @@
-# A three-node proa cluster with TLS and users. See docs/operating/kubernetes.md.
+# A three-node proa cluster with TLS and users. ../container/image.sh makes the image.
 # Set the image, and create the pre-shared join token first:
 #
 #     kubectl create secret generic proa-join --from-literal=token="$(openssl rand -hex 32)"

@@ -45,7 +45,7 @@ export function noAvailableNodeError(action: string, discovery: Discovery): Proa
   const { attempts, rejection } = discovery;
   if (rejection !== null && discovery.noneIsWorking) return rejection;
   if (attempts.some(({ cause }) => cause === "no_websocket")) {
-    const hint = "a reverse proxy must forward the Upgrade and Connection headers: see docs/guides/contexts.md";
+    const hint = "a reverse proxy must forward the Upgrade and Connection headers";
     return new ProaError("UNREACHABLE", `Cannot ${action}: no WebSocket connection`, { hint, attempts });
   }
   if (!attempts.some(({ cause }) => cause === "no_leader")) return unreachable(action, attempts);

@@ -44,7 +44,7 @@ const unsupportedFormats: readonly (readonly [string, readonly number[]])[] = [
   ["it is a PDF", [0x25, 0x50, 0x44, 0x46, 0x2d]],
   ["it is an SQLite database", [0x53, 0x51, 0x4c, 0x69, 0x74, 0x65, 0x20]],
   [
-    "it is a Redis dump: see docs/guides/importing.md to import from a running Redis",
+    "it is a Redis dump: load it into Redis, and import the output of redis-cli --json",
     [0x52, 0x45, 0x44, 0x49, 0x53, 0x30],
   ],
   ["it is in UTF-32: save it as UTF-8", [0xff, 0xfe, 0x00, 0x00]],

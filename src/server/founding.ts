@@ -65,7 +65,7 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
   }
   const member = `node ${record.id} of the cluster "${record.cluster}", with ${record.peers.length + 1} members`;
   throw new ProaError("USAGE", `Cannot create a cluster: ${data} is empty, but this host ran ${member}, from it`, {
-    hint: `${check}. If the data is lost, replace the member: see docs/operating/members.md. To create a separate cluster, delete ${paths.join(" and ")}`,
+    hint: `${check}. If the data is lost, replace the member by joining again, with a new id or a join token. To create a separate cluster, delete ${paths.join(" and ")}`,
   });
 }
 

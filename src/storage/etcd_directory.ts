@@ -14,7 +14,7 @@ export function rejectEtcdDirectory(directory: string): void {
       "to migrate: 1. with etcd running and its clients stopped, run etcdctl snapshot save etcd.db; " +
       "2. stop etcd and move this directory aside; " +
       "3. on each member, run proa backup restore etcd.db with its --name, --initial-cluster and --data-dir; " +
-      "4. start proa etcd with the old flags. See docs/guides/migrating_from_etcd.md",
+      "4. start proa etcd with the old flags",
   });
 }
 

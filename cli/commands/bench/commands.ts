@@ -16,7 +16,7 @@ const bench = command({
     "rate (open loop), and latency is measured from the scheduled send time. Keys are written under bench/: remove " +
     "them with proa kv del --prefix bench/. --local starts a temporary cluster in TMPDIR, with fsync on. --loss " +
     "routes peer traffic through local relays, which drop UDP datagrams and delay TCP streams as a Linux " +
-    "retransmission would on a low-latency network (docs/reference/benchmarks.md). --check exits with 7 if the " +
+    "retransmission would on a low-latency network. --check exits with 7 if the " +
     "history is not linearizable. --timeout limits the whole run.",
   options: {
     op: optionOr("op", choice("put", "get", "mixed"), "put", "put, get, or mixed (half of each)"),

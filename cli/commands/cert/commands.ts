@@ -59,7 +59,7 @@ const node = command({
 const client = command({
   path: ["cert", "client"],
   summary: "Issue a client certificate",
-  description: "If authentication is enabled, the common name is the user name: see docs/operating/users.md.",
+  description: "If authentication is enabled, the common name is the user name.",
   args: { name: required(text, "the user name") },
   options: signing,
   examples: [

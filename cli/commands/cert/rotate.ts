@@ -21,7 +21,9 @@ interface ClusterFeatures {
 const timeoutMsDefault = 60_000;
 const attemptMs = 5000;
 const pollMs = 200;
-const wayBack = "see docs/operating/security.md#a-node-that-missed-a-rotation";
+const wayBack =
+  "stop such a node, copy pki/ca.crt and pki/ca.key from another node's data directory into its own, " +
+  "keeping the owner, and start it";
 
 export async function rotate({ overlap = 0, force, yes }: RequestOf<"cert rotate">, context: Context): Promise<void> {
   const { output, globals } = context;
@@ -106,7 +108,9 @@ function noteEffects({ previous, missed_by: missing }: CaStatus, features: Clust
   output.note("without --for, the file holds the credentials of root");
   if (missing.length > 0) output.note(`${nodesText(missing)} missed the rotation: ${wayBack}`);
   if (features.hasClusterKey)
-    output.note("proa: warning: the cluster key stays valid; replace it too: see docs/operating/security.md");
+    output.note(
+      "proa: warning: the cluster key stays valid; to replace it too, stop all nodes and give them a new key file",
+    );
 }
 
 function exposureText(status: CaStatus): string {

@@ -10,7 +10,8 @@ const status = command({
   description:
     "Queries every node, so it works without a quorum; one reachable endpoint is enough. In piped output, quorum 2/3 means that two " +
     "of three voters are needed. The cluster is healthy if all members replicate, every space has a leader, and no " +
-    "alarm is active. docs/operating/doctor.md explains the other results.",
+    "alarm is active. Otherwise it is degraded (it still serves), read_only, no_leader, no_quorum or conflict, and " +
+    "proa doctor explains the cause.",
   options: {
     check: flag("exit with 7 unless the cluster is healthy"),
     watch: optionWithBare("interval", duration, "1s", "refresh at this interval until Ctrl-C; default: every second"),
@@ -32,8 +33,8 @@ const events = command({
   summary: "Show the event timeline: elections, votes, replication, faults",
   description:
     "Merges the events of all nodes in causal order, even if their clocks differ. Each node keeps its last few " +
-    "thousand events in memory. KINDS are topics (election, log, members, peers, faults, node) or the individual " +
-    "kinds listed in docs/operating/events.md.",
+    "thousand events in memory. KINDS are topics (election, log, members, peers, faults, node) or individual " +
+    "kinds such as elected. The error for an unknown kind lists all of them.",
   options: {
     follow: flag("keep printing new events until Ctrl-C", "f"),
     kinds: option("kinds", list(",", text), "only these topics or kinds, comma-separated"),

@@ -9,7 +9,7 @@ const etcd = command({
     "Accepts the flags of etcd 3.4 to 3.6, ETCD_* variables and --config-file instead of proa's options. " +
     "The executable runs this command if it is named etcd. Flags that have no effect are logged, and security flags that " +
     "cannot be enforced are refused. The peer port also serves the other commands of proa. " +
-    "See docs/guides/migrating_from_etcd.md.",
+    "To keep the data of an etcd cluster, first restore its snapshot with proa backup restore.",
   args: { flags: rest(text, "etcd's flags, such as --name, --data-dir, --listen-client-urls and --initial-cluster") },
   hasOwnParser: true,
   timeLimit: "served",

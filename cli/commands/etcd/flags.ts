@@ -52,7 +52,7 @@ export class EtcdFlags {
   }
 }
 
-export function etcdUsageError(message: string, hint = "see docs/guides/migrating_from_etcd.md"): ProaError {
+export function etcdUsageError(message: string, hint = "see proa help etcd"): ProaError {
   return new ProaError("USAGE", message, { hint });
 }
 

@@ -249,7 +249,7 @@ const txn = command({
     "if exists KEY; if missing KEY; if every TARGET PREFIX = OPERAND; if any PREFIX; if none PREFIX. The " +
     "relations are = != < >. Operations: then or else, followed by put KEY VALUE, put-lease ID KEY VALUE, get " +
     "KEY, del KEY, del-prefix PREFIX or range PREFIX. Fields are separated and escaped as in kv batch. The " +
-    "input may also be the JSON of POST /v1/txn (docs/reference/http.md). Prints then or else, and one line for " +
+    "input may also be the JSON of POST /v1/txn. Prints then or else, and one line for " +
     "each operation.",
   options: {
     file,

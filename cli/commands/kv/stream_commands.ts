@@ -19,7 +19,7 @@ const watch = command({
     "they fit in a variable. If the command still fails after --retries, watch exits with 7. Signals are " +
     "forwarded, and the command is killed if watch is killed. --timeout ends both, with exit status 124. " +
     "--write keeps a file equal to the key, or a directory equal to --prefix. --exec then runs after each batch of " +
-    "changed files, and --count counts batches (docs/reference/jobs.md).",
+    "changed files, and --count counts batches.",
   args: { key: optional(text, "one key; omit it for a range, or for everything") },
   options: {
     prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
@@ -106,7 +106,7 @@ const importKeys = command({
   summary: "Import keys from a file, a directory or another store",
   description:
     "Reads YAML, TOML, INI, JSON with or without comments, Java properties, .env, CSV, TSV, a directory of files, and the output of kv " +
-    "export, etcdctl, consul and kubectl (docs/guides/importing.md). Nested names are joined by slashes, lists " +
+    "export, etcdctl, consul and kubectl. Nested names are joined by slashes, lists " +
     "are stored as JSON, and null values are skipped. Records and tables have key and value, or key_b64 and " +
     "value_b64, and may have ttl, if_absent and if_rev. An import is not atomic; if it fails, it can be " +
     "repeated. --timeout applies to each request.",

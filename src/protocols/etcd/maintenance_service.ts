@@ -93,7 +93,9 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
       async ({ action, version }) => {
         if (action === cancelDowngrade) throw etcdError("noDowngrade");
         if (!/^3\.5(?:\.|$)/.test(version)) throw etcdError("invalidDowngradeTarget");
-        throw unsupportedError("to downgrade proa, see docs/operating/upgrading.md");
+        throw unsupportedError(
+          "to downgrade proa, restart each node with an older build that has the cluster's feature level",
+        );
       },
     ),
     serverStream(

@@ -33,7 +33,7 @@ export class CertificatePolicy {
     const member = certificate === null ? null : parseMemberName(certificate);
     const reason =
       certificate === null ? certificateError : ((member && this.checkMember(member)) ?? this.checkCa(certificate));
-    const hint = "use a current client certificate: see docs/start/cluster.md";
+    const hint = "use a current client certificate: see proa help context export";
     if (reason !== null)
       return clientRejected(
         reason,

@@ -139,7 +139,7 @@ async function createPki(node: Node, settings: NodeSettings, logger: Logger): Pr
   const stored = authorityIn(node.records);
   if (stored === null && !isSoleMember(node)) {
     throw new ProaError("USAGE", "Cannot create a CA: the cluster has more than one member", {
-      hint: "restore a backup to one node and use --init there, or configure TLS by hand: see docs/operating/tls.md",
+      hint: "restore a backup to one node and use --init there, or configure TLS by hand: see proa help cert",
     });
   }
   const { cluster, cluster_id: clusterId } = node.status(0);

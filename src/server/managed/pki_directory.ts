@@ -43,7 +43,7 @@ const managedFiles = ["member.json", "ca.crt", "ca.key", "node.crt", "node.key",
 type PkiFile = (typeof managedFiles)[number] | "README" | "cross.crt" | "ca.history";
 
 /** `README` marks the other files as created by proa. */
-export const readmeText = "proa manages the files in this directory. See docs/operating/security.md.\n";
+export const readmeText = "proa manages the files in this directory. Keep the files that end in .key secret.\n";
 
 /** Methods that write require the lock of the data directory. */
 export class PkiDirectory {

@@ -55,7 +55,7 @@ export function checkClient(client: ClientConnection, path: string, tls: Omit<Se
 export function noCertificate(): ProaError {
   return clientRejected(
     "a client certificate is required while users are disabled",
-    "use a current client certificate: see docs/start/cluster.md",
+    "use a current client certificate: see proa help context export",
   );
 }
 

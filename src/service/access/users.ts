@@ -152,7 +152,7 @@ async function rejectOpenPeerPorts(call: Call): Promise<void> {
       "and change all data",
     {
       reason: "open_peer_port",
-      hint: "start all nodes with --cluster-key-file or PROA_CLUSTER_KEY_FILE first: see docs/operating/security.md",
+      hint: "start all nodes with --cluster-key-file or PROA_CLUSTER_KEY_FILE first",
     },
   );
 }

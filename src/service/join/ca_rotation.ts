@@ -116,7 +116,7 @@ function caStatus(node: NodeService): Json<"caStatus"> {
 function authorityToRotate({ records }: NodeService): Authority {
   const authority = authorityIn(records);
   if (authority !== null) return authority;
-  const hint = "for your own certificates, use proa cert ca --renew: see docs/operating/tls.md";
+  const hint = "for your own certificates, use proa cert ca --renew";
   throw invalidRequest(action, "this cluster was not created with proa node start --init", hint);
 }
 

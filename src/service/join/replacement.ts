@@ -51,7 +51,7 @@ async function requireSpaceQuorums(call: Call, former: number): Promise<void> {
   throw new ProaError(
     "MEMBERSHIP_REFUSED",
     `Cannot replace node ${former} yet: no quorum in ${spacesNamed(lost.map(({ name }) => name))}. ` +
-      "Start the missing voters on their data, or give the space up: see docs/operating/spaces.md",
+      "Start the missing voters on their data, or give the space up: see proa help space rm",
   );
 }
 
