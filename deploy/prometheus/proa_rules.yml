@@ -1,15 +1,30 @@
 # Alert rules for proa. Each has a summary and a first command to run.
-# The rules expect the job name `proa`. To monitor several clusters, add a distinct target label for each.
+# The rules expect the job name `proa`. To monitor several clusters, give the targets of each a distinct label, such
+# as `namespace` or `env`.
+#
+# Some rules combine the nodes of a cluster. They drop the labels that usually differ between nodes, and keep all
+# others, so that one cluster never hides another. If your targets have another label of that kind, add it to every
+# list that begins with `instance, pod`.
 groups:
   - name: proa
     rules:
+      # The size and state of each cluster, for ProaMajorityDown.
+      - record: proa:targets:up
+        expr: sum without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (up{job="proa"})
+      - record: proa:targets:count
+        expr: count without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (up{job="proa"})
+      - record: proa:voters:max1h
+        expr: max without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, space) (max_over_time(proa_voters{space="default"}[1h]))
+      - record: proa:has_leader:max
+        expr: max without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, space) (proa_has_leader{space="default"})
+
       # Availability.
       - alert: ProaNoLeader
         expr: proa_has_leader == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has no leader: writes and linearizable reads fail"
+          summary: "{{ $labels.instance }} has no leader for the space {{ $labels.space }}: writes and linearizable reads fail"
           command: "proa cluster status -e {{ $labels.instance }}"
       - alert: ProaAlarm
         expr: proa_alarm == 1
@@ -25,18 +40,24 @@ groups:
           summary: "{{ $labels.instance }} finds no leader for {{ $value }} spaces"
           command: "proa doctor -e {{ $labels.instance }}"
       - alert: ProaMajorityDown
-        expr: sum without (instance) (up{job="proa"}) <= count without (instance) (up{job="proa"}) / 2
+        # A deleted pod is no longer a target, so the size of the cluster also comes from the voters of the last hour.
+        # A cluster with a leader has a quorum, even if Prometheus cannot reach its other nodes.
+        expr: >-
+          (
+            (proa:targets:up or 0 * proa:voters:max1h) <= proa:voters:max1h / 2
+            or proa:targets:up <= proa:targets:count / 2
+          ) unless proa:has_leader:max == 1
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Only {{ $value }} nodes of {{ $labels.job }} are up, which is not a majority"
+          summary: "The cluster has no quorum, with {{ $value }} of its nodes up"
           command: "proa cluster status"
       - alert: ProaOneFailureFromQuorumLoss
         expr: proa_failures_tolerated == 0 and proa_voters > 2
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "The cluster of {{ $labels.instance }} loses quorum if one more voter fails"
+          summary: "The space {{ $labels.space }}, led by {{ $labels.instance }}, loses quorum if one more voter fails"
           command: "proa cluster status -e {{ $labels.instance }}"
       - alert: ProaNodeDown
         expr: up{job="proa"} == 0
@@ -53,7 +74,7 @@ groups:
           summary: "Node {{ $labels.peer }} does not respond to the leader, {{ $labels.instance }}"
           command: "proa cluster status -e {{ $labels.instance }}"
       - alert: ProaManyLeaderChanges
-        expr: max without (instance) (increase(proa_leader_changes_total[15m])) >= 4
+        expr: max without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (increase(proa_leader_changes_total[15m])) >= 4
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -62,7 +83,7 @@ groups:
 
       # Errors and latency.
       - alert: ProaFailedProposals
-        expr: sum without (instance, reason) (increase(proa_proposals_failed_total{reason!="overloaded"}[15m])) > 5
+        expr: sum without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, reason) (increase(proa_proposals_failed_total{reason!="overloaded"}[15m])) > 5
         for: 15m # so that one failover does not raise it
         labels: { severity: warning }
         annotations:
@@ -157,11 +178,11 @@ groups:
           summary: "{{ $labels.instance }} receives corrupt peer messages, or messages for another cluster, key or protocol"
           command: "proa cluster status -e {{ $labels.instance }}"
       - alert: ProaVersionsDiffer
-        expr: count without (version) (count without (instance, runtime) (proa_build_info)) > 1
+        expr: count without (version) (count without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash, runtime) (proa_build_info)) > 1
         for: 6h
         labels: { severity: warning }
         annotations:
-          summary: "The nodes of {{ $labels.job }} run {{ $value }} versions: an upgrade was not finished"
+          summary: "The nodes of the cluster run {{ $value }} versions: an upgrade was not finished"
           command: "proa cluster status"
 
       # Capacity.
@@ -190,11 +211,13 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its file descriptors open"
           command: "proa node status -e {{ $labels.instance }}"
       - alert: ProaBackupOverdue
-        expr: min by (job) (proa_backup_age_seconds) > 2 * max by (job) (proa_backup_interval_seconds) + 300
+        expr: >-
+          min without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (proa_backup_age_seconds)
+          > 2 * max without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (proa_backup_interval_seconds) + 300
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.job }} has had no complete backup for {{ $value | humanizeDuration }}"
+          summary: "The cluster has had no complete backup for {{ $value | humanizeDuration }}"
           command: "proa backup status"
       - alert: ProaCertificateExpires
         expr: proa_certificate_expiry_time_seconds - time() < 14 * 86400

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { metrics } from "../../../src/service/metrics/table.ts";
+import { variants } from "../../helpers/all_setups.ts";
 import { commandProblem } from "../../helpers/command_problem.ts";
 import { run } from "../../helpers/run.ts";
 
@@ -64,7 +65,7 @@ test("every panel uses the data source that the user selects", () => {
 
 const missing = spawnSync("promtool", ["--version"]).error !== undefined;
 const withPromtool = (name: string, body: () => Promise<void>): void =>
-  test.skipIf(missing)(`${name}${missing ? " (promtool is not installed here)" : ""}`, body, 30_000);
+  test.skipIf(missing)(`${name}${missing ? " (promtool is not installed here)" : ""}`, body);
 
 withPromtool("Prometheus accepts the rules and the dashboard queries", async () => {
   const directory = mkdtempSync(join(tmpdir(), "proa-rules-"));
@@ -86,3 +87,88 @@ withPromtool("each alert fires in its test case, and none fires on a healthy clu
   const { status, stderr } = await run("promtool", ["test", "rules", ...caseFiles]);
   expect([status, stderr]).toEqual([0, ""]);
 });
+
+interface Series {
+  readonly series: string;
+  readonly values: string;
+}
+
+interface Case {
+  readonly name: string;
+  readonly input_series: readonly Series[];
+  readonly promql_expr_test: readonly { readonly expr: string }[];
+}
+
+/** Labels that differ between the nodes of one cluster, and the label that differs between clusters. */
+const deployments = [
+  { name: "static targets", cluster: "env", labels: (node: string) => ({ host: `host-${node}`, zone: `eu-${node}` }) },
+  {
+    name: "the Prometheus operator",
+    cluster: "namespace",
+    labels: (node: string) => ({ pod: `proa-${node}`, container: "proa", service: "proa", endpoint: "https" }),
+  },
+  {
+    name: "Kubernetes discovery with the labels of pods",
+    cluster: "cluster",
+    labels: (node: string) => ({
+      app_kubernetes_io_name: "proa",
+      apps_kubernetes_io_pod_index: String(node.charCodeAt(0)),
+      controller_revision_hash: node === "a" ? "old" : "new",
+      kubernetes_pod_name: `proa-${node}`,
+      node: `worker-${node}`,
+      statefulset_kubernetes_io_pod_name: `proa-${node}`,
+    }),
+  },
+];
+
+test("every rule that combines nodes drops the same labels", () => {
+  const lists = [...rules.matchAll(/ without \((instance.*?)(?:, (?:space|reason|runtime))?\)/g)].map(
+    ([, list]) => list,
+  );
+  expect(lists.length).toBeGreaterThan(5);
+  expect(new Set(lists).size).toBe(1);
+  expect(rules).not.toContain(" by (");
+});
+
+for (const { name, cluster, labels } of variants(deployments.slice(-1), { nightly: deployments.slice(0, -1) })) {
+  const inCluster = (value: string, all: readonly Series[]): Series[] =>
+    all.map(({ series, values }) => ({
+      values,
+      series: series.replace(/instance="(\w+)"/, (instance, node: string) =>
+        [instance, ...Object.entries({ ...labels(node), [cluster]: value }).map(([k, v]) => `${k}="${v}"`)].join(","),
+      ),
+    }));
+
+  withPromtool(`with ${name}, each alert fires for its cluster, and not for a healthy second cluster`, async () => {
+    const files: { readonly tests: readonly Case[] }[] = caseFiles.map((file) =>
+      Bun.YAML.parse(readFileSync(file, "utf8")),
+    );
+    // The second cluster has the same instance names, and its own version.
+    const healthy = inCluster("second", files[0].tests[0].input_series).map(({ series, values }) => ({
+      series: series.replace('version="1"', 'version="9"'),
+      values,
+    }));
+    const adapted = ({ name: title, input_series, promql_expr_test }: Case) => ({
+      name: title,
+      interval: "1m",
+      input_series: [...inCluster("first", input_series), ...healthy],
+      promql_expr_test: [
+        ...promql_expr_test,
+        { ...promql_expr_test.at(-1), expr: `ALERTS{alertstate="firing",${cluster}!="first"}`, exp_samples: [] },
+      ],
+    });
+    const directory = mkdtempSync(join(tmpdir(), "proa-rules-"));
+    try {
+      const paths = files.map((file, at) => {
+        const path = join(directory, `${at}.yml`);
+        const rule_files = [pathOf("deploy/prometheus/proa_rules.yml")];
+        writeFileSync(path, JSON.stringify({ ...file, rule_files, tests: file.tests.map(adapted) }));
+        return path;
+      });
+      const { status, stderr } = await run("promtool", ["test", "rules", ...paths]);
+      expect([status, stderr]).toEqual([0, ""]);
+    } finally {
+      rmSync(directory, { recursive: true });
+    }
+  });
+}
