@@ -64,6 +64,17 @@ test("a leader reports write, peer and request metrics, never labelled by a clie
     expect([...elsewhere.keys()].filter((name) => name.startsWith("proa_peer_"))).toEqual([]);
   }));
 
+test("the leader of another space reports the figures that the alert about its quorum compares", () =>
+  inVirtualTime(async ({ cluster, leader }) => {
+    const created = await fetch(`${leader.url}/v1/spaces`, { method: "POST", body: '{"name":"team"}' });
+    expect(created.ok).toBe(true);
+    await until("a leader of the space has heard from its followers", async () => {
+      const pages = await Promise.all(cluster.ids.map((id) => scrape(cluster.at(id))));
+      return pages.some((page) => page.get('proa_failures_tolerated{space="team"}') === 1);
+    });
+    expect((await scrape(leader)).get('proa_voters{space="team"}')).toBe(3);
+  }));
+
 test("a node without a quorum serves metrics that report no leader and its failed writes", () =>
   inVirtualTime(async ({ cluster, leader }) => {
     const { id, node } = leader;

@@ -29,12 +29,12 @@ const leadership: readonly Metric<ReplicaReadings>[] = [
     help: "The term of the node",
     read: ({ status }) => status.term,
   },
-  {
+  inEverySpace({
     name: "proa_voters",
     type: "gauge",
     help: "Voting members known to the node",
     read: ({ status }) => status.members.voters.length,
-  },
+  }),
   inEverySpace({
     name: "proa_failures_tolerated",
     type: "gauge",
