@@ -7,10 +7,8 @@ import { expectDocumentedOutput } from "./helpers/guide_examples.ts";
 import { startNode } from "../src/mod.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const guides = ["library.md", "../../README.md"].map((name) =>
-  readFileSync(join(root, "docs", "guides", name), "utf8"),
-);
-const examples = [...guides.join("\n").matchAll(/^```js\n([^]*?)^```$/gm)].map(([, code = ""]) => code);
+const guide = readFileSync(join(root, "docs", "guides", "library.md"), "utf8");
+const examples = [...guide.matchAll(/^```js\n([^]*?)^```$/gm)].map(([, code = ""]) => code);
 
 test("the examples in the guides print their documented output", () => expectDocumentedOutput(examples), 60_000);
 

@@ -1,56 +1,37 @@
-/** Runs the README's commands in order in a shell, against the cluster that the first command starts. */
+/** Runs the README's commands from top to bottom in one shell, which stops at the first failure. */
 import { expect, test } from "bun:test";
-import { spawnSync } from "../helpers/child_process.ts";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { withDemo } from "../e2e/local_demo.ts";
 import { run } from "../helpers/run.ts";
-import { until } from "../helpers/until.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const hasNpm = spawnSync("npm", ["--version"], { cwd: "/" }).status === 0;
+const blocks = [...readFileSync(join(root, "README.md"), "utf8").matchAll(/^```(\w*)\n([^]*?)^```$/gm)];
+const script = blocks.map(([, , text]) => text).join("");
+const reason = missing(["npm", "curl"]);
 
-const blocks = readFileSync(join(root, "README.md"), "utf8").match(/(?<=^```sh\n)[^`]*/gm) ?? [];
+test("every block of the README can be pasted into a shell, also into zsh, where # starts no comment", () => {
+  expect(new Set(blocks.map(([, language]) => language))).toEqual(new Set(["sh"]));
+  expect(script).not.toContain("#");
+});
 
-/** Each command, and the exit status that its comment names, 0 unless it names one. */
-const commands = [...blocks.join("").matchAll(/^(.+?)(?: +# (.*))?$/gm)].map(([, line = "", comment = ""]) => ({
-  line,
-  status: Number(/\bexit (\d+)$/.exec(comment)?.[1] ?? 0),
-}));
-
-/** All tests would run this one, so `npm test` gets a file; and the demo of this test has ports of its own. */
-function adapted(line: string, service: string): string {
-  return line
-    .replace(/^npm test$/, "npm test test/lib/quantities_test.ts")
-    .replace(/ ui$/, " ui --print")
-    .replace("127.0.0.1:5001", service);
-}
-
-test.skipIf(!hasNpm)(
-  `the README's commands exit with the documented statuses${hasNpm ? "" : " (npm not installed)"}`,
-  async () => {
-    const [start, ...others] = commands;
-    expect(start?.line).toBe("npm start");
-    expect(others.length).toBeGreaterThan(8);
-    await withDemo(async (demo) => {
+test.skipIf(reason !== null)(
+  `the README's commands succeed in order, and print the stored values${leftOut(reason)}`,
+  () =>
+    withDemo(async (demo) => {
+      // All tests would run this one, so `npm test` gets a file. The demo of this test has its own ports.
+      const adapted = script
+        .replace(/^npm test$/m, "npm test test/lib/quantities_test.ts")
+        .replace(/^proa ui$/m, `proa ui --print\nservice=$(cut -d, -f1 "${demo.directory}/endpoints" | head -n 1)`)
+        .replace("<<'EOF'", "<<EOF")
+        .replaceAll("127.0.0.1:5001", "$service");
       const env = { ...demo.environment, HOME: demo.home, npm_config_update_notifier: "false" };
-      const cluster = run("npm", ["start"], { cwd: root, env });
-      let end = "";
-      void cluster.then(({ stderr }) => (end = `it has ended: ${stderr}`));
-      await until("npm start serves", () => {
-        if (end !== "") throw new Error(end);
-        return Promise.resolve(existsSync(join(demo.directory, "endpoints")));
-      });
-      const service = (await demo.status()).nodes[0]?.service ?? "";
-      const script = others.map(({ line }) => `${adapted(line, service)}\necho "= $?"\n`).join("");
-      const { stdout } = await run("sh", ["-c", script], { cwd: root, env });
-      const statuses = [...stdout.matchAll(/= (\d+)\n/g)].map(([, status]) => Number(status));
-      expect(others.map(({ line }, at) => ({ line, status: statuses[at] }))).toEqual(others);
-      expect(stdout).toContain("HTTP/1.1 200 OK");
-      expect((await demo.proa("demo down")).status).toBe(0);
-      expect((await cluster).stdout).toContain("demo: 3 nodes");
-    });
-  },
+      const { status, stdout, stderr } = await run("sh", ["-e", "-c", adapted], { cwd: root, env });
+      expect({ status, stderr: status === 0 ? "" : stderr }).toEqual({ status: 0, stderr: "" });
+      const printed = ["demo: 3 nodes", "\nhello", "exit 6\n", "one at a time\n", " 200 OK", "hello from JavaScript\n"];
+      for (const text of printed) expect(stdout).toContain(text);
+    }),
   120_000,
 );
