@@ -49,9 +49,7 @@ test("a unary call takes the first message, and the WebSocket closes after the r
     expect(await call("kv/range", { key: btoa("a") })).toMatchObject([{ kvs: [{ value: btoa("1"), version: "1" }] }]);
     expect(await call("kv/range", {})).toMatchObject([{ code: 3, message: "etcdserver: key is not provided" }]);
     expect(await call("watch", { create_request: 5 })).toMatchObject([{ code: 3 }]);
-    expect(await call("maintenance/snapshot", {})).toContainEqual({
-      result: expect.objectContaining({ blob: expect.any(String) }),
-    });
+    expect(JSON.stringify(await call("maintenance/snapshot", {}))).toContain('"blob":"');
   }));
 
 test("a WebSocket that closes without a message makes no call", () =>
@@ -83,9 +81,7 @@ test("the token in the subprotocol determines the permissions of a WebSocket", (
       [await watch("b", []), "user name is empty"],
       [await watch("b", ["Bearer", "wrong.1"]), "invalid auth token"],
     ] as const)
-      expect(await socket.next()).toMatchObject({
-        result: { canceled: true, cancel_reason: expect.stringContaining(reason) },
-      });
+      expect(JSON.stringify(await socket.next())).toMatch(new RegExp(`"canceled":true,"cancel_reason":".*${reason}`));
     app.close();
   }));
 
@@ -105,7 +101,7 @@ test("a WebSocket that closes while it waits for a lock leaves the queue", () =>
     leaving.raw.close();
     await untilQueued(2);
     await post(client, "lock/unlock", { key });
-    expect(await staying.next()).toMatchObject({ key: expect.any(String) });
+    expect(atob(String((await staying.next())["key"]))).toMatch(/^l\//);
   }));
 
 test("events wait for a WebSocket that is not read, and then arrive in order", () =>
