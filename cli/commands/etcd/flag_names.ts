@@ -1,4 +1,4 @@
-/** The flags of etcd 3.4 to 3.6. A flag has the same meaning with the prefix `experimental-`. */
+/** The flags of etcd 3.4 to 3.7. A flag has the same meaning with the prefix `experimental-`. */
 
 /** Boolean flags, which take a value only after `=`. */
 export const booleanFlags = splitNames(`
