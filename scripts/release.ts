@@ -1,47 +1,113 @@
 /**
- * Builds the release files in `dist/release`: one executable per platform (gzipped except for Windows),
- * the licences, the installer, and SHA256SUMS, which is also the installer's index. Publishes nothing.
+ * Builds the release files in `dist/release`: one compressed executable per platform, an archive with the deployment
+ * files and the manual, the licences, the installer, and SHA256SUMS, which is also the installer's index. Publishes
+ * nothing.
  *
  *     bun scripts/release.ts [--only host] [--out DIRECTORY]
  */
+import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { compile, packageVersion } from "./build.ts";
 import { pageIsCurrent, pagePackages } from "./build_page.ts";
+import { signAdHoc, signatureFault } from "./code_signature.ts";
 
 /** The platforms of a release, as its file names spell them. */
 const platforms = ["linux-x64", "linux-arm64", "linux-x64-musl", "darwin-arm64", "darwin-x64", "windows-x64"] as const;
 type Platform = (typeof platforms)[number];
+type Bytes = Buffer<ArrayBuffer>;
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const defaultDirectory = join(root, "dist", "release");
 
+/** The contents of the archive: the deployment files, the manual, and the files that the manual links to. */
+const archived = [
+  "deploy",
+  "docs",
+  "examples",
+  "README.md",
+  "CHANGELOG.md",
+  "CONTRIBUTING.md",
+  "SECURITY.md",
+  "LICENSE",
+];
+
 /** Writes a whole release to `directory` and returns the names of its executables. */
 function buildRelease(directory: string, wanted: readonly Platform[]): readonly string[] {
   mkdirSync(directory, { recursive: true });
-  const names = wanted.map((platform) => buildPlatform(directory, platform));
+  const names = wanted.flatMap((platform) => buildPlatform(directory, platform) ?? []);
+  writeArchive(directory);
   writeFileSync(join(directory, "THIRD_PARTY_NOTICES"), thirdPartyNotices());
   for (const name of ["LICENSE", "install.sh"]) cpSync(join(root, name), join(directory, name));
-  const sums = names.map((name) => `${sha256(join(directory, name))}  ${name}\n`);
+  const files = readdirSync(directory).sort();
+  const sums = files.map((name) => `${sha256(join(directory, name))}  ${name}\n`);
   writeFileSync(join(directory, "SHA256SUMS"), sums.join(""));
   return names;
 }
 
-/** Leaves one executable in `directory` and returns the name of its file. */
-function buildPlatform(directory: string, platform: Platform): string {
+/** Leaves one compressed executable in `directory` and returns the name of its file, or null if it is omitted. */
+function buildPlatform(directory: string, platform: Platform): string | null {
   const isWindows = platform.startsWith("windows");
-  const name = `proa-${packageVersion}-${platform}${isWindows ? ".exe" : ""}`;
-  const outfile = join(directory, name);
+  const outfile = join(directory, isWindows ? "proa.exe" : "proa");
   // Bun uses its own executable for this platform, and downloads the others from the package registry.
   compile({ target: platform === hostPlatform() ? null : `bun-${platform}`, outfile });
-  if (isWindows) return name;
-  const compressed = Bun.gzipSync(readFileSync(outfile), { library: "libdeflate", level: 6 });
-  writeFileSync(`${outfile}.gz`, compressed);
+  const built = readFileSync(outfile);
   rmSync(outfile);
-  return `${name}.gz`;
+  const name = `proa-${packageVersion}-${platform}.${isWindows ? "zip" : "gz"}`;
+  const executable = platform.startsWith("darwin") ? validlySigned(name, built, console.error) : built;
+  if (executable === null) return null;
+  const compressed = isWindows ? zipOf("proa.exe", executable) : Bun.gzipSync(executable, compression);
+  writeFileSync(join(directory, name), compressed);
+  return name;
+}
+
+const compression = { library: "libdeflate", level: 6 } as const;
+
+/** Returns a Mac executable whose page hashes are right, or null. Reports a repair or an omission to `note`. */
+export function validlySigned(name: string, file: Bytes, note: (text: string) => void): Bytes | null {
+  try {
+    const fault = signatureFault(file);
+    if (fault === null) return file;
+    const signed = signAdHoc(file, "proa");
+    const remaining = signatureFault(signed);
+    if (remaining !== null) throw new Error(remaining);
+    note(`${name}: replaced the code signature with an ad-hoc signature, because ${fault}`);
+    return signed;
+  } catch (error) {
+    note(`${name}: omitted from the release, because ${error instanceof Error ? error.message : String(error)}`);
+    return null;
+  }
+}
+
+/** A zip archive of one file, with Deflate and without extensions, which is what Windows Explorer reads. */
+export function zipOf(name: string, content: Bytes): Buffer {
+  const data = Bun.deflateSync(content, compression);
+  const path = Buffer.from(name);
+  const short = (...values: number[]): Buffer => Buffer.from(Uint16Array.from(values).buffer);
+  const long = (...values: number[]): Buffer => Buffer.from(Uint32Array.from(values).buffer);
+  const [version, deflate, january1980] = [20, 8, 0x21];
+  const entry = Buffer.concat([
+    short(version, 0, deflate, 0, january1980),
+    long(Bun.hash.crc32(content), data.length, content.length),
+    short(path.length, 0),
+  ]);
+  const local = Buffer.concat([long(0x04034b50), entry, path, data]);
+  const central = Buffer.concat([long(0x02014b50), short(version), entry, short(0, 0, 0), long(0, 0), path]);
+  const end = [long(0x06054b50), short(0, 0, 1, 1), long(central.length, local.length), short(0)];
+  return Buffer.concat([local, central, ...end]);
+}
+
+/** Writes `proa-VERSION-files.tar.gz`, which unpacks to `proa-VERSION`. */
+function writeArchive(directory: string): void {
+  const folder = `proa-${packageVersion}`;
+  for (const name of archived) cpSync(join(root, name), join(directory, folder, name), { recursive: true });
+  // Root keeps the owners and modes of an archive, so another account must not be able to change the unpacked files.
+  const owner = process.platform === "linux" ? ["--owner=0", "--group=0", "--numeric-owner", "--mode=go=rX"] : [];
+  execFileSync("tar", ["-czf", `${folder}-files.tar.gz`, ...owner, folder], { cwd: directory });
+  rmSync(join(directory, folder), { recursive: true });
 }
 
 /** This machine's platform; throws where no release is made for it. */
@@ -91,7 +157,7 @@ function sha256(file: string): string {
 function prepareDirectory(out: string | undefined): string {
   if (out === undefined) rmSync(defaultDirectory, { recursive: true, force: true });
   else if (existsSync(out) && readdirSync(out).length > 0) throw new Error(`Cannot release to ${out}: it is not empty`);
-  return out ?? defaultDirectory;
+  return resolve(out ?? defaultDirectory);
 }
 
 function main(): void {
