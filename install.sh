@@ -105,6 +105,7 @@ install() {
   echo "installed $installed_version as $target"
   suggest_completion
   check_path
+  suggest_next
 }
 
 clean_up() {
@@ -130,7 +131,7 @@ detect_platform() {
     Linux) os=linux ;;
     Darwin) os=darwin ;;
     MINGW* | MSYS* | CYGWIN* | Windows*)
-      fail "Cannot install on Windows" "copy the windows-x64.exe file of the release to a directory in PATH"
+      fail "Cannot install on Windows" "unpack proa.exe from the windows-x64.zip file of the release into a directory in PATH"
       ;;
     *) fail "Cannot install on $(uname -s): proa supports Linux and macOS" "build it from source" ;;
   esac
@@ -346,8 +347,51 @@ stage() {
     *) cat <"$obtained" >"$staged" || fail "Cannot copy $file to $dir" "check the free disk space" ;;
   esac
   chmod 755 "$staged"
-  installed_version=$("$staged" version </dev/null 2>/dev/null) ||
-    fail "Cannot run $file on this machine ($platform)" "choose the file for this platform, and a --dir that is not mounted noexec"
+  installed_version=$({ "$staged" version; } </dev/null 2>/dev/null) || fail_to_start
+}
+
+# Runs the staged file again for the loader's error. The loader of musl adds a line for every missing symbol.
+fail_to_start() {
+  status=0
+  output=$({ LC_ALL=C "$staged" version || exit; } </dev/null 2>&1) || status=$?
+  fail "Cannot run $file on this machine ($platform): exit status $status$(printf '\n%s' "$output" | sed -e '2,$s/^/  /' -e 5q)" "$(start_hint)"
+}
+
+# Prints the remedy for the status and the output of a failed start.
+start_hint() {
+  case ${file%.gz} in
+    *"-$platform") ;;
+    *-linux-* | *-darwin-* | *-windows-*)
+      echo "this file is for another system, processor or C library; give --from the release directory, or the file for $platform"
+      return
+      ;;
+  esac
+  if [ "$os" = darwin ]; then
+    macos=$(sw_vers -productVersion 2>/dev/null) || macos=''
+    case ${macos%%.*} in
+      10 | 11 | 12)
+        echo "proa needs macOS 13 or newer, and this is macOS $macos"
+        return
+        ;;
+    esac
+  fi
+  case $arch:$status:$output in
+    *libstdc++* | *libgcc_s*) echo "install the packages libstdc++ and libgcc; on Alpine, run: apk add libstdc++ libgcc" ;;
+    *GLIBC_*) echo "proa needs glibc 2.17 or newer; upgrade the system's C library" ;;
+    x64:132:* | x64:260:*) # SIGILL; ksh adds 256 to a signal
+      echo "illegal instruction: proa needs a CPU with SSE4.2; give a virtual machine the CPU type host or x86-64-v2"
+      ;;
+    *:132:* | *:260:*) echo "illegal instruction: this CPU lacks an instruction that proa needs" ;;
+    *"ermission denied"*) echo "$dir does not allow programs to run, probably because it is mounted noexec; choose another --dir" ;;
+    *"not found"* | *"o such file"*)
+      case $platform in
+        *-musl) echo "the C library is missing or incomplete; install the package musl" ;;
+        linux-*) echo "the C library is missing or incomplete; install the package glibc (libc6 on Debian)" ;;
+        *) echo "install the library that the error names" ;;
+      esac
+      ;;
+    *) echo "check that this is the file for $platform; nothing was changed" ;;
+  esac
 }
 
 # Prints how to enable completion, if the user's shell is supported.
@@ -357,6 +401,16 @@ suggest_completion() {
     */zsh) echo "to complete commands with Tab, add to ~/.zshrc, after compinit: source <(proa completion zsh)" ;;
     */fish) echo "to complete commands with Tab, run: proa completion fish > ~/.config/fish/completions/proa.fish" ;;
   esac
+}
+
+# Names the installed file by its path, unless the command proa starts it.
+suggest_next() {
+  program=$target
+  case $target in
+    *[!A-Za-z0-9_./-]*) program="'$(printf '%s\n' "$target" | sed "s/'/'\\\\''/g")'" ;;
+  esac
+  if [ "$(command -v proa)" = "$target" ]; then program=proa; fi
+  echo "next, try three nodes on this machine: $program demo up"
 }
 
 directory_hint() {

@@ -1,122 +1,21 @@
 /** install.sh on tiny releases, with stub programs in PATH that simulate other platforms. test/nightly/release_test.ts uses a real release. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect } from "bun:test";
 import { spawn, spawnSync } from "../helpers/child_process.ts";
-import { createHash } from "node:crypto";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { createServer, type Server } from "node:http";
 import { createServer as createSecureServer } from "node:https";
-import { tmpdir } from "node:os";
-import { basename, dirname, join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { gzipSync } from "node:zlib";
-import { run, type Finished } from "../helpers/run.ts";
+import { basename, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { run } from "../helpers/run.ts";
+import { expectRefusal, fakeProa, type Scene, script, testScene, testWith } from "./install_scene.ts";
 
-const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
-const script = join(root, "install.sh");
-
-/** A proa that only knows its version. */
-const fakeProa = (version: string): string => `#!/bin/sh\n[ "$1" = version ] && echo "proa ${version}"\n`;
-
-/** A busy machine starts the dozens of programs of one test slowly. */
-const timeoutMs = 30_000;
-
-const has = (program: string): boolean => spawnSync("sh", ["-c", `command -v ${program}`]).status === 0;
-
-/** Directories of one test, with spaces in their names, removed at its end. */
-class Scene {
-  readonly home = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "proa install ")));
-  readonly release = this.folder("a release");
-  readonly fakes = this.folder("fake programs");
-  readonly temporary = this.folder("temporary files");
-  readonly dir = join(this.home, "new folder", "bin");
-  readonly proa = join(this.dir, "proa");
-
-  folder(name: string): string {
-    const path = join(this.home, name);
-    fs.mkdirSync(path, { recursive: true });
-    return path;
-  }
-
-  /** Adds files to the release, gzipped where their name says so, and lists them in SHA256SUMS. */
-  publish(files: Readonly<Record<string, string>>): void {
-    for (const [name, content] of Object.entries(files)) {
-      const bytes = name.endsWith(".gz") ? gzipSync(content) : Buffer.from(content);
-      fs.writeFileSync(join(this.release, name), bytes);
-      const sum = createHash("sha256").update(bytes).digest("hex");
-      fs.appendFileSync(join(this.release, "SHA256SUMS"), `${sum}  ${name}\n`);
-    }
-  }
-
-  /** Puts a program before the others of its name: it prints `output` and ends with `status`. */
-  fake(name: string, output: string, status = 0): void {
-    const text = `#!/bin/sh\ncat <<'EOF'\n${output}\nEOF\nexit ${status}\n`;
-    fs.writeFileSync(join(this.fakes, name), text, { mode: 0o755 });
-  }
-
-  /** Plays a Linux machine, so that the tests mean the same on every one. */
-  playLinux(machine = "x86_64", libc: "glibc" | "musl" = "glibc"): void {
-    this.playSystem("Linux", machine);
-    this.fake("getconf", libc === "glibc" ? "glibc 2.36" : "", libc === "glibc" ? 0 : 1);
-    this.fake("ldd", libc === "musl" ? "musl libc (x86_64)\nVersion 1.2.5" : "ldd (GNU libc) 2.36");
-  }
-
-  playSystem(system: string, machine: string): void {
-    const text = `#!/bin/sh\ncase $1 in -s) echo ${system} ;; -m) echo ${machine} ;; esac\n`;
-    fs.writeFileSync(join(this.fakes, "uname"), text, { mode: 0o755 });
-  }
-
-  /** Runs the installer from the release into the directory of the scene. */
-  install(...options: string[]): Promise<Finished> {
-    return this.installer(["--from", this.release, "--dir", this.dir, ...options]);
-  }
-
-  installer(options: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Finished> {
-    const PATH = `${this.fakes}:${process.env["PATH"] ?? ""}`;
-    const all = { PATH, HOME: this.home, TMPDIR: this.temporary, SHELL: "", ...env };
-    return run("sh", [script, ...options], { cwd: this.home, env: all });
-  }
-
-  /** What lies where the installer may write. */
-  written(): readonly string[] {
-    const inside = (path: string): string[] => (fs.existsSync(path) ? fs.readdirSync(path) : []);
-    return [...inside(this.dir), ...inside(this.temporary)];
-  }
-}
-
-async function inScene(body: (scene: Scene) => Promise<void>): Promise<void> {
-  const scene = new Scene();
-  try {
-    scene.playLinux();
-    scene.publish({ "proa-1.2.0-linux-x64.gz": fakeProa("1.2.0"), "proa-1.2.0-linux-x64-musl.gz": fakeProa("musl") });
-    await body(scene);
-  } finally {
-    fs.rmSync(scene.home, { recursive: true });
-  }
-}
-
-function testScene(name: string, body: (scene: Scene) => Promise<void>): void {
-  test(name, () => inScene(body), timeoutMs);
-}
-
-/** A test that needs a program: skipped, and saying why, where it is not installed. */
-function testWith(program: string, name: string, body: (scene: Scene) => Promise<void>): void {
-  const missing = !has(program);
-  test.skipIf(missing)(`${name}${missing ? " (not installed here)" : ""}`, () => inScene(body), timeoutMs);
-}
-
-/** Checks that the installer refused: with this status and reason, a hint, and nothing on stdout. */
-function expectRefusal(finished: Finished, status: number, reason: string): void {
-  expect(finished.stderr).toContain(`install.sh: error: ${reason}`);
-  expect(finished.stderr).toContain("\nhint: ");
-  expect(finished.stdout).toBe("");
-  expect(finished.status).toBe(status);
-}
+const next = "next, try three nodes on this machine: ";
 
 describe("install.sh installs", () => {
   testScene("into a new directory, and leaves nothing else behind", async (scene) => {
     const finished = await scene.install();
-    expect(finished.stdout).toBe(`installed proa 1.2.0 as ${scene.proa}\n`);
+    expect(finished.stdout).toBe(`installed proa 1.2.0 as ${scene.proa}\n${next}'${scene.proa}' demo up\n`);
     expect(finished.status).toBe(0);
     expect(fs.readFileSync(scene.proa, "utf8")).toBe(fakeProa("1.2.0"));
     expect(fs.statSync(scene.proa).mode & 0o777).toBe(0o755);
@@ -196,11 +95,19 @@ describe("install.sh installs", () => {
     expect((await scene.installer([...from, "--dir=relative/"])).stdout).toContain(` as ${scene.home}/relative/proa\n`);
   });
 
+  testScene("and ends with a command that can be pasted", async (scene) => {
+    const { stdout } = await scene.installer(["--from", scene.release, "--dir", join(scene.home, "ada's $bin")]);
+    const command = stdout.split(next)[1]?.replace("demo up", "version") ?? "";
+    expect((await run("sh", ["-c", command])).stdout).toBe("proa 1.2.0\n");
+  });
+
   testScene("and warns if the command is not in PATH or is shadowed", async (scene) => {
     expect((await scene.install()).stderr).toContain(`note: ${scene.dir} is not in PATH`);
     const PATH = `${scene.dir}:${scene.fakes}:${process.env["PATH"] ?? ""}`;
     const options = ["--from", scene.release, "--dir", scene.dir];
-    expect((await scene.installer(options, { PATH })).stderr).toBe("");
+    const inPath = await scene.installer(options, { PATH });
+    expect(inPath.stderr).toBe("");
+    expect(inPath.stdout).toEndWith(`${next}proa demo up\n`);
     scene.fake("proa", "another");
     const shadowed = await scene.installer(options, { PATH: `${scene.fakes}:${PATH}` });
     expect(shadowed.stderr).toContain(`starts ${scene.fakes}/proa, which comes first in PATH`);
@@ -281,6 +188,48 @@ describe("install.sh changes nothing when", () => {
     fs.writeFileSync(join(scene.release, "SHA256SUMS"), "");
     scene.publish({ "proa-1.2.0-linux-x64.gz": "\x7fELF of another machine" });
     expectRefusal(await scene.install(), 1, "Cannot run proa-1.2.0-linux-x64.gz on this machine (linux-x64)");
+  });
+
+  const failing = (text: string): string => `#!/bin/sh\ncat >&2 <<'E'\n${text}\nE\nexit 127\n`;
+  const noLibrary = "Error loading shared library libstdc++.so.6: No such file or directory";
+  const oldGlibc = "/lib64/libc.so.6: version `GLIBC_2.17' not found";
+  const failedStarts: readonly (readonly [when: string, platform: string, program: string, ...shown: string[]])[] = [
+    [
+      "Alpine lacks the C++ library",
+      "linux-x64-musl",
+      failing(noLibrary + "\nError relocating proa: symbol not found".repeat(40)),
+      `\n  ${noLibrary}\n`,
+      "apk add libstdc++ libgcc",
+    ],
+    ["glibc is too old", "linux-x64", failing(oldGlibc), oldGlibc, "needs glibc 2.17 or newer"],
+    ["the loader is missing", "linux-x64", "#!/lib/no-such-loader\n", "not found", "install the package glibc"],
+    ["the CPU lacks an instruction", "linux-x64", "#!/bin/sh\nulimit -c 0\nkill -ILL $$\n", "status 132", "SSE4.2"],
+    ["programs may not run in the directory", "linux-x64", "#!/dev/null\n", "Permission denied", "mounted noexec"],
+    [
+      "macOS is too old",
+      "darwin-x64",
+      failing("dyld: Symbol not found"),
+      "dyld: ",
+      "13 or newer, and this is macOS 12.7",
+    ],
+  ];
+  for (const [when, platform, program, ...shown] of failedStarts)
+    testUntouched(`${when}, and shows the error and the remedy`, async (scene) => {
+      scene.playLinux("x86_64", platform.endsWith("musl") ? "musl" : "glibc");
+      if (platform.startsWith("darwin")) scene.playSystem("Darwin", "x86_64");
+      scene.fake("sysctl", "0");
+      scene.fake("sw_vers", "12.7");
+      scene.publish({ [`proa-2.0.0-${platform}.gz`]: program });
+      const finished = await scene.install("--version", "2.0.0");
+      expectRefusal(finished, 1, `Cannot run proa-2.0.0-${platform}.gz on this machine`);
+      for (const text of shown) expect(finished.stderr).toContain(text);
+      expect(finished.stderr.split("\n").length).toBeLessThan(10);
+    });
+
+  testUntouched("the file is for another C library", async (scene) => {
+    scene.publish({ "proa-2.0.0-linux-x64-musl.gz": failing(noLibrary) });
+    const finished = await scene.install("--from", join(scene.release, "proa-2.0.0-linux-x64-musl.gz"));
+    expect(finished.stderr).toMatch(/\nhint: .* another .* C library; .* the file for linux-x64\n$/);
   });
 
   testUntouched("the file is not valid gzip", async (scene) => {
