@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { InvalidValueError, type Parse } from "./command.ts";
+import { homeDirectory } from "../../src/lib/home_directory.ts";
 
 /**
  * Replaces `~` or `$HOME` with the home directory. Throws for paths that are probably mistakes, unless the file exists:
@@ -9,10 +10,16 @@ import { InvalidValueError, type Parse } from "./command.ts";
  */
 export function homePath(input: string): string {
   const path = input.replace(/^\$(?:HOME|\{HOME\})(?=[/\\]|$)/, "~");
-  if (/^~(?:[/\\]|$)/.test(path)) return join(process.getBuiltinModule("node:os").homedir(), path.slice(1));
+  if (/^~(?:[/\\]|$)/.test(path)) return join(tildeDirectory(), path.slice(1));
   const error = pathError(path);
   if (error === null || (path !== "" && existsSync(path))) return path;
   throw new InvalidValueError(`expected a path; ${error}`);
+}
+
+function tildeDirectory(): string {
+  // Compatibility (0.3.0): on Windows, `~` is the profile directory even if HOME names another.
+  const named = process.platform === "win32" ? null : homeDirectory(process.env);
+  return named ?? process.getBuiltinModule("node:os").homedir();
 }
 
 function pathError(path: string): string | null {

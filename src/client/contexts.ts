@@ -1,7 +1,8 @@
 /** Contexts: named connection settings in the user's configuration directory, shared by the CLI and the library. */
 import { existsSync, readFileSync } from "node:fs";
-import { isAbsolute, join } from "node:path";
+import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
+import { homeDirectory, xdgDirectory } from "../lib/home_directory.ts";
 import { isRecord, readJson } from "../lib/json.ts";
 import { readFailure } from "../lib/system_errors.ts";
 import { hasSecureScheme, readClientEndpoint } from "../api/endpoints.ts";
@@ -87,9 +88,8 @@ export function contextNamed({ contexts }: Contexts, name: string): SavedContext
 
 /** The path of the contexts file; null if the environment names no home directory. */
 export function contextsFile(env: Variables): string | null {
-  const configured = env["XDG_CONFIG_HOME"] ?? "";
-  const home = env["HOME"] || env["USERPROFILE"];
-  if (isAbsolute(configured)) return join(configured, "proa", "contexts.json");
+  const [home, configured] = [homeDirectory(env), xdgDirectory(env, "XDG_CONFIG_HOME")];
+  if (configured !== null) return join(configured, "proa", "contexts.json");
   return home ? join(home, ".config", "proa", "contexts.json") : null;
 }
 
