@@ -1,6 +1,6 @@
 /** Writes keys as nested JSON, YAML, `.env` or files. A key that an import would not restore exactly is an error. */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
-import { dirname, join, sep } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { isSkippedName } from "../import/directory.ts";
 import { documentBytesMax } from "../import/documents.ts";
 import { envName } from "../import/env_pairs.ts";
@@ -43,16 +43,24 @@ export function exportDirectory(items: readonly ExportItem[], directory: string)
     if (reason !== null) throw cannotExport(item, reason);
     return "";
   });
-  if (existsSync(directory) && !readdirSync(directory).every(isSkippedName))
+  if (existsSync(directory) && !readdirSync(resolve(directory)).every(isSkippedName))
     throw new ProaError("USAGE", `Cannot export to ${directory}: the directory is not empty`, {
       hint: "specify a new directory",
     });
   fillDirectory(directory, (staging) => {
+    // Each name is created exactly once, so that a file system that ignores case cannot merge two of them.
+    const created = new Set([staging]);
+    const createParent = (path: string): void => {
+      if (created.has(dirname(path))) return;
+      createParent(dirname(path));
+      mkdirSync(dirname(path), 0o700);
+      created.add(dirname(path));
+    };
     for (const item of items) {
       const path = join(staging, nameOf(item));
       try {
-        mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-        writeFileSync(path, item.value, { flag: "wx", mode: 0o600 }); // wx: the file system may ignore case
+        createParent(path);
+        writeFileSync(path, item.value, { flag: "wx", mode: 0o600 });
       } catch (cause) {
         throw writeError(cause, `the file for ${escapeBytes(item.key)}`);
       }
@@ -60,13 +68,20 @@ export function exportDirectory(items: readonly ExportItem[], directory: string)
   });
 }
 
+/** The file names that Windows forbids, alters or takes for something else: a path, a stream, a device, or `.git`. */
+const notOnWindows = [
+  /[<>:"\\|?*]|[^ -\uffff]|[. ]$/,
+  /^(?:con|prn|aux|nul|conin\$|conout\$|(?:com|lpt)[\d¹²³]) *(?:\.|$)/i,
+  /^(?:\.git|git~1)$/i,
+];
+
 /** Why the part of a key after its prefix cannot name a file inside a directory; null if it can. */
-export function whyNotAPath(path: string): string | null {
+export function whyNotAPath(path: string, platform: string = process.platform): string | null {
   const isFileName = (name: string): boolean =>
     !/^\.?$|\0/.test(name) &&
     !isSkippedName(name) &&
     Buffer.byteLength(name) <= 255 &&
-    (sep === "/" || !/[\\:]/.test(name));
+    (platform !== "win32" || !notOnWindows.some((pattern) => pattern.test(name)));
   const invalidName = path.split("/").find((name) => !isFileName(name));
   if (invalidName === "") return "its path has an empty part; --prefix should end with a slash";
   return invalidName === undefined ? null : `${JSON.stringify(invalidName)} cannot be used as a file name`;

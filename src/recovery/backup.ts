@@ -1,6 +1,6 @@
 /** Saves backups: writes every available space, and reports the unavailable spaces. */
 import { mkdirSync, existsSync, realpathSync, renameSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { ProaError, CorruptError } from "../lib/errors.ts";
 import {
   type SavedSnapshot,
@@ -104,7 +104,7 @@ export async function saveToDirectory(
   source: SnapshotSource,
   note: SaveOptions["note"],
 ): Promise<SavedBackup> {
-  mkdirSync(directory, { recursive: true });
+  mkdirSync(resolve(directory), { recursive: true }); // on Windows, Bun rejects an existing "."
   const fileOf = (space: string): string => join(directory, spaceFileName(space));
   const complete: AtomicFile[] = [];
   const save = async (space: string): Promise<SavedSpace> => {

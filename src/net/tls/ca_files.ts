@@ -4,7 +4,7 @@
  */
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { existsSync, mkdirSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { ProaError } from "../../lib/errors.ts";
 import { type FileContent, ownerForFilesIn, replaceFiles } from "../../lib/atomic_file.ts";
 import { isSameFile } from "../../lib/same_file.ts";
@@ -159,7 +159,7 @@ function caPaths(directory: string): { readonly cert: string; readonly key: stri
 /** Throws LOCAL_RESOURCE. */
 export function createCertificateDirectory(directory: string): void {
   const hint = "specify another directory with --dir";
-  wrapWriteErrors(`certificates to ${directory}`, () => mkdirSync(directory, { recursive: true }), hint);
+  wrapWriteErrors(`certificates to ${directory}`, () => mkdirSync(resolve(directory), { recursive: true }), hint);
 }
 
 function writeFiles(directory: string, files: readonly FileContent[]): void {
