@@ -13,9 +13,21 @@ export function shellError(cause: unknown): unknown {
   });
 }
 
-/** `words` as a command line for the system's shell. */
-export function shellLine(words: readonly string[]): string {
-  return process.platform === "win32"
-    ? words.map((word) => `"${word.replaceAll('"', '""')}"`).join(" ")
-    : quoteLine(words);
+/** `words` as a command line for the system's shell. Throws USAGE if cmd.exe cannot pass on one of them. */
+export function shellLine(words: readonly string[], platform: string = process.platform): string {
+  if (platform !== "win32") return quoteLine(words);
+  if (words.some((word) => /[\r\n]/.test(word)))
+    throw new ProaError("USAGE", "Cannot run the command: on Windows, an argument cannot contain a line break");
+  const [program = "", ...args] = words;
+  // cmd.exe finds its own commands, such as echo, only without quotes.
+  return [/^[\w.-]+$/.test(program) ? program : `"${program}"`, ...args.map(cmdArgument)].join(" ");
+}
+
+/**
+ * Quotes a word for the program, and then escapes the result for cmd.exe, which expands %NAME% even inside quotes. A
+ * quote is doubled, so that the word also stays quoted when a batch file passes it on.
+ */
+function cmdArgument(word: string): string {
+  if (/^[\w@+:./\\-]+$/.test(word)) return word;
+  return `"${word.replace(/(\\*)("|$)/g, "$1$1$2$2")}"`.replace(/[ -/:-@[\]^`{-~]/g, "^$&");
 }
