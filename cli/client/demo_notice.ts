@@ -2,6 +2,7 @@
 import { defaultEndpoints } from "../../src/api/endpoints.ts";
 import type { Context } from "../context.ts";
 import { demoServices } from "../../src/demo/demo_services.ts";
+import { loadVariablesCommand } from "../../src/lib/shell_quote.ts";
 
 /** Loopback connects or refuses at once, unless a firewall drops the packet. */
 const connectTimeoutMs = 200;
@@ -11,7 +12,7 @@ export async function warnOfShadowedNode({ globals, env, output }: Context): Pro
   if (demo === null) return;
   for (const endpoint of defaultEndpoints) {
     if (demo.endpoints.includes(endpoint) || !(await isListening(endpoint))) continue;
-    const choice = `select one with -e ${endpoint} or eval "$(proa demo env)"`;
+    const choice = `select one with -e ${endpoint} or ${loadVariablesCommand("proa demo env")}`;
     output.note(`warning: using the demo at ${demo.endpoints[0] ?? ""}, not the server at ${endpoint}; ${choice}`);
     return;
   }

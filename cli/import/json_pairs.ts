@@ -14,6 +14,7 @@ import type { JsonFormat, Source } from "./formats.ts";
 import { visitNames } from "../input/json_names.ts";
 import { nullNotes } from "./tree.ts";
 import { keyText } from "../../src/wire/mod.ts";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -139,7 +140,7 @@ export class JsonSource implements Source {
     if (this.form === "etcd") return this.withValues(etcdPair(value, line), "value" in value);
     if (this.form === "consul") return [consulPair(value, line)];
     if (this.from === null && Object.keys(value).sort().join() === "Key,Value") {
-      const hint = "--from consul decodes Consul's base64 values; for plain values: jq -c '{key: .Key, value: .Value}'";
+      const hint = `--from consul decodes Consul's base64 values; for plain values: jq -c ${quoteWord("{key: .Key, value: .Value}")}`;
       throw badLine(line, "the fields key and value must be lowercase", hint);
     }
     if (this.form === "json" && position === "alone") {
@@ -181,7 +182,7 @@ export class JsonSource implements Source {
       throw badLine(
         line,
         reason,
-        "make records with jq -c '{key: .NAME, value: .NAME}'; --from json makes each name a key",
+        `make records with jq -c ${quoteWord("{key: .NAME, value: .NAME}")}; --from json makes each name a key`,
       );
     }
     this.latest = { names: new Set(names), pairs };

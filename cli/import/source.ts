@@ -17,7 +17,7 @@ import { nullNotes } from "./tree.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
 import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
-import { quoteWord } from "../../src/lib/shell_quote.ts";
+import { forShell, quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
 import { readDocument, type DocumentOptions } from "./documents.ts";
 
@@ -116,7 +116,10 @@ const formatHints: readonly (readonly [RegExp, Hint])[] = [
   [/^</, "it is an HTML page, possibly an error page"],
 ];
 
-const addHeaderHint = ["for a table without a header: (echo key,value; cat FILE) | ", proa`kv import`];
+const addHeaderHint = forShell<ProaError["hintParts"]>({
+  posix: ["for a table without a header: (echo key,value; cat FILE) | ", proa`kv import`],
+  windows: ["for a table without a header, add the first line key,value"],
+});
 
 /** The first line that is neither empty nor a comment, and its number. */
 interface FirstLine {

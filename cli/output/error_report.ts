@@ -1,7 +1,7 @@
 /** The text that reports a failure, and its exit status. Every failure of every command ends here. */
 import { errorCode, fileErrors } from "../../src/lib/system_errors.ts";
 import { jsonLine } from "./output.ts";
-import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
+import { type ErrorCode, hintText, ProaError } from "../../src/lib/errors.ts";
 
 export interface ErrorReport {
   /** For stderr. */
@@ -17,7 +17,7 @@ export function errorReport(thrown: unknown, json: boolean): ErrorReport {
   const error = thrown instanceof ProaError ? thrown : (fileSystemError(thrown) ?? internalError(thrown));
   if (json) return { text: jsonLine(error.toJSON()), exit: error.exit };
   const tried = error.tried.length === 0 ? "" : ` (${error.tried.map(oneLine).join("; ")})`;
-  const hint = error.hint === undefined ? "" : `hint: ${oneLine(error.hint)}\n`;
+  const hint = error.hint === undefined ? "" : `hint: ${oneLine(hintText(error.hintParts))}\n`;
   const stack = thrown !== error && error.code === "INTERNAL" ? stackOf(thrown) : "";
   return { text: `proa: error: ${oneLine(error.message)}${tried}\n${hint}${stack}`, exit: error.exit };
 }

@@ -4,6 +4,7 @@ import { pathText } from "./home_path.ts";
 import { choice, duration, serviceList, spaceName, switchText, text } from "./values.ts";
 import type { Environment, Globals } from "../context.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { unsetCommand } from "../../src/lib/shell_quote.ts";
 
 /** The global flags. All but `--json`, `--version` and `--help` have an environment variable. */
 export const globalOptions = {
@@ -95,7 +96,7 @@ export function readVariable<T>(variable: string, value: string, read: (text: st
     if (!(error instanceof InvalidValueError)) throw error;
     if (value !== value.trim()) return readVariable(variable, value.trim(), read);
     throw new ProaError("USAGE", `Cannot use ${variable}=${value}: ${error.message}`, {
-      hint: `correct it, or run: unset ${variable}`,
+      hint: `correct it, or run: ${unsetCommand(variable)}`,
     });
   }
 }

@@ -1,6 +1,7 @@
 /** The `--prefix` option: followed by a prefix, or without a value after a key, as in etcdctl. */
 import { option, type OptionSpec } from "./command.ts";
 import { usageError } from "./usage_error.ts";
+import { emptyPrefix } from "../../src/lib/shell_quote.ts";
 
 /** The placeholder for an omitted prefix. No process argument can contain it. */
 const omittedPrefix = "\0";
@@ -30,6 +31,6 @@ export function keyOrPrefix<
   if (prefix !== true && (prefix === undefined || key === undefined)) return { ...request, prefix };
   if (prefix === true && key !== undefined && key !== "") return { ...request, key: undefined, prefix: key };
   const reason = prefix === true ? "--prefix needs a prefix" : "a key and --prefix are mutually exclusive";
-  const hint = `proa ${group} ${subcommand} --prefix config/ means all keys below config/, and --prefix '' every key`;
+  const hint = `proa ${group} ${subcommand} --prefix config/ means all keys below config/, and ${emptyPrefix} every key`;
   throw usageError(`${group} ${subcommand}`, reason, hint);
 }

@@ -5,6 +5,7 @@ import { createServer, isIPv6 } from "node:net";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { portMax, type ServerAddress, servicePortOffset } from "../api/server_list.ts";
+import { forShell } from "../lib/shell_quote.ts";
 
 /** The replicate port of the first node, where it is free: 4001, with its service port 5001. */
 export const firstReplicatePort = 4001;
@@ -19,7 +20,10 @@ export const firstPortMax = portMax - servicePortOffset - blocksMax * blockStep;
 /** The range of {@link freePorts}: above the ports of known services and below the ephemeral ports. */
 const randomPortRange = { from: 16_384, to: 32_767 };
 
-const busyHint = "stop the process that listens there; `ss -ltnp` or `lsof -iTCP -sTCP:LISTEN` lists it";
+const busyHint = forShell({
+  posix: "stop the process that listens there; `ss -ltnp` or `lsof -iTCP -sTCP:LISTEN` lists it",
+  windows: "stop the process that listens there; `netstat -ano` lists it",
+});
 
 export interface PortPlan {
   readonly servers: readonly ServerAddress[];

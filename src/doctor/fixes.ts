@@ -1,7 +1,7 @@
 /** Suggested commands. Words in capitals are placeholders. */
 import { type Examination, isReplica } from "./examination.ts";
 import type { Finding } from "./finding.ts";
-import { quoteLine } from "../lib/shell_quote.ts";
+import { andThen, forShell, quoteLine } from "../lib/shell_quote.ts";
 
 /** Restarts the node of the default data directory. It can never found a cluster. */
 const existingNodeCommand = "proa node start --existing";
@@ -17,11 +17,12 @@ export function restartCommandWith(examination: Examination, id: number, change:
   if (examination.reports.some(isReplica))
     return `restart the program of replica ${id} with the version and options of the others`;
   const data = `--data ${quoteLine([examination.machines.get(id)?.start?.directory ?? "DIRECTORY"])}`;
-  if (change.includes("&&")) return `proa node stop ${data}; ${change}`;
+  const stop = `proa node stop ${data}${forShell({ posix: "; ", windows: andThen })}`;
+  if (change.includes("&&")) return stop + change.replace(" && ", andThen);
   // Compatibility (0.2.0): there is no --existing.
   const isOld = /^0\.[12]\./.test(examination.reports.find(({ node_id }) => node_id === id)?.version ?? "");
   const start = ["proa node start", isOld ? "" : "--existing", change, data].filter((words) => words !== "");
-  return `proa node stop ${data}; ${start.join(" ")}`;
+  return stop + start.join(" ");
 }
 
 /** Nodes do not report their command lines, so a suggested start lacks their other flags. */

@@ -5,7 +5,7 @@
 import { alarmCauses } from "./alarms.ts";
 import { isRecord } from "./json.ts";
 import { releasedHintParts, releasedReason } from "./released_texts.ts";
-import { quoteLine } from "./shell_quote.ts";
+import { andThen, localShell, quoteLine, type Shell } from "./shell_quote.ts";
 
 /** Corrupt data. Corrupt network messages are dropped and counted; corruption on the node's own disk is fatal. */
 export class CorruptError extends Error {
@@ -258,7 +258,7 @@ export class ProaError extends Error {
     this.reason = detail.reason;
     this.subject = detail.subject;
     this.hintParts = [detail.hint ?? []].flat();
-    this.hint = detail.hint === undefined ? undefined : hintText(detail.hint);
+    this.hint = detail.hint === undefined ? undefined : hintText(detail.hint, "posix"); // it may reach another machine
     this.permission = detail.permission;
     this.applied = detail.applied ?? (code === "OUTCOME_UNKNOWN" ? "unknown" : "no");
     this.attempts = detail.attempts ?? [];
@@ -315,10 +315,11 @@ export function proa(
 }
 
 /** The hint as one line, with its commands quoted for a shell. */
-export function hintText(hint: Hint): string {
+export function hintText(hint: Hint, shell: Shell = localShell): string {
   return [hint]
     .flat()
-    .map((part) => (typeof part === "string" ? part : quoteLine(part.command)))
+    .map((part) => (part === " && " && shell === localShell ? andThen : part))
+    .map((part) => (typeof part === "string" ? part : quoteLine(part.command, shell)))
     .join("");
 }
 

@@ -1,6 +1,7 @@
 /** Error handling shared by both HTTP servers: a failure to listen is explained, and a bug stops the process. */
 import { ProaError } from "./errors.ts";
 import { errorCode } from "./system_errors.ts";
+import { forShell } from "./shell_quote.ts";
 
 /**
  * The error for a port that could not be opened. Errors other than a busy or unusable address are returned unchanged.
@@ -19,7 +20,8 @@ export function portError(error: unknown, address: { readonly hostname: string; 
 }
 
 export function portBusyError(endpoint: string, port: number, cause: unknown): ProaError {
-  const hint = `find its owner with: ss -ltnp 'sport = :${port}'; or choose another port`;
+  const find = forShell({ posix: `ss -ltnp 'sport = :${port}'`, windows: `netstat -ano | findstr :${port}` });
+  const hint = `find its owner with: ${find}; or choose another port`;
   return new ProaError("PORT_BUSY", `Cannot listen on ${endpoint}: the port is in use`, { hint, cause });
 }
 

@@ -1,11 +1,60 @@
 /** Shell quoting for printed commands that contain a path or a key, so that they can be pasted. */
 
-/** The line that a POSIX shell splits into `words`. */
-export function quoteLine(words: readonly string[]): string {
-  return words.map(quoteWord).join(" ");
+/** `windows` stands for both PowerShell and cmd.exe, because a program cannot tell which of them has started it. */
+export type Shell = "posix" | "windows";
+
+/** The shell of this process's user. Git Bash sets MSYSTEM, and a browser has no `process`. */
+export const localShell: Shell =
+  typeof process !== "undefined" && process.platform === "win32" && process.env["MSYSTEM"] === undefined
+    ? "windows"
+    : "posix";
+
+/** Selects the wording of a hint for {@link localShell}. */
+export function forShell<T>(choices: Readonly<Record<Shell, T>>): T {
+  return choices[localShell];
 }
 
-/** Quotes a word for any POSIX shell. A word without special characters is returned unchanged. */
+/** Joins two suggested commands. Windows PowerShell has no `&&`, and cmd.exe has no `;`. */
+export const andThen = forShell({ posix: " && ", windows: ", then " });
+
+/** Windows PowerShell drops an empty argument. */
+export const emptyPrefix = forShell({ posix: "--prefix ''", windows: "--prefix=" });
+
+/** The command that removes a variable from the environment. */
+export function unsetCommand(name: string): string {
+  return forShell({ posix: `unset ${name}`, windows: `Remove-Item Env:${name} (in cmd.exe: set "${name}=")` });
+}
+
+/** The command that sets the variables that `command`, a form of `proa demo env`, prints. */
+export function loadVariablesCommand(command: string): string {
+  return forShell({ posix: `eval "$(${command})"`, windows: `${command} --shell powershell | Invoke-Expression` });
+}
+
+/** Other users of a POSIX host can read the arguments of a process, but not its environment. On Windows they read neither. */
+export function joinCommand({ token, host }: { readonly token: string; readonly host: string }): string {
+  const start = `proa node start --join ${quoteWord(host)}`;
+  return forShell({ posix: `PROA_JOIN_TOKEN=${token} ${start}`, windows: `${start} --token ${token}` });
+}
+
+/** The line that the shell splits into `words`. */
+export function quoteLine(words: readonly string[], shell: Shell = localShell): string {
+  return words.map(shell === "posix" ? quoteForPosix : quoteForWindows).join(" ");
+}
+
+/** Quotes a word for {@link localShell}. A word without special characters is returned unchanged. */
 export function quoteWord(word: string): string {
+  return quoteLine([word]);
+}
+
+function quoteForPosix(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+/**
+ * Both shells read double quotes alike, except for `$`, a backtick, curly quotes and `%NAME%`. PowerShell decides in
+ * these cases, since it would otherwise run the text. Backslashes before a quote are doubled for the program's parser.
+ */
+function quoteForWindows(word: string): string {
+  if (/^[\w+=:./\\-]+$/.test(word)) return word;
+  return `"${word.replace(/[$`“”„]/g, "`$&").replace(/(\\*)("|$)/g, "$1$1$2$2")}"`;
 }

@@ -30,7 +30,7 @@ export async function makeCaFiles(
   );
   const next = renew
     ? `distribute ${issued.cert} to all nodes and clients, then reissue their certificates`
-    : `proa cert node --dir ${quoteWord(dir)} --servers '1,HOST:4001;…'`;
+    : `proa cert node --dir ${quoteWord(dir)} --servers ${quoteWord("1,HOST:4001;…")}`;
   const lines = [
     `authority    ${name}, until ${dateOf(issued.until)}`,
     `certificate  ${issued.cert}, for every node and client`,

@@ -6,7 +6,7 @@ import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { LocalCluster, leaderOf, type NodeState, type StartFailure } from "../../../src/demo/cluster.ts";
 import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { loadVariablesCommand, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { faultRows } from "../../../src/faults/fault_text.ts";
 import { faultJson, readFaults } from "../../../src/demo/fault_files.ts";
 import type { Layout } from "../../../src/demo/layout.ts";
@@ -58,7 +58,7 @@ export function warnIfOtherCluster(cluster: LocalCluster, { servers }: ClusterFi
   const env = demoCommand(cluster, "env", context);
   context.output.note(
     context.env["PROA_ENDPOINTS"]
-      ? `warning: PROA_ENDPOINTS=${named} is another cluster, and commands go there; to use this demo: eval "$(${env})"`
+      ? `warning: PROA_ENDPOINTS=${named} is another cluster, and commands go there; to use this demo: ${loadVariablesCommand(env)}`
       : `warning: --endpoints ${named} is another cluster; a demo chooses its own ports`,
   );
 }

@@ -41,11 +41,11 @@ export function showEnvironment({ shell, dir }: RequestOf<"demo env">, context: 
   );
 }
 
-/** How each shell exports a variable. The values need no further quoting. */
+/** How each shell exports a variable. A path may contain the name of a user, such as O'Brien. */
 const assignmentFormats = {
-  sh: (name: string, value: string) => `export ${name}='${value}'`,
-  fish: (name: string, value: string) => `set -gx ${name} '${value}'`,
-  powershell: (name: string, value: string) => `$env:${name} = '${value}'`,
+  sh: (name: string, value: string) => `export ${name}='${value.replaceAll("'", "'\\''")}'`,
+  fish: (name: string, value: string) => `set -gx ${name} '${value.replace(/['\\]/g, "\\$&")}'`,
+  powershell: (name: string, value: string) => `$env:${name} = '${value.replace(/['‘’‚‛]/g, "$&$&")}'`,
 } as const;
 
 export async function killNodes({ nodes, dir }: RequestOf<"demo kill">, context: Context): Promise<void> {

@@ -20,7 +20,7 @@ import { putOperation } from "../../../src/client/keys/operations.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { emptyPrefix, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { type CommandResult, keyText } from "../../../src/wire/mod.ts";
 import { revert } from "../../../src/client/keys/revert.ts";
 import type { ValueSpool } from "./value_spool.ts";
@@ -50,7 +50,7 @@ interface Progress {
 export async function importFile(request: ImportRequest, context: Context): Promise<void> {
   const { prefix } = request;
   if (request.delete && prefix === undefined)
-    throw usageError("kv import", "--delete needs --prefix; --prefix '' means every key");
+    throw usageError("kv import", `--delete needs --prefix; ${emptyPrefix} means every key`);
   if (prefix !== undefined && /[\p{L}\p{N}]$/u.test(prefix) && !request.yes) {
     const reason = `the prefix ${escapeText(prefix)} does not end with a separator`;
     const hint = `use --prefix ${escapeText(quoteWord(`${prefix}/`))}, or add --yes if that is intended`;

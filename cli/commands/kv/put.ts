@@ -4,7 +4,7 @@ import type { Context } from "../../context.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { putKey } from "../../../src/client/http/kv_requests.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { localShell, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { kvCommand, type TypedKeys } from "./hints.ts";
 import { fileBytes } from "../../input/file_bytes.ts";
 import { readFully } from "../../process/descriptors.ts";
@@ -36,7 +36,9 @@ const { valueBytesMax } = defaultCommandLimits;
 /** The bytes of `text`. Throws TOO_LARGE beyond what nodes accept, without reading further, and USAGE for an unreadable file. */
 export function readValueArgument(text: string, keys: TypedKeys): Uint8Array<ArrayBuffer> {
   const fromStdin = kvCommand("put", keys, [], ["-"]);
-  const shown = text.length > 200 || /\p{Cc}/u.test(text) ? "" : `printf %s ${quoteWord(text)} | `;
+  // The echo of Windows would append a line break.
+  const shown =
+    text.length > 200 || /\p{Cc}/u.test(text) || localShell === "windows" ? "" : `printf %s ${quoteWord(text)} | `;
   const unreadableHint = [`@FILE reads a file; to store the text itself, use stdin: ${shown}`, fromStdin];
   const notTextMessage = { action: "read the value argument", hint: ["pass the bytes through stdin: ", fromStdin] };
   const value =

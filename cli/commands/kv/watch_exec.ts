@@ -161,6 +161,8 @@ function variableUnfitError(part: {
   return new ProaError(
     "CHECK_FAILED",
     `Cannot run the command on revision ${revision}: the ${what} of ${displayKey(event.key)} ${reason}, and ${name} cannot hold it`,
-    { hint: `read it from the file "$${name}_FILE", or from the JSON on stdin` },
+    {
+      hint: `read it from the file "${process.platform === "win32" ? `%${name}_FILE%` : `$${name}_FILE`}", or from the JSON on stdin`,
+    },
   );
 }

@@ -5,6 +5,7 @@ import type { NodeRow } from "../../api/cluster_view.ts";
 import { type Examination, isReplica } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { startCommand, unusedId } from "../fixes.ts";
+import { joinCommand } from "../../lib/shell_quote.ts";
 
 const check = "quorum";
 const common = { check, here: false } as const;
@@ -73,7 +74,7 @@ function tooFewVotersFinding(examination: Examination): Finding {
 }
 
 function growCommand({ reports, isManaged, isDemo }: Examination): string {
-  const join = "on a new host: PROA_JOIN_TOKEN=TOKEN proa node start --join HOST";
+  const join = `on a new host: ${joinCommand({ token: "TOKEN", host: "HOST" })}`;
   if (isManaged) return `proa token create; ${join}`;
   const id = unusedId(reports);
   const address = reports[0]?.servers[0]?.replicate ?? "";

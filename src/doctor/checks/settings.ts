@@ -4,6 +4,7 @@ import type { Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import { nodesText } from "../../lib/phrases.ts";
+import { andThen } from "../../lib/shell_quote.ts";
 
 /** File systems that lose all data when the machine stops. */
 const memoryFileSystems = new Set(["tmpfs", "ramfs"]);
@@ -33,7 +34,7 @@ const rules: readonly Rule[] = [
     applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needs_certificate && hasUsers === false,
     describe: (nodes) =>
       `anyone who can reach the client port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
-    fix: () => "proa user add root && proa auth enable",
+    fix: () => `proa user add root${andThen}proa auth enable`,
   },
   {
     applies: ({ id, start }, { reports, view }) =>

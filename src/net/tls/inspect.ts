@@ -3,7 +3,7 @@
  */
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readJsonText } from "../../lib/json.ts";
-import { quoteWord } from "../../lib/shell_quote.ts";
+import { forShell, quoteWord } from "../../lib/shell_quote.ts";
 import { tlsError, splitPem } from "./pem.ts";
 import { childrenOf } from "./der.ts";
 import { namesIn, certificateHost } from "./names.ts";
@@ -111,11 +111,9 @@ export function parseKey(pem: string | undefined, path: string): KeyObject {
   if (pem === undefined)
     throw tlsError(`Cannot use ${path}: it holds no private key`, { hint: "specify the key with --key" });
   if (pem.includes("ENCRYPTED")) {
-    const file = quoteWord(path);
+    const decrypt = `openssl pkey -in ${quoteWord(path)} -out plain.key`;
     throw tlsError(`Cannot use the key in ${path}: it is encrypted with a password`, {
-      hint:
-        `write a decrypted copy that only this user can read: (umask 077; openssl pkey -in ${file} -out ` +
-        "plain.key)",
+      hint: `write a decrypted copy that only this user can read: ${forShell({ posix: `(umask 077; ${decrypt})`, windows: decrypt })}`,
     });
   }
   try {
