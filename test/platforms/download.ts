@@ -59,14 +59,15 @@ export class Download {
   /** Runs `proa node start` with these flags, and waits until the node serves. */
   async startNode(flags: string): Promise<RunningNode> {
     const [program, ...before] = this.runner.command;
-    const args = [...before, "node", "start", "--exit-with-parent", "--log-level", "debug", ...flags.split(" ")];
+    const attached = this.runner.lacksInputPipe === true ? [] : ["--exit-with-parent"];
+    const args = [...before, "node", "start", ...attached, "--log-level", "debug", ...flags.split(" ")];
     const child = spawn(program, args, { cwd: this.directory, env: this.env, stdio: "pipe" });
     let [log, hasEnded] = ["", false];
     for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (log += String(text)));
     child.on("error", (error) => (log += String(error)));
     child.stdin.on("error", () => undefined);
     const ended = new Promise<void>((done) => child.once("close", done)).then(() => void (hasEnded = true));
-    this.stops.push(() => (child.stdin.end(), ended));
+    if (attached.length > 0) this.stops.push(() => (child.stdin.end(), ended));
     const logged = async (pattern: RegExp): Promise<string> => {
       await until("", () => hasEnded || pattern.test(log), waitMs).catch(() => undefined);
       const [line] = pattern.exec(log) ?? [];

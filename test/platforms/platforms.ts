@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { nodeEngineSettings } from "../../src/runtime/bun_settings.ts";
 import { execFileSync, spawn } from "../helpers/child_process.ts";
+import { withWine } from "./wine.ts";
 
 export interface Platform {
   /** The platform as the files of a release spell it. */
@@ -15,6 +16,8 @@ export interface Runner {
   /** The words that stand for `proa`. */
   readonly command: readonly [string, ...string[]];
   readonly env?: Readonly<Record<string, string | undefined>>;
+  /** Whether a node cannot watch its input. `close` then ends the node. */
+  readonly lacksInputPipe?: boolean;
   close?(): void | Promise<void>;
 }
 
@@ -22,6 +25,7 @@ export const platforms: readonly Platform[] = [
   { download: "linux-x64", prepare: (executable) => ({ command: [executable] }) },
   { download: "linux-x64-musl", prepare: withMusl },
   { download: "linux-arm64", prepare: withArmEmulator },
+  { download: "windows-x64", prepare: withWine },
 ];
 
 /** A CPU with SSE4.2 and without AVX. A node that executes itself again would leave the emulator, so it must not. */
