@@ -61,7 +61,11 @@ export class Role {
   }
 
   allowedIn(space: string): readonly Right[] {
-    this.bySpace ??= Map.groupBy(this.rights, (right) => right.space);
+    if (this.bySpace === undefined) {
+      const bySpace = new Map<string, Right[]>(this.rights.map((right) => [right.space, []]));
+      for (const right of this.rights) bySpace.get(right.space)?.push(right);
+      this.bySpace = bySpace;
+    }
     return this.bySpace.get(space) ?? [];
   }
 

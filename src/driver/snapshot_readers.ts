@@ -154,7 +154,7 @@ class Expansion {
       if (partial.length < wanted) continue;
       chunks.set(this.offset, partial.take());
       this.offset += wanted;
-      for (const oldest of chunks.keys().take(Math.max(0, chunks.size - this.keptChunksMax))) chunks.delete(oldest);
+      for (const oldest of chunks.keys()) if (chunks.size > this.keptChunksMax) chunks.delete(oldest);
     }
     return chunks.get(offset) ?? null;
   }

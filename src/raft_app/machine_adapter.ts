@@ -238,7 +238,7 @@ export class MachineAdapter implements ReplicatedMachine {
   load(index: Index, [first, ...records]: readonly Uint8Array[]): void {
     if (first === undefined) throw new CorruptError("the snapshot has no header");
     const header = decodeHeader(first);
-    const parts = records.values().map((record) => this.codec.decode(record));
+    const parts = this.decodeEach(records);
     this.closeSources();
     this.rest = null;
     this.application.restore(header.isStream ? parts : parts.next().value);
@@ -247,6 +247,10 @@ export class MachineAdapter implements ReplicatedMachine {
     this.appliedIndex = index;
     this.listener?.onRestored();
     this.options.onRestored?.({ sequence: header.sequence, isReplay: this.replayEnd === null });
+  }
+
+  private *decodeEach(records: readonly Uint8Array[]): Generator {
+    for (const record of records) yield this.codec.decode(record);
   }
 }
 

@@ -29,7 +29,7 @@ export class MemorySegments implements SegmentDisk {
   }
 
   list(): ReadonlyMap<string, number> {
-    return new Map(this.files.entries().map(([name, { content }]) => [name, content.length]));
+    return new Map([...this.files].map(([name, { content }]) => [name, content.length]));
   }
 
   append(name: string, offset: number, bytes: Uint8Array): void {

@@ -219,7 +219,7 @@ export class SegmentFiles implements SegmentDisk {
     const key = keyOf(name, flags);
     let file = this.files.get(key);
     if (file === undefined && this.files.size >= segmentDescriptorsMax)
-      this.forget(this.files.entries().find(([, { users }]) => users === 1)?.[0] ?? "");
+      this.forget([...this.files].find(([, { users }]) => users === 1)?.[0] ?? "");
     file ??= { descriptor: openSync(join(this.directory, name), flags, 0o600), users: 1 };
     this.files.delete(key);
     this.files.set(key, file);

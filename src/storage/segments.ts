@@ -165,7 +165,8 @@ export class Segments {
 
   /** Whether the payload of an entry from `index` on may be in a segment. */
   hasEntriesFrom(index: Index): boolean {
-    return this.files.values().some(({ lastIndex }) => lastIndex >= index);
+    for (const { lastIndex } of this.files.values()) if (lastIndex >= index) return true;
+    return false;
   }
 
   append(kind: "log" | "values", bytes: Uint8Array): SegmentPosition {

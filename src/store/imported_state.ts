@@ -88,11 +88,14 @@ function analyzeSource(source: ImportedState): SourceAnalysis {
 
 /** Imports the keys as of the compacted revision. An unfinished compaction leaves several versions of a key. */
 function importCompacted(keys: KeySpace, source: ImportedState, leaseOf: LeaseResolver): void {
-  const compacted = (): IteratorObject<ImportedVersion> =>
-    Iterator.from(source.versions()).filter(({ modRevision }) => modRevision <= keys.revision);
-  const newest = new Map(compacted().map(({ key }, position) => [keyText(key), position]));
+  const forEachCompacted = (visit: (version: ImportedVersion, position: number) => void): void => {
+    let position = 0;
+    for (const version of source.versions()) if (version.modRevision <= keys.revision) visit(version, position++);
+  };
+  const newest = new Map<string, number>();
+  forEachCompacted(({ key }, position) => newest.set(keyText(key), position));
   const restored: KeyNumber[] = [];
-  compacted().forEach((version, position) => {
+  forEachCompacted((version, position) => {
     const { key, value, modRevision, isDelete } = version;
     if (newest.get(keyText(key)) !== position) return;
     if (modRevision === keys.revision) keys.compactedKeys.add(key);

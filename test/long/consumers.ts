@@ -32,6 +32,17 @@ export const clientConsumer: Consumer = {
   refused.close();`,
 };
 
+export const simulationConsumer: Consumer = {
+  imports: { raft: "proa/raft", testing: "proa/raft/testing" },
+  body: `
+  const machine = () => {
+    let sum = 0;
+    return { apply: (n) => (sum += n), query: () => sum, snapshot: () => sum, restore: (state) => (sum = state) };
+  };
+  const options = { machine, codec: raft.messagePack, command: (random) => random.integer(1, 9), seeds: 1, commands: 30 };
+  assert.ok(testing.simulate(options).restores > 0);`,
+};
+
 /** Loads the parts that are imported lazily: TLS, the etcd API, the dashboard, tokens, encryption and the AWS SDK. */
 export const serverConsumer: Consumer = {
   imports: { proa: "proa", proaClient: "proa/client", raft: "proa/raft", testing: "proa/raft/testing" },

@@ -20,6 +20,7 @@ import {
   expectBundleToRun,
   type RunConsumer,
   serverConsumer,
+  simulationConsumer,
   sourceOf,
   withConsumerServers,
 } from "./consumers.ts";
@@ -115,9 +116,12 @@ const expectedTypeErrors = [
 ];
 
 // The old types are no development dependencies, because `deno check` would prefer them to the current types.
-for (const [subject, config, version] of variants([["the client uses", "tsconfig.client.json", "20.19.0"]], {
-  nightly: [["nodes and commands use", "tsconfig.node.json", "22.13.17"]],
-})) {
+for (const [subject, config, version] of variants(
+  [["the client and simulate() use", "tsconfig.client.json", "20.19.0"]],
+  {
+    nightly: [["nodes and commands use", "tsconfig.node.json", "22.13.17"]],
+  },
+)) {
   test.skipIf(obstacle !== null)(
     `${subject} only APIs that @types/node ${version} declares`,
     () =>
@@ -185,6 +189,7 @@ async function entryPointsRun({ project, nodes, runConsumer }: Scene): Promise<v
     for (const [node, consumer, paths] of [
       [nodes.oldestNode, serverConsumer, modules],
       [nodes.oldestClient, clientConsumer, []],
+      [nodes.oldestClient, simulationConsumer, []],
       [nodes.oldestClient, { ...clientConsumer, imports: { proaClient: "proa" } }, []],
     ] as const) {
       const source = `${sourceOf(consumer, format)}
