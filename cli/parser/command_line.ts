@@ -35,8 +35,20 @@ export type Invocation =
 export function parseCommandLine(argv: readonly string[], table: readonly Command[]): Invocation {
   // A suggestion is tested without suggestions of its own, which could lead back to the same line forever.
   const isAccepted = (line: readonly string[]): boolean =>
-    unlessFailed(() => parse(line, table, () => false).kind !== "missingVerb") ?? false;
+    unlessFailed(() =>
+      maySuggest(
+        parse(line, table, () => false),
+        line,
+      ),
+    ) ?? false;
   return parse(argv, table, isAccepted);
+}
+
+/** An argument that the user meant for another command must not become a program. Only `--` shows that it is one. */
+function maySuggest(invocation: Invocation, line: readonly string[]): boolean {
+  if (invocation.kind !== "run") return invocation.kind !== "missingVerb";
+  const program = invocation.input.args["cmd"];
+  return !Array.isArray(program) || program.length === 0 || line.includes("--");
 }
 
 function parse(

@@ -30,7 +30,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("partition split isolate", "demo partition"),
   ...mapWords("serve server agent daemon", "node start"),
   ...mapWords("save", "backup save"),
-  ...mapWords("mutex flock acquire elect", "lock"),
+  ...mapWords("mutex flock acquire", "lock"),
   ...mapWords("ttl", "lease ttl"),
   "member add": "cluster add",
   "member remove": "cluster remove",
@@ -60,6 +60,8 @@ export function adviceFor(typed: readonly string[]): string | null {
     case "unlock":
     case "release":
       return `a lock is released when its program exits; to break it, find the holder's lease with proa locks ${argument("NAME")}, then run: proa lease revoke LEASE`;
+    case "elect":
+      return `to run a program on one host at a time: proa lock ${argument("NAME")} -- PROGRAM; to see the holder: proa locks ${argument("NAME")}`;
     case "logs":
       return "a node logs to stderr; with the systemd unit: journalctl -u proa; for a demo: proa demo logs";
     case "stop":

@@ -8,6 +8,7 @@ import { configFileOf } from "../../cli/config/config_file.ts";
 import { sourcedSettings, valuesOf } from "../../cli/config/resolve.ts";
 import { resolveAliases } from "../../cli/parser/aliases.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
+import { ProaError } from "../../src/lib/errors.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const parse = (line: string) => parseCommandLine(splitWords(line), commands);
@@ -74,6 +75,21 @@ test("a guess that could change data does not run", () => {
     "member remove 1",
   ])
     expect(() => parse(line)).toThrow(/unknown command/);
+});
+
+test("a suggested line starts a program only if the program follows --", () => {
+  const hintOf = (line: string): string => {
+    try {
+      return parse(line).kind;
+    } catch (error) {
+      return error instanceof ProaError ? (error.hint ?? "") : String(error);
+    }
+  };
+  for (const line of ["elect web me", "mutex web me", "acquire web me", "LOCK web me", "rn me", "lock web me --tll 5s"])
+    expect(hintOf(line)).not.toMatch(/proa (?:lock|run) .*\bme\b/);
+  expect(hintOf("elect web me")).toContain("proa lock web -- PROGRAM");
+  expect(hintOf("mutex web -- make")).toEndWith("proa lock web -- make");
+  expect(hintOf("rn -- make")).toEndWith("proa run -- make");
 });
 
 test("backup status takes no file", () => {
