@@ -190,6 +190,15 @@ test("a mistyped time, duration or setting is rejected with the correction", () 
     }
   }));
 
+test("cluster set warns of a setting that has two values, and uses the last", () =>
+  onNode(async ({ sh }) => {
+    const output = await sh("proa cluster set history_bytes=64MiB request_answers=5000 history_bytes=32MiB");
+    expect(output).toStartWith("proa: warning: history_bytes was given more than once; only the last value is used\n");
+    expect(output).toContain("history_bytes=33554432");
+    expect(await sh("proa cluster set history_bytes=32MiB history_bytes=32MiB")).not.toContain("warning");
+    expect(await sh("proa cluster set backup_recipients=a backup_recipients=b")).toContain("separate keys by commas");
+  }));
+
 test("a revert keeps later changes and lists the keys that it could not restore", () =>
   onNode(async ({ client, sh }) => {
     await client.txn({ then: ["a/1", "a/2", "a/3"].map((put) => ({ put, value: "old" })) });

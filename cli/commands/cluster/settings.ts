@@ -29,7 +29,12 @@ export async function set(
 ): Promise<void> {
   const { output } = context;
   const admin = adminOf(context);
-  const given = Object.fromEntries(assignments.map(parseAssignment));
+  const pairs = assignments.map(parseAssignment);
+  const given = Object.fromEntries(pairs);
+  for (const [name] of pairs.filter(([each, value]) => given[each] !== value)) {
+    const advice = settingRows.get(name)?.type === "keys" ? "; to use several, separate keys by commas" : "";
+    warn(`${name} was given more than once; only the last value is used${advice}`);
+  }
   const changes = { ...given, ...settingsJson(given) };
   const isChange = assignments.length > 0;
   if (isChange)
