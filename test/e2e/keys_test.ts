@@ -173,6 +173,20 @@ test("revert detaches a key from a lease that it got without a change of its val
     expect(await client.get("a")).toMatchObject({ text: "1", lease: 0 });
   }));
 
+test("a revert of a key whose lease has ended suggests a command that restores its value", () =>
+  onNode(async ({ client, sh }) => {
+    const value = Uint8Array.of(0xff, 0x0a);
+    for (const key of ["a b;c", "-k", "line\nbreak"]) {
+      const { revision } = await client.put(key, value, { ttlMs: 600_000 });
+      await client.delete(key);
+      const output = await sh(`proa kv revert --prefix '' --rev ${revision} --yes`);
+      expect(output).toEndWith("exit 6");
+      await sh(/: (proa kv get [^]*?); to see/.exec(output)?.[1]?.replace("DURATION", "10m") ?? "false");
+      const restored = await client.get(key);
+      expect([[...(restored?.value ?? [])], restored?.lease === 0]).toEqual([[...value], false]);
+    }
+  }));
+
 test("a mistyped time, duration or setting is rejected with the correction", () =>
   onNode(async ({ sh }) => {
     for (const [line, correction] of [

@@ -7,7 +7,7 @@ import { localTimeText } from "../../output/local_time.ts";
 import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { printChanges } from "./changes.ts";
-import { kvCommand } from "./hints.ts";
+import { kvCommand, typedKey } from "./hints.ts";
 import { rangeFromOptions } from "./range.ts";
 import { chosenRevision } from "./revision_at.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
@@ -16,7 +16,7 @@ import type { RequestOf } from "../index.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
-import { ProaError, type SuggestedCommand, nullIfFailed } from "../../../src/lib/errors.ts";
+import { type HintPart, ProaError, type SuggestedCommand, nullIfFailed } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
 /** The options that both commands have. */
@@ -68,11 +68,13 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   const before = await client.revision();
   const counts = { restored: 0, deleted: 0, unchanged: 0 };
   const skipped: object[] = [];
+  let leaseHint: readonly HintPart[] = [];
   try {
     for await (const { key, outcome } of revert(client, differences(client, selection, span, { leases: true }))) {
       if (outcome === "restored" || outcome === "deleted" || outcome === "unchanged") counts[outcome]++;
       else {
         skipped.push({ ...jsonBytes("key", key), reason: outcome });
+        if (outcome === "lease_expired" && leaseHint.length === 0) leaseHint = newLeaseHint(key, span.from);
         if (output.mode === "table") err(`not reverted: ${escapeBytes(key)}: ${skipReasons[outcome]}\n`);
       }
     }
@@ -91,9 +93,16 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   if (isChanged) printUndo(request, { from: before, until: revision }, context);
   if (skipped.length === 0) return;
   throw new ProaError("PRECONDITION_FAILED", `${skipped.length} keys were not reverted`, {
-    hint: ["to see the remaining differences: ", kvCommand("diff", request, ["--rev", span.from])],
+    hint: [...leaseHint, "to see the remaining differences: ", kvCommand("diff", request, ["--rev", span.from])],
     applied: isChanged ? "yes" : "no",
   });
+}
+
+/** A revert cannot know how long the key should live, and a key without its lease would never expire. */
+function newLeaseHint(key: Uint8Array, revision: number): readonly HintPart[] {
+  const read = kvCommand("get", typedKey(key), ["--rev", revision]);
+  const write = kvCommand("put", typedKey(key), ["--ttl", "DURATION"], ["-"]);
+  return ["to restore a key with a new time to live: ", read, " | ", write, "; "];
 }
 
 function pointText(revision: number, time: string | undefined): string {
