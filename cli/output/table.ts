@@ -8,11 +8,11 @@ export function rightAligned(...titles: readonly string[]): readonly Column[] {
   return titles.map((title) => ({ title }));
 }
 
-/** The rows under their titles, one line each. The time and the size of the text are linear in the cells. */
+/** The rows under their titles, one line each. The size of the text is linear in the cells. */
 export function table(columns: readonly Column[], rows: readonly (readonly string[])[]): string {
   const titles = columns.map((column) => (typeof column === "string" ? column : column.title));
   const alignsRight = columns.map((column) => typeof column !== "string");
-  return aligned([titles, ...rows], alignsRight);
+  return aligned([titles], rows, alignsRight);
 }
 
 /** The cell of a number that may be unknown. */
@@ -23,7 +23,7 @@ export function numberOrDash(value: number | null): string {
 /** One line for each name and its value, except for null and empty values. Names take at least `nameWidth` columns. */
 export function fieldLines(fields: readonly (readonly [name: string, value: string | null])[], nameWidth = 0): string {
   const rows = fields.flatMap(([name, value]) => (value ? [[name.padEnd(nameWidth), value]] : []));
-  return aligned(rows, [false, false]);
+  return aligned([], rows, [false, false]);
 }
 
 /**
@@ -35,19 +35,28 @@ export function displayWidth(text: string): number {
 
 const colorSequence = new RegExp("\\u001b\\[\\d+m", "g");
 
-/** A wider cell shifts the rest of its own row. Otherwise one key of 8 KiB would add 8 KiB to each of a million rows. */
-const alignedWidthMax = 128;
+type Rows = readonly (readonly string[])[];
 
-function aligned(lines: readonly (readonly string[])[], alignsRight: readonly boolean[]): string {
-  const widths = alignsRight.map((_, at) =>
-    lines.reduce((widest, cells) => {
-      const width = displayWidth(cells[at] ?? "");
-      return width > alignedWidthMax ? widest : Math.max(widest, width);
-    }, 0),
-  );
+function aligned(head: Rows, rows: Rows, alignsRight: readonly boolean[]): string {
+  const lines = [...head, ...rows];
+  const widths = alignsRight.map((_, at) => Math.max(displayWidth(head[0]?.[at] ?? ""), columnWidth(rows, at)));
   const padded = (cell: string, at: number): string => {
     const padding = " ".repeat(Math.max(0, (widths[at] ?? 0) - displayWidth(cell)));
     return alignsRight[at] === true ? padding + cell : cell + padding;
   };
   return lines.map((cells) => `${cells.slice(0, widths.length).map(padded).join("  ").trimEnd()}\n`).join("");
+}
+
+/** Cells up to the first width are always aligned, and cells above the second width never. */
+const [alignedWidthMin, alignedWidthMax] = [40, 128];
+
+/**
+ * The width of the widest cell that is not an outlier: more than twice as wide as the median. An outlier shifts the rest
+ * of its own row. Otherwise one long name would widen each of a million rows.
+ */
+function columnWidth(rows: Rows, at: number): number {
+  const all = Uint32Array.from(rows, (cells) => displayWidth(cells[at] ?? ""));
+  const widths = all.filter((width) => width > 0 && width <= alignedWidthMax).sort();
+  const limit = Math.max(alignedWidthMin, 2 * (widths[(widths.length - 1) >> 1] ?? 0));
+  return widths.findLast((width) => width <= limit) ?? 0;
 }

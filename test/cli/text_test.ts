@@ -37,6 +37,20 @@ test("a very wide cell does not widen the other rows of a table", () => {
   expect(table(["LOCK", "STATE"], rows)).toBe(`LOCK   STATE\n${key}  held\nshort  held\n`);
 });
 
+test("a cell that is far wider than the others of its column shifts only its own row", () => {
+  const lines = (...hosts: string[]): string =>
+    table(
+      ["HOST", "PID"],
+      hosts.map((host) => [host, "1"]),
+    );
+  const [long, longer] = ["h".repeat(60), "h".repeat(64)];
+  expect(lines("web-1", long)).toBe(`HOST   PID\nweb-1  1\n${long}  1\n`);
+  expect(lines(long, longer)).toBe(`${"HOST".padEnd(64)}  PID\n${long}      1\n${longer}  1\n`);
+  expect(lines("", "", long, long)).toBe(
+    `${"HOST".padEnd(60)}  PID\n${`${" ".repeat(60)}  1\n`.repeat(2)}${`${long}  1\n`.repeat(2)}`,
+  );
+});
+
 describe("byte escaping", () => {
   for (const [name, bytes, line] of [
     ["leaves plain text unchanged", utf8.encode("grüße/日本 x"), "grüße/日本 x"],
