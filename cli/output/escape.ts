@@ -50,11 +50,6 @@ export function escapeControls(text: string): string {
   return text.replace(controls, escapeText);
 }
 
-/** Escapes the control characters that `JSON.stringify` leaves in `json`. The JSON keeps its value. */
-export function escapeJsonControls(json: string): string {
-  return json.replace(controls, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
-}
-
 function hex(byte: number): string {
   return `\\x${byte.toString(16).padStart(2, "0")}`;
 }

@@ -3,6 +3,8 @@
  * a pipe. `process.stdout` is avoided, because initializing it costs more than a whole `kv get`.
  */
 import { fstatSync, statSync } from "node:fs";
+import { escapeControls } from "./escape.ts";
+import { escapeJsonControls } from "../../src/lib/json_controls.ts";
 import { writeFully } from "../process/descriptors.ts";
 import { errorCode, orNull } from "../../src/lib/system_errors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -30,9 +32,19 @@ function writeOut(bytes: Uint8Array): boolean {
   }
 }
 
-/** Writes text to stderr, all of it. A failure is ignored, because a note to a terminal that is gone must not end a job. */
-export function err(text: string): void {
-  orNull(() => writeFully(stderr, bytesOf(text)));
+/**
+ * Writes `controls` and then text to stderr, all of it. A failure is ignored, because a note to a terminal that is gone
+ * must not end a job.
+ */
+export function err(text: string, controls = ""): void {
+  orNull(() => writeFully(stderr, bytesOf(controls + printable(text))));
+}
+
+/** Escapes the control characters that names from users and certificates may contain. Keeps the codes of `paint`. */
+function printable(text: string): string {
+  if (/^[ -~\n]*$/.test(text)) return text;
+  const parts = text.split(new RegExp(`(\u001b\\[(?:0|${Object.values(codeOfStyle).join("|")})m)`));
+  return parts.map((part, at) => (at % 2 === 0 ? escapeControls(part) : part)).join("");
 }
 
 /** The warnings that were printed, and their format. Values are parsed before a command has its {@link Output}. */
@@ -79,7 +91,7 @@ export class Output {
 
   /** Prints a result: `value` as JSON, or `human`, which includes its own line endings. */
   result(value: unknown, human: () => string): void {
-    out(this.mode === "table" ? human() : jsonLine(value));
+    out(this.mode === "table" ? printable(human()) : jsonLine(value));
   }
 
   /** Prints a confirmation. `--quiet` omits the human-readable line. */
@@ -110,7 +122,7 @@ export type Style = keyof typeof codeOfStyle;
 
 /** One JSON document on one line. Properties that are undefined are left out. */
 export function jsonLine(value: unknown): string {
-  return `${JSON.stringify(value)}\n`;
+  return `${escapeJsonControls(JSON.stringify(value))}\n`;
 }
 
 /** Whether to use colours: as `--color` specifies, else on a terminal unless NO_COLOR is set or TERM is dumb. */

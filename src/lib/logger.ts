@@ -1,4 +1,5 @@
 /** Leveled logging, with one human-readable line per event. The caller chooses the destination. */
+import { escapeJsonControls } from "./json_controls.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
@@ -26,7 +27,11 @@ export function lineLogger(options: {
     log(level, event, fields = {}) {
       if (rank[level] < rank[options.minLevel]) return;
       const pairs = Object.entries(fields).map(([name, value]) => ` ${name}=${quoted(value)}`);
-      options.write(`${options.timestamp()} ${level.padEnd(5)} ${event}${pairs.join("")}\n`, level);
+      const message = event.replace(/[^\P{Cc}\t\n]/gu, (control) => JSON.stringify(control).slice(1, -1));
+      options.write(
+        escapeJsonControls(`${options.timestamp()} ${level.padEnd(5)} ${message}${pairs.join("")}\n`),
+        level,
+      );
     },
   };
 }
@@ -50,7 +55,7 @@ export function jsonLogger(options: {
       const time = options.timestamp();
       const head = { ...(options.head?.(time, level, message) ?? { time, level, message }), ...options.always };
       const pairs = Object.entries(fields).map(([name, value]) => [name in head ? `${name}_` : name, value]);
-      options.write(`${JSON.stringify({ ...head, ...Object.fromEntries(pairs) })}\n`, level);
+      options.write(`${escapeJsonControls(JSON.stringify({ ...head, ...Object.fromEntries(pairs) }))}\n`, level);
     },
   };
 }
@@ -60,5 +65,5 @@ export const silentLogger: Logger = { log: () => undefined };
 
 function quoted(value: string | number | boolean | null): string {
   const text = String(value);
-  return /^[^\s"=]+$/.test(text) ? text : JSON.stringify(text);
+  return /^[^\s"=\p{Cc}]+$/u.test(text) ? text : JSON.stringify(text);
 }

@@ -4,6 +4,7 @@ import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { connect, type Client } from "../../src/mod.ts";
+import { writeCa } from "../../src/net/tls/ca_files.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import { PATH, proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
@@ -185,6 +186,21 @@ test("a revert of a key whose lease has ended suggests a command that restores i
       const restored = await client.get(key);
       expect([[...(restored?.value ?? [])], restored?.lease === 0]).toEqual([[...value], false]);
     }
+  }));
+
+test("no result or error prints a control character, but redirected values and exports keep their bytes", () =>
+  onNode(async ({ client, env, sh }) => {
+    const text = "x\u009b2J\u202ey";
+    await client.put(text, text);
+    expect(JSON.parse(await sh(`proa get ${text} --json`))).toMatchObject({ key: text, value: text });
+    await writeCa({ directory: `${env["HOME"]}/tls`, name: text, days: 1, isRenewal: false });
+    for (const line of ["ls --json", "cert show", "cert show --json", `user show ${text}`, `${text} --json`, text])
+      expect([line, await sh(`proa ${line}`)]).toEqual([
+        line,
+        expect.stringMatching(/^[ -~\n]*x\\(?:xc2|u009b)[ -~\n]*$/),
+      ]);
+    expect(await sh(`proa get ${text}`)).toBe(text);
+    expect(await sh("proa kv export")).toContain(text);
   }));
 
 test("a mistyped time, duration or setting is rejected with the correction", () =>

@@ -20,3 +20,12 @@ test("the JSON logger writes one object per event, and no field shadows a standa
     'warn|{"time":"now","level":"warn","message":"cut \\"off\\"","node":1,"peer":2,"reason":"no\\nroute","level_":null}\n',
   ]);
 });
+
+test("neither logger writes a control character, and JSON keeps its value", () => {
+  const text = "a\u009b\u001b\u007f\u202e";
+  const lines: string[] = [];
+  for (const make of [lineLogger, jsonLogger])
+    make({ minLevel: "info", timestamp: () => "now", write: (line) => lines.push(line) }).log("warn", text, { text });
+  expect(lines.join("")).toMatch(/^[ -~]+\n[ -~]+\n$/);
+  expect(JSON.parse(lines[1] ?? "")).toMatchObject({ message: text, text });
+});

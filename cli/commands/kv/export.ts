@@ -10,8 +10,9 @@ import { usageError } from "../../parser/usage_error.ts";
 import { exportFormat } from "../../import/export_frame.ts";
 import { parseBound } from "../../input/key_encoding.ts";
 import { libraryClient } from "../../client/library.ts";
-import { escapeControls, escapeJsonControls } from "../../output/escape.ts";
-import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
+import { escapeControls } from "../../output/escape.ts";
+import { escapeJsonControls } from "../../../src/lib/json_controls.ts";
+import { out, stdoutIsTerminal } from "../../output/output.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
@@ -105,15 +106,20 @@ async function writeDocument(
 }
 
 async function writeLines({ items, prefix, revision }: Scan, write: (text: string) => void): Promise<number> {
-  let text = jsonLine({ ...exportFormat, revision, ...jsonBytes("prefix", prefix) });
+  let text = exportLine({ ...exportFormat, revision, ...jsonBytes("prefix", prefix) });
   let keys = 0;
   for await (const item of items) {
-    text += jsonLine({ ...jsonBytes("key", item.key), ...versionJson(item) });
+    text += exportLine({ ...jsonBytes("key", item.key), ...versionJson(item) });
     keys++;
     if (text.length < chunkLength) continue;
     write(text);
     text = "";
   }
-  write(text + jsonLine({ end: true, keys }));
+  write(text + exportLine({ end: true, keys }));
   return keys;
+}
+
+/** Unlike a result, an export keeps its control characters unless it goes to a terminal. */
+function exportLine(value: object): string {
+  return `${JSON.stringify(value)}\n`;
 }

@@ -97,7 +97,7 @@ export class Prompt {
 
   /** Prints a line without disrupting the input line. */
   notify(text: string): void {
-    err(this.lines === null ? `${text}\n` : `\r\u001b[K${text}\n`);
+    err(`${text}\n`, this.lines === null ? "" : "\r\u001b[K");
     this.lines?.prompt(true);
   }
 
