@@ -68,7 +68,7 @@ export function namesStdout(path: string): boolean {
 }
 
 /** The open descriptor that `path` refers to, directly or through symlinks; null for any other path. */
-function inheritedDescriptor(path: string): number | null {
+export function inheritedDescriptor(path: string): number | null {
   if (path === "-") return stdout;
   for (const at of linkChain(resolve(path))) {
     if (at === "/dev/stdout") return stdout;

@@ -95,6 +95,19 @@ test("exports go to descriptors and pipes without replacing them, and a failed e
     }),
   ));
 
+test("a watch never replaces the file behind a descriptor", () =>
+  inTempDirectory((HOME) =>
+    withSingleNode(async ({ endpoint }) => {
+      const script = `p put a 1; echo '{"revision":1}' >log; ln -s /dev/stdout link
+        for to in --write --cursor; do p watch a --count 1 $to link 2>&1 >>log | head -1; done; cat log`;
+      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split("\n")).toEqual([
+        expect.stringContaining("--write needs a file, but link is an open descriptor"),
+        expect.stringContaining("--cursor needs a file, but link is an open descriptor"),
+        ...['{"revision":1}', ""],
+      ]);
+    }),
+  ));
+
 test("a backup to a directory replaces no file if that of one space cannot be written", () =>
   inTempDirectory((HOME) =>
     withSingleNode(async ({ endpoint }) => {

@@ -36,6 +36,15 @@ export async function watch(typed: RequestOf<"kv watch">, context: Context): Pro
     throw usageError("kv watch", `--write and --${conflict} are mutually exclusive`);
   if (path !== undefined && (key ?? request.prefix) === undefined)
     throw usageError("kv watch", "--write needs a key or --prefix");
+  for (const [name, file] of Object.entries({ write: path, cursor: request.cursor })) {
+    // Such a path leads to the target of a redirection, which would be replaced. Here - is an ordinary file name.
+    if (
+      file !== undefined &&
+      file !== "-" &&
+      (await import("../../output/output_stream.ts")).inheritedDescriptor(file) !== null
+    )
+      throw usageError("kv watch", `--${name} needs a file, but ${file} is an open descriptor`);
+  }
   if (key?.endsWith("/") === true && (keyEncoding === "text" || keyEncoding === "percent")) {
     const command = kvCommand("watch", { prefix: key, keyEncoding });
     noteCommand(["this watches one key; to watch all keys under the prefix: ", command], context);
