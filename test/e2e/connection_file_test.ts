@@ -74,11 +74,28 @@ test(
     expect(await fields("--context ada --user ada:secret")).toBe("user,ca");
     expect(await fields("--context ada --user ada:secret --with-password")).toBe("user,password,ca");
 
+    expect(await fields("--user ada:secret --with-password")).toBe("user,password,ca");
+    expect(await fields("--user ada:secret")).toBe("user,ca");
+    expect(await b.ok('PROA_TOKEN="$(proa auth token --user ada:secret)" proa context export')).not.toContain(
+      "PRIVATE KEY",
+    );
+
     await b.kill();
     await b.ok(`mv "$(dirname ${pki})" moved`);
     await b.start("proa node start --data moved");
     await b.ok("proa get x; proa get x --context ada --user ada:secret");
     expect(await b.ok("proa context ls")).not.toContain("proa-2");
+  }),
+  120_000,
+);
+
+test(
+  "an export for a user with a password warns of the private key that the nodes require",
+  withHosts(async (a, _, laptop) => {
+    await a.start(`proa node start --init --advertise ${a.at} --client-certs required`, "cluster initialized");
+    await a.ok("echo secret | proa user add ada");
+    await a.fails("proa context export ada.json -q --user ada:secret --with-password", 0, "the private key of root");
+    expect(await laptop.ok(`proa context import ${a.home}/ada.json -q && proa whoami`)).toContain("ada");
   }),
   120_000,
 );

@@ -6,17 +6,21 @@ import { isContextName } from "./context_name.ts";
 import { adminOf } from "../../client/client.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { tlsPathsOf } from "../../client/security.ts";
-import type { Context } from "../../context.ts";
-import { out, stdoutIsTerminal } from "../../output/output.ts";
+import { type Context, timeoutMsDefault } from "../../context.ts";
+import { out, stdoutIsTerminal, warn } from "../../output/output.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { HttpClient } from "../../../src/client/http/client.ts";
+import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
+import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 import { readSigner, signCertificate } from "../../../src/net/tls/ca_files.ts";
+import { ClientFiles } from "../../../src/net/tls/client_files.ts";
+import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
 import { readPemFile } from "../../../src/net/tls/pem.ts";
@@ -89,12 +93,33 @@ async function ownCredentials(
   tls: TlsPaths | null,
   context: Context,
 ): Promise<Credentials> {
-  const { cert, key } = tls === null ? {} : readMaterial(tls);
-  const { user, password } = givenCredentials(signedInUser(context), {});
-  if (user !== undefined) return { cert, key, user, password: withPassword ? password : undefined };
-  if (withPassword) throw usageError("context export", "--with-password requires a user with a password");
-  if (context.authorization === undefined) return { cert, key };
-  return { cert, key, user: (await adminOf(context).auth()).user ?? undefined };
+  const { user: named, password } = givenCredentials(signedInUser(context), {});
+  if (withPassword && named === undefined)
+    throw usageError("context export", "--with-password requires a user with a password");
+  const hasToken = named === undefined && context.authorization !== undefined;
+  const user = hasToken ? ((await adminOf(context).auth()).user ?? undefined) : named;
+  return {
+    ...(tls && (await certificateFor(user, tls, context))),
+    user,
+    password: withPassword ? password : undefined,
+  };
+}
+
+/** On a host, the certificate is that of root. The file of another user gets it only if no connection works without it. */
+async function certificateFor(user: string | undefined, tls: TlsPaths, context: Context): Promise<Credentials> {
+  const { cert, key } = readMaterial(tls);
+  const owner = cert && certificateDetails(parseCertificate(cert, "the client certificate")).name;
+  if (user === undefined || owner === undefined || owner === user) return { cert, key };
+  const security = new ClientFiles({ ca: tls.ca, cert: null, key: null });
+  const [endpoints, deadline] = [endpointsOf(context), performance.now() + timeoutMsDefault];
+  const client = new HttpClient({ endpoints, deadline, security });
+  const probes = endpoints.map((endpoint) => client.tryCall(endpoint, "GET /v1/auth", {}, nodeTimeoutMsMax));
+  if ((await Promise.all(probes)).some((response) => response !== null)) return {};
+  warn(
+    `the nodes require a client certificate, so the export holds the private key of ${owner}; ` +
+      `to issue a separate certificate: ${hintText(proa`context export --for ${user}`)}`,
+  );
+  return { cert, key };
 }
 
 /** A new certificate if the CA's key is available. Otherwise only the name, and commands ask for the password. */
