@@ -1,7 +1,7 @@
 /**
  * Writes the hint of a failed command from the facts of its error, and from what only the CLI knows: the command, its
  * flags and its context. It never reads a message, and changes a code only for a refused certificate. Only a failure
- * loads this file.
+ * or a diagnosis loads this file.
  */
 import { readFileSync } from "node:fs";
 import type { Context } from "../context.ts";
@@ -122,8 +122,14 @@ function tlsRequiredHint({ globals, env }: Context): string {
   return `${reason}; to use them, add ${quoteLine(["--context", current])}; for another cluster, ${importHint}`;
 }
 
+async function renewalHint(context: Context): Promise<Hint | null> {
+  const steps = await renewalSteps(context);
+  const cause = `the context ${context.globals.context} was imported; if the CA was rotated or the certificate has expired, `;
+  return steps === null ? null : [cause, ...steps];
+}
+
 /** The commands that replace an imported context with one for the same user; null if no such context is in use. */
-async function renewalHint({ globals, env }: Context): Promise<Hint | null> {
+export async function renewalSteps({ globals, env }: Context): Promise<readonly HintPart[] | null> {
   const { context: name } = globals;
   const saved = name === undefined ? undefined : readContexts(env).contexts.get(name);
   if (name === undefined || saved === undefined) return null;
@@ -133,7 +139,7 @@ async function renewalHint({ globals, env }: Context): Promise<Hint | null> {
   const file = `${user.replaceAll(/[^\w@.]/g, "_")}.json`;
   const options = [...(user === "root" ? [] : ["--for", user]), ...(saved.space ? ["--space", saved.space] : [])];
   return [
-    `the context ${name} was imported; if the CA was rotated or the certificate has expired, run on a host: `,
+    "run on a host: ",
     `proa context export ${quoteLine([file, ...options])}; copy the file, and run here: `,
     proa`context import ${file} --replace --name ${name}`,
   ];

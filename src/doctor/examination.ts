@@ -27,7 +27,13 @@ export interface Examination extends Survey, Assessment {
   /** The id of the local machine; null if the system does not provide one. */
   readonly here: string | null;
   /** The doctor's client certificate; null if it has none. */
-  readonly ownCertificate: { readonly name: string; readonly from: number; readonly until: number } | null;
+  readonly ownCertificate: {
+    readonly name: string;
+    readonly from: number;
+    readonly until: number;
+    /** How to replace a certificate that was imported with its context. */
+    readonly renewal?: string | undefined;
+  } | null;
   /** Whether the cluster is this user's demo. */
   readonly isDemo: boolean;
   /** Whether the cluster was created with `--init`. Known only with the role root. */

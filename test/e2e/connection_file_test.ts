@@ -100,6 +100,22 @@ test(
   120_000,
 );
 
+test(
+  "the advice of doctor renews an imported certificate that is about to expire",
+  withHosts(async (a, _, laptop) => {
+    await a.start(`proa node start --init --advertise ${a.at}`, "cluster initialized");
+    await a.ok("proa user add 'a d;a' --no-password; proa context export ada.json --for 'a d;a' --days 2");
+    await laptop.ok(`proa context import ${a.home}/ada.json --name prod`);
+    const advice = async (): Promise<string> =>
+      /the client certificate .* → (.*)/.exec((await laptop.run("proa doctor --context prod")).stdout)?.[1] ?? "none";
+    const [, onHost, here] = /host: (proa .*); copy .* here: (proa .*)/.exec(await advice()) ?? [];
+    expect(onHost).toBe("proa context export a_d_a.json --for 'a d;a'");
+    await laptop.ok(`HOME=${a.home} ${onHost} && ${here}`);
+    expect(await advice()).toBe("none");
+  }),
+  120_000,
+);
+
 const noTerminal = missing(["script"]);
 
 test.skipIf(noTerminal !== null)(

@@ -13,6 +13,7 @@ import { machineId } from "../../../src/runtime/host_statistics.ts";
 import { type Examination, isReplica, type ReplicaHash } from "../../../src/doctor/examination.ts";
 import { processSecurity, type Security } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
+import { hintText } from "../../../src/lib/errors.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
 import { demoServices } from "../../../src/demo/demo_services.ts";
 
@@ -45,7 +46,7 @@ export async function examine(context: Context): Promise<Examination> {
       context.deadline,
     ),
     here: machineId(),
-    ownCertificate: await ownCertificateOf({ security: processSecurity(), endpoints }),
+    ownCertificate: await ownCertificateOf({ security: processSecurity(), endpoints }, context),
     isDemo:
       demo === null
         ? context.globals.endpoints === null && collected.reports.length === 0
@@ -54,15 +55,19 @@ export async function examine(context: Context): Promise<Examination> {
 }
 
 /** The client certificate of a connection. */
-export async function ownCertificateOf(connection: {
-  readonly security: Security;
-  readonly endpoints: readonly string[];
-}): Promise<Examination["ownCertificate"]> {
+export async function ownCertificateOf(
+  connection: {
+    readonly security: Security;
+    readonly endpoints: readonly string[];
+  },
+  context: Context,
+): Promise<Examination["ownCertificate"]> {
   const { cert } = (await connection.security.materialFor(connection.endpoints[0] ?? "")) ?? {};
   if (cert === undefined) return null;
   const { certificateDetails, parseCertificate } = await import("../../../src/net/tls/inspect.ts");
   const { name, from, until } = certificateDetails(parseCertificate(cert, "the client certificate"));
-  return { name, from: from.getTime(), until: until.getTime() };
+  const steps = await (await import("../../client/error_hints.ts")).renewalSteps(context);
+  return { name, from: from.getTime(), until: until.getTime(), renewal: steps === null ? undefined : hintText(steps) };
 }
 
 /** No node has responded. Throws if the cause is on this side: certificates, ports or a short timeout. */

@@ -47,7 +47,8 @@ export async function runDoctor(_request: unknown, context: Context): Promise<vo
 
 const styles: Record<Severity, Style> = { critical: "red", warning: "yellow", advice: "dim" };
 
-function lineOf({ severity, message, command }: Finding, context: Context): string {
-  const fix = connectedText(commandsInLine(command, context), context);
+function lineOf({ severity, message, command, check, here }: Finding, context: Context): string {
+  // A new client certificate is issued on another machine, where the flags of this connection mean nothing.
+  const fix = check === "certificates" && here ? command : connectedText(commandsInLine(command, context), context);
   return `${context.output.paint(styles[severity], severity.padEnd(8))}  ${message} → ${fix}\n`;
 }

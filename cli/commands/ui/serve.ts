@@ -39,7 +39,7 @@ export async function serveDashboard(
       output.note(problemText(problem, context)),
     ),
     demoSecret,
-    certificate: () => ownCertificateOf(current()),
+    certificate: () => ownCertificateOf(current(), context),
     onSignIn() {
       redirect?.remove();
       // A log file must not always end with a valid ticket.

@@ -4,6 +4,7 @@ import type { Finding, Severity } from "../finding.ts";
 import { backdateMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
 import { nodesText } from "../../lib/phrases.ts";
+import { quoteLine } from "../../lib/shell_quote.ts";
 
 const dayMs = 86_400_000;
 /** Leaves enough time to issue new certificates and distribute them to all machines. */
@@ -49,9 +50,9 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
     },
   );
   if (ownCertificate === null || !expiresSoon(ownCertificate)) return findings;
-  const { name, until } = ownCertificate;
+  const { name, until, renewal: command = `proa cert client ${quoteLine([name])}` } = ownCertificate;
   const subject = `the client certificate ${name}`;
-  return [...findings, expiryFinding(subject, { until, nodes: [], here: true, command: `proa cert client ${name}` })];
+  return [...findings, expiryFinding(subject, { until, nodes: [], here: true, command })];
 }
 
 export function rotationFindings({ ca, machines }: Examination): readonly Finding[] {
