@@ -22,6 +22,11 @@ export interface Finding {
   readonly command: string;
 }
 
+/** Compatibility (0.3.0): `check` calls free disk space `space`, although `spaces` is the check of key spaces. */
+export function findingJson(finding: Finding): Finding & { readonly name: string } {
+  return { ...finding, check: finding.check === "disk_space" ? "space" : finding.check, name: finding.check };
+}
+
 const ranks: Record<Severity, number> = { critical: 0, warning: 1, advice: 2 };
 
 /** Sorts by descending severity. Equal findings keep the order of the checks. */

@@ -3,7 +3,7 @@ import type { Context } from "../../context.ts";
 import { commandsInLine, connectedText } from "../../client/suggested_commands.ts";
 import { examine } from "./examination.ts";
 import { diagnose } from "../../../src/doctor/diagnose.ts";
-import type { Finding, Severity } from "../../../src/doctor/finding.ts";
+import { type Finding, findingJson, type Severity } from "../../../src/doctor/finding.ts";
 import type { Style } from "../../output/output.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
@@ -21,7 +21,7 @@ export async function runDoctor(_request: unknown, context: Context): Promise<vo
     leader: view.leader,
     nodes: view.nodes.map(({ id }) => id),
     answered: reports.map(({ node_id }) => node_id),
-    findings,
+    findings: findings.map(findingJson),
   };
   output.result(json, () => findings.map((finding) => lineOf(finding, context)).join(""));
   const machines = [...examination.machines.values()];

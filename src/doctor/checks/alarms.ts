@@ -44,7 +44,11 @@ function adviceFor({ kind, cause }: Alarm, data: string, level: number): Advice 
   }
   switch (kind) {
     case "NOSPACE":
-      return ["space", "puts are rejected until you free disk space or delete keys", "proa kv del --prefix PREFIX"];
+      return [
+        "disk_space",
+        "puts are rejected until you free disk space or delete keys",
+        "proa kv del --prefix PREFIX",
+      ];
     case "NOMEMORY":
       return [
         "memory",

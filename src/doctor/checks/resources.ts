@@ -80,7 +80,7 @@ function fullDiskFinding({ nodes, here, machine, text }: MachineGroup): Finding 
   const message = `the disk of ${text} has ${sizeText(availableBytes)} of ${sizeText(sizeBytes)} free: writes are rejected when it is nearly full`;
   const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
   const command = `du -xh --max-depth=3 "$(stat -c %m ${directory})" | sort -h | tail`;
-  return { severity: "warning", check: "space", nodes, here, message, command };
+  return { severity: "warning", check: "disk_space", nodes, here, message, command };
 }
 
 function lacksDescriptors([, { descriptors }]: NodeMachine): boolean {

@@ -129,7 +129,7 @@ function Resources(props: { readonly node: NodeView; readonly machine: MachineRe
   const missing = (reason: string): JSX.Element => <span class="dim">{machine === undefined ? "–" : reason}</span>;
   return (
     <>
-      <td data-label="disk" class={classOf("space")}>
+      <td data-label="disk" class={classOf("disk_space")}>
         {disk === null ? (
           missing("not reported")
         ) : (
