@@ -97,6 +97,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         const { enforceTimeout } = await import("./process/time_limit.ts");
         enforceTimeout(context, context.globals.output !== "table");
       }
+      if (isInContext && mayRunLong(invocation)) context.runtime.shortenDnsCache?.();
       if (isInContext) await warnOfShadowedNode(context);
       const hasUser = context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"];
       try {
@@ -134,6 +135,12 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     default:
       return unreachable(invocation);
   }
+}
+
+/** Whether a node may move to another address while the command runs. */
+function mayRunLong({ command: { path, timeLimit }, input: { options } }: Invocation & { kind: "run" }): boolean {
+  const isContinuous = [options["watch"], options["follow"]].some(Boolean);
+  return timeLimit === "step" || isContinuous || path.some((word) => ["wait", "probe", "keepalive"].includes(word));
 }
 
 async function requireHelpPage(path: readonly string[], env: Environment): Promise<string> {

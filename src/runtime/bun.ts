@@ -1,5 +1,5 @@
 /** The `Runtime` implementation for Bun. */
-import { nodeEngineSettings, applyEngineSettings } from "./bun_settings.ts";
+import { nodeEngineSettings, applyEngineSettings, shortenDnsCache } from "./bun_settings.ts";
 import { openBunSqlite } from "./bun_sqlite.ts";
 import { listenBun, serveBun } from "./bun_tcp.ts";
 import { openBunUdp } from "./bun_udp.ts";
@@ -23,6 +23,7 @@ export const bunRuntime: Runtime = {
     if (mayReexecute)
       applyEngineSettings([...(self.length === 0 ? [] : process.execArgv), ...self, ...process.argv.slice(2)], memory);
   },
+  shortenDnsCache,
   nodeEnvironment: nodeEngineSettings,
   openSqlite: openBunSqlite,
   serve: serveBun,

@@ -1,5 +1,6 @@
 /** The engine settings of a node. Bun reads them from the environment, and only at process start. */
 import { realpathSync } from "node:fs";
+import type * as Ffi from "bun:ffi";
 import type { MemoryMode } from "./runtime.ts";
 
 /** Each group but the last two saves more than 10% of CPU time, latency or memory on a workload of bench/compare.ts. */
@@ -75,6 +76,19 @@ export function applyEngineSettings(args: readonly string[], memory: MemoryMode)
     });
   } catch {
     // The executable was just replaced. The node runs without the settings.
+  }
+}
+
+/** Bun reads this one variable from the C library at its first lookup. `process.env` and child processes do not see it. */
+export function shortenDnsCache(): void {
+  if (process.platform !== "linux") return;
+  const name = "BUN_CONFIG_DNS_TIME_TO_LIVE_SECONDS";
+  try {
+    const { dlopen } = process.getBuiltinModule("bun:ffi") as typeof Ffi;
+    const { setenv } = dlopen("libc.so.6", { setenv: { args: ["ptr", "ptr", "i32"], returns: "i32" } }).symbols;
+    setenv(Buffer.from(`${name}\0`), Buffer.from(`${normal[name]}\0`), 0); // keeps a value that the user has set
+  } catch {
+    // A memory limit leaves no room for compiled code. The command runs with the default.
   }
 }
 

@@ -19,6 +19,8 @@ export interface Runtime {
    * opening or writing anything.
    */
   prepareToServe(memory?: MemoryMode, mayReexecute?: boolean): void;
+  /** Only if the runtime caches addresses: makes it notice a changed one within a second. Call it before any lookup. */
+  shortenDnsCache?(): void;
   /** Frees unreachable memory now, if the runtime would not do so before much more is allocated. */
   collectGarbage(): void;
   /** Environment variables for a node that this process starts, so that the node need not re-execute itself. */
