@@ -20,7 +20,14 @@ test.skipIf(browserIsMissing !== null)(
       const { url } = await demo.json("ui --print");
       await withPage(String(url), async (page) => {
         await page.getByRole("heading", { name: "Healthy" }).waitFor();
+        await focusFollowsForms(page, [["Put a key", "key", "Cancel"]]); // the form of an empty store is already shown
         await putsAppear(page, demo);
+        await focusFollowsForms(page, [
+          ["Edit", "Value", "Cancel"],
+          ["Put a key", "key", "Cancel"],
+          ["Add a node", "id", "Add a node"],
+          ["Remove", "Planned change", "Cancel"],
+        ]);
         await lateLeaseShowsItsTime(page, new URL(String(url)).origin);
         await spacesAreEntered(page, demo);
         await linksAreCutAndHealed(page, demo);
@@ -121,6 +128,18 @@ async function putsAppear(page: Page, demo: LocalDemo): Promise<void> {
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText("Nothing was changed").waitFor();
   expect((await demo.proa("kv get from/shell")).stdout).toBe("theirs");
+  await page.getByRole("button", { name: "Cancel" }).click();
+}
+
+/** The button `opener` moves the focus to `field`, and gets it back after a click on `closer`. */
+async function focusFollowsForms(page: Page, forms: readonly (readonly [string, string, string])[]): Promise<void> {
+  const button = (name: string) => page.getByRole("button", { name, exact: true }).first();
+  for (const [opener, field, closer] of forms) {
+    await button(opener).press("Enter");
+    await page.locator(`[name="${field}"]:focus, [aria-label="${field}"]:focus`).waitFor();
+    await button(closer).press("Enter");
+    await button(opener).and(page.locator(":focus")).waitFor();
+  }
 }
 
 /** The first page of leases does not hold the lease of the key. */

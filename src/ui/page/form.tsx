@@ -1,5 +1,6 @@
 /** What the forms of the page have in common. */
-import type { JSX, TargetedSubmitEvent } from "preact";
+import type { JSX, RefObject, TargetedSubmitEvent } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
 
 /** An `onSubmit` handler that passes the fields to `send`, instead of loading another page. */
 export function submitTo(send: (form: FormData) => unknown): (event: TargetedSubmitEvent<HTMLFormElement>) => void {
@@ -13,6 +14,33 @@ export function submitTo(send: (form: FormData) => unknown): (event: TargetedSub
 export function fieldOf(form: FormData, name: string): string {
   const value = form.get(name);
   return typeof value === "string" ? value : "";
+}
+
+/** A button loses the focus when it is disabled or replaced by its form, so `activeElement` cannot name it. */
+let lastButton: HTMLButtonElement | null = null;
+document.addEventListener("click", ({ target }) => (lastButton = (target as Element).closest("button")), true);
+
+/**
+ * Moves the keyboard focus to the first field of the element that gets the ref, or to that element, when it opens. When
+ * it closes, the focus returns to the button that opened it, or to that button's replacement.
+ */
+export function useFormFocus<Form extends HTMLElement>(isOpen = true): RefObject<Form | null> {
+  const form = useRef<Form>(null);
+  useLayoutEffect(() => {
+    const [element, opener] = [form.current, lastButton];
+    if (element === null || !isOpen) return undefined;
+    if (!element.contains(document.activeElement)) (element.querySelector("input") ?? element).focus();
+    const panel = element.closest("section");
+    return () =>
+      void requestAnimationFrame(() => {
+        if (document.activeElement !== document.body) return; // the user has moved on
+        const buttons = [opener, ...(panel?.querySelectorAll("button") ?? [])];
+        buttons
+          .find((each) => each?.isConnected && each.textContent === opener?.textContent)
+          ?.focus({ preventScroll: true });
+      });
+  }, [isOpen]);
+  return form;
 }
 
 export function ErrorNotice({ text }: { readonly text: string | null }): JSX.Element | null {

@@ -11,7 +11,7 @@ import { withLineEndings } from "./line_endings.ts";
 import type { Version } from "./shapes.ts";
 import { jsonError, syntaxOf } from "./value_syntax.ts";
 import { utf8Text } from "../../lib/key_text.ts";
-import { ErrorNotice, fieldOf, submitTo } from "./form.tsx";
+import { ErrorNotice, fieldOf, submitTo, useFormFocus } from "./form.tsx";
 
 type Encoding = "text" | "base64" | "file";
 
@@ -39,11 +39,12 @@ export function KeyForm({
   const syntax = encoding === "text" ? syntaxOf(edited?.key ?? "", text) : "text";
   const syntaxError = useMemo(() => (syntax === "json" ? jsonError(text) : null), [syntax, text]);
   const lease = edited?.version.lease ?? 0;
+  const ref = useFormFocus<HTMLFormElement>(mode.value !== "view");
   const send = async (form: FormData): Promise<void> => {
     writeError.value = await put(form, { edited, encoding, text: withLineEndings(text, original ?? "") });
   };
   return (
-    <form class="form" onSubmit={submitTo(send)}>
+    <form ref={ref} class="form" onSubmit={submitTo(send)}>
       {edited === undefined && (
         <label>
           Key

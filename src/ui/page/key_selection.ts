@@ -41,6 +41,7 @@ function closeForm(): void {
 
 export function startPut(): void {
   mode.value = "put";
+  document.querySelector<HTMLElement>("#keys [name=key]")?.focus(); // the form may be open already
   writeError.value = null;
 }
 

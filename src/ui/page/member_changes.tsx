@@ -10,7 +10,7 @@ import { diagnosis } from "./diagnosis.ts";
 import { session } from "./session.ts";
 import { knownServices } from "./state.ts";
 import { list, moment } from "./texts.ts";
-import { fieldOf, submitTo } from "./form.tsx";
+import { fieldOf, submitTo, useFormFocus } from "./form.tsx";
 
 interface Plan {
   readonly change: Json<"memberChange">;
@@ -86,7 +86,7 @@ export function MemberChange({ cluster }: { readonly cluster: ClusterView }): JS
     <>
       {isAdding.value &&
         (isManaged() || joinToken.value !== null ? <JoinCommand cluster={cluster} /> : <AddForm taken={taken} />)}
-      {plan.value !== null && <PlanNotice plan={plan.value} />}
+      {plan.value !== null && <PlanNotice key={plan.value.command} plan={plan.value} />}
       {nextStep.value !== null && (
         <p class="row small inset">
           <span>{nextStep.value.text}</span>
@@ -103,12 +103,13 @@ function isManaged(): boolean {
 
 function JoinCommand({ cluster: { nodes, leader } }: { readonly cluster: ClusterView }): JSX.Element {
   const response = joinToken.value;
+  const ref = useFormFocus<HTMLDivElement>(response?.ok === true);
   if (response === null) return <p class="plan small dim">Creating a join token…</p>;
   if (!response.ok) return <p class="plan small error">{api.failureText(response)}</p>;
   const { token, id, expires_at: expiresAt } = response.value;
   const endpoint = (nodes.find((node) => node.id === leader) ?? nodes[0])?.service ?? "HOST";
   return (
-    <div class="plan">
+    <div ref={ref} tabIndex={-1} class="plan">
       <p>Run this command on the new host. The node joins as a learner, and votes once it has caught up.</p>
       <CommandLine
         text={`PROA_JOIN_TOKEN=${token} proa node start --join ${quoteWord(endpoint.replace(/:5001$/, ""))}`}
@@ -155,8 +156,9 @@ async function applyChange({ change }: Plan): Promise<void> {
 
 function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
   const { outcome, command } = shown;
+  const ref = useFormFocus<HTMLDivElement>(); // not on Apply, which a repeated Enter would press
   return (
-    <div class="plan" role="status">
+    <div ref={ref} tabIndex={-1} class="plan" role="status" aria-label="Planned change">
       <p class="row small">
         <CommandLine text={command} />
         {outcome.ok ? <span>{effectText(outcome.value)}</span> : <span class="error">{api.failureText(outcome)}</span>}
@@ -189,6 +191,7 @@ function effectText({ before, after }: Json<"memberChangeResult">): string {
 }
 
 function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element {
+  const ref = useFormFocus<HTMLFormElement>();
   const free = Math.max(0, ...taken) + 1;
   const send = (form: FormData): void => {
     const field = (name: string): string => fieldOf(form, name).trim();
@@ -197,7 +200,7 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
     void previewChange({ add }, `add ${id} ${replicate} --learner`);
   };
   return (
-    <form class="form inset" onSubmit={submitTo(send)}>
+    <form ref={ref} class="form inset" onSubmit={submitTo(send)}>
       <div class="row">
         <label>
           Id

@@ -7,7 +7,7 @@ import { CommandLine } from "./command_line.tsx";
 import { gatewayRejection } from "./gateway.ts";
 import { setSession } from "./session.ts";
 import { rejectionCode } from "./state.ts";
-import { ErrorNotice, fieldOf, submitTo } from "./form.tsx";
+import { ErrorNotice, fieldOf, submitTo, useFormFocus } from "./form.tsx";
 
 const signInError = signal<string | null>(null);
 const isBusy = signal(false);
@@ -65,6 +65,7 @@ export function Rejection({ reason }: { readonly reason: string }): JSX.Element 
 }
 
 function PasswordForm(): JSX.Element {
+  const ref = useFormFocus<HTMLFormElement>();
   const send = async (form: FormData): Promise<void> => {
     const [user, password] = [fieldOf(form, "user"), fieldOf(form, "password")];
     isBusy.value = true;
@@ -74,14 +75,14 @@ function PasswordForm(): JSX.Element {
     if (response.ok) setSession({ user: response.value.user, token: response.value.token });
   };
   return (
-    <form class="panel form sign-in" onSubmit={submitTo(send)}>
+    <form ref={ref} class="panel form sign-in" onSubmit={submitTo(send)}>
       <div>
         <h1>Sign in</h1>
         <p class="dim">This cluster requires authentication.</p>
       </div>
       <label>
         Name
-        <input name="user" required autocomplete="username" autofocus />
+        <input name="user" required autocomplete="username" />
       </label>
       <label>
         Password
