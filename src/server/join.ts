@@ -5,6 +5,7 @@ import type { NodeSettings } from "./settings.ts";
 import { readIdentity, readStateJson } from "../storage/mod.ts";
 import { joiningPath, serversOf, peerHeadersOf } from "./addresses.ts";
 import { nullIfFailed, ProaError } from "../lib/errors.ts";
+import { quoteLine } from "../lib/shell_quote.ts";
 import { sleep, pause } from "../lib/sleep.ts";
 import { requestOf } from "../api/build_request.ts";
 import { parseJson } from "../lib/json.ts";
@@ -93,7 +94,7 @@ async function findEtcdMember(
   const { servers, join: endpoints = [], tls } = settings;
   const own = serversOf(settings).filter(({ id }) => id === settings.id);
   const address = own[0]?.replicate ?? "";
-  const add = `etcdctl member add ${settings.etcd?.name ?? "NAME"} --peer-urls ${settings.etcd?.peerUrls?.join() || "URL"}`;
+  const add = `etcdctl member add ${quoteLine([settings.etcd?.name ?? "NAME", "--peer-urls", settings.etcd?.peerUrls?.join() || "URL"])}`;
   const replace = (id: number): string => `run etcdctl member remove ${id.toString(16)}, then ${add}`;
   const idIn = ({ servers: all, members }: Status): number | undefined =>
     all.findLast(({ id, replicate }) => replicate.toLowerCase() === address && !members.retired.includes(id))?.id;

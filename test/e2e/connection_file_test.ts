@@ -143,6 +143,9 @@ test.skipIf(noTerminal !== null)(
     const typed = "printf 'proa cert rotate --overlap 24h; exit\\nn\\n' | script -qc 'exec sh -i' /dev/null";
     expect(await a.ok(typed)).toContain("after an overlap of 1d");
 
+    await a.ok("proa role add 'a b;c'; proa user revoke ada app; proa user grant ada 'a b;c'");
+    expect(await followGrant(laptop, a, "proa put quoted 1")).toContain("proa role grant 'a b;c' ");
+
     await a.fails("proa lock ls", 2, "proa locks");
     await a.fails("proa space create shop; proa locks", 0, "no lock is held in the space default");
     await a.fails("proa locks x --space shop", 0, "the lock x is not held in the space shop");

@@ -197,7 +197,7 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
     const field = (name: string): string => fieldOf(form, name).trim();
     const [id, replicate, service] = [Number(field("id")), field("replicate"), field("service")];
     const add = { id, replicate, service: service === "" ? defaultClientAddress(replicate) : service };
-    void previewChange({ add }, `add ${id} ${replicate} --learner`);
+    void previewChange({ add }, `add ${id} ${quoteWord(replicate)} --learner`);
   };
   return (
     <form ref={ref} class="form inset" onSubmit={submitTo(send)}>
