@@ -1,4 +1,5 @@
 /** Debian's Chromium for end-to-end tests of the dashboard, with a profile of its own and without a word to anything but the nodes. */
+import axe from "axe-core";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -48,4 +49,21 @@ export async function withPage(address: string, body: (page: Page) => Promise<vo
     await context.close();
     rmSync(profile, { recursive: true, force: true });
   }
+}
+
+/** Fails if axe-core finds a violation in the current view, in the light or in the dark colour scheme. */
+export async function expectAccessible(page: Page): Promise<void> {
+  await page.evaluate(`void (globalThis.axe ?? (() => { ${axe.source} })())`);
+  const found: string[] = [];
+  for (const [colorScheme, options] of [
+    ["dark", { runOnly: ["color-contrast"] }],
+    ["light", {}],
+  ] as const) {
+    await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+    const run = `axe.run(${JSON.stringify({ ...options, resultTypes: ["violations"], preload: false })})`;
+    const violations = await page.evaluate<axe.Result[]>(`${run}.then(({ violations }) => violations)`);
+    for (const { id, nodes } of violations)
+      found.push(...nodes.map(({ html, failureSummary }) => `${id} (${colorScheme}): ${html}\n${failureSummary}`));
+  }
+  if (found.length > 0) throw new Error(`axe-core reports:\n${found.join("\n")}`);
 }

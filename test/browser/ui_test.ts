@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { once } from "node:events";
 import type { Page } from "playwright-core";
 import { connect } from "../../src/mod.ts";
-import { browserIsMissing, withPage } from "./browser.ts";
+import { browserIsMissing, expectAccessible, withPage } from "./browser.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { until } from "../helpers/until.ts";
@@ -53,15 +53,27 @@ test.skipIf(browserIsMissing !== null)(
     await withPage(String(link).trim(), async (page) => {
       await page.getByRole("heading", { name: "Healthy" }).waitFor();
       for (const part of ["cache", "segments"]) await page.getByText(`${part} 100 KiB`).waitFor();
+      await host.ok(`proa put /proa/lock/job/1 '{"host":"h","pid":42}'`);
+      await page.locator('[data-lock="job"]').waitFor();
+      await page.getByRole("button", { name: "Add a node" }).click();
+      await page.locator(".plan:focus", { hasText: "PROA_JOIN_TOKEN=" }).waitFor();
+      await page.getByLabel("At", { exact: true }).fill("1s");
+      await page.keyboard.press("Enter");
+      await page.getByRole("button", { name: "Show the current keys" }).waitFor();
+      await expectAccessible(page);
       await host.ok("proa cert rotate --yes");
       await page
         .getByRole("alert")
         .getByText(/certificate/)
         .waitFor();
       expect(await page.getByText("Unreachable").count()).toBe(0);
+      await expectAccessible(page);
       expect(terminal).toMatch(/warning: .*certificate/);
       await renew();
       await page.getByRole("heading", { name: "Healthy" }).waitFor();
+      await page.goto(`https://${host.service}/`);
+      await page.locator('[name="user"]:focus').waitFor();
+      await expectAccessible(page);
     }).finally(() => ui.kill("SIGINT"));
   }),
   120_000,
@@ -127,6 +139,7 @@ async function putsAppear(page: Page, demo: LocalDemo): Promise<void> {
   await demo.proa("kv put from/shell theirs");
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText("Nothing was changed").waitFor();
+  await expectAccessible(page);
   expect((await demo.proa("kv get from/shell")).stdout).toBe("theirs");
   await page.getByRole("button", { name: "Cancel" }).click();
 }
@@ -137,6 +150,7 @@ async function focusFollowsForms(page: Page, forms: readonly (readonly [string, 
   for (const [opener, field, closer] of forms) {
     await button(opener).press("Enter");
     await page.locator(`[name="${field}"]:focus, [aria-label="${field}"]:focus`).waitFor();
+    await expectAccessible(page);
     await button(closer).press("Enter");
     await button(opener).and(page.locator(":focus")).waitFor();
   }
@@ -171,6 +185,7 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   await page.getByRole("log").getByText("is elected leader").first().waitFor();
   await page.locator('[data-key="from/shell"]').click();
   await page.locator("pre", { hasText: "other" }).waitFor();
+  await expectAccessible(page);
   await page.getByRole("button", { name: "Edit" }).click();
   await page.getByRole("textbox", { name: "Value" }).fill("changed");
   await page.getByRole("button", { name: "Save" }).click();
@@ -184,6 +199,7 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   await page.goto(address.replace("#", `?space=${encodeURIComponent("<img src=x>")}#`));
   await page.getByRole("alert").getByText('Cannot find the space "<img src=x>"').waitFor();
   expect(await page.locator("img").count()).toBe(0);
+  await expectAccessible(page);
   await page.getByRole("button", { name: "Show default" }).click();
   await page.locator('[data-row="3"]').waitFor();
   expect(page.url()).toBe(address);
@@ -198,6 +214,7 @@ async function linksAreCutAndHealed(page: Page, demo: LocalDemo): Promise<void> 
   await page.locator(`[data-command="demo partition --add ${a}-${b}"]`).click();
   const there = { state: "attached" } as const; // a level line has no height, so it counts as hidden
   await page.locator(`${link}[data-kind=cut]`).waitFor(there);
+  await expectAccessible(page);
   const { faults } = await demo.status();
   expect(faults.map(({ from, to, cut }) => [from, to, cut])).toEqual([
     [a, b, true],
@@ -231,6 +248,7 @@ async function leadersFollowEachOther(page: Page, demo: LocalDemo): Promise<void
     .first()
     .waitFor();
   await page.locator(`[data-row="${leader}"] button`).click();
+  await expectAccessible(page);
   await page.locator(`[data-command="demo restart ${leader}"]`).click();
   await page.locator(`tr.follower[data-row="${leader}"]`).waitFor();
 }

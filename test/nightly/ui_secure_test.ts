@@ -9,7 +9,7 @@ import { leftOut, missing } from "../helpers/tools.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
-import { browserIsMissing, type Page, type Route, withPage } from "../browser/browser.ts";
+import { browserIsMissing, expectAccessible, type Page, type Route, withPage } from "../browser/browser.ts";
 import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { Terminal, withDemo } from "../e2e/local_demo.ts";
 
@@ -129,6 +129,7 @@ function opensSecureDemo(page: Page): Promise<void> {
   return withDemo(async (demo) => {
     const response = await page.goto(String((await demo.json("demo up --secure --nodes 1"))["dashboard"]));
     await page.getByText("openssl pkcs12 -export").waitFor();
+    await expectAccessible(page);
     expect(response?.headers()["content-security-policy"]).toContain("connect-src 'self' ;");
     for (const path of ["/v1/kv", "/v1/nodes", "/metrics"])
       expect(await page.evaluate(async (to) => (await fetch(to)).status, path)).toBe(401);

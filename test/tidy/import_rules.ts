@@ -242,7 +242,7 @@ function problemOfTest(from: string, item: Import): string | null {
   if (specifier === "esbuild" && from === "test/long/consumers.ts") return null;
   if (["@grpc/grpc-js", "protobufjs"].includes(specifier) && from.startsWith("test/conformance/")) return null;
   if (specifier === "ws" && from === "test/protocols/etcd/json_socket.ts") return null;
-  if (specifier === "playwright-core" && from.startsWith("test/browser/")) return null;
+  if (["playwright-core", "axe-core"].includes(specifier) && from.startsWith("test/browser/")) return null;
   if (["bun:sqlite", "bun:ffi"].includes(specifier) && /^test\/(helpers|storage|runtime)\//.test(from)) return null;
   return "a test imports only bun:test, node:* and files of the project";
 }

@@ -29,11 +29,11 @@ const orders = {
 
 export function App(): JSX.Element {
   const cluster = view.value;
-  if (gatewayRejection.value !== null) return <Rejection reason={gatewayRejection.value} />;
-  if (isSignInNeeded.value) return <SignIn />;
-  if (spaceError.value !== null) return <MissingSpace />;
-  if (cluster === null)
-    return <p class="opening">{disconnectedSince.value === null ? "Connecting…" : <OutageHint />}</p>;
+  const alone = (content: JSX.Element): JSX.Element => <main class="alone">{content}</main>;
+  if (gatewayRejection.value !== null) return alone(<Rejection reason={gatewayRejection.value} />);
+  if (isSignInNeeded.value) return alone(<SignIn />);
+  if (spaceError.value !== null) return alone(<MissingSpace />);
+  if (cluster === null) return alone(<Opening />);
   const order = orders[isDemo.value ? "demo" : "operator"];
   const panels = {
     hosts: <HostsPanel key="hosts" cluster={cluster} />,
@@ -63,6 +63,15 @@ export function App(): JSX.Element {
           ))}
       </nav>
       <main>{order.flatMap((id) => panels[id])}</main>
+    </>
+  );
+}
+
+function Opening(): JSX.Element {
+  return (
+    <>
+      <h1 class="sr">proa</h1>
+      <p class="opening">{disconnectedSince.value === null ? "Connecting…" : <OutageHint />}</p>
     </>
   );
 }

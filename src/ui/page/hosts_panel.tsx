@@ -45,7 +45,11 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
                 </>
               )}
               <th>Version</th>
-              {isRoot && <th aria-label="Actions" />}
+              {isRoot && (
+                <th>
+                  <span class="sr">Actions</span>
+                </th>
+              )}
             </tr>
           </thead>
           <tbody>

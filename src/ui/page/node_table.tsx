@@ -53,13 +53,13 @@ function Row({ node, window }: { readonly node: NodeView; readonly window: LogWi
           <button
             type="button"
             aria-pressed={isSelected}
-            aria-label={`Node ${id}, ${label}`}
             onClick={(event) => {
               event.stopPropagation();
               select();
             }}
           >
             <Badge id={id} state={state} />
+            <span class="sr">Node {id}, </span>
             <span class={`role ${state}`}>{label}</span>
           </button>
         </td>

@@ -50,7 +50,7 @@ export function Rejection({ reason }: { readonly reason: string }): JSX.Element 
     document.title = `! ${title}`;
   }, [title]);
   return (
-    <div role="banner" class="panel form sign-in steps">
+    <div class="panel form sign-in steps">
       <h1>{title}</h1>
       <p role="alert">{reason}.</p>
       <p class="row dim">

@@ -119,6 +119,7 @@ function Row({ entry }: { readonly entry: Space }): JSX.Element {
 export function MissingSpace(): JSX.Element {
   return (
     <div class="opening missing">
+      <h1 class="sr">Unknown space</h1>
       <p role="alert">{spaceError.value}</p>
       <p class="row">
         <button type="button" class="main" onClick={() => enterSpace(defaultSpace)}>
