@@ -14,6 +14,7 @@ import { periodMutants } from "./periods.ts";
 import { regressionMutants } from "./regressions.ts";
 import { repairMutants } from "./repair.ts";
 import { replicationMutants } from "./replication.ts";
+import { restartMutants } from "./restarts.ts";
 import { sessionsMutants } from "./sessions.ts";
 import { slicesMutants } from "./slices.ts";
 import { snapshotsMutants } from "./snapshots.ts";
@@ -46,4 +47,5 @@ export const mutants: readonly Mutant[] = [
   ...wholeNodeMutants,
   ...periodMutants,
   ...waitMutants,
+  ...restartMutants,
 ];
