@@ -93,7 +93,8 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       const context = createContext({ ...processContext, commands, globals: { ...resolved, space } });
       for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
       if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
-      if (command.timeLimit !== "step" && context.globals.timeoutMs !== null) {
+      // A node that detaches outlives the time for which its command waits.
+      if (command.timeLimit !== "step" && input.options["detach"] !== true && context.globals.timeoutMs !== null) {
         const { enforceTimeout } = await import("./process/time_limit.ts");
         enforceTimeout(context, context.globals.output !== "table");
       }

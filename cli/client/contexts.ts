@@ -6,7 +6,7 @@ import type { ConnectionSettings } from "../../src/client/contexts.ts";
 
 /** Commands that work on local files or start their own nodes. The current context does not apply to them. */
 const localCommands =
-  /^(context (?!export)\w+|demo|etcd|lab|sim|cert (?!rotate)\w+|config|log|man|version|completion|node (start|stop|reset-password|recover)|backup (info|restore))\b/;
+  /^(context (?!export)\w+|demo|etcd|lab|sim|cert (?!rotate)\w+|config|log|man|version|completion|node (start|stop|install|reset-password|recover)|backup (info|restore))\b/;
 
 /** Whether the command `path` with these options connects to the cluster of the current context. */
 export function usesContext(path: readonly string[], options: Readonly<Record<string, unknown>>): boolean {

@@ -77,6 +77,7 @@ const implementations: { readonly [Name in CommandName]: () => Promise<Implement
   "wait key": async () => (await import("./wait/subcommands.ts")).waitForKey,
   "wait members": async () => (await import("./wait/subcommands.ts")).waitForMembers,
   "node start": async () => (await import("./node/start.ts")).startNodeWith,
+  "node install": async () => (await import("./node/install.ts")).installService,
   "node stop": async () => (await import("./node/subcommands.ts")).stopNodeOf,
   "node status": async () => (await import("./node/subcommands.ts")).showNode,
   "node repair": async () => (await import("./node/repair.ts")).repairNode,

@@ -43,25 +43,32 @@ export async function serviceManager(
   feedWatchdog(env, () => send("WATCHDOG=1"));
   const notify = orderedSender(send);
   return {
-    follow(node) {
-      let lastStatus = "";
-      let isReady = false;
-      const reportStatus = (): void => {
-        const view = node.view(group);
-        const status = `STATUS=${statusText(view)}`;
-        const becomesReady = view.ready && !isReady;
-        if (status === lastStatus && !becomesReady) return;
-        lastStatus = status;
-        isReady ||= view.ready; // readiness is sent once; later changes appear in the status
-        notify(becomesReady ? ["READY=1", status] : [status]);
-      };
-      node.onChange(reportStatus);
-      reportStatus();
-    },
+    follow: (node) =>
+      followStatus(node, (status, becomesReady) => notify([...(becomesReady ? ["READY=1"] : []), `STATUS=${status}`])),
     stopping(withinMs) {
       notify(["STOPPING=1", "STATUS=stopping", `EXTEND_TIMEOUT_USEC=${withinMs * 1000}`]);
     },
   };
+}
+
+/** Reports the status now and when it changes. Readiness is reported once; later changes appear in the status. */
+export function followStatus(
+  node: Pick<NodeService, "view" | "onChange">,
+  report: (status: string, becomesReady: boolean) => void,
+): void {
+  let lastStatus = "";
+  let isReady = false;
+  const reportStatus = (): void => {
+    const view = node.view(group);
+    const status = statusText(view);
+    const becomesReady = view.ready && !isReady;
+    if (status === lastStatus && !becomesReady) return;
+    lastStatus = status;
+    isReady ||= view.ready;
+    report(status, becomesReady);
+  };
+  node.onChange(reportStatus);
+  reportStatus();
 }
 
 /** The retry delay when the manager has not yet read earlier messages. Milliseconds. */

@@ -3,16 +3,27 @@ import { statSync } from "node:fs";
 import { fileIdentity } from "./same_file.ts";
 import { orNull } from "./system_errors.ts";
 
-const contents = new Map<string, unknown>();
+const contents = new Map<string, string | Uint8Array>();
 
 /** The result of `read`. If `path` is a pipe, or `-` for stdin, later calls return the same result. */
-export function readOnce<T>(path: string, read: () => T): T {
+export function readOnce<T extends string | Uint8Array>(path: string, read: () => T): T {
   if (contents.has(path)) return contents.get(path) as T;
   if (!isPipe(path)) return read();
   const identity = fileIdentity(path);
   const content = contents.has(identity) ? (contents.get(identity) as T) : read();
   contents.set(identity, content).set(path, content); // a named pipe may be deleted after it was read
   return content;
+}
+
+/** The pipes that were read, for {@link importPipes} in another process; null if there are none. */
+export function exportPipes(): string | null {
+  const entries = [...contents].map(([path, value]) => [path, value instanceof Uint8Array ? [...value] : value]);
+  return entries.length === 0 ? null : JSON.stringify(entries);
+}
+
+export function importPipes(exported: string): void {
+  for (const [path, value] of JSON.parse(exported) as [string, string | number[]][])
+    contents.set(path, typeof value === "string" ? value : Buffer.from(value));
 }
 
 /**

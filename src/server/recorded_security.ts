@@ -5,7 +5,6 @@ import { durationMs } from "../lib/duration.ts";
 import { certificateLifetimeMsDefault } from "../net/tls/member_certificate.ts";
 import { parseListenAddress, formatListenAddress } from "../api/listen_address.ts";
 import { ProaError, unlessFailed } from "../lib/errors.ts";
-import { readOnce } from "../lib/pipes.ts";
 import { readClusterKey } from "../transport/mod.ts";
 import { writeStateFile, hasIdentity, readStateJson, securityFile } from "../storage/mod.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
@@ -91,7 +90,7 @@ export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
     const hint = "omit it, or choose --transport udp";
     throw new ProaError("USAGE", "Cannot use an mtu with the transport tcp: it applies only to udp", { hint });
   }
-  const clusterKey = keyFile === undefined ? null : readOnce(keyFile, () => readClusterKey(keyFile));
+  const clusterKey = keyFile === undefined ? null : readClusterKey(keyFile);
   const settings = {
     ...options,
     transport,
@@ -101,6 +100,15 @@ export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
   };
   rejectDroppedProtections(settings, stored);
   return settings;
+}
+
+/** The files that a start inherits. */
+export function recordedPaths(
+  data: string,
+): Pick<SecurityOptions, "cert" | "key" | "ca" | "clusterKeyFile" | "auditLog"> {
+  const stored = readRecord(data);
+  const names = ["cert", "key", "ca", "clusterKeyFile", "auditLog"] as const;
+  return Object.fromEntries(names.map((name) => [name, stored[fields[name][0]]]));
 }
 
 /** Throws unless a start can read the record. */

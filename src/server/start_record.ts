@@ -33,10 +33,11 @@ export function readStartRecord(data: string): StartRecord | null {
 }
 
 /** Requires the lock of the data directory. Throws DATA_CORRUPT or DISK_FAILED. */
-export function updateStartRecord(data: string, start: StartRecord): void {
+export function updateStartRecord(data: string, change: Partial<StartRecord>): void {
   const path = join(data, securityFile);
   const file = readStateJson(path, { safeParse: (json) => ({ data: isRecord(json) ? json : undefined }) });
-  if (file !== null) writeStateFile(path, `${JSON.stringify({ ...file, start }, null, 2)}\n`);
+  if (!isRecord(file?.["start"])) return;
+  writeStateFile(path, `${JSON.stringify({ ...file, start: { ...file["start"], ...change } }, null, 2)}\n`);
 }
 
 function isStartRecord(json: unknown): json is StartRecord {

@@ -112,6 +112,8 @@ export function startServer<T>(
 interface StartedServer<T> {
   readonly handle: T;
   readonly self: Server;
+  /** The peer port and the service port, as they are bound. */
+  readonly ports: readonly number[];
   readonly running: Disposals;
 }
 
@@ -239,7 +241,8 @@ async function start<T>(
   running.defer(
     reportUnreachablePeers({ peers, transport, logger, advertised: self.replicate, bound: resolved.replicate }),
   );
-  return { handle: listening.onServing(), self: own, running: running.move() };
+  const ports = [bound.replicate.port, bound.service.port];
+  return { handle: listening.onServing(), self: own, ports, running: running.move() };
 }
 
 /**

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "bun:test";
+import { type ServicePlan, unitText } from "../../cli/commands/node/unit.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -29,12 +30,51 @@ test.skipIf(systemdReason !== null)(
   20_000,
 );
 
+const plan: ServicePlan = {
+  ...{ program: ["/bin/sh"], data: "/var/lib/proa", user: "proa", group: null },
+  ...{ readable: [], writable: [], hasPrivilegedPort: false, notifies: true },
+};
+
+test("the unit of proa node install differs from the file in deploy only where it describes its node", () => {
+  const directives = (unit: string): string[] => unit.split("\n").filter((line) => /^\w+=/.test(line));
+  const written = directives(unitText(plan));
+  const shipped = directives(readFileSync(join(deploy, "systemd", "proa.service"), "utf8"));
+  const onlyIn = (own: string[], other: string[]): string =>
+    own.flatMap((line) => (other.includes(line) ? [] : line.split("=", 1))).join(" ");
+  const both = "Environment RestartPreventExitStatus ProtectHome";
+  expect(onlyIn(written, shipped)).toBe(`Description RequiresMountsFor ExecStart ${both} BindPaths`);
+  expect(onlyIn(shipped, written)).toBe(
+    "Description ExecStart ExecStartPost EnvironmentFile Group StateDirectory StateDirectoryMode LogsDirectory " +
+      `LogsDirectoryMode ${both}`,
+  );
+});
+
+test.skipIf(systemdReason !== null)(
+  `systemd accepts a written unit whose paths have special characters${leftOut(systemdReason)}`,
+  () =>
+    inTempDirectory(async (directory) => {
+      const data = String.raw`/srv/a b/100%n:$HOME"\x`;
+      const unit = unitText({ ...plan, data, readable: [`${data}2`], writable: [`${data}3`], hasPrivilegedPort: true });
+      expect(unit).toContain(String.raw`--data "/srv/a b/100%%n:$$HOME\"\\x"`);
+      writeFileSync(join(directory, "proa.service"), unit);
+      const args = ["verify", "--man=no", join(directory, "proa.service")];
+      expect(await run("systemd-analyze", args)).toEqual({ status: 0, stdout: "", stderr: "" });
+      expect(() => unitText({ ...plan, data: "/a\nUser=root" })).toThrow("control character");
+    }),
+  20_000,
+);
+
 const shellReason = missing(["shellcheck"]);
 
 test.skipIf(shellReason !== null)(
   `shellcheck reports no issues in the image script and the guest scripts${leftOut(shellReason)}`,
   async () => {
-    const scripts = ["container/image.sh", "../test/guest/run.sh", "../test/guest/checks.sh"];
+    const scripts = [
+      "container/image.sh",
+      "../test/guest/run.sh",
+      "../test/guest/checks.sh",
+      "../test/guest/service.sh",
+    ];
     const paths = scripts.map((script) => join(deploy, script));
     expect(await run("shellcheck", paths)).toEqual({ status: 0, stdout: "", stderr: "" });
   },

@@ -19,11 +19,12 @@ const data = option("directory", pathText, "the data directory of the node", {
 
 const start = command({
   path: ["node", "start"],
-  summary: "Run a node in the foreground",
+  summary: "Run a node, in the foreground or in the background",
   description:
     "Without flags, runs one durable node on loopback. --init creates a cluster with TLS and users, which other hosts join with --join and --token. " +
     "Alternatively, start all nodes with the same --servers. The node logs to stderr, shuts down gracefully on SIGTERM and SIGINT, and reloads on SIGHUP. " +
-    "Each setting can also come from a variable, such as PROA_LOG_LEVEL, or from the --config file: a flag overrides a variable, and a variable overrides the file.",
+    "Each setting can also come from a variable, such as PROA_LOG_LEVEL, or from the --config file: a flag overrides a variable, and a variable overrides the file. " +
+    "The flag --existing adds the settings of the last start; to turn one off, start once without that flag.",
   options: {
     ...nodeSettingFlags,
     token: option("token", text, "the join token from --init or proa token create", {
@@ -32,10 +33,9 @@ const start = command({
     newCa: flag("with --init on a cluster of one node: replace the CA, which invalidates all certificates and tokens"),
     yes: { ...yesFlag, description: "with --new-ca: do not ask for confirmation at a terminal" },
     config,
-    allowFaults: option(
-      "directory",
-      pathText,
-      "enable fault injection for tests, controlled by this directory; see docs/guides/faults.md",
+    allowFaults: option("directory", pathText, "enable fault injection for tests, controlled by this directory"),
+    detach: flag(
+      "run in the background, and return when the node is ready; waits for --timeout, 1m unless given, and then exits with 124",
     ),
     exitWithParent: flag("exit when stdin closes, for example when the parent process dies"),
   },
@@ -43,6 +43,7 @@ const start = command({
   examples: [
     { command: "proa node start", description: "one node on 127.0.0.1:5001" },
     { command: "proa node start --init --advertise host-a", description: "the first host of a secure cluster" },
+    { command: "proa node start --detach --json", description: "in a script; prints the pid and the log file" },
     {
       command: "proa node start --join host-a --token-file token.txt",
       description: "each further host, or a host that lost its disk",
@@ -62,7 +63,7 @@ const start = command({
     },
     {
       command: "proa node start --existing --data ./n1",
-      description: "restart a node; its id and peers are read from the data directory",
+      description: "restart a node; its id, peers and settings are read from the data directory",
     },
     {
       command: "proa node start --existing --data ./n1 --advertise host-d",
@@ -87,6 +88,21 @@ const stop = command({
   examples: [
     { command: "proa node stop --data ./n1", description: "a graceful shutdown" },
     { command: "proa node stop --data ./n1 --force", description: "for an unresponsive node" },
+  ],
+});
+
+const install = command({
+  path: ["node", "install"],
+  summary: "Turn an existing node into a systemd service",
+  description:
+    "Writes and enables proa.service, stops the node if it is running, and waits until the service is ready, for 1m unless --timeout is given. " +
+    "The node keeps its data directory and the settings of its last start. The service runs as the owner of the directory; " +
+    "root's directory is given to the user proa. Needs root. Repeat the command after you change a path of the node.",
+  options: { data, print: flag("print the unit and change nothing; needs neither root nor systemd") },
+  timeLimit: "step",
+  examples: [
+    { command: "proa node install", description: "after proa node start --detach, as root or with sudo" },
+    { command: "proa node install --data /srv/proa --print", description: "review the unit first" },
   ],
 });
 
@@ -163,4 +179,4 @@ const repair = command({
   ],
 });
 
-export const nodeCommands = [start, stop, status, repair, recover, resetPassword] as const;
+export const nodeCommands = [start, stop, install, status, repair, recover, resetPassword] as const;

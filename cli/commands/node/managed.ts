@@ -5,17 +5,23 @@ import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts
 import { type Contexts, type SavedContext, withContext } from "../../../src/client/contexts.ts";
 import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { changeContexts, type ContextStore, withSavedContext } from "../../client/context_store.ts";
 import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
+import type { Invitation, StartReport } from "../../process/detached.ts";
 import { readTokenFile } from "../token/subcommands.ts";
 import type { AdministratorAccess, ManagedOptions } from "../../../src/server/settings.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
 import type { RequestOf } from "../index.ts";
 
-export type ManagedFlags = Pick<RequestOf<"node start">, "token" | "tokenFile" | "newCa">;
+export type ManagedFlags = Pick<RequestOf<"node start">, "token" | "tokenFile" | "newCa"> & {
+  /** Set for the node of `--detach`. */
+  readonly tellParent?: ((report: StartReport) => void) | null;
+  /** Also called if the context could not be saved. */
+  readonly onContextSaved?: () => void;
+};
 
 export function managedOptions(
   values: NodeValues,
@@ -34,12 +40,9 @@ export function managedOptions(
     onInitialized({ text, id, caFingerprint }, endpoint) {
       logger.log("info", "cluster initialized with TLS and users", { token_id: id });
       if (caFingerprint === null) return; // the operator has the pre-shared token already
-      // Other users of a host can read the arguments of a process, but not its environment.
-      const join = `PROA_JOIN_TOKEN=${text} proa node start --join ${quoteWord(endpoint.replace(/:5001$/, ""))}`;
-      output.result(
-        { token: text, token_id: id, endpoint },
-        () => `To add a host within the next 24 hours, run there:\n\n  ${join}\n\n`,
-      );
+      const invitation = { token: text, token_id: id, endpoint };
+      if (flags.tellParent) flags.tellParent({ invitation });
+      else output.result(invitation, () => invitationText(invitation, []));
     },
     onAdministrator(access) {
       try {
@@ -48,8 +51,16 @@ export function managedOptions(
         if (!(error instanceof ProaError)) throw error;
         logger.log("warn", "no context saved", { reason: error.message, hint: `use --cert ${access.cert}` });
       }
+      flags.onContextSaved?.();
     },
   };
+}
+
+/** `flags` are added to the command that joins. */
+export function invitationText({ token, endpoint }: Invitation, flags: readonly string[]): string {
+  // Other users of a host can read the arguments of a process, but not its environment.
+  const join = `PROA_JOIN_TOKEN=${token} proa node start ${quoteLine(["--join", endpoint.replace(/:5001$/, ""), ...flags])}`;
+  return `To add a host within the next 24 hours, run there:\n\n  ${join}\n\n`;
 }
 
 /** Warns if commands without flags would not reach the node at `endpoint`, such as after a trial of `--init`. */

@@ -9,19 +9,25 @@ import { err } from "../../output/output.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import type { Start } from "../../config/remembered.ts";
 import { productVersion } from "../../version.ts";
-import { serviceManager } from "../../process/service_manager.ts";
+import { followStatus, serviceManager } from "../../process/service_manager.ts";
+import type { StartReport } from "../../process/detached.ts";
+import { waitUntil } from "../../../src/host/wait.ts";
 import { firstStopSignal } from "../../process/stop_signals.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
 import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/store/groups/mod.ts";
 import { hasIdentity } from "../../../src/storage/mod.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
+import { isService } from "./unit.ts";
+import { isSameFile } from "../../../src/lib/same_file.ts";
 import { NodeLog } from "./node_log.ts";
 import type { EtcdMemberOptions, StartOptions } from "../../../src/server/settings.ts";
 import type { WarmUpOptions } from "../../../src/server/warm_up/warm_up.ts";
 import { startStoreNode } from "../../../src/server/store_node.ts";
 import { membersDirectory } from "../../../src/demo/paths.ts";
-import { isManaged } from "../../../src/server/managed/pki_directory.ts";
+import { isManaged, managedMember } from "../../../src/server/managed/pki_directory.ts";
+import { updateStartRecord } from "../../../src/server/start_record.ts";
+import { scheduleIn } from "../../../src/service/backup/schedule.ts";
 import { drainMs } from "../../../src/server/drain.ts";
 import type { EtcdOptions } from "../../../src/protocols/etcd/mod.ts";
 
@@ -61,7 +67,7 @@ export async function runNode(
 ): Promise<never> {
   const { runtime, output, env } = context;
   const { data } = values;
-  const { etcd, configuration } = flags;
+  const { etcd, configuration, tellParent } = flags;
   const marked = journalPrefixer(env);
   const explain = (error: unknown): unknown => explainDataError(etcd?.explain(error) ?? error, data);
   crashOnUncaughtError(
@@ -73,15 +79,23 @@ export async function runNode(
   const ended = Promise.race(flags.exitWithParent ? [signals, endOfInput().then(() => 0)] : [signals]);
   const isNew = !hasIdentity(data);
   let id = isNew ? (configuration.atStart.id ?? null) : values.id;
-  const logger = new NodeLog({ ...values, id, etcd }, etcd?.writeLog ?? ((line, level) => err(marked(line, level))));
+  const writeLog = (line: string, level: LogLevel): void => {
+    err(marked(line, level));
+    if (level === "warn") tellParent?.({ warning: line.replace(/^\S+ +warn +/i, "").trim() });
+  };
+  const logger = new NodeLog({ ...values, id, etcd }, etcd?.writeLog ?? writeLog);
   process.on("SIGHUP", () => void reloadConfiguration(configuration, logger));
   const manager = await serviceManager(runtime, env, logger);
-  const options = startOptionsOf(values, flags, context, logger);
+  let hasContext = false;
+  const options = startOptionsOf(values, { ...flags, onContextSaved: () => (hasContext = true) }, context, logger);
   if (isNew && (values.existing !== true || values.join !== undefined)) checkFirstStart(configuration.atStart, options);
   if (flags.usesPipes && Object.keys(runtime.nodeEnvironment).some((name) => env[name] === undefined))
     logger.log("info", "the engine runs with its default settings, because a setting comes from a pipe");
 
   logRemembered(configuration, values.logLevel, logger);
+  // The unit makes the data directory the home directory. Files that root creates here are useless to the service.
+  if (isService(data) && !isSameFile(env["HOME"], data))
+    logger.log("warn", "this node runs outside its service", { hint: "hand it back with proa node install" });
 
   await etcd?.prepare(logger);
   const starting = startStoreNode(options, {
@@ -110,12 +124,67 @@ export async function runNode(
     if (values.memory !== "small" && env["TEST_PROA_WARM_UP"] !== "off")
       started.running.defer(scheduleWarmUp(node, { servesEtcd, logger }));
     if (configuration.hasDefaultData && !isManaged(options)) warnIfOtherContext(started.self.service, env, logger);
+    if (etcd === undefined)
+      started.running.defer(
+        recordNeeds(node, [...started.ports, values.etcdPort ?? 0], { ...configuration, data: options.data }, logger),
+      );
+    if (tellParent) reportToParent(node, options.data, () => hasContext, tellParent);
   }
   const exit = await ended;
   manager.stopping(drainMs + closeTimeoutMs);
   if (started !== null) logger.log("info", `node ${String(id)} stops`);
   await started?.running.disposeAsync();
   process.exit(exit);
+}
+
+/** A script continues with commands, so a joining node is ready only when it has saved its context and become a voter. */
+function reportToParent(
+  node: Node,
+  data: string,
+  hasContext: () => boolean,
+  tell: (report: StartReport) => void,
+): void {
+  const hasJoined = (): boolean => {
+    const member = managedMember(data);
+    return member === null || (hasContext() && !member.wantsPromotion);
+  };
+  followStatus(node, (status, becomesReady) => {
+    tell({ status });
+    if (becomesReady) void waitUntil(Infinity, hasJoined).then(() => tell({ isReady: true }));
+  });
+}
+
+/** How often a node looks for a new backup directory. Milliseconds. */
+const needsIntervalMs = 5000;
+
+/** Keeps in the record of the start what a service for this node would need. Returns a function that ends this. */
+function recordNeeds(
+  node: Node,
+  ports: readonly number[],
+  { data, record }: Configuration & { readonly data: string },
+  logger: Logger,
+): () => void {
+  const isPrivileged = ports.some((port) => port > 0 && port < 1024);
+  let recorded: string | undefined | null = null;
+  const update = (): void => {
+    // Until the log is replayed, the last record may be newer than the node's data.
+    const known = scheduleIn(node.records)?.to;
+    const backupTo = node.view(0).ready ? known : (known ?? recorded ?? record.backup_to);
+    if (backupTo === recorded) return;
+    try {
+      updateStartRecord(data, { has_privileged_port: isPrivileged || undefined, backup_to: backupTo });
+      recorded = backupTo;
+    } catch (error) {
+      if (!(error instanceof ProaError)) throw error;
+      logger.log("debug", "cannot record the backup directory", { reason: error.message });
+    }
+  };
+  const timer = setInterval(update, needsIntervalMs);
+  update();
+  return () => {
+    clearInterval(timer);
+    update();
+  };
 }
 
 function logRemembered({ inherited, dropped }: Configuration, minLevel: LogLevel, logger: Logger): void {
@@ -173,7 +242,7 @@ function checkFirstStart(given: Configuration["atStart"], options: StartOptions)
       "get a token with proa token create, or an id with proa cluster add",
     );
   if (!hasOwnCa && (given.learner ?? given.tlsSan ?? given.certLifetime) !== undefined)
-    throw usage("--learner, --tls-san and --cert-lifetime require --init or a join token", "see docs/start/cluster.md");
+    throw usage("--learner, --tls-san and --cert-lifetime require --init or a join token", "see proa help node start");
 }
 
 function startOptionsOf(

@@ -8,6 +8,7 @@ import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
 import { hasIdentity, readIdentityOrExplain } from "../../../src/storage/mod.ts";
+import { connectToParent } from "../../process/detached.ts";
 import type { FlagOnlyOptions } from "./run.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -18,9 +19,14 @@ import { dependsOnPipes } from "../../../src/lib/pipes.ts";
 interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, FlagOnlyOptions {
   readonly config: string | undefined;
   readonly yes?: boolean;
+  readonly detach?: boolean;
 }
 
 export async function startNodeWith(options: StartRequest, context: Context): Promise<never> {
+  if (options.detach === true && options.exitWithParent)
+    throw new ProaError("USAGE", "Use either --detach or --exit-with-parent");
+  const tellParent = options.detach === true ? connectToParent(context.env) : null;
+  const detaches = options.detach === true && tellParent === null;
   const given = { typed: options, env: context.env, file: await configFile(options, context) };
   const own = valuesOf(sourcedSettings(given));
   const data = own.data ?? ((own.id ?? own.servers) === undefined ? defaultDataDirectory(context.env) : null);
@@ -37,14 +43,15 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   // With normal settings, the allocator keeps hundreds of megabytes of freed memory under load.
   const memory = limit < 2 ** 30 ? "small" : values.memory;
   const usesPipes = dependsOnPipes([process.argv, context.env, values]);
-  context.runtime.prepareToServe(memory, !usesPipes); // may re-execute the process, so the server code is imported afterwards
-  if (options.newCa && values.init === true) {
+  if (!detaches) context.runtime.prepareToServe(memory, !usesPipes); // may re-execute the process, so the server code is imported afterwards
+  if (options.newCa && values.init === true && tellParent === null) {
     const { confirmAtTerminal } = await import("../../input/confirmation.ts");
     const question = "Replace the CA, and invalidate all certificates, join tokens and access tokens?";
     await confirmAtTerminal({ yes: options.yes === true }, context.output, () =>
       hasIdentity(values.data) ? question : null,
     );
   }
+  if (detaches) return (await import("./detach.ts")).startDetached(values, context);
   const { runNode } = await import("./run.ts");
   const read = async (): Promise<typeof atStart> => {
     const now = await combineStarts({ ...given, file: await configFile(options, context) }, data ?? "", last);
@@ -52,7 +59,12 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   };
   return runNode(
     { ...values, memory, memoryLimit: limit, isMemoryLimitDetected: values.memoryLimit === undefined },
-    { ...options, usesPipes, configuration: { ...memo, atStart, read, hasDefaultData: own.data === undefined } },
+    {
+      ...options,
+      tellParent,
+      usesPipes,
+      configuration: { ...memo, atStart, read, hasDefaultData: own.data === undefined },
+    },
     context,
   );
 }

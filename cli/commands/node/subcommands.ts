@@ -7,6 +7,7 @@ import { configureTls } from "../../client/security.ts";
 import { dataDirectoryOf } from "../../config/resolve.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { statusFields, statusSummary } from "./status_text.ts";
+import { isService } from "./unit.ts";
 import type { RequestOf } from "../index.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { lockHolder } from "../../../src/host/lock_holder.ts";
@@ -32,6 +33,12 @@ export async function stopNodeOf(
     });
   }
   output.confirmation({ id: node.id, pid: node.pid, forced: force }, `stopped node ${node.id} (pid ${node.pid})`);
+  if (!isService(data)) return;
+  output.note(
+    force
+      ? "systemd restarts a killed node; to prevent that: systemctl stop proa"
+      : "the service starts again at boot, or with: systemctl start proa",
+  );
 }
 
 /** The process to signal. If the node runs in a container, the recorded pid can belong to another process. */
@@ -75,7 +82,7 @@ export function nodeOf(data: string, runtime: Context["runtime"]): NodeFile {
   if (node !== null && directoryInUse({ runtime, directory })) return node;
   throw new ProaError("NOT_FOUND", `Cannot find a node in ${directory}: none runs there`, {
     hint: hasIdentity(directory)
-      ? `start one with: ${restartCommand(data)}`
+      ? `start one with: ${isService(data) ? "systemctl start proa" : restartCommand(data)}`
       : "no node has used this directory; specify the node's directory with --data",
   });
 }

@@ -7,7 +7,7 @@ import { ProaError, type ErrorDetail } from "../../lib/errors.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { hasCode, readFailure } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
-import { readOnce } from "../../lib/pipes.ts";
+import { isPipe, readOnce } from "../../lib/pipes.ts";
 import { childrenOf } from "./der.ts";
 
 /** The blocks of one file in their order, each as PEM with a trailing newline. */
@@ -137,7 +137,7 @@ function hintFor(label: string, path: string): string {
 
 function bytesOf(path: string): Uint8Array {
   try {
-    if (statSync(path).size <= fileBytesMax) return readOnce(path, () => readFileSync(path));
+    if (isPipe(path) || statSync(path).size <= fileBytesMax) return readOnce(path, () => readFileSync(path));
   } catch (error) {
     const hint = hasCode(error, "EACCES")
       ? `give the file to this user: chown ${process.getuid?.() ?? "USER"} ${quoteWord(path)}`

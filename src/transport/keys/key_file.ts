@@ -1,5 +1,6 @@
 /** Reads the secret of the cluster from its file. */
 import { closeSync, openSync, readSync } from "node:fs";
+import { readOnce } from "../../lib/pipes.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
@@ -19,7 +20,7 @@ const printableSecret = /^[\x21-\x7e]+$/;
  * file holds no usable key.
  */
 export function readClusterKey(path: string): ClusterKey {
-  const content = contentOf(path);
+  const content = readOnce(path, () => contentOf(path));
   if (content.length > fileBytesMax) {
     throw new ProaError("USAGE", `Cannot use the cluster key in ${path}: it has more than ${fileBytesMax} bytes`, {
       hint: "specify a file with a one-line secret, such as the output of openssl rand -hex 32",

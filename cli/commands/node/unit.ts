@@ -1,0 +1,113 @@
+/** The systemd unit that `proa node install` writes. A test keeps deploy/systemd/proa.service equal to its common part. */
+import { readFileSync } from "node:fs";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { canonicalPath } from "../../../src/lib/same_file.ts";
+import { orNull } from "../../../src/lib/system_errors.ts";
+
+export const unitPath = "/etc/systemd/system/proa.service";
+
+export interface ServicePlan {
+  /** The program and its arguments, without those of `node start`. All paths are absolute. */
+  readonly program: readonly string[];
+  readonly data: string;
+  /** Names or numbers. Without a group, the service has the groups of its user. */
+  readonly user: string;
+  readonly group: string | null;
+  /** What the node needs outside its data directory. */
+  readonly readable: readonly string[];
+  readonly writable: readonly string[];
+  readonly hasPrivilegedPort: boolean;
+  /** False on Node.js, which cannot notify systemd. */
+  readonly notifies: boolean;
+}
+
+/** Throws USAGE for a path that a unit cannot express. */
+export function unitText(plan: ServicePlan): string {
+  const { data, user, group, readable, writable, hasPrivilegedPort, notifies } = plan;
+  const [program, ...args] = [...plan.program, "node", "start", "--existing", "--data", data];
+  if (/["'\\]/.test(program))
+    throw new ProaError("USAGE", `systemd cannot run ${program}: the path has a quote or a backslash`, {
+      hint: "install proa in /usr/local/bin",
+    });
+  const paths = [...new Set([data, program, ...readable, ...writable])];
+  const capability = hasPrivilegedPort ? "CAP_NET_BIND_SERVICE" : "";
+  // A missing directory of the node's settings is left to the node, which explains it.
+  const nodeLines = [
+    `Type=${notifies ? "notify" : "exec"}`,
+    `ExecStart=${[quote(program), ...args.map((word) => quote(word.replaceAll("$", () => "$$")))].join(" ")}`,
+    `User=${user}`,
+    ...(group === null ? [] : [`Group=${group}`]),
+    `Environment=${quote(`HOME=${data}`)}`,
+    ...(notifies ? ["WatchdogSec=30"] : []),
+    "# An invalid configuration is final, and so is proa node stop.",
+    "RestartPreventExitStatus=2 143",
+    "# The node sees only these parts of the home directories, and can write only to those in BindPaths.",
+    "ProtectHome=tmpfs",
+    // The /root of ProtectHome has mode 0700, so another user could not reach the mounts in it.
+    ...(paths.some((path) => path.split("/")[1] === "root") ? ["TemporaryFileSystem=/root:ro"] : []),
+    `BindPaths=${[data, ...writable.map((path) => `-${path}`)].map(quote).join(" ")}`,
+    ...(readable.length === 0 ? [] : [`BindReadOnlyPaths=${readable.map((path) => quote(`-${path}`)).join(" ")}`]),
+    `CapabilityBoundingSet=${capability}`,
+    ...(hasPrivilegedPort ? [`AmbientCapabilities=${capability}`] : []),
+  ];
+  return `${firstLine(data)}# That command replaces this file. Make changes with: systemctl edit proa
+
+[Unit]
+Description=proa, a replicated key-value store
+Wants=network-online.target
+After=network-online.target time-sync.target
+RequiresMountsFor=${paths.map(quote).join(" ")}
+StartLimitIntervalSec=0
+
+[Service]
+${nodeLines.join("\n")}
+
+ExecReload=/bin/sh -c 'kill -HUP $MAINPID'
+UMask=0077
+TimeoutStartSec=infinity
+TimeoutStopSec=30
+Restart=always
+RestartSec=5
+SuccessExitStatus=143
+LimitNOFILE=65536
+
+NoNewPrivileges=yes
+ProtectSystem=strict
+PrivateTmp=yes
+PrivateDevices=yes
+ProtectClock=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+ProtectControlGroups=yes
+ProtectProc=invisible
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK
+LockPersonality=yes
+SystemCallArchitectures=native
+SystemCallFilter=@system-service
+SystemCallErrorNumber=EPERM
+${user === "proa" ? "RemoveIPC=yes\n" : ""}
+[Install]
+WantedBy=multi-user.target
+`;
+}
+
+/** Whether `proa node install` has written the installed unit for this data directory. */
+export function isService(data: string): boolean {
+  return orNull(() => readFileSync(unitPath, "utf8"))?.startsWith(firstLine(canonicalPath(data))) === true;
+}
+
+function firstLine(data: string): string {
+  return `# Written by proa node install for ${JSON.stringify(data)}.\n`;
+}
+
+/** One word of a unit file, as in systemd.syntax(7), in which `%` starts no specifier. */
+function quote(word: string): string {
+  if (/\p{Cc}/u.test(word))
+    throw new ProaError("USAGE", `Cannot use ${JSON.stringify(word)} in a unit: it has a control character`);
+  return /^[\w@+=,./-]+$/.test(word) ? word : `"${word.replace(/["\\]/g, "\\$&").replaceAll("%", "%%")}"`;
+}

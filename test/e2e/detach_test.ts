@@ -1,0 +1,57 @@
+/** Nodes that a script starts in the background, and the unit that turns them into services. */
+import { expect, test } from "bun:test";
+import { readFileSync, statSync } from "node:fs";
+import { type LocalHost, withHosts } from "./host.ts";
+
+/** Stops the nodes of the default directories, which are not children of the test. */
+const withDetached = (body: (a: LocalHost, b: LocalHost) => Promise<void>): (() => Promise<void>) =>
+  withHosts((a, b) => body(a, b).finally(() => Promise.all([a, b].map((host) => host.run("proa node stop --force")))));
+
+test(
+  "--detach returns a ready node and its join token, with settings from pipes, and leaves a node running that waits for a quorum",
+  withDetached(async (a, b) => {
+    // The pipeline ends only if the node holds neither of the command's outputs, nor descriptor 3.
+    const { token, pid, log } = JSON.parse(
+      await a.ok(
+        `echo no_ui = true | proa node start --init --advertise ${a.at} --config - --detach --json 3>&1 2>&1 | cat`,
+      ),
+    );
+    expect([readFileSync(log, "utf8").includes(token), statSync(log).mode & 0o777]).toEqual([false, 0o600]);
+    await a.ok("proa put greeting hello");
+    const join = `proa node start --join ${a.service} --advertise ${b.at} --detach`;
+    expect(await b.ok(`echo ${token} | ${join} --token-file /dev/fd/4 4<&0 </dev/null`)).toContain("node 2 is ready");
+    expect(await b.ok("proa get greeting")).toBe("hello");
+    await a.fails("proa node start --existing --detach", 9, "another process holds it");
+    expect(await a.ok("proa node status --json")).toContain('"voters":[1,2]');
+
+    expect(await a.ok("proa node stop")).toBe(`stopped node 1 (pid ${pid})`);
+    await b.ok("proa node stop");
+    await b.fails("proa node start --existing --detach --timeout 4s", 124, "keeps running as pid");
+    await a.fails("proa node start --existing --detach", 0, "using settings of the last start settings=--no-ui");
+    expect(await b.ok("proa get greeting")).toBe("hello");
+  }),
+);
+
+test(
+  "--detach stops a node that has not opened its ports in time, and says what it waited for",
+  withDetached(async (a, b) => {
+    const start = `PROA_JOIN_TOKEN=${"x".repeat(32)} proa node start --join ${b.service} --advertise ${a.at} --detach`;
+    const { status, stderr } = await a.run(`${start} --timeout 3s`);
+    expect([status, stderr]).toEqual([124, expect.stringMatching(/error: Timed out.*ports \(.*\), and was stopped/)]);
+  }),
+);
+
+test.skipIf(process.platform !== "linux")(
+  "the printed unit restarts the node, and lets it use its audit log and its backup directory",
+  withDetached(async (a) => {
+    await a.fails("proa node install --print", 5, "there is no node");
+    await a.ok(`mkdir logs backups && proa node start --advertise ${a.at} --audit-log logs/audit --detach`);
+    await a.ok(`proa cluster set backup_to=$HOME/backups -e ${a.service} && proa node stop`);
+    const data = `${a.home}/.local/state/proa/node`;
+    const unit = await a.ok("proa node install --print");
+    expect(unit).toContain(` node start --existing --data ${data}\n`);
+    expect(unit).toContain(`\nBindPaths=${data} -${a.home}/logs -${a.home}/backups\n`);
+    await a.ok("proa node start --existing --insecure --detach");
+    await a.fails("proa node install --print", 2, "last started with --insecure");
+  }),
+);
