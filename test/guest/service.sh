@@ -1,0 +1,111 @@
+#!/usr/bin/env bash
+# Runs in the guest of run.sh, as root, with only the release folder. Takes root and then another user from install.sh to
+# a service, and reboots for each. Every boot runs this script again, so the file `phase` names the next step.
+set -Eeuo pipefail
+export NO_COLOR=1
+
+# Emulation is many times slower than the hardware.
+slow=(--timeout 5m)
+user=ada
+home=/home/$user
+# Every character that a unit file treats specially.
+# shellcheck disable=SC2016
+odd=$home'/my data: 100%n a$b ${c}'
+
+main() {
+  trap 'echo "FAILED: line $LINENO: $BASH_COMMAND"; journalctl --no-pager -n 40 -u proa' ERR
+  "$(cat phase 2>/dev/null || echo install_as_root)"
+}
+
+install_as_root() {
+  show release/install.sh
+  show proa node start --init --advertise guest --detach "${slow[@]}"
+  show proa node install "${slow[@]}"
+  proa -q put greeting hello "${slow[@]}"
+  reboot_into check_root
+}
+
+check_root() {
+  local pid
+  [ "$(systemctl is-active proa)" = active ]
+  show proa get greeting "${slow[@]}"
+  fails_with 8 env HOME=/tmp proa get greeting -e guest:5001 --ca ~/.local/state/proa/node/pki/ca.crt "${slow[@]}"
+  pid=$(systemctl show -P MainPID proa)
+  [ "$(stat -c %U "/proc/$pid")" = proa ]
+  passed "three commands make a secure node, which survives a reboot and does not run as root"
+
+  proa -q node install "${slow[@]}"
+  [ "$(systemctl show -P MainPID proa)" = "$pid" ]
+  passed "a second installation keeps the process"
+
+  show proa node stop "${slow[@]}"
+  has_state dead
+  mv ~/.local/state/proa/node kept
+  install -d -o proa ~/.local/state/proa/node
+  fails_with 1 systemctl start proa
+  [ ! -e ~/.local/state/proa/node/identity.json ]
+  rm -r ~/.local/state/proa/node && mv kept ~/.local/state/proa/node
+  proa -q node install "${slow[@]}"
+  passed "a stopped service stays stopped, creates no cluster on an empty volume, and can be installed again"
+
+  systemctl -q disable --now proa && rm -r /etc/systemd/system/proa.service /usr/local/bin/proa ~/.local
+  install_as_user
+}
+
+install_as_user() {
+  systemd-sysusers --inline "u $user - - $home /bin/sh"
+  install -d -m 700 -o ada "$home"
+  echo 'ada ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/ada
+  sudo -Hu ada release/install.sh
+  sudo -u ada mkdir "$odd" ~ada/{backups,logs,config}
+  echo 'audit.log = "../logs/audit.jsonl"' >~ada/config/node.toml
+  ada_proa -q node start --init --advertise guest --config ~ada/config/node.toml --etcd-port 2379 --detach "${slow[@]}" >/dev/null
+  ada_proa -q cluster set "backup_to=$home/backups" "${slow[@]}"
+  fails_with 9 ada_proa node install
+  show sudo -Hu ada sudo ~ada/.local/bin/proa node install "${slow[@]}"
+  : </dev/tcp/127.0.0.1/2379
+  ada_proa -q node stop "${slow[@]}"
+  has_state dead
+  passed "sudo installs the node of the invoking user, who can stop it"
+
+  systemctl -q disable --now proa && rm /etc/systemd/system/proa.service
+  mv ~ada/.local/state/proa/node "$odd/node"
+  ada_proa -q node start --existing --data "$odd/node" --detach "${slow[@]}"
+  ~ada/.local/bin/proa -q node install --data "$odd/node" "${slow[@]}"
+  find ~ada/backups ~ada/logs -type f -delete
+  reboot_into check_user
+}
+
+check_user() {
+  [ "$(systemctl is-active proa)" = active ]
+  ada_proa -q user add grace:password "${slow[@]}"
+  ada_proa -q cluster set backup_interval=1s "${slow[@]}"
+  timeout 300 sh -c 'until ls ~ada/backups | grep -v partial | grep -q "snapshot$"; do sleep 1; done'
+  grep -q grace ~ada/logs/audit.jsonl
+  : </dev/tcp/127.0.0.1/2379
+  passed "a node in a directory with special characters keeps its settings, audit log and backups across a reboot"
+  echo "All checks passed"
+}
+
+reboot_into() {
+  echo "$1" >phase
+  # The end of this script would power the guest off.
+  mkdir /run/systemd/system/checks.service.d
+  printf '[Unit]\nSuccessAction=none\nFailureAction=none\n' >/run/systemd/system/checks.service.d/reboot.conf
+  systemctl daemon-reload
+  show systemctl reboot
+  sleep infinity
+}
+
+fails_with() {
+  local status=0
+  "${@:2}" || status=$?
+  [ "$status" = "$1" ]
+}
+
+has_state() { timeout 60 sh -c "until [ \"\$(systemctl show -P SubState proa)\" = $1 ]; do sleep 1; done"; }
+ada_proa() { sudo -Hu ada ~ada/.local/bin/proa "$@"; }
+show() { echo "# $*" && "$@"; }
+passed() { echo "ok service: $1 (${SECONDS} s)"; }
+
+main
