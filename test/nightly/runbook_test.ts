@@ -24,7 +24,8 @@ async function follow(blocks: readonly string[], hostOf: (name: string) => Host)
   let token = "";
   for (const [, name = "", typed = "", shown = ""] of steps) {
     const [host, line] = [hostOf(name), typed.replace("$TOKEN", token)];
-    if (line.includes("proa node start")) await host.start(line);
+    // A node in the foreground ends with the test.
+    if (line.includes("proa node start")) await host.start(line.replace(" --detach", ""));
     else if (line === "proa token create") token = await host.ok(line);
     else expect(await host.ok(line)).toContain(shown.trim());
     if (line.includes("--init")) token = await host.token();
