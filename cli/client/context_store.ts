@@ -1,10 +1,10 @@
 /** Changes the contexts file, together with the certificate files of imported contexts, which are stored beside it. */
-import { lchownSync, mkdirSync, rmSync } from "node:fs";
+import { lchownSync, rmSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import type { Environment } from "../context.ts";
 import { contextsFile, contextsVersion, readContexts } from "../../src/client/contexts.ts";
 import type { ConnectionSettings, Contexts, SavedContext } from "../../src/client/contexts.ts";
-import { type FileContent, ownerForFilesIn, replaceFiles } from "../../src/lib/atomic_file.ts";
+import { createPrivateDirectory, type FileContent, ownerForFilesIn, replaceFiles } from "../../src/lib/atomic_file.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { canonicalPath, isSameFile } from "../../src/lib/same_file.ts";
 import { orNull, wrapWriteErrors } from "../../src/lib/system_errors.ts";
@@ -109,7 +109,7 @@ function textOf({ current, contexts }: Contexts): string {
 }
 
 function createDirectory(directory: string, owner?: FileContent["owner"]): void {
-  const create = (): boolean => mkdirSync(directory, { recursive: true, mode: 0o700 }) !== undefined;
+  const create = (): boolean => createPrivateDirectory(directory);
   const isNew = wrapWriteErrors(`to ${directory}`, create, "set XDG_CONFIG_HOME to a writable directory");
   if (isNew && owner !== undefined) orNull(() => lchownSync(directory, owner.uid, owner.gid));
 }

@@ -5,13 +5,14 @@
  * Without a terminal, the job is a session. The runtimes create a process group only with a new session, which would
  * lose the terminal. At a terminal, the job therefore stays in proa's group, as it does inside another job. It then
  * consists of the program, the orphans that proa has adopted or that have the job's marker in their environment, and
- * the descendants of these.
+ * the descendants of these. On Windows, the system lists the descendants of proa, and every signal kills.
  */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { readProcessStat } from "../../src/host/processes.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import { orNull } from "../../src/lib/system_errors.ts";
+import { windows } from "../../src/lib/windows.ts";
 import type { Ending, Launched } from "../../src/runtime/launcher.ts";
 
 interface ProcessRow {
@@ -105,6 +106,7 @@ export class Job {
   }
 
   private members(all = processTable()): readonly ProcessRow[] {
+    if (windows !== null) return (this.known = windows.descendants().map(windowsRow));
     const sessions = [null, this.leader, ...(this.options.isOwnSession ? [] : [ownSession])];
     // proa's own zombies count until it reaps them, so a running job always has a member that the search cannot miss.
     const counts = ({ isZombie, parent }: ProcessRow): boolean =>
@@ -142,6 +144,10 @@ function processTable(): ProcessRow[] {
     const ids = { pid: Number(pid), parent: Number(parent), group: Number(group) };
     return { ...ids, session: null, startedAt: 0, isZombie: state === "Z" };
   });
+}
+
+function windowsRow(pid: number): ProcessRow {
+  return { pid, parent: 0, group: 0, session: null, startedAt: 0, isZombie: false };
 }
 
 function readRow(pid: number): ProcessRow | null {

@@ -15,6 +15,7 @@ import { Job, ownSession, tableSource } from "./job.ts";
 import { shellError, shellLine } from "./shell.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { errorCode, fileErrors, orNull } from "../../src/lib/system_errors.ts";
+import { windows } from "../../src/lib/windows.ts";
 import { type Ending, killedBy, type Launch, type Launched, type Launcher } from "../../src/runtime/launcher.ts";
 
 export interface Program {
@@ -33,7 +34,7 @@ export interface Program {
 /** The longest environment variable: Linux allows 128 KiB including the name, Windows 32,767 characters. */
 export const variableBytesMax = process.platform === "win32" ? 30_000 : 128 * 1024 - 64;
 
-/** Windows has no /bin/sh, process groups or job control, so jobs run unguarded there. */
+/** Windows has no /bin/sh, process groups or job control, so a job object takes the place of the guard. */
 const isPosix = process.platform !== "win32";
 
 /** The whole job gets these, as from a terminal. */
@@ -127,6 +128,7 @@ export class Supervisor {
       return ending;
     } finally {
       clearTimeout(this.killTimer);
+      if (this.stoppedBy === null) windows?.killDescendantsAtExit(false);
       this.starting = this.notifyGuard = this.killAt = null;
       await this.guard?.write("- - - -\n"); // at the end of its input, the guard would kill what the job has left
     }
@@ -174,6 +176,7 @@ export class Supervisor {
     const isOwnSession = isPosix && !this.sharesGroup;
     const session = String((this.sharesGroup ? ownSession : null) ?? "-");
     if (isPosix) this.guard ??= await this.startShell([guardScript, "proa-guard", tableSource, session], true);
+    windows?.killDescendantsAtExit(true);
     if (this.sharesGroup) await (this.witness ??= this.startWitness());
     const marker = program.isUnmarked === true ? null : randomUUID();
     let job: Job | null = null;
@@ -225,7 +228,10 @@ export class Supervisor {
 
   private onSignal(signal: NodeJS.Signals): void {
     const isJobSignal = jobSignals.some((each) => each === signal);
+    // A Windows console sends Ctrl-C to the job too. Forwarding kills it, so only a second Ctrl-C is forwarded.
+    const isDelivered = !isPosix && signal === "SIGINT" && this.stoppedBy === null;
     if (!this.isIgnored(signal) && (this.starting === null || (isJobSignal && signal !== "SIGHUP"))) this.stop(signal);
+    if (isDelivered) return;
     const { witness } = this;
     if (witness !== null) this.witness = this.startWitness();
     const reachedGroup = (witness ?? Promise.resolve(null)).then(async (shell) => {

@@ -5,6 +5,7 @@
 import { closeSync, fstatSync, fsyncSync, openSync, statSync, write } from "node:fs";
 import type { Logger } from "../lib/logger.ts";
 import { errorCode, isError } from "../lib/system_errors.ts";
+import { windows } from "../lib/windows.ts";
 
 export type AuditFields = Readonly<Record<string, unknown>>;
 
@@ -173,5 +174,6 @@ export class AuditLog {
 
 /** Only the owner may read the file. */
 function openLog(path: string): number {
+  windows?.createPrivateFile(path);
   return openSync(path, "a", 0o600);
 }

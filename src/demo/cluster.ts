@@ -2,7 +2,7 @@
  * A cluster of node processes on this machine. Its state is in files and locks, so any number of processes can inspect
  * and change it. This class remembers only the children that it started.
  */
-import { accessSync, constants, mkdirSync, rmSync } from "node:fs";
+import { accessSync, constants, rmSync } from "node:fs";
 import { join } from "node:path";
 import { plainHttp, type Security } from "../client/security.ts";
 import { clusterView } from "../api/cluster_view.ts";
@@ -22,7 +22,7 @@ import { demoTlsPaths } from "./paths.ts";
 import { formatHostPort, formatServers, type ServerAddress } from "../api/server_list.ts";
 import { type NodeChild, spawnNode } from "./spawn.ts";
 import { wrapWriteErrors } from "../lib/system_errors.ts";
-import { replaceFile } from "../lib/atomic_file.ts";
+import { createPrivateDirectory, replaceFile } from "../lib/atomic_file.ts";
 import { waitFor, waitUntil } from "../host/wait.ts";
 
 /** The current state of one node. */
@@ -82,7 +82,7 @@ export class LocalCluster {
   tryLock(): DirectoryLock | null {
     const { directory } = this.layout;
     const prepare = (): void => {
-      mkdirSync(directory, { recursive: true, mode: 0o700 });
+      createPrivateDirectory(directory);
       accessSync(directory, constants.W_OK);
     };
     const hint = "specify a directory that can be written, with --dir DIRECTORY or the variable XDG_STATE_HOME";

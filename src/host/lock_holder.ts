@@ -3,7 +3,8 @@ import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { orNull } from "../lib/system_errors.ts";
-import { processIsRunning } from "./processes.ts";
+import { readNodeFile } from "./node_file.ts";
+import { isRecordedProcess } from "./node_process.ts";
 
 /**
  * Translates the pid that a node recorded into its pid as seen from this process. The two differ for a node in a
@@ -11,7 +12,10 @@ import { processIsRunning } from "./processes.ts";
  */
 export function lockHolder(directory: string, recordedPid: number): number | null {
   const lock = join(directory, "lock");
-  if (process.platform === "win32") return processIsRunning(recordedPid) ? recordedPid : null; // cannot list open files
+  if (process.platform === "win32") {
+    const recorded = readNodeFile(directory); // Windows cannot list open files
+    return recorded?.pid === recordedPid && isRecordedProcess(recorded) ? recordedPid : null;
+  }
   if (process.platform !== "linux")
     return spawnSync("lsof", ["-t", "-a", "-p", String(recordedPid), lock]).status === 0 ? recordedPid : null;
   const pids = [recordedPid, ...readdirSync("/proc").map(Number).filter(Number.isInteger)];

@@ -4,6 +4,7 @@ import { directoryInUse, isEtcdMemberDirectory } from "../storage/mod.ts";
 import { type NodeFile, readNodeFile } from "./node_file.ts";
 import { waitForExit, processIsRunning, signalProcess } from "./processes.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
+import { windows } from "../lib/windows.ts";
 
 /** How many milliseconds a graceful stop may take before the node is killed. */
 export const stopMs = 5000;
@@ -14,8 +15,15 @@ export const stopMs = 5000;
  */
 export function findNode(runtime: Pick<Runtime, "openSqlite">, directory: string): NodeFile | null {
   const file = readNodeFile(directory);
-  if (file === null || !processIsRunning(file.pid)) return null;
+  if (file === null || !isRecordedProcess(file)) return null;
   return directoryInUse({ runtime, directory }) ? file : null;
+}
+
+/** Whether the process runs. Windows soon reuses an id, but a process that has got it is younger than the record. */
+export function isRecordedProcess({ pid, startedAt }: NodeFile): boolean {
+  if (!processIsRunning(pid)) return false;
+  // A process that this user cannot inspect may be the node. This user cannot end it either.
+  return (windows?.processCreatedAt(pid) ?? 0) <= (Date.parse(startedAt) || Infinity);
 }
 
 /** Stops a node gracefully, even if it is paused. False if it still runs at `deadline` (on `performance.now`). */

@@ -6,7 +6,9 @@ import * as fs from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { ProaError } from "./errors.ts";
 import { canonicalPath } from "./same_file.ts";
+import { sleepSync } from "./sleep.ts";
 import { errorCode, isError, orNull, wrapWriteErrors, writeError } from "./system_errors.ts";
+import { windows } from "./windows.ts";
 
 export interface FileOwner {
   readonly uid: number;
@@ -14,7 +16,7 @@ export interface FileOwner {
 }
 
 export interface FileOptions {
-  /** The mode of a new file, less the umask. Default: 0600. */
+  /** The mode of a new file, less the umask. Default: 0600. On Windows, a mode for the owner alone becomes an ACL. */
   readonly mode?: number;
   /** The owner of a new file. Default: this user. */
   readonly owner?: FileOwner | undefined;
@@ -82,7 +84,7 @@ export class AtomicFile {
       throw translate(error, path, options);
     }
     this.attempt(() => {
-      this.descriptor = fs.openSync(this.target.temporary, this.target.flags, this.target.mode);
+      this.descriptor = fs.openSync(this.target.temporary, prepareTemporary(this.target, options), this.target.mode);
       removeAtExit(this.target.temporary);
       setAccess(this.descriptor, this.target, options);
     });
@@ -102,7 +104,7 @@ export class AtomicFile {
         const copy = `${temporary}${temporarySuffix}`;
         const hasCopy = exists && file !== files.at(-1) && orNull(() => fs.linkSync(path, copy)) !== null;
         if (hasCopy) copies.push(copy);
-        file.attempt(() => fs.renameSync(temporary, path));
+        file.attempt(() => renameOver(temporary, path));
         // On a file system without hard links, a replaced file cannot be restored.
         if (hasCopy || !exists) undo.push(() => (hasCopy ? fs.renameSync(copy, path) : fs.unlinkSync(path)));
       }
@@ -168,7 +170,7 @@ export async function streamToFile(
   try {
     // A new file needs no synchronous call at all, so a network mount that hangs cannot stall the node.
     const target = (await lstat(path).catch(() => null)) === null ? newTarget(path, options) : targetOf(path, options);
-    const file = await open(target.temporary, target.flags, target.mode);
+    const file = await open(target.temporary, prepareTemporary(target, options), target.mode);
     try {
       setAccess(file.fd, target, options);
       for await (const chunk of chunks) {
@@ -203,8 +205,9 @@ export function fillDirectory(directory: string, write: (temporary: string) => v
     // An existing directory stays in place, because it may be a mount point or the working directory of a process.
     const exists = fs.existsSync(directory);
     const parent = exists ? directory : dirname(resolve(directory));
-    fs.mkdirSync(parent, { recursive: true, mode: 0o700 });
-    const temporary = fs.mkdtempSync(join(parent, "..proa-")); // an import skips such names
+    createPrivateDirectory(parent);
+    const temporary = fs.mkdtempSync(join(resolve(parent), "..proa-")); // an import skips such names
+    windows?.restrictDirectory(temporary);
     removeAtExit(temporary);
     try {
       write(temporary);
@@ -214,6 +217,28 @@ export function fillDirectory(directory: string, write: (temporary: string) => v
       removeTemporary(temporary);
     }
   });
+}
+
+/** Creates a directory that only its owner can use, and its missing parents. False if it exists. */
+export function createPrivateDirectory(directory: string): boolean {
+  // On Windows, Bun rejects an existing "." or "..".
+  const path = windows === null ? directory : resolve(directory);
+  const isNew = fs.mkdirSync(path, { recursive: true, mode: 0o700 }) !== undefined;
+  if (isNew) windows?.restrictDirectory(path);
+  return isNew;
+}
+
+/** How long a replacement on Windows waits for readers, such as another command or a virus scanner. Milliseconds. */
+const readersWaitMsMax = 1000;
+const readersPauseMs = 10;
+
+/** Windows cannot replace a file while it is open. */
+function renameOver(temporary: string, path: string): void {
+  for (let waitedMs = 0; sep === "\\" && waitedMs < readersWaitMsMax; waitedMs += readersPauseMs) {
+    if (orNull(() => fs.renameSync(temporary, path), "EPERM", "EBUSY") !== null) return;
+    sleepSync(readersPauseMs);
+  }
+  fs.renameSync(temporary, path);
 }
 
 /** Windows cannot open a directory. */
@@ -299,6 +324,12 @@ function newTarget(
   const { O_WRONLY, O_CREAT, O_TRUNC, O_NOFOLLOW, O_EXCL } = fs.constants;
   const flags = O_WRONLY | O_CREAT | (isInternal === true ? O_TRUNC | O_NOFOLLOW : O_EXCL);
   return { path, exists: false, temporary, flags, mode, access };
+}
+
+/** Returns the flags that open the temporary file. Windows ignores modes, so a private file is created with an ACL first. */
+function prepareTemporary({ temporary, flags }: Target, { mode = 0o600 }: FileOptions): number {
+  const isCreated = (mode & 0o077) === 0 && windows?.createPrivateFile(temporary) === true;
+  return isCreated ? flags & ~fs.constants.O_EXCL : flags;
 }
 
 /** Whether any user can create files in `directory`, as in /tmp. */

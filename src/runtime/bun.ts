@@ -3,8 +3,12 @@ import { nodeEngineSettings, applyEngineSettings, shortenDnsCache } from "./bun_
 import { openBunSqlite } from "./bun_sqlite.ts";
 import { listenBun, serveBun } from "./bun_tcp.ts";
 import { openBunUdp } from "./bun_udp.ts";
+import { bunWindowsFunctions } from "./bun_windows.ts";
 import type { Launcher } from "./launcher.ts";
 import type { Runtime } from "./runtime.ts";
+import { provideWindowsFunctions } from "../lib/windows.ts";
+
+if (process.platform === "win32") provideWindowsFunctions(bunWindowsFunctions);
 
 /** Where Bun mounts the modules inside a compiled executable, on Linux and macOS and on Windows. */
 const compiledRoots = ["/$bunfs/", "B:/~BUN", "B:\\~BUN"];

@@ -8,7 +8,6 @@ import {
   fstatSync,
   fsyncSync,
   linkSync,
-  mkdirSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -19,17 +18,21 @@ import {
   chownSync,
 } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
-import { syncDirectory } from "../lib/atomic_file.ts";
+import { createPrivateDirectory, syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { isError, orNull } from "../lib/system_errors.ts";
+import { windows } from "../lib/windows.ts";
 import { randomUUID } from "node:crypto";
 
 /** Creates `directory` and its missing parents with mode 0700. */
 export function createDirectory(directory: string): void {
+  // On Windows, the files get their access from the directory, so one that the user has created is restricted too.
+  if (windows !== null && existsSync(directory) && namesIn(directory).length === 0)
+    windows.restrictDirectory(directory);
   if (existsSync(directory)) return;
   const parent = dirname(resolve(directory));
-  createDirectory(parent);
-  mkdirSync(directory, { mode: 0o700, recursive: true }); // recursive: another process may have just created it
+  if (!existsSync(parent)) createDirectory(parent);
+  createPrivateDirectory(directory); // another process may have just created it
   syncDirectory(parent);
 }
 

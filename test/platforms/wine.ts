@@ -1,7 +1,7 @@
 /** Runs the Windows executable under wine 10, in a prefix of its own whose drive C is the working directory. */
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { execFileSync, spawnSync } from "../helpers/child_process.ts";
+import { execFileSync, installerEnvironment, spawnSync } from "../helpers/child_process.ts";
 import type { Runner } from "./platforms.ts";
 
 /**
@@ -14,7 +14,7 @@ const piped = String.raw`set -o pipefail
 /** The first call downloads wine into the cache. */
 export function withWine(executable: string, directory: string): Runner {
   const script = join(import.meta.dir, "../../scripts/wine.sh");
-  const programs = execFileSync(script, [], { encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] }).trim();
+  const programs = execFileSync(script, [], { env: installerEnvironment, encoding: "utf8" }).trim();
   const [wine, server, prefix] = [join(programs, "wine"), join(programs, "wineserver"), join(directory, "wine")];
   const env = {
     WINEPREFIX: prefix,

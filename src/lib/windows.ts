@@ -1,0 +1,22 @@
+/** The functions of Windows that no runtime offers. The Bun runtime provides them, so Deno and Node.js go without. */
+
+export interface WindowsFunctions {
+  /** Creates an empty file that other users cannot open. False if it exists, or cannot be created. */
+  createPrivateFile(path: string): boolean;
+  /** Denies other users a directory and all that is created in it. Does nothing on a file system without ACLs. */
+  restrictDirectory(path: string): void;
+  /** When a process was created, on the clock of `Date.now()`; null if this user may not inspect it. */
+  processCreatedAt(pid: number): number | null;
+  /** Whether the system kills the {@link descendants} when this process ends, for whatever reason. */
+  killDescendantsAtExit(isEnabled: boolean): void;
+  /** The ids of all descendants, including orphans, that started after the first {@link killDescendantsAtExit}. */
+  descendants(): readonly number[];
+}
+
+/** Null on other systems and runtimes. */
+export let windows: WindowsFunctions | null = null;
+
+/** The runtime calls this when it is loaded. */
+export function provideWindowsFunctions(functions: WindowsFunctions): void {
+  windows = functions;
+}

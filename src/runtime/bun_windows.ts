@@ -1,0 +1,120 @@
+/** Calls the functions of 64-bit Windows through Bun's FFI. The structures are those of winnt.h and winbase.h. */
+import type * as Ffi from "bun:ffi";
+import type { WindowsFunctions } from "../lib/windows.ts";
+
+const kernelFunctions = {
+  AssignProcessToJobObject: { args: ["i64", "i64"], returns: "i32" },
+  CloseHandle: { args: ["i64"], returns: "i32" },
+  CreateFileW: { args: ["ptr", "u32", "u32", "ptr", "u32", "u32", "i64"], returns: "i64" },
+  CreateJobObjectW: { args: ["ptr", "ptr"], returns: "i64" },
+  GetProcessTimes: { args: ["i64", "ptr", "ptr", "ptr", "ptr"], returns: "i32" },
+  OpenProcess: { args: ["u32", "i32", "u32"], returns: "i64" },
+  QueryInformationJobObject: { args: ["i64", "i32", "ptr", "u32", "ptr"], returns: "i32" },
+  SetInformationJobObject: { args: ["i64", "i32", "ptr", "u32"], returns: "i32" },
+} as const;
+
+const securityFunctions = {
+  ConvertStringSecurityDescriptorToSecurityDescriptorW: { args: ["ptr", "u32", "ptr", "ptr"], returns: "i32" },
+  GetTokenInformation: { args: ["i64", "i32", "ptr", "u32", "ptr"], returns: "i32" },
+  OpenProcessToken: { args: ["i64", "u32", "ptr"], returns: "i32" },
+  SetFileSecurityW: { args: ["ptr", "u32", "u64"], returns: "i32" },
+} as const;
+
+const [CURRENT_PROCESS, INVALID_HANDLE, TOKEN_QUERY, PROCESS_QUERY_LIMITED_INFORMATION] = [-1n, -1n, 0x8, 0x1000];
+const [GENERIC_WRITE, FILE_SHARE_ALL, CREATE_NEW, DACL_SECURITY_INFORMATION] = [0x4000_0000, 0x7, 1, 0x4];
+const [JOB_BREAKAWAY_OK, JOB_KILL_ON_CLOSE] = [0x800, 0x2000];
+const [TokenUser, JobBasicProcessIdList, JobExtendedLimitInformation] = [1, 3, 9];
+
+/** Windows counts from the year 1601. */
+const unixEpochMs = 11_644_473_600_000;
+/** A larger job is listed in part, and so ends in several rounds. */
+const listedProcessesMax = 4096;
+
+const ffi = (): typeof Ffi => process.getBuiltinModule("bun:ffi") as typeof Ffi; // bundlers for Node.js cannot resolve an import
+// The annotations let the compiler omit this file from the executables for other systems.
+const kernel = /* @__PURE__ */ cached(() => ffi().dlopen("kernel32.dll", kernelFunctions).symbols);
+const security = /* @__PURE__ */ cached(() => ffi().dlopen("advapi32.dll", securityFunctions).symbols);
+const fileDescriptor = /* @__PURE__ */ cached(() => privateDescriptor(""));
+const directoryDescriptor = /* @__PURE__ */ cached(() => privateDescriptor("OICI")); // files and directories inherit it
+
+/** This process joins the job before it starts a child, so that no descendant starts outside the job. */
+const job = /* @__PURE__ */ cached(() => {
+  const handle = kernel().CreateJobObjectW(null, null);
+  kernel().AssignProcessToJobObject(handle, CURRENT_PROCESS);
+  return handle;
+});
+
+export const bunWindowsFunctions: WindowsFunctions = {
+  createPrivateFile(path) {
+    const attributes = BigUint64Array.of(24n, fileDescriptor(), 0n);
+    const file = kernel().CreateFileW(widePath(path), GENERIC_WRITE, FILE_SHARE_ALL, attributes, CREATE_NEW, 0, 0);
+    return withHandle(file, () => true) ?? false;
+  },
+  restrictDirectory(path) {
+    security().SetFileSecurityW(widePath(path), DACL_SECURITY_INFORMATION, directoryDescriptor());
+  },
+  processCreatedAt(pid) {
+    const [created, ignored] = [new BigUint64Array(1), new BigUint64Array(1)];
+    const read = (handle: bigint): number => kernel().GetProcessTimes(handle, created, ignored, ignored, ignored);
+    const isKnown = (withHandle(kernel().OpenProcess(PROCESS_QUERY_LIMITED_INFORMATION, 0, pid), read) ?? 0) !== 0;
+    return isKnown ? Number((created[0] ?? 0n) / 10_000n) - unixEpochMs : null;
+  },
+  killDescendantsAtExit(isEnabled) {
+    const limits = new Uint32Array(36);
+    limits[4] = JOB_BREAKAWAY_OK | (isEnabled ? JOB_KILL_ON_CLOSE : 0); // a daemon may ask to leave the job
+    kernel().SetInformationJobObject(job(), JobExtendedLimitInformation, limits, limits.byteLength);
+  },
+  descendants() {
+    const list = new BigUint64Array(1 + listedProcessesMax);
+    kernel().QueryInformationJobObject(job(), JobBasicProcessIdList, list, list.byteLength, null);
+    const count = Number((list[0] ?? 0n) >> 32n);
+    return Array.from(list.subarray(1, 1 + count), Number).filter((pid) => pid !== process.pid);
+  },
+};
+
+/**
+ * The address of a security descriptor that inherits nothing. It admits this user, and SYSTEM and the administrators,
+ * which can read any file anyway, as root can.
+ */
+function privateDescriptor(inheritance: string): bigint {
+  const entries = [userSid(), "SY", "BA"].map((trustee) => `(A;${inheritance};FA;;;${trustee})`);
+  const [text, address] = [wide(`D:P${entries.join("")}`), new BigUint64Array(1)];
+  const isDone = security().ConvertStringSecurityDescriptorToSecurityDescriptorW(text, 1, address, null) !== 0;
+  if (!isDone) throw new Error("Cannot create a private file: Windows rejected its access control list");
+  return address[0] ?? 0n;
+}
+
+/** The security identifier of this user, such as S-1-5-21-…. */
+function userSid(): string {
+  const [token, user] = [new BigInt64Array(1), new ArrayBuffer(256)];
+  const [bytes, length] = [new Uint8Array(user), new Uint32Array(1)];
+  security().OpenProcessToken(CURRENT_PROCESS, TOKEN_QUERY, token);
+  const read = (handle: bigint): number => security().GetTokenInformation(handle, TokenUser, bytes, 256, length);
+  if ((withHandle(token[0] ?? 0n, read) ?? 0) === 0)
+    throw new Error("Cannot create a private file: Windows does not report the user of this process");
+  const sid = Buffer.from(user, Number(new BigUint64Array(user)[0]) - ffi().ptr(bytes));
+  const parts = Array.from({ length: sid.readUInt8(1) }, (_, at) => sid.readUInt32LE(8 + 4 * at));
+  return ["S-1", sid.readUIntBE(2, 6), ...parts].join("-");
+}
+
+/** Closes the handle afterwards. Null if the call that should have returned the handle has failed. */
+function withHandle<T>(handle: bigint, use: (handle: bigint) => T): T | null {
+  if (handle === 0n || handle === INVALID_HANDLE) return null;
+  const result = use(handle);
+  kernel().CloseHandle(handle);
+  return result;
+}
+
+/** In this form, a path may be longer than 260 characters. */
+function widePath(path: string): Buffer {
+  return wide(process.getBuiltinModule("node:path").toNamespacedPath(path));
+}
+
+function wide(text: string): Buffer {
+  return Buffer.from(`${text}\0`, "utf16le");
+}
+
+function cached<T>(make: () => T): () => T {
+  let value: T | undefined;
+  return () => (value ??= make());
+}
