@@ -14,7 +14,7 @@ import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
 import { processSecurity } from "../../src/client/security.ts";
 import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
-import { quoteLine } from "../../src/lib/shell_quote.ts";
+import { quoteLine, unsetCommand } from "../../src/lib/shell_quote.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
 
 export interface FailedCommand {
@@ -86,7 +86,7 @@ function contextFileHint(error: ProaError, { globals, env }: Pick<Context, "glob
     globals.isContextTyped === true
       ? "omit --context"
       : isNamedByVariable
-        ? "unset PROA_CONTEXT"
+        ? unsetCommand("PROA_CONTEXT")
         : proa`context use --none`;
   return [...fix, "; to leave the context: ", leave, "; to delete it: ", proa`context rm ${globals.context ?? ""}`];
 }
@@ -108,7 +108,7 @@ async function hintForCause(error: ProaError, { context, hasTypedEndpoints }: Fa
   if (reason !== "no_endpoint" || hasTypedEndpoints) return null;
   const variable = env["PROA_ENDPOINTS"]?.trim() ?? "";
   if (variable !== "")
-    return `the endpoints come from PROA_ENDPOINTS=${quoteLine([variable])}: start these nodes, or run: unset PROA_ENDPOINTS`;
+    return `the endpoints come from PROA_ENDPOINTS=${quoteLine([variable])}: start these nodes, or run: ${unsetCommand("PROA_ENDPOINTS")}`;
   if (globals.context === undefined) return null;
   return [`the context ${globals.context} sets these endpoints; to see the others: `, proa`context ls`];
 }

@@ -165,7 +165,7 @@ async function write(connection: Connection, request: ExportRequest, { output, d
   const stream = namesStdout(file) ? null : await OutputStream.open(file, deadline, { isText: true });
   if (stream !== null || namesStdout(file)) {
     if (!restrict(stream?.descriptor ?? 1) && (connection.key ?? connection.password) !== undefined)
-      output.note("proa: warning: other users can read the output file; restrict it with chmod 600");
+      output.note(`proa: warning: ${exposureWarning}`);
     if (stream === null) out(text);
     else stream.append(Buffer.from(text));
     return output.note(`exported ${name}: ${summary}`);
@@ -177,9 +177,15 @@ async function write(connection: Connection, request: ExportRequest, { output, d
   output.confirmation({ name, file, endpoints }, `wrote ${file}: ${summary}\n${next}`);
 }
 
+const exposureWarning =
+  process.platform === "win32"
+    ? "other users may be able to read the output file; name the file as an argument to make it private"
+    : "other users can read the output file; restrict it with chmod 600";
+
 /** A shell usually creates the target of a redirection readable for all users. Returns false if it stays so. */
 function restrict(descriptor: number): boolean {
   const status = fstatSync(descriptor);
+  if (process.platform === "win32") return !status.isFile(); // the file keeps the ACL of its directory
   // Under sudo, the file belongs to another user.
   return !status.isFile() || (status.mode & 0o077) === 0 || orNull(() => fchmodSync(descriptor, 0o600)) !== null;
 }

@@ -4,7 +4,9 @@ import type { Finding, Severity } from "../finding.ts";
 import { backdateMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
 import { nodesText } from "../../lib/phrases.ts";
-import { quoteLine } from "../../lib/shell_quote.ts";
+import { forShell, quoteLine, quoteWord } from "../../lib/shell_quote.ts";
+
+const searchLog = forShell({ posix: "grep 'cannot renew'", windows: 'findstr /c:"cannot renew"' });
 
 const dayMs = 86_400_000;
 /** Leaves enough time to issue new certificates and distribute them to all machines. */
@@ -40,9 +42,9 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
         ? `the certificate ${name} of ${nodesText(nodes)}`
         : `the CA ${name}, which ${nodesText(nodes)} trust${nodes.length === 1 ? "s" : ""},`;
       if (isNode && isManaged)
-        return [expiryFinding(subject, { until, nodes, here: false, command: "grep 'cannot renew' LOG_OF_THE_NODE" })];
+        return [expiryFinding(subject, { until, nodes, here: false, command: `${searchLog} LOG_OF_THE_NODE` })];
       const command = isNode
-        ? `proa cert node --servers '${servers?.join(";") ?? "LIST"}', and copy the files to their nodes`
+        ? `proa cert node --servers ${quoteWord(servers?.join(";") ?? "LIST")}, and copy the files to their nodes`
         : isManaged
           ? "proa cert rotate --overlap 24h"
           : "proa cert ca --renew, and give ca.crt to all nodes and clients";

@@ -2,7 +2,7 @@
 import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
-import { quoteLine } from "../../lib/shell_quote.ts";
+import { andThen, forShell, quoteLine } from "../../lib/shell_quote.ts";
 import { sizeText } from "../../lib/size.ts";
 import { nodesText } from "../../lib/phrases.ts";
 
@@ -62,7 +62,8 @@ function slowDiskFinding(examination: Examination, { nodes, here, text }: Machin
   const times = nodes.map((id) => examination.machines.get(id)?.sync_ms ?? 0);
   const message = `the disk of ${text} is slow: ${Math.round(Math.max(...times))} ms per fsync, and every write waits for one`;
   const directory = quoteLine([examination.machines.get(nodes[0] ?? 0)?.start?.directory ?? "DIRECTORY"]);
-  const command = `proa node stop --data ${directory} && mv ${directory} FASTER_DISK, then start it there`;
+  const move = forShell({ posix: `mv ${directory}`, windows: "move the directory to" });
+  const command = `proa node stop --data ${directory}${andThen}${move} FASTER_DISK, then start it there`;
   return { severity: "warning", check: "fsync", nodes, here, message, command };
 }
 
@@ -79,7 +80,10 @@ function fullDiskFinding({ nodes, here, machine, text }: MachineGroup): Finding 
   const { available_bytes: availableBytes = 0, size_bytes: sizeBytes = 0 } = machine.disk ?? {};
   const message = `the disk of ${text} has ${sizeText(availableBytes)} of ${sizeText(sizeBytes)} free: writes are rejected when it is nearly full`;
   const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
-  const command = `du -xh --max-depth=3 "$(stat -c %m ${directory})" | sort -h | tail`;
+  const command = forShell({
+    posix: `du -xh --max-depth=3 "$(stat -c %m ${directory})" | sort -h | tail`,
+    windows: `free space on the disk of ${directory}`,
+  });
   return { severity: "warning", check: "disk_space", nodes, here, message, command };
 }
 
