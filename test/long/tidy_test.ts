@@ -6,7 +6,7 @@ import { checkCode } from "../tidy/code_rules.ts";
 import { checkFiles } from "../tidy/file_rules.ts";
 import { checkCircles } from "../tidy/import_circles.ts";
 import { checkImports } from "../tidy/import_rules.ts";
-import { checkMessages } from "../tidy/message_rules.ts";
+import { checkMessages, checkRepositoryPaths } from "../tidy/message_rules.ts";
 import { checkPages } from "../tidy/page_rules.ts";
 import { parseSources, readProject, type Project, type Violation } from "../tidy/project.ts";
 
@@ -15,6 +15,7 @@ function check(project: Project, sources = parseSources(project)): readonly Viol
     ...checkImports(project, sources),
     ...sources.flatMap(checkCode),
     ...sources.flatMap(checkMessages),
+    ...checkRepositoryPaths(project, sources),
     ...checkFiles(project, sources),
     ...checkPages(project),
   ];
@@ -263,6 +264,15 @@ describe("violations of repository rules", () => {
       expect(withLine("src/service/server.ts", line)).toEqual([]);
     });
   }
+
+  test("reports a path of the repository in a text for users", () => {
+    for (const line of ['const x = "see docs/etcd";', "const x = `${y}: run deploy/image.sh`;", 'const x = "tls.md";'])
+      expect(withLine("cli/main.ts", line).join()).toContain("users lack ");
+    expect(violations({ "deploy/proa.service": "# See docs/systemd.md." })).toEqual([
+      "deploy/proa.service:1: users lack docs/systemd.md: state the fact, or name proa help",
+    ]);
+    expect(withLine("cli/main.ts", 'const x = "keys under bench/"; // See docs/etcd.md.')).toEqual([]);
+  });
 
   test("reports a file that is too long", () => {
     const long = `${tidy["src/raft/raft.ts"]}${"\n".repeat(500)}`;

@@ -1,6 +1,9 @@
-/** Code does not read the text of a message, and the Raft core names no command of the CLI. */
+/**
+ * Code does not read the text of a message, the Raft core names no command of the CLI, and no text for users names a
+ * file of the repository.
+ */
 import ts from "typescript";
-import { lineOf, walk, type Source, type Violation } from "./project.ts";
+import { lineOf, walk, type Project, type Source, type Violation } from "./project.ts";
 
 /** The texts of runtimes and libraries, and the texts of released nodes. */
 const mayReadMessages = /^src\/(runtime\/|lib\/released_texts\.ts$)/;
@@ -26,6 +29,27 @@ export function checkMessages({ path, ast }: Source): readonly Violation[] {
     if (readsMessage(node)) report(node, "reads the text of a message: use a field of the error");
     if (core.test(path) && namesCommand(node)) report(node, "the core names no command of the CLI");
   });
+  return found;
+}
+
+/** A path from the root of the repository, or a page of the manual. */
+const repositoryPath =
+  /(?<![\w./-])(?:(?:(?:\.\/)?(?:docs|deploy)|examples|scripts|dist|src|cli)\/[a-z][\w./-]*\w|(?:test|bench)\/[\w/-]+\.[a-z]+)|[\w/-]+\.md\b/;
+
+/** A user may have only the executable, or one file of deploy that was copied to its place. */
+export function checkRepositoryPaths(project: Project, sources: readonly Source[]): readonly Violation[] {
+  const found: Violation[] = [];
+  const check = (path: string, line: () => number, text: string): void => {
+    const [named] = repositoryPath.exec(text) ?? [];
+    if (named !== undefined) found.push(`${path}:${line()}: users lack ${named}: state the fact, or name proa help`);
+  };
+  for (const { path, ast } of sources.filter((source) => /^(src|cli)\//.test(source.path)))
+    walk(ast, (node) => {
+      const isText = ts.isStringLiteral(node) || ts.isTemplateLiteralToken(node) || ts.isJsxText(node);
+      if (isText) check(path, () => lineOf(ast, node), node.text);
+    });
+  for (const [path, text] of project)
+    if (path.startsWith("deploy/")) text.split("\n").forEach((line, index) => check(path, () => index + 1, line));
   return found;
 }
 
