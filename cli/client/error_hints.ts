@@ -105,12 +105,14 @@ async function hintForCause(error: ProaError, { context, hasTypedEndpoints }: Fa
     return globals.tls === undefined ? `${port}; to get credentials, ${importHint}` : port;
   }
   // The error suggests a demo, which these endpoints would not reach.
-  if (reason !== "no_endpoint" || hasTypedEndpoints) return null;
+  if (reason !== "no_endpoint") return null;
+  const start = "start the node on its host with: proa node start --existing";
+  if (hasTypedEndpoints) return `check the address, or ${start}`;
   const variable = env["PROA_ENDPOINTS"]?.trim() ?? "";
   if (variable !== "")
     return `the endpoints come from PROA_ENDPOINTS=${quoteLine([variable])}: start these nodes, or run: ${unsetCommand("PROA_ENDPOINTS")}`;
   if (globals.context === undefined) return null;
-  return [`the context ${globals.context} sets these endpoints; to see the others: `, proa`context ls`];
+  return [`the context ${globals.context} sets these endpoints; ${start}; to see other contexts: `, proa`context ls`];
 }
 
 function tlsRequiredHint({ globals, env }: Context): string {

@@ -1,6 +1,7 @@
 /** Detects a command that was sent to a node's peer port or etcd port instead of its client port. */
 import { defaultEndpoints } from "../../src/api/endpoints.ts";
 import { etcdPortError, probe } from "../../src/client/http/exchange.ts";
+import { parseServerError } from "../../src/client/http/server_error.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import { servicePortOffset } from "../../src/api/server_list.ts";
 import { parseNodeReport } from "../../src/api/node_status.ts";
@@ -23,11 +24,15 @@ export async function withPortDiagnosis(error: ProaError): Promise<ProaError> {
   const endpoints = new Set(error.attempts.map(({ endpoint }) => endpoint));
   // These are service ports; the offset port may belong to another program.
   for (const defaultEndpoint of defaultEndpoints) endpoints.delete(defaultEndpoint);
-  const found = (await Promise.all([...endpoints].map(probeServicePort))).flatMap((service) => service ?? []);
+  // A peer port accepts the connection, and then closes it.
+  const lost = new Set(error.attempts.flatMap(({ endpoint, cause }) => (cause === "connection_lost" ? endpoint : [])));
+  const probes = [...endpoints].map((endpoint) => probeServicePort(endpoint, lost.has(endpoint)));
+  const found = (await Promise.all(probes)).flatMap((service) => service ?? []);
   const [first] = found;
   if (first === undefined) return error;
   const { action, message } = error;
-  const problem = `${first.replicate} is the peer port of node ${first.id}, which is for peer traffic only`;
+  const port = first.id === null ? "seems to be the peer port of a node" : `is the peer port of node ${first.id}`;
+  const problem = `${first.replicate} ${port}, which is for peer traffic only`;
   return error.with({
     reason: undefined,
     message: action === undefined ? `${message}: ${problem}` : { action, problem },
@@ -36,13 +41,14 @@ export async function withPortDiagnosis(error: ProaError): Promise<ProaError> {
 }
 
 interface NodePorts {
-  readonly id: number;
+  /** Null if the node shows its status only to clients with credentials. */
+  readonly id: number | null;
   readonly replicate: string;
   readonly service: string;
 }
 
 /** The node whose replicate port is `endpoint`, if its service port is at the default offset. */
-async function probeServicePort(endpoint: string): Promise<NodePorts | null> {
+async function probeServicePort(endpoint: string, isLost: boolean): Promise<NodePorts | null> {
   const [, host, portText] = /^(.+):(\d+)$/.exec(endpoint) ?? [];
   if (host === undefined) return null; // a path behind a reverse proxy
   const port = Number(portText);
@@ -52,6 +58,8 @@ async function probeServicePort(endpoint: string): Promise<NodePorts | null> {
     probe(service, "GET /api/status", probeTimeoutMsMax),
     stallAwareTimeout(probeTimeoutMs),
   ]);
+  const denial = response ? parseServerError(response.body, response.status) : null;
+  if (denial?.code === "UNAUTHORIZED" && isLost) return { id: null, replicate: endpoint, service };
   const status = response ? parseNodeReport(response.body) : null;
   const isMatch = status?.servers.some(
     ({ id, replicate }) => id === status.node_id && replicate.endsWith(`:${portText}`),

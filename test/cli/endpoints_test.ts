@@ -9,6 +9,7 @@ import { demoDirectory, demoEndpointsFile } from "../../src/demo/paths.ts";
 import { desertedEndpoint } from "../client/foreign_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { proa } from "./proa.ts";
+import { withDemo } from "../e2e/local_demo.ts";
 import { demoServices } from "../../src/demo/demo_services.ts";
 
 test("the demo stores its state according to the XDG specification", () => {
@@ -23,8 +24,19 @@ test("the hint names PROA_ENDPOINTS as the source of the endpoints, unless the f
   const env = { PROA_ENDPOINTS: endpoint };
   const hint = `hint: the endpoints come from PROA_ENDPOINTS=${endpoint}: start these nodes, or run: unset PROA_ENDPOINTS\n`;
   for (const line of ["get a", "cluster status"]) expect((await proa(line.split(" "), { env })).stderr).toEndWith(hint);
-  expect((await proa(["get", "a", "-e", endpoint], { env })).stderr).toContain("hint: start a cluster with proa demo");
+  expect((await proa(["get", "a", "-e", endpoint], { env })).stderr).toContain(
+    "hint: check the address, or start the node",
+  );
 });
+
+test("a client without credentials learns that it has used the peer port of a secure node", () =>
+  withDemo(async (demo) => {
+    expect((await demo.proa("demo up --nodes 1 --secure")).status).toBe(0);
+    const port = Number((await demo.status()).nodes[0].service.split(":").at(-1));
+    const { stderr } = await proa(["get", "a", "-e", `127.0.0.1:${port - 1000}`, "--timeout", "2s"]);
+    expect(stderr).toContain(`127.0.0.1:${port - 1000} seems to be the peer port of a node`);
+    expect(stderr).toEndWith(`hint: use the client port: --endpoints 127.0.0.1:${port}\n`);
+  }));
 
 test("the hint for a refused port 443 names the default client port", async () => {
   const error = new ProaError("NO_LEADER", "no leader is reachable", {

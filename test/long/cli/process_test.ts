@@ -331,7 +331,7 @@ describe("endpoints", () => {
     expect([status, stdout]).toEqual([3, ""]);
     expect(stderr).toBe(
       `proa: error: Cannot get a: no endpoint responds (${one}: connection refused; ${two}: connection refused)\n` +
-        "hint: start a cluster with proa demo, or specify its client ports with --endpoints host:port,…\n",
+        "hint: check the address, or start the node on its host with: proa node start --existing\n",
     );
   });
 
