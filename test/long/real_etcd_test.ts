@@ -17,9 +17,11 @@ import { randomWatches } from "../protocols/etcd/random_watches.ts";
 
 const version = spawnSync("etcd", ["--version"], { encoding: "utf8" });
 const hasEtcd = version.status === 0;
-/** Debian's etcd 3.4 loses the deletes of the compacted revision, and its JSON gateway differs from later versions. */
+/** Debian's etcd 3.4 loses the deletes of the compacted revision. */
 const isOld = hasEtcd && version.stdout.includes("Version: 3.4.");
-const files = ["kv", "txn", "lease", "watch", "auth", "maintenance", "web_socket", ...(isOld ? [] : ["gateway"])];
+/** The tests of the JSON gateway expect the exact text of etcd 3.6. */
+const hasSameJson = hasEtcd && version.stdout.includes("Version: 3.6.");
+const files = ["kv", "txn", "lease", "watch", "auth", "maintenance", "web_socket", ...(hasSameJson ? ["gateway"] : [])];
 const seed = Number(process.env["SEED"] ?? 1);
 
 /** Runs `use` with the client ports of an empty etcd cluster. */
@@ -56,12 +58,15 @@ test.skipIf(!hasEtcd)(
       const titles = [...source.matchAll(/"(.+)",\s+\(\) =>\s+onEtcd\(/g)].map(([, title = ""]) =>
         RegExp.escape(title),
       );
+      // Since 3.5, etcd rejects a permission on the empty key.
+      const compared = titles.filter((title) => isOld || !title.includes(RegExp.escape(" the empty key")));
+      const count = source.split("onEtcd(").length - 1 - (titles.length - compared.length);
       const errorsOn = async (REAL_ETCD_PORT: string): Promise<readonly string[]> => {
-        const args = ["test", "--bail", "--timeout=60000", "-t", titles.join("|"), ...paths];
+        const args = ["test", "--bail", "--timeout=60000", "-t", compared.join("|"), ...paths];
         const { stdout, stderr } = await run(process.execPath, args, {
           env: { REAL_ETCD_PORT, PRINT_ETCD_ERRORS: "1" },
         });
-        expect(stderr).toContain(` ${source.split("onEtcd(").length - 1} pass`);
+        expect(stderr).toContain(` ${count} pass`);
         return stdout.split("\n");
       };
       const [ours, theirs] = await Promise.all([errorsOn("0"), errorsOn(String(port))]);

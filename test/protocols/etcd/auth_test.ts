@@ -162,6 +162,7 @@ test("users authenticate to get a token, and their roles determine their access"
       expect(await ask(wrong, "UserList")).toBe("invalid auth token");
       const snapshot = wrong.open("etcdserverpb.Maintenance/Snapshot", [EmptyMessage, SnapshotResponse]);
       snapshot.send({});
+      snapshot.halfClose();
       await expect(snapshot.next()).rejects.toThrow("invalid auth token");
       wrong.close();
 

@@ -116,6 +116,7 @@ test("an election has one leader, which can proclaim and resign", () =>
     await expect(leader()).rejects.toThrow("election: no leader");
     const observed = client.open("v3electionpb.Election/Observe", [LeaderRequest, LeaderResponse]);
     observed.send({ name });
+    observed.halfClose(); // newer versions of gRPC for Go start the call only then
     const first = await campaign("ada");
     const second = campaign("ben");
     expect(text((await observed.next()).kv?.value)).toBe("ada");
