@@ -31,8 +31,8 @@ export function loadVariablesCommand(command: string): string {
 }
 
 /** Other users of a POSIX host can read the arguments of a process, but not its environment. On Windows they read neither. */
-export function joinCommand({ token, host }: { readonly token: string; readonly host: string }): string {
-  const start = `proa node start --join ${quoteWord(host)}`;
+export function joinCommand(token: string, [host, ...flags]: readonly [string, ...string[]]): string {
+  const start = `proa node start --join ${quoteLine([host, ...flags])}`;
   return forShell({ posix: `PROA_JOIN_TOKEN=${token} ${start}`, windows: `${start} --token ${token}` });
 }
 

@@ -135,6 +135,16 @@ check("segments are reclaimed while they are read, and outlast the end of the no
   expect(await proa.proa("get large")).toBe(value);
 });
 
+check("node start --detach returns, and prints a join command without a variable", async () => {
+  const [peer, client] = await freePorts(2);
+  const address = `127.0.0.1:${peer},127.0.0.1:${client}`;
+  const printed = await proa.proa(`node start --detach --init --data n2 --advertise ${address}`);
+  const [command = ""] = /(?<=^ {2}proa )node start --join .* --token .*/m.exec(printed) ?? [];
+  const [secondPeer, secondClient] = await freePorts(2);
+  await proa.proa(`${command} --data n3 --advertise 127.0.0.1:${secondPeer},127.0.0.1:${secondClient}`);
+  for (const data of ["n3", "n2"]) expect(await proa.proa(`node stop --data ${data}`)).toStartWith("stopped node");
+});
+
 function profile(): string {
   return `users/${readdirSync(onC("users")).find((name) => name !== "Public")}`;
 }

@@ -5,7 +5,7 @@ import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts
 import { type Contexts, type SavedContext, withContext } from "../../../src/client/contexts.ts";
 import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
-import { quoteLine } from "../../../src/lib/shell_quote.ts";
+import { joinCommand } from "../../../src/lib/shell_quote.ts";
 import { changeContexts, type ContextStore, withSavedContext } from "../../client/context_store.ts";
 import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
@@ -58,8 +58,7 @@ export function managedOptions(
 
 /** `flags` are added to the command that joins. */
 export function invitationText({ token, endpoint }: Invitation, flags: readonly string[]): string {
-  // Other users of a host can read the arguments of a process, but not its environment.
-  const join = `PROA_JOIN_TOKEN=${token} proa node start ${quoteLine(["--join", endpoint.replace(/:5001$/, ""), ...flags])}`;
+  const join = joinCommand(token, [endpoint.replace(/:5001$/, ""), ...flags]);
   return `To add a host within the next 24 hours, run there:\n\n  ${join}\n\n`;
 }
 

@@ -74,7 +74,7 @@ function tooFewVotersFinding(examination: Examination): Finding {
 }
 
 function growCommand({ reports, isManaged, isDemo }: Examination): string {
-  const join = `on a new host: ${joinCommand({ token: "TOKEN", host: "HOST" })}`;
+  const join = `on a new host: ${joinCommand("TOKEN", ["HOST"])}`;
   if (isManaged) return `proa token create; ${join}`;
   const id = unusedId(reports);
   const address = reports[0]?.servers[0]?.replicate ?? "";

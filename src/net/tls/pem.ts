@@ -4,7 +4,7 @@
  */
 import { readFileSync, statSync } from "node:fs";
 import { ProaError, type ErrorDetail } from "../../lib/errors.ts";
-import { quoteWord } from "../../lib/shell_quote.ts";
+import { forShell, quoteWord } from "../../lib/shell_quote.ts";
 import { hasCode, readFailure } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
 import { isPipe, readOnce } from "../../lib/pipes.ts";
@@ -140,7 +140,10 @@ function bytesOf(path: string): Uint8Array {
     if (isPipe(path) || statSync(path).size <= fileBytesMax) return readOnce(path, () => readFileSync(path));
   } catch (error) {
     const hint = hasCode(error, "EACCES")
-      ? `give the file to this user: chown ${process.getuid?.() ?? "USER"} ${quoteWord(path)}`
+      ? forShell({
+          posix: `give the file to this user: chown ${process.getuid?.() ?? "USER"} ${quoteWord(path)}`,
+          windows: `let this user read the file: icacls ${quoteWord(path)} /grant USER:R`,
+        })
       : "proa cert makes certificates and keys";
     throw tlsError(`Cannot read ${path}: ${readFailure(error)}`, {
       hint,
