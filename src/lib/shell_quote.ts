@@ -46,6 +46,12 @@ export function quoteWord(word: string): string {
   return quoteLine([word]);
 }
 
+/** Like {@link quoteWord}, but also quotes a plain word, for an example that the user may extend. */
+export function quoteAlways(word: string): string {
+  const [quoted, mark] = [quoteWord(word), forShell({ posix: "'", windows: '"' })];
+  return quoted === word ? mark + word + mark : quoted;
+}
+
 function quoteForPosix(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

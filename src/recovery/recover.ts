@@ -25,7 +25,7 @@ import { readNodeFile } from "../host/node_file.ts";
 import { fencedGroups } from "./fencing.ts";
 import { defaultRevisionBump } from "../wire/mod.ts";
 import { scratchDirectory } from "./scratch_directory.ts";
-import { quoteWord } from "../lib/shell_quote.ts";
+import { quoteAlways } from "../lib/shell_quote.ts";
 
 /** The node's settings and certificates, which the old store needs too if it is started again. */
 const copiedFiles = [securityFile, codecFile, "pki"];
@@ -126,7 +126,7 @@ function addressOf(
 ): Server {
   const addressError = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot recover ${data}: ${reason}`, {
-      hint: `set the address of node ${nodeId}: --servers ${quoteWord(`${nodeId},host:port`)}`,
+      hint: `set the address of node ${nodeId}: --servers ${quoteAlways(`${nodeId},host:port`)}`,
     });
   if (advertise !== undefined) return addressesOf({ ...advertise, id: nodeId });
   if (servers !== undefined) {

@@ -16,7 +16,7 @@ import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
 import { pagesOf } from "../../../src/lib/pages.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
-import { forShell, quoteWord } from "../../../src/lib/shell_quote.ts";
+import { quoteAlways } from "../../../src/lib/shell_quote.ts";
 
 type LsRequest = WithPrefix<RequestOf<"kv ls">>;
 
@@ -55,7 +55,7 @@ export async function list(typed: LsRequest, context: Context): Promise<void> {
   else if (next !== null && request.depth !== undefined) context.output.note("more may follow: raise --limit");
   else if (next !== null)
     context.output.note(
-      `more keys follow: continue with --start ${forShell({ posix: `'${next}'`, windows: quoteWord(next) })} --key-encoding percent${request.at === undefined ? "" : `, and --rev ${request.rev} instead of --at`}`,
+      `more keys follow: continue with --start ${quoteAlways(next)} --key-encoding percent${request.at === undefined ? "" : `, and --rev ${request.rev} instead of --at`}`,
     );
 }
 

@@ -4,7 +4,7 @@ import type { Finding, Severity } from "../finding.ts";
 import { backdateMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
 import { nodesText } from "../../lib/phrases.ts";
-import { forShell, quoteLine, quoteWord } from "../../lib/shell_quote.ts";
+import { forShell, quoteAlways, quoteLine } from "../../lib/shell_quote.ts";
 
 const searchLog = forShell({ posix: "grep 'cannot renew'", windows: 'findstr /c:"cannot renew"' });
 
@@ -44,7 +44,7 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
       if (isNode && isManaged)
         return [expiryFinding(subject, { until, nodes, here: false, command: `${searchLog} LOG_OF_THE_NODE` })];
       const command = isNode
-        ? `proa cert node --servers ${quoteWord(servers?.join(";") ?? "LIST")}, and copy the files to their nodes`
+        ? `proa cert node --servers ${quoteAlways(servers?.join(";") ?? "LIST")}, and copy the files to their nodes`
         : isManaged
           ? "proa cert rotate --overlap 24h"
           : "proa cert ca --renew, and give ca.crt to all nodes and clients";
