@@ -17,6 +17,8 @@ export interface Start {
   /** The settings of the last start that this one keeps without naming them, and those that it loses, as flags. */
   readonly inherited: string;
   readonly dropped: string;
+  /** Whether the start would inherit, but the directory has no record. */
+  readonly lacksRecord: boolean;
 }
 
 type Settings = ReadonlyMap<NodeSettingName, SourcedValue>;
@@ -34,12 +36,20 @@ export function lastStartOf(data: string, given: Sources): StartRecord | null {
  * Only the flag `--existing` inherits. PROA_EXISTING and the key in a file belong to deployments that state all their
  * settings, where a removed setting must take effect. Throws USAGE.
  */
-export async function combineStarts(given: Sources, data: string, last: StartRecord | null): Promise<Start> {
-  const inherits = last !== null && given.typed.existing === true;
-  const own = givenSettings(given);
+export async function combineStarts(named: Sources, data: string, last: StartRecord | null): Promise<Start> {
+  const inherits = last !== null && named.typed.existing === true;
+  // The remembered file stays below the remembered flags, also if this start names it again.
+  const isSameConfig = inherits && named.file !== null && storedPath(named.file.path, data) === last.config;
+  const given = isSameConfig ? { ...named, file: null } : named;
+  const [own, ownFlags] = [givenSettings(given), givenSettings({ ...given, file: null })];
+  // The settings of a start with --insecure were given together with that flag, so it does not replace them.
+  const replaces = (other: NodeSettingName): boolean =>
+    (own.get(other)?.value ?? false) !== false && !(other === "insecure" && inherits && last.insecure === true);
   const isReplaced = (name: NodeSettingName): boolean =>
-    settingOf(name).replacedBy?.some((other) => (own.get(other)?.value ?? false) !== false) === true;
-  const omitted = namesIn(last?.settings ?? {}).filter((name) => !own.has(name));
+    own.has(name) || settingOf(name).replacedBy?.some(replaces) === true;
+  const ownTexts = textsOf(own, data);
+  const isRepeated = ({ key }: { readonly key: string }): boolean => ownTexts[key] === last?.settings[key];
+  const omitted = namesIn(last?.settings ?? {}).filter((name) => !ownFlags.has(name) && !isRepeated(settingOf(name)));
   const kept = inherits ? omitted.filter((name) => !isReplaced(name)) : [];
   const lost = omitted.filter((name) => isReplaced(name) || !(inherits || settingOf(name).isSecurity));
   const omittedConfig = given.file === null ? last?.config : undefined;
@@ -73,6 +83,7 @@ export async function combineStarts(given: Sources, data: string, last: StartRec
     },
     inherited: describe(kept, inherits),
     dropped: describe(lost, !inherits),
+    lacksRecord: last === null && named.typed.existing === true,
   };
 }
 

@@ -45,6 +45,25 @@ test("flags still override the remembered file, whose address does not undo a mo
     expect([values.advertise, values.data, values.logLevel, values.etcdPort]).toEqual([undefined, data, "debug", 2379]);
   }));
 
+test("naming the remembered file again keeps the flags that override it, and another file reports them as dropped", () =>
+  inTempDirectory(async (directory) => {
+    const [config, other] = [join(directory, "node.toml"), join(directory, "other.toml")];
+    for (const path of [config, other]) writeFileSync(path, 'advertise = "host-a"\netcd_port = 2379');
+    const { record } = await start({ etcdPort: 2500, allowedHosts: ["kv"] }, null, config);
+    const same = await start({ existing: true }, record, config);
+    expect(same).toMatchObject({ dropped: "", values: { etcdPort: 2500, allowedHosts: ["kv"] }, record });
+    const replaced = await start({ existing: true }, record, other);
+    expect(replaced).toMatchObject({ dropped: "--allowed-hosts kv --etcd-port 2500", values: { etcdPort: 2379 } });
+    const movedIntoFile = await start({}, (await start({ etcdPort: 2379 }, null)).record, other);
+    expect(movedIntoFile.dropped).toBe("");
+  }));
+
+test("a repeated --insecure keeps the settings that were given with it", async () => {
+  const { record } = await start({ insecure: true, allowedHosts: ["kv"] }, null);
+  const again = await start({ existing: true, insecure: true }, record);
+  expect(again).toMatchObject({ dropped: "", values: { allowedHosts: ["kv"] } });
+});
+
 test("the record of a start is read in version 1, and is absent from the files of earlier releases", () =>
   inTempDirectory(async (directory) => {
     const identity = `{"format":2,"cluster_id":"${"a".repeat(32)}","cluster":"proa","node_id":2,"directory_number":7}`;

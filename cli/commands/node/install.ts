@@ -26,7 +26,7 @@ const createUserCommand = ["systemd-sysusers", "--inline", 'u proa - "proa" /var
 
 export async function installService(request: RequestOf<"node install">, context: Context): Promise<void> {
   const { runtime, output, globals } = context;
-  if (process.platform !== "linux") throw new ProaError("USAGE", "Cannot make a service: systemd requires Linux");
+  if (process.platform !== "linux") throw new ProaError("USAGE", "Cannot install a service: systemd requires Linux");
   const data = directoryOf(request.data, context);
   const first = await planService(data, context);
   const unit = unitText(first);
@@ -74,7 +74,7 @@ function directoryOf(given: string | undefined, { env }: Context): string {
   const hint = "specify the node's directory with --data";
   if (other !== undefined) throw new ProaError("USAGE", `Both ${data} and ${other} hold a node`, { hint });
   if (data !== undefined) return data;
-  throw new ProaError("NOT_FOUND", `Cannot make a service: there is no node in ${paths.join(" or ")}`, {
+  throw new ProaError("NOT_FOUND", `Cannot install a service: there is no node in ${paths.join(" or ")}`, {
     hint: `create or join a cluster first with proa node start --detach, or ${hint}`,
   });
 }

@@ -93,6 +93,10 @@ export async function runNode(
     logger.log("info", "the engine runs with its default settings, because a setting comes from a pipe");
 
   logRemembered(configuration, values.logLevel, logger);
+  if (configuration.lacksRecord && !isNew && etcd === undefined)
+    logger.log("warn", "the settings of the last start were not recorded", {
+      hint: "if the node had other flags, such as --etcd-port, restart it once with them",
+    });
   // The unit makes the data directory the home directory. Files that root creates here are useless to the service.
   if (isService(data) && !isSameFile(env["HOME"], data))
     logger.log("warn", "this node runs outside its service", { hint: "hand it back with proa node install" });

@@ -22,7 +22,7 @@ const hidden = /^\/(?:home|root|run\/user|tmp|var\/tmp)\//;
 /** `data` is the real path of a directory that holds a node. Throws USAGE if the service could not repeat its last start. */
 export async function planService(data: string, { runtime }: Context): Promise<ServicePlan> {
   const refuse = (reason: string, hint: string): ProaError =>
-    new ProaError("USAGE", `Cannot make a service of ${data}: ${reason}`, { hint });
+    new ProaError("USAGE", `Cannot install a service for ${data}: ${reason}`, { hint });
   const restart = `proa node start --detach --data ${quoteWord(data)}`;
   const record = readStartRecord(data);
   if (record === null && isEtcdMemberDirectory(data))
@@ -32,7 +32,7 @@ export async function planService(data: string, { runtime }: Context): Promise<S
   if (record.insecure === true)
     throw refuse(
       "it was last started with --insecure",
-      "restart it with --existing, or set insecure in its --config file",
+      "if the node needs that flag, move it into a --config file as insecure = true; then restart the node with --existing",
     );
   const { sources } = await combineStarts({ typed: { existing: true }, env: {}, file: null }, data, record);
   const [stored, values] = [recordedPaths(data), valuesOf(sourcedSettings(sources))];

@@ -31,8 +31,14 @@ export function readClusterKey(path: string): ClusterKey {
   throw new ProaError(
     "USAGE",
     `Cannot use the cluster key in ${path}: it has ${bytes.length} bytes, but at least ${secretBytesMin} are required`,
-    { hint: `make one with: openssl rand -hex 32 > ${quoteWord(path)}` },
+    { hint: missingKeyHint(path) },
   );
+}
+
+/** A restart remembers the path of a pipe, but not the key that came through it. */
+function missingKeyHint(path: string): string {
+  if (/^\/(?:dev|proc)\//.test(path)) return "a pipe holds the key only once: pass --cluster-key-file again";
+  return `all nodes need the same key; for a new cluster, make one with: openssl rand -hex 32 > ${quoteWord(path)}`;
 }
 
 function printableSecretOf(content: Uint8Array): Uint8Array | null {
@@ -61,7 +67,7 @@ function contentOf(path: string): Uint8Array {
     return content.subarray(0, length);
   } catch (error) {
     throw new ProaError("USAGE", `Cannot read the cluster key in ${path}: ${readFailure(error)}`, {
-      hint: `make one with: openssl rand -hex 32 > ${quoteWord(path)}; all nodes need the same`,
+      hint: missingKeyHint(path),
       cause: error,
     });
   } finally {
