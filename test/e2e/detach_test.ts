@@ -46,12 +46,12 @@ test.skipIf(process.platform !== "linux")(
   withDetached(async (a) => {
     await a.fails("proa node install --print", 5, "there is no node");
     await a.ok(`mkdir logs backups && proa node start --advertise ${a.at} --audit-log logs/audit --detach`);
-    await a.ok(`proa cluster set backup_to=$HOME/backups -e ${a.service} && proa node stop`);
+    await a.ok(`proa cluster set backup_to=$HOME/backups -e ${a.service}`);
     const data = `${a.home}/.local/state/proa/node`;
     const unit = await a.ok("proa node install --print");
     expect(unit).toContain(` node start --existing --data ${data}\n`);
     expect(unit).toContain(`\nBindPaths=${data} -${a.home}/logs -${a.home}/backups\n`);
-    await a.ok("proa node start --existing --insecure --detach");
+    await a.ok("proa node stop && proa node start --existing --insecure --detach");
     await a.fails("proa node install --print", 2, "last started with --insecure");
   }),
 );

@@ -51,7 +51,7 @@ export async function installService(request: RequestOf<"node install">, context
       throw new ProaError("DATA_LOCKED", `Cannot start the service: a process still uses ${data}`, {
         hint: "stop that process, and repeat this command",
       });
-    const plan = await planService(data, context); // a node brings its record up to date when it stops
+    const plan = await planService(data, context); // backup_to may have changed until the node stopped
     if (unitText(plan) !== unit) writeUnit(unitText(plan));
     for (const command of ownershipCommands(plan)) run(command);
     run(["systemctl", "start", "--no-block", "proa"]);

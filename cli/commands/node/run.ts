@@ -158,9 +158,6 @@ function reportToParent(
   });
 }
 
-/** How often a node looks for a new backup directory. Milliseconds. */
-const needsIntervalMs = 5000;
-
 /** Keeps in the record of the start what a service for this node would need. Returns a function that ends this. */
 function recordNeeds(
   node: Node,
@@ -183,12 +180,10 @@ function recordNeeds(
       logger.log("debug", "cannot record the backup directory", { reason: error.message });
     }
   };
-  const timer = setInterval(update, needsIntervalMs);
   update();
-  return () => {
-    clearInterval(timer);
-    update();
-  };
+  return node.onChange((group) => {
+    if (group === 0) update();
+  });
 }
 
 function logRemembered({ inherited, dropped }: Configuration, minLevel: LogLevel, logger: Logger): void {
