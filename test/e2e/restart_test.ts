@@ -1,5 +1,7 @@
 /** What a restart inherits from the last start of a node. */
 import { expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { freePorts } from "../helpers/free_port.ts";
 import { withHosts } from "./host.ts";
 
@@ -26,5 +28,33 @@ test(
     await a.start("PROA_EXISTING=true proa node start --data other/moved --no-ui");
     expect(a.log).toContain(`dropping settings of the last start settings="--etcd-port ${port} --config `);
     expect(await servesEtcd()).toBe(false);
+  }),
+);
+
+test(
+  "a restart says which settings it cannot repeat: those without a record, and a key from a pipe",
+  withHosts(async (a) => {
+    await a.start(`proa node start --data n --advertise ${a.at}`);
+    await a.ok("proa node stop --data n");
+    const path = join(a.home, "n", "security.json");
+    writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), start: undefined }));
+    await a.start("proa node start --existing --data n");
+    expect(a.log).toContain("the settings of the last start were not recorded");
+    await a.ok("proa node stop --data n");
+
+    const key = `--cluster-key-file <(echo ${"k".repeat(32)})`;
+    await a.ok(`bash -c 'proa node start --existing --data n ${key} --detach' && proa node stop --data n`);
+    await a.fails("proa node start --existing --data n", 2, "pass --cluster-key-file again");
+  }),
+);
+
+test(
+  "the command that node recover prints keeps the transport",
+  withHosts(async (a) => {
+    await a.start(`proa node start --id 1 --servers 1,${a.at} --data n --transport udp`);
+    await a.ok(`proa put a 1 -e ${a.service} && proa node stop --data n`);
+    const { next } = JSON.parse(await a.ok("proa node recover --data n --yes --json"));
+    await a.start(next);
+    expect(a.log).toContain('using settings of the last start settings="--transport udp"');
   }),
 );

@@ -9,7 +9,8 @@ import { err } from "../../output/output.ts";
 import { commitStatusFields, commitStatusText } from "../../../src/recovery/commit_status.ts";
 import { notePausedBackups } from "../backup/scheduled.ts";
 import { type SpaceSurvivor, type Survivor, isIntact } from "../../../src/recovery/survivor.ts";
-import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
+import { readStartRecord } from "../../../src/server/start_record.ts";
+import { hintText, proa, ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { formatServers } from "../../../src/api/server_list.ts";
 import { type MissingSpace, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
@@ -70,12 +71,17 @@ function printResult(
   const { store, replica, revision, last, identity } = survivor;
   const { cluster, nodeId } = identity;
   // The list replaces one in the node's configuration, which names the old members. A managed node has no list.
-  const needsServers = listed !== undefined || new PkiDirectory(data).readMember() === null;
+  // The list also resets the bind addresses and the transport, so it is omitted if the last start had no file.
+  const start = unlessFailed(() => readStartRecord(data));
+  const mayHaveList = start === null || start.config !== undefined;
+  const needsServers = listed !== undefined || (mayHaveList && new PkiDirectory(data).readMember() === null);
   const serversFlag = needsServers ? ` ${quoteLine(["--servers", servers])}` : "";
   const next =
     replica !== null
       ? `servers: ${JSON.stringify(servers)}`
       : restartCommand(data) + (isEtcdMemberDirectory(data) ? "" : configFlagOf(config) + serversFlag);
+  const program = replica === null ? "the node with this command" : "your program with this option of startReplica";
+  const missing = replica === null && (needsServers || start === null) ? ", adding the other flags that it had" : "";
   const json = {
     directory,
     old_directory: kept,
@@ -99,7 +105,7 @@ function printResult(
     json,
     `recovered ${replica === null ? `revision ${revision}, ` : ""}${countText(survivor)} to ${data}, for node ${nodeId} of the new cluster ${clusterId}\n` +
       `the old directory is ${kept}\n` +
-      `start ${replica === null ? "the node with this, and the other flags that it had" : "your program with this option of startReplica"}: ${next}`,
+      `start ${program}${missing}: ${next}`,
   );
 }
 
