@@ -41,7 +41,7 @@ const hostRecord = z.object({
 });
 
 /**
- * Throws USAGE unless a node may start on this directory, which holds none. A volume that is not mounted looks like a
+ * Throws USAGE unless a node may start on this empty directory. A volume that is not mounted looks like a
  * new directory, and a node that founded a cluster there would accept writes that the real cluster never sees.
  */
 export async function checkEmptyDirectory(options: StartOptions, { membersDirectory }: NodeEnvironment): Promise<void> {
@@ -49,7 +49,7 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
   const check = "check that its volume is mounted";
   if (endpoints.length > 0) return; // an empty directory can join
   if (options.existing === true)
-    throw new ProaError("USAGE", `Cannot restart a node: ${data} holds none`, {
+    throw new ProaError("USAGE", `Cannot restart a node: there is no node in ${data}`, {
       hint: `${check}; for a first start, omit --existing`,
     });
   if (managed?.init === false && managed.token !== null) return;

@@ -80,7 +80,7 @@ export function nodeOf(data: string, runtime: Context["runtime"]): NodeFile {
   const directory = resolve(data);
   const node = readNodeFile(directory);
   if (node !== null && directoryInUse({ runtime, directory })) return node;
-  throw new ProaError("NOT_FOUND", `Cannot find a node in ${directory}: none runs there`, {
+  throw new ProaError("NOT_FOUND", `Cannot find a running node in ${directory}`, {
     hint: hasIdentity(directory)
       ? `start one with: ${isService(data) ? "systemctl start proa" : restartCommand(data)}`
       : "no node has used this directory; specify the node's directory with --data",

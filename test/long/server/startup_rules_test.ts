@@ -138,7 +138,7 @@ describe.each(Object.entries(entryPoints))("%s", (name, start) => {
   test(
     "never creates a cluster when told that the node exists, and never shares a directory",
     withHome(async (options) => {
-      await expect(startAndStop({ ...options, existing: true })).rejects.toThrow(/holds none|volume/);
+      await expect(startAndStop({ ...options, existing: true })).rejects.toThrow(/no node in|volume/);
       expect(existsSync(join(options.home, "data"))).toBe(false);
       const stop = await start(options);
       await expect(startAndStop({ ...options, existing: true }).finally(stop)).rejects.toThrow(
