@@ -8,6 +8,7 @@ import { JsonMessageError } from "./proto/json.ts";
 
 const messageBytesMax = 1024 * 1024;
 const [quote, backslash, openBrace, closeBrace] = Buffer.from('"\\{}');
+const byteOrderMarkStart = 0xef;
 const isBlank = (byte: number): boolean => byte <= 0x20;
 /** `blankBytes` of white space before the object were dropped. They count for its size limit. */
 const newScan = () => ({ blankBytes: 0, at: 0, depth: 0, isInString: false, isComplete: false });
@@ -93,6 +94,9 @@ export class JsonRequests implements InputHolder {
     if (scan.at === 0) {
       const start = input.bytes.findIndex((byte) => !isBlank(byte));
       scan.blankBytes += input.take(start === -1 ? input.length : start).length;
+      // Otherwise an open stream would wait for a brace that never comes.
+      if (start !== -1 && input.bytes[0] !== openBrace && input.bytes[0] !== byteOrderMarkStart)
+        throw new JsonMessageError("a message of the stream is not a JSON object");
     }
     for (const { bytes } = input; !scan.isComplete && scan.at < bytes.length;) {
       const byte = bytes[scan.at++];

@@ -52,6 +52,18 @@ test("a unary call takes the first message, and the WebSocket closes after the r
     expect(JSON.stringify(await call("maintenance/snapshot", {}))).toContain('"blob":"');
   }));
 
+test.each(["nope", "[]", "null"])("a stream fails at once on the message %s, first or later", (text) =>
+  withEtcdNode(async (client) => {
+    for (const valid of [[], [watchOf("a")]]) {
+      const socket = await JsonSocket.open(`${client.url}/v3/watch`);
+      for (const request of valid) socket.send(request);
+      socket.raw.send(text);
+      await socket.closed;
+      expect(JSON.stringify(socket.messages.at(-1))).toContain("is not a JSON object");
+    }
+  }),
+);
+
 test("a WebSocket that closes without a message makes no call", () =>
   withEtcdNode(async (client) => {
     const root = await enableUsers(client).then(() => tokenOf(client, "root"));
