@@ -61,6 +61,26 @@ test("recovery is mentioned if a majority is down, but not if only its certifica
   expect(finding?.command).toBe("proa cert show h2:5001");
 });
 
+test("nodes that only lack their client ports are neither restarted nor recovered from", () => {
+  const adviceFor = (state: string, leader: number | null, spare: number): string => {
+    const nodes = [2, 3].map((id) => ({ id, state, service: `h${id}:5001` }));
+    const view = { nodes, quorum: 2, voters: 3, voters_active: 1, leader };
+    const reports = [{ node_id: 1, leader: leader ?? 3, key_count: 0, members: { voters: [1, 2, 3] } }];
+    const [finding] = quorumFindings({
+      view,
+      reports,
+      silent: [],
+      authority: reports[0],
+      spare,
+    } as unknown as Examination);
+    return `${finding?.message} → ${finding?.command}`;
+  };
+  const onFollower = adviceFor("unreachable", null, -1);
+  expect(onFollower).toStartWith("node 1 follows the leader, node 3, so the cluster has a quorum");
+  expect(onFollower).toEndWith("open the client ports → nc -vz h3 5001");
+  expect(adviceFor("replicating", 1, 1)).toEndWith("→ nc -vz h2 5001");
+});
+
 test("NOMEMORY advises a higher limit, and deleting keys only if they are the cause", () => {
   const adviceFor = (cause: string): string => {
     const alarms = [{ kind: "NOMEMORY", node: 1, message: `node 1 is low on memory (limit 64 MiB): ${cause}` }];

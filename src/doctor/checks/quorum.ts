@@ -30,12 +30,22 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
   const nodes = missing.map(({ id }) => id);
   const reasons = missing.map((node) => `node ${node.id} ${reasonOf(examination, node)}`).join("; ");
   const command = fixForMissing(examination, missing);
+  const follower = examination.isDemo
+    ? undefined
+    : examination.reports.find(({ leader }) => nodes.includes(leader ?? 0));
+  const hiddenLeader = missing.find(({ id }) => id === follower?.leader);
+  if (spare < 0 && hiddenLeader?.state === "unreachable" && tlsErrorOf(examination, hiddenLeader) === undefined) {
+    const proof = `node ${follower?.node_id} follows the leader, node ${hiddenLeader.id}, so the cluster has a quorum`;
+    const message = `${proof}; but ${reasons}; open the client ports`;
+    return [{ ...common, severity: "critical", nodes, message, command: probeCommand(hiddenLeader.service) }];
+  }
   if (spare < 0) {
     const message = `no quorum: ${active} of ${voters} voters are active, and ${quorum} are needed to read and write; ${reasons}${recoveryAdvice(examination, missing)}`;
     return [{ ...common, severity: "critical", nodes, message, command }];
   }
   if (view.leader === null) {
-    const message = "no leader: a majority responds but has not elected one; check the connections between nodes";
+    const message =
+      "no leader: a majority responds but has not elected one; check that the nodes reach each other's peer ports";
     return [{ ...common, severity: "critical", nodes: [], message, command: "proa cluster status --watch" }];
   }
   if (missing.length > 0) {
@@ -110,11 +120,17 @@ function fixForMissing(examination: Examination, missing: readonly NodeRow[]): s
     return areAllCutOff || missing.some((node) => isUnresponsive(examination, node))
       ? "proa demo heal"
       : "proa demo up";
-  if (!areAllCutOff) return startCommand(examination);
   const [first] = missing;
+  if (missing.every(({ state }) => state === "replicating")) return probeCommand(first?.service);
+  if (!areAllCutOff) return startCommand(examination);
   const server = examination.reports[0]?.servers.find(({ id }) => id === first?.id);
-  const [, host = "HOST", port = "PORT"] = /^(.*):(\d+)$/.exec(server?.replicate ?? "") ?? [];
-  return `nc -vz ${host} ${port}`; // run on the leader's machine: the fault is in the network
+  return probeCommand(server?.replicate); // run on the leader's machine
+}
+
+/** For a node that runs: the fault is in the network. */
+function probeCommand(address = ""): string {
+  const [, host = "HOST", port = "PORT"] = /^(.*):(\d+)$/.exec(address) ?? [];
+  return `nc -vz ${host} ${port}`;
 }
 
 /** Whether the node accepts connections but does not respond, like a paused process. */
