@@ -25,10 +25,11 @@ export function restartCommandWith(examination: Examination, id: number, change:
   return stop + start.join(" ");
 }
 
-/** Nodes do not report their command lines, so a suggested start lacks their other flags. */
+const restartAdvice = "run this on the node's host, or its usual command under systemd or proa etcd";
+
+/** Nodes do not report how they were started. */
 export function withFlagsReminder(finding: Finding): Finding {
-  if (finding.command === existingNodeCommand)
-    return { ...finding, message: `${finding.message}; to restart a node, run this on its host with its usual flags` };
+  if (finding.command === existingNodeCommand) return { ...finding, message: `${finding.message}; ${restartAdvice}` };
   if (!/^proa node stop .*proa node start .*[^…]$/.test(finding.command)) return finding;
   return { ...finding, message: `${finding.message}; keep the node's other flags when you restart it` };
 }

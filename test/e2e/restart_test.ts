@@ -32,7 +32,7 @@ test(
 );
 
 test(
-  "a restart says which settings it cannot repeat: those without a record, and a key from a pipe",
+  "a restart says which settings it cannot repeat: those without a record, those of proa etcd, and a key from a pipe",
   withHosts(async (a) => {
     await a.start(`proa node start --data n --advertise ${a.at}`);
     await a.ok("proa node stop --data n");
@@ -41,6 +41,11 @@ test(
     await a.start("proa node start --existing --data n");
     expect(a.log).toContain("the settings of the last start were not recorded");
     await a.ok("proa node stop --data n");
+
+    await a.ok(": > n/member"); // proa etcd marks its directories with this file
+    await a.start("proa node start --existing --data n");
+    expect(a.log).toContain("this member of proa etcd starts without its etcd port");
+    await a.ok("proa node stop --data n && rm n/member");
 
     const key = `--cluster-key-file <(echo ${"k".repeat(32)})`;
     await a.ok(`bash -c 'proa node start --existing --data n ${key} --detach' && proa node stop --data n`);

@@ -50,7 +50,7 @@ test(
     const restart = async (host: LocalHost): Promise<void> => {
       const { stdout } = await a.run("proa doctor");
       const [, message, command = ""] = /^critical +(.*) → (.*)$/m.exec(stdout) ?? [];
-      expect(message).toEndWith("to restart a node, run this on its host with its usual flags");
+      expect(message).toEndWith("run this on the node's host, or its usual command under systemd or proa etcd");
       await host.start(command);
     };
     await a.start(`proa node start --init --advertise ${a.at}`);

@@ -16,7 +16,8 @@ import { firstStopSignal } from "../../process/stop_signals.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
 import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/store/groups/mod.ts";
-import { hasIdentity } from "../../../src/storage/mod.ts";
+import { hasIdentity, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
+import { restartCommand } from "../../../src/host/node_process.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
 import { isService } from "./unit.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
@@ -93,7 +94,11 @@ export async function runNode(
     logger.log("info", "the engine runs with its default settings, because a setting comes from a pipe");
 
   logRemembered(configuration, values.logLevel, logger);
-  if (configuration.lacksRecord && !isNew && etcd === undefined)
+  if (etcd === undefined && values.etcdPort === undefined && isEtcdMemberDirectory(data))
+    logger.log("warn", "this member of proa etcd starts without its etcd port", {
+      hint: `restart it with its usual flags: ${restartCommand(data)}`,
+    });
+  else if (configuration.lacksRecord && !isNew && etcd === undefined)
     logger.log("warn", "the settings of the last start were not recorded", {
       hint: "if the node had other flags, such as --etcd-port, restart it once with them",
     });
