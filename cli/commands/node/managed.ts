@@ -5,7 +5,7 @@ import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts
 import { type Contexts, type SavedContext, withContext } from "../../../src/client/contexts.ts";
 import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
-import { joinCommand } from "../../../src/lib/shell_quote.ts";
+import { joinCommand, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { changeContexts, type ContextStore, withSavedContext } from "../../client/context_store.ts";
 import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
@@ -49,7 +49,7 @@ export function managedOptions(
         saveAdministratorContext(access, { env, runtime }, logger);
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
-        logger.log("warn", "no context saved", { reason: error.message, hint: `use --cert ${access.cert}` });
+        logger.log("warn", "no context saved", { reason: error.message, hint: `use --cert ${quoteWord(access.cert)}` });
       }
       flags.onContextSaved?.();
     },
