@@ -4,11 +4,22 @@ import type { Edit, Mutant, Scenario } from "./mutant.ts";
 const groupTests = "test/store/groups/groups_test.ts";
 const changesTests = "test/store/changes_test.ts";
 const largeEventTests = "test/protocols/etcd/large_events_test.ts";
+const diskValuesTests = "test/store/disk_values_test.ts";
 const raceTests = "test/service/races_test.ts";
 const slowDiskTests = "test/service/slow_disk_test.ts";
 const simulatorTests = "test/sim/regressions_test.ts";
 
 export const regressionMutants: readonly Mutant[] = [
+  regression(
+    "the end of a transfer deletes a segment during its load",
+    { file: "src/store/memory/large_values.ts", find: "segments.hold(holes)", replace: "segments.hold()" },
+    { file: diskValuesTests, title: "V3 a transfer that ends during a load" },
+  ),
+  regression(
+    "a transfer that starts again loses its segments",
+    { file: "src/driver/snapshot_readers.ts", find: "this.end(to, first);", replace: "this.end(to);" },
+    { file: diskValuesTests, title: "V3 a transfer that returns to an earlier offset" },
+  ),
   regression(
     "a new leader counts on voters that are down",
     { file: "src/raft/membership_change.ts", find: " && leader.progress.get(id)?.boot !== 0", replace: "" },

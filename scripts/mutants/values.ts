@@ -38,7 +38,7 @@ export const valueMutants: readonly Mutant[] = [
   }),
   fast("a segment is deleted during a load", {
     file: large,
-    find: "const releaseSegments = segments.hold();",
+    find: "const releaseSegments = segments.hold(holes);",
     replace: "const releaseSegments = () => undefined;",
   }),
   fast("a segment is deleted while its checkpoint is sent", {
@@ -113,8 +113,8 @@ export const valueMutants: readonly Mutant[] = [
   }),
   fast("a finished transfer keeps its segments", {
     file: "src/driver/snapshot_readers.ts",
-    find: "transfer?.expansion?.source.close();",
-    replace: "",
+    find: "expansion?.source.close();",
+    replace: ";",
   }),
   fast("garbage is never reclaimed", {
     file: "src/store/reclaimer.ts",

@@ -20,6 +20,8 @@ interface Transfer {
   readonly reader: SnapshotReader;
   /** Null for a plain snapshot. */
   readonly expansion: Expansion | null;
+  /** The first expansion of this snapshot, if it was replaced. It keeps the segments that have become obsolete since. */
+  readonly first: Expansion | null;
   readonly progress: Progress;
   /** The requests that wait for the disk, in the order of their offsets. */
   pending: readonly ChunkRequest[];
@@ -68,9 +70,12 @@ export class SnapshotReaders {
     const name = snapshotName({ group: this.group, ...snapshot });
     let transfer = this.open.get(to);
     if (transfer?.name !== name || transfer.session !== session || transfer.expansion?.hasPassed(offset) === true) {
-      this.end(to);
+      const first = transfer?.name === name ? (transfer.first ?? transfer.expansion) : null;
+      if (first === null) this.end(to);
+      const reader = store.open(name); // if this throws, the caller ends the old transfer and closes `first`
+      this.end(to, first);
       const progress = progressLog(this.ports, "sending snapshot", "bytes", { to, index: snapshot.index });
-      transfer = { name, session, reader: store.open(name), expansion: null, progress, pending: [] };
+      transfer = { name, session, reader, expansion: null, first, progress, pending: [] };
       this.open.set(to, transfer); // so that the file is closed if its first chunk is corrupt
       if (machine.files?.isCheckpoint(transfer.reader) === true) {
         const expansion = new Expansion(machine.files.expand(transfer.reader), this.inflightChunksMax, this.ports.wake);
@@ -109,9 +114,9 @@ export class SnapshotReaders {
     for (const to of this.open.keys()) this.end(to);
   }
 
-  private end(to: NodeId): void {
+  private end(to: NodeId, kept: Expansion | null = null): void {
     const transfer = this.open.get(to);
-    transfer?.expansion?.source.close();
+    for (const expansion of [transfer?.expansion, transfer?.first]) if (expansion !== kept) expansion?.source.close();
     transfer?.reader.close();
     this.open.delete(to);
   }

@@ -120,7 +120,7 @@ export class Segments {
   /** Each reader protects the segments that were in use when it began. */
   private readonly holds = new Set<Hold>();
   /** The segments that are no longer in use, each with the readers that it waits for. */
-  private obsolete: readonly { readonly file: Segment; readonly holds: readonly Hold[] }[] = [];
+  private obsolete: readonly { readonly file: Segment; readonly holds: Hold[] }[] = [];
 
   constructor(
     private readonly group: GroupId,
@@ -248,10 +248,15 @@ export class Segments {
     this.isCorruptionRecorded = true;
   }
 
-  /** Keeps the present segments until the returned function is called. */
-  hold(): () => void {
+  /**
+   * Keeps the segments that are in use until the returned function is called. Also keeps the obsolete segments of
+   * `reads`, because the reader that has kept them so far may end before the reads do.
+   */
+  hold(reads: readonly SegmentPosition[] = []): () => void {
     const hold = { lastNumber: this.lastNumber };
     this.holds.add(hold);
+    for (const { file, holds } of this.obsolete)
+      if (reads.some(({ segment }) => segment === file.number)) holds.push(hold);
     return () => {
       this.holds.delete(hold);
       if (this.obsolete.length > 0) this.deleteObsolete();

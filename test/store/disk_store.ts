@@ -82,7 +82,7 @@ export class DiskStore {
     writer.append(this.drain(source));
     writer.commit();
     release(index);
-    return { reader: snapshots.open(writer.name), externalBytes: source.externalBytes ?? 0 };
+    return { snapshots, reader: snapshots.open(writer.name), externalBytes: source.externalBytes ?? 0 };
   }
 
   /** Runs the reclaimer until it has nothing left to do. */

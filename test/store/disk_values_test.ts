@@ -1,6 +1,8 @@
 /** Large values on disk: the store behaves as it does in memory, and its files follow the live data. */
 import { expect, test } from "bun:test";
+import { SnapshotReaders } from "../../src/driver/snapshot_readers.ts";
 import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
+import { silentLogger } from "../../src/lib/logger.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { MemorySegments } from "../../src/storage/mod.ts";
 import { Store, WorkBudget } from "../../src/store/mod.ts";
@@ -158,6 +160,40 @@ test("V3 a segment is deleted only after the snapshot that no longer needs it is
   release(subject.store.appliedIndex);
   expect(subject.drain(transfer)).toEqual(image);
   expect([subject.disk.list().size, subject.segments.bytes]).toEqual([0, 0]);
+});
+
+test("V3 a transfer that ends during a load keeps its superseded segments until the load has ended", () => {
+  const subject = filled(40);
+  const transfer = subject.store.files.expand(subject.checkpoint().reader);
+  subject.apply(delRange("", null), compact(1000));
+  subject.checkpoint();
+  while (subject.pending.length === 0) transfer.next(100);
+  transfer.close();
+  subject.settle();
+  expect([subject.store.corruption, subject.disk.list().size]).toEqual([null, 0]);
+});
+
+test("V3 a transfer that returns to an earlier offset still has the segments of its superseded snapshot", () => {
+  const subject = filled(40);
+  const { snapshots, reader } = subject.checkpoint();
+  const image = subject.drain(subject.store.image());
+  const ports = { store: snapshots, machine: subject.store, wake: () => undefined, now: () => 0, logger: silentLogger };
+  const readers = new SnapshotReaders(0, 1, ports);
+  const chunkAt = (offset: number): Uint8Array => {
+    const request = { message: { to: 2, session: 1, snapshot: reader.meta, offset, bytes: image.length }, length: 500 };
+    for (let requests = [request]; ; requests = []) {
+      const [message] = readers.read(requests, (_, error) => expect(error).toBeNull());
+      if (message !== undefined) return message.chunk;
+      subject.settle();
+    }
+  };
+  for (const offset of [0, 500, 1000]) chunkAt(offset);
+  subject.apply(delRange("", null), compact(1000));
+  subject.checkpoint();
+  for (const offset of [0, 1000, 500]) expect(chunkAt(offset)).toEqual(image.subarray(offset, offset + 500));
+  readers.close();
+  subject.settle();
+  expect(subject.disk.list().size).toBe(0);
 });
 
 test("an open image outlasts the replacement of its state", () => {

@@ -270,7 +270,7 @@ export class LargeValues implements CacheMember {
   private load(target: Uint8Array | null, holes: Hole[]): ValueLoad {
     const { segments, cache } = this.storage;
     const bytes = target?.length ?? holes.reduce((sum, { length }) => sum + length, 0);
-    const releaseSegments = segments.hold();
+    const releaseSegments = segments.hold(holes);
     cache.addLoading(bytes);
     return new ValueLoad(segments, target, holes, ({ error, failed }) => {
       if (error !== null && failed !== null) {
