@@ -1,5 +1,10 @@
 /** The facts of errors, and the hints that the commands write from them, outside a terminal. */
 import { expect, test } from "bun:test";
+import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
+import { written } from "../../src/lib/byte_writer.ts";
+import { ClientFiles } from "../../src/net/tls/client_files.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
+import { writePut } from "../../src/wire/mod.ts";
 import { until } from "../helpers/until.ts";
 import { type Host, withHosts } from "./host.ts";
 
@@ -82,6 +87,17 @@ test(
   }),
 );
 
+/** Waits for the node's response. A command gives up at the node's own deadline, and may then not know the outcome. */
+async function rpcPutError(endpoint: string, tls: string): Promise<unknown> {
+  const security = new ClientFiles({ ca: `${tls}/ca.crt`, cert: `${tls}/root.crt`, key: null });
+  const connection = new RpcConnection({ endpoint, security, timers: systemPlatform.clock, connectTimeoutMs: 60_000 });
+  const body = written(writePut, { key: Uint8Array.of(1), value: Uint8Array.of(1), ifRevision: null });
+  const request = { kind: "write", consistency: "linearizable", hops: 0, group: 0, timeoutMs: 2000, count: 1, body };
+  const outcome = await new Promise<RpcOutcome>((resolve) => connection.request(request, resolve, 60_000));
+  connection.close();
+  return outcome.kind === "refused" ? outcome.error : outcome;
+}
+
 test(
   "a forwarding node names the certificate of the leader as the cause",
   withHosts(async (a, b) => {
@@ -101,7 +117,7 @@ test(
     await b.logs('cannot forward requests to the leader, node 1 reason="certificate refused');
     await b.logs("or their peer ports under proa etcd");
     // These go over /rpc, and over HTTP without a readiness check.
-    const overRpc = await errorOf(b, `echo k=v | ${proa} kv import - --from env --timeout 3s`);
+    const overRpc = await rpcPutError(b.service, `${a.home}/tls`);
     const curl = `curl -s --cacert tls/ca.crt --cert tls/root.crt --key tls/root.key -H 'x-proa-timeout-ms: 2000'`;
     const overHttp = await a.ok(`${curl} -X POST -d '{"name":"shop"}' https://${b.service}/v1/spaces`);
     for (const error of [overRpc, (JSON.parse(overHttp) as { error: unknown }).error])
