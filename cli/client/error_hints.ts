@@ -92,7 +92,10 @@ function contextFileHint(error: ProaError, { globals, env }: Pick<Context, "glob
 }
 
 /** A hint that depends on where the connection settings come from; null if the error's own hint is right. */
-async function hintForCause(error: ProaError, { context, hasTypedEndpoints }: FailedCommand): Promise<Hint | null> {
+async function hintForCause(
+  error: ProaError,
+  { path, context, hasTypedEndpoints }: FailedCommand,
+): Promise<Hint | null> {
   const { code, reason, attempts } = error;
   const { globals, env } = context;
   if (reason === "tls_required") return tlsRequiredHint(context);
@@ -107,7 +110,7 @@ async function hintForCause(error: ProaError, { context, hasTypedEndpoints }: Fa
   // The error suggests a demo, which these endpoints would not reach.
   if (reason !== "no_endpoint") return null;
   const start = "start the node on its host with: proa node start --existing";
-  if (hasTypedEndpoints) return `check the address, or ${start}`;
+  if (hasTypedEndpoints) return path[0] === "bench" ? null : `check the address, or ${start}`; // bench has its own cluster
   const variable = env["PROA_ENDPOINTS"]?.trim() ?? "";
   if (variable !== "")
     return `the endpoints come from PROA_ENDPOINTS=${quoteLine([variable])}: start these nodes, or run: ${unsetCommand("PROA_ENDPOINTS")}`;
