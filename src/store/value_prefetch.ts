@@ -2,14 +2,29 @@
  * Finds the values on disk that commands will probably read, so that they are loaded together and early. A wrong guess
  * only costs time: a transaction waits for any value that it still lacks. Puts and deletes read no value.
  */
-import { areSingleKeyCommands, CommandCursor, readOnce, decodeQuery, decodeTxn, wrappedCommand } from "../wire/mod.ts";
+import {
+  areSingleKeyCommands,
+  CommandCursor,
+  type Comparison,
+  readOnce,
+  decodeQuery,
+  decodeTxn,
+  wrappedCommand,
+} from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
-import { type Extent, type Row, type ValueLoad } from "./memory/mod.ts";
+import { type Extent, noRow, type Row, type ValueLoad } from "./memory/mod.ts";
 import { decideComparison } from "./txn.ts";
 
 /** More would push the first values out of a small cache before they are used. */
 const prefetchedBytesMax = 8 * 1024 * 1024;
 const rangeKeysMax = 256;
+/** A guess is made in one turn, so it compares only about this much of values. Bytes. */
+const comparedBytesMax = 1024 * 1024;
+
+interface Guess {
+  readonly keys: KeySpace;
+  comparedBytes: number;
+}
 
 /** Null if no value is needed. Without `needsResults`, the reads of a transaction run only under a request id. */
 export function prefetchValues(keys: KeySpace, commands: Uint8Array, needsResults: boolean): ValueLoad | null {
@@ -17,7 +32,7 @@ export function prefetchValues(keys: KeySpace, commands: Uint8Array, needsResult
   if (large?.hasAbsent !== true) return null;
   const extents = new Set<Extent>();
   let bytes = 0;
-  for (const row of rowsReadBy(keys, commands, needsResults)) {
+  for (const row of rowsReadBy({ keys, comparedBytes: 0 }, commands, needsResults)) {
     const extent = rows.extent(row);
     if (extent === 0 || large.isCached(extent)) continue;
     extents.add(extent);
@@ -29,30 +44,31 @@ export function prefetchValues(keys: KeySpace, commands: Uint8Array, needsResult
 /** The size of the values that `commands` will probably return, or compare after a read from disk. */
 export function bytesReadBy(keys: KeySpace, commands: Uint8Array): number {
   let bytes = 0;
-  for (const row of rowsReadBy(keys, commands, true)) bytes += keys.versions.rows.length(row);
+  for (const row of rowsReadBy({ keys, comparedBytes: 0 }, commands, true)) bytes += keys.versions.rows.length(row);
   return bytes;
 }
 
-function* rowsReadBy(keys: KeySpace, commands: Uint8Array, needsResults: boolean): Iterable<Row> {
+function* rowsReadBy(guess: Guess, commands: Uint8Array, needsResults: boolean): Iterable<Row> {
   if (areSingleKeyCommands(commands)) return;
   for (const command = new CommandCursor(commands); command.next();) {
     const { kind } = command;
-    if (kind === "once") yield* rowsReadBy(keys, readOnce(command.body()).commands, true);
+    if (kind === "once") yield* rowsReadBy(guess, readOnce(command.body()).commands, true);
     else if (kind === "as" || kind === "within")
-      yield* rowsReadBy(keys, wrappedCommand(command).commands, needsResults);
-    else if (kind === "txn") yield* rowsOfTxn(keys, command.body(), needsResults);
+      yield* rowsReadBy(guess, wrappedCommand(command).commands, needsResults);
+    else if (kind === "txn") yield* rowsOfTxn(guess, command.body(), needsResults);
   }
 }
 
 /** Assumes that a comparison holds if that depends on a value on disk, or on the numbers of a range. */
-function* rowsOfTxn(keys: KeySpace, body: Uint8Array, needsResults: boolean): Iterable<Row> {
+function* rowsOfTxn(guess: Guess, body: Uint8Array, needsResults: boolean): Iterable<Row> {
+  const { keys } = guess;
   const txn = decodeTxn(body);
   let branch = txn.then;
   for (const comparison of txn.compare) {
     const { key: start, end, target } = comparison;
     const rows =
       end === undefined ? [keys.find(start)] : target === "value" ? keys.firstRows({ start, end }, rangeKeysMax) : [];
-    const outcomes = rows.map((row) => decideComparison(keys, row, comparison));
+    const outcomes = rows.map((row) => guessComparison(guess, row, comparison));
     yield* rows.filter((_, at) => outcomes[at] === null);
     if (!outcomes.includes(false)) continue;
     branch = txn.else;
@@ -64,4 +80,14 @@ function* rowsOfTxn(keys: KeySpace, body: Uint8Array, needsResults: boolean): It
     else if (query?.kind === "range" && !query.keysOnly)
       yield* keys.firstRows(query, Math.min(query.limit ?? Infinity, rangeKeysMax));
   }
+}
+
+/** Like {@link decideComparison}. Past the limit, a comparison with a value in memory is assumed to hold. */
+function guessComparison(guess: Guess, row: Row, comparison: Comparison): boolean | null {
+  const { keys } = guess;
+  const { operand } = comparison;
+  if (typeof operand === "number" || row === noRow) return decideComparison(keys, row, comparison);
+  if (guess.comparedBytes >= comparedBytesMax) return keys.versions.absentChecksum(row) === null ? true : null;
+  guess.comparedBytes += operand.length;
+  return decideComparison(keys, row, comparison);
 }
