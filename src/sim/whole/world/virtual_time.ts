@@ -21,6 +21,8 @@ export async function runInVirtualTime(cluster: WholeCluster, body: () => Promis
   Object.assign(eventLoop, { now: () => 0, defer: (callback: () => void) => queueMicrotask(callback) });
   const [realRandom, random] = [Math.random, streamOf(cluster.plan.seed, "Math.random")];
   Math.random = () => random.next();
+  const realFinally = Object.getOwnPropertyDescriptor(Promise.prototype, "finally") ?? {};
+  Reflect.defineProperty(Promise.prototype, "finally", { value: portableFinally });
   const fail = (error: unknown): void => cluster.fail(error);
   const stopIntercepting = interceptErrors(fail);
   process.on("unhandledRejection", fail);
@@ -45,7 +47,23 @@ export async function runInVirtualTime(cluster: WholeCluster, body: () => Promis
   });
   Object.assign(eventLoop, real);
   Math.random = realRandom;
+  Reflect.defineProperty(Promise.prototype, "finally", realFinally);
   await realTurn(); // unhandled rejections are reported now
   process.off("unhandledRejection", fail);
   stopIntercepting();
+}
+
+/** The built-in method takes two more microtasks on V8 than on Bun, which would reorder the calls of a seed. */
+function portableFinally<T>(this: Promise<T>, callback: () => unknown): Promise<T> {
+  const settle = (outcome: () => T): T | Promise<T> => {
+    const result = callback();
+    return result instanceof Promise ? result.then(outcome) : outcome();
+  };
+  return this.then(
+    (value) => settle(() => value),
+    (error: unknown) =>
+      settle(() => {
+        throw error;
+      }),
+  );
 }
