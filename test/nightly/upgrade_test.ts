@@ -105,9 +105,9 @@ async function useAll(program: string, cluster: ProcessCluster): Promise<void> {
 }
 
 test.skipIf(obstacle !== null)("a founding member with an older build is told to upgrade", async () => {
-  // If the older build led first, the cluster would start at its level. Only it waits this long for the first election.
-  const flags = ["--election-timeout", "60s"];
-  const cluster = await ProcessCluster.start(3, flags, { programs: { 3: [releasedBinary("33df7d8")] } });
+  // If the older build led first, the cluster would start at its level. It therefore never starts an election.
+  const old = ["sh", "-c", 'exec "$0" "$@" --election-timeout 60s', releasedBinary("33df7d8")];
+  const cluster = await ProcessCluster.start(3, [], { programs: { 3: old } });
   try {
     await until("node 3 logs the cause", () => Promise.resolve(/error .*level 4/.test(cluster.log(3))));
     expect((await cluster.proa(["doctor"])).stdout).toContain("node 3 runs a build that is too old to read the log");
