@@ -63,6 +63,7 @@ test.skipIf(browserIsMissing !== null)(
       await expectAccessible(page);
       await host.ok("proa cert rotate --yes");
       await page
+        .getByRole("banner")
         .getByRole("alert")
         .getByText(/certificate/)
         .waitFor();

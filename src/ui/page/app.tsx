@@ -30,7 +30,7 @@ const orders = {
 export function App(): JSX.Element {
   const cluster = view.value;
   const alone = (content: JSX.Element): JSX.Element => <main class="alone">{content}</main>;
-  if (gatewayRejection.value !== null) return alone(<Rejection reason={gatewayRejection.value} />);
+  if (gatewayRejection.value !== null) return <Rejection reason={gatewayRejection.value} />;
   if (isSignInNeeded.value) return alone(<SignIn />);
   if (spaceError.value !== null) return alone(<MissingSpace />);
   if (cluster === null) return alone(<Opening />);

@@ -51,15 +51,17 @@ export function Rejection({ reason }: { readonly reason: string }): JSX.Element 
   }, [title]);
   return (
     <div class="panel form sign-in steps">
-      <h1>{title}</h1>
-      <p role="alert">{reason}.</p>
-      <p class="row dim">
+      <div role="banner" class="form">
+        <h1>{title}</h1>
+        <p role="alert">{reason}.</p>
+      </div>
+      <div role="main" class="row dim">
         This page continues when its access is restored. To start again, run <CommandLine text="proa ui" />
         <span class="grow" />
         <button type="button" onClick={() => (gatewayRejection.value = null)}>
           Retry
         </button>
-      </p>
+      </div>
     </div>
   );
 }
