@@ -26,7 +26,23 @@ function declare(skip: boolean): Declare {
   };
 }
 
+/** One test for each row. A row that is an array holds the arguments, which also fill the placeholders of the name. */
+function each(rows: readonly unknown[]) {
+  return (name: string, body: (...args: unknown[]) => ReturnType<Body>, timeoutMs?: number): void => {
+    for (const row of rows) {
+      const args: unknown[] = Array.isArray(row) ? row : [row];
+      const rest = [...args];
+      declare(false)(
+        name.replace(/%[sdp]/g, () => String(rest.shift())),
+        () => body(...args),
+        timeoutMs,
+      );
+    }
+  };
+}
+
 export const test = Object.assign(declare(false), {
+  each,
   skip: declare(true),
   skipIf: (condition: boolean): Declare => declare(condition),
 });
@@ -45,6 +61,9 @@ interface Matchers {
   toBeLessThan(bound: number): void;
   toBeLessThanOrEqual(bound: number): void;
   toContain(element: unknown): void;
+  toBeWithin(from: number, below: number): void;
+  toStartWith(start: string): void;
+  toEndWith(end: string): void;
   toMatch(expected: string | RegExp): void;
   toMatchObject(expected: object): void;
   toHaveLength(length: number): void;
@@ -91,6 +110,10 @@ function matchers(actual: unknown, positive: boolean, message: string | undefine
     toBeLessThan: (bound) => verify(numberOf(actual) < bound, "<", bound),
     toBeLessThanOrEqual: (bound) => verify(numberOf(actual) <= bound, "<=", bound),
     toContain: (element) => verify(contains(actual, element), "to contain", element),
+    toBeWithin: (from, below) =>
+      verify(numberOf(actual) >= from && numberOf(actual) < below, "to be within", [from, below]),
+    toStartWith: (start) => verify(typeof actual === "string" && actual.startsWith(start), "to start with", start),
+    toEndWith: (end) => verify(typeof actual === "string" && actual.endsWith(end), "to end with", end),
     toMatch: (expected) => verify(typeof actual === "string" && matches(actual, expected), "to match", expected),
     toMatchObject: (expected) => verify(matchesPart(actual, expected), "to match", expected),
     toHaveLength: (length) => verify(lengthOf(actual) === length, "to have length", length),
