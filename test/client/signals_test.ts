@@ -81,6 +81,10 @@ for (const [name, iterate] of Object.entries(iterators)) calls[name] = (...args)
 for (const [name, args] of Object.entries(adminArguments))
   calls[`admin.${name}`] = ({ admin }, options) => Reflect.get(admin, name).call(admin, ...args, options);
 
+/** On Node.js, the `import()` in `saveBackup` needs a real turn even for a loaded module, and virtual time has none. */
+const isNode = !("Bun" in globalThis) && !("Deno" in globalThis);
+const runnable = Object.entries(calls).filter(([name]) => !isNode || name !== "admin.saveBackup");
+
 /** Methods that are private, or that send nothing, or that take no signal. */
 const others = [
   "client.election client.prefix client.json client.close client.pinned client.revisionAt client.overHttp",
@@ -106,7 +110,7 @@ test("a call whose signal is already aborted rejects with its reason, and change
   inVirtualTime(async ({ client, leader }) => {
     const [signal, kept] = [AbortSignal.abort(new Error("stop")), await keptLease(client)];
     const before = leader.node.view(0).appliedIndex;
-    for (const [name, call] of Object.entries(calls))
+    for (const [name, call] of runnable)
       expect([name, await rejection(call(client, { signal }, kept))]).toEqual([name, signal.reason]);
     await client.revision();
     expect(leader.node.view(0).appliedIndex).toBe(before);
@@ -117,8 +121,8 @@ for (const delayMs of [1, 3000]) {
     inVirtualTime(async ({ client, cluster, world }) => {
       const [stop, kept] = [new AbortController(), await keptLease(client)];
       for (const id of cluster.ids) cluster.pause(id);
-      const pending = new Set(Object.keys(calls));
-      const errors = Object.entries(calls).map(async ([name, call]) => {
+      const pending = new Set(runnable.map(([name]) => name));
+      const errors = runnable.map(async ([name, call]) => {
         const error = await rejection(call(client, { signal: stop.signal }, kept));
         pending.delete(name);
         return error === stop.signal.reason || error.code === "OUTCOME_UNKNOWN" ? [] : [`${name}: ${error}`];
