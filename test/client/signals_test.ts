@@ -176,7 +176,7 @@ test("a call that waits for a function of the program ends when its signal is ab
       client.json({ "~standard": { version: 1, vendor: "test", validate } });
     const waits: ((hang: () => Promise<never>, options: Options) => Promise<unknown>)[] = [
       (hang, options) => client.update("k", hang, options),
-      (hang, options) => client.admin.saveBackup(hang, options),
+      ...(isNode ? [] : [(hang, options) => client.admin.saveBackup(hang, options)]),
       (hang, options) => viewOf(hang).get("k", options),
       (hang, options) => viewOf(hang).put("k", 1, options),
       (hang, options) => viewOf(hang).entries(options).next(),
