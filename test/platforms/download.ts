@@ -75,6 +75,7 @@ export class Download {
       return line;
     };
     await logged(/node \d+ serving /);
+    if (flags.includes("--init")) await logged(/administrator context saved/); // the next command needs it
     return { logged, ended };
   }
 
