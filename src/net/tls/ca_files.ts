@@ -96,7 +96,7 @@ export function readSigner(
       hint: "create a CA with proa cert ca",
     });
   }
-  const pem = Buffer.from(key.export({ type: "pkcs8", format: "pem" })).toString(); // Node.js 22 may declare a Buffer
+  const pem: string = key.export({ type: "pkcs8", format: "pem" });
   const isIntermediate = certificate.subject !== certificate.issuer;
   const pair = { cert: signingCert, key: pem };
   return { pair, paths: Object.values(paths), trusted: certificates.join(""), until, isIntermediate };
