@@ -1,4 +1,5 @@
 /** Combines the settings of a start with those that the data directory remembers from the last one. */
+import { existsSync } from "node:fs";
 import { isAbsolute, relative, resolve } from "node:path";
 import type { Environment } from "../context.ts";
 import { kebabCase, parseOrThrow } from "../parser/command.ts";
@@ -19,6 +20,8 @@ export interface Start {
   readonly dropped: string;
   /** Whether the start would inherit, but the directory has no record. */
   readonly lacksRecord: boolean;
+  /** The path of the remembered file, if it no longer exists. It stays in the record, because it may return. */
+  readonly missingConfig: string | null;
 }
 
 type Settings = ReadonlyMap<NodeSettingName, SourcedValue>;
@@ -56,7 +59,10 @@ export async function combineStarts(named: Sources, data: string, last: StartRec
 
   const typed = { ...given.typed, ...valuesOf(readTexts(last?.settings ?? {}, kept, data)), ...(inherits && { data }) };
   const flags = givenSettings({ typed, env: given.env, file: null });
-  const inheritedFile = inherits && omittedConfig !== undefined ? await fileOf(omittedConfig, data, given.env) : null;
+  const configPath = inherits && typeof omittedConfig === "string" ? resolve(data, omittedConfig) : null;
+  const missingConfig = configPath !== null && !existsSync(configPath) ? configPath : null;
+  const inheritsFile = inherits && omittedConfig !== undefined && missingConfig === null;
+  const inheritedFile = inheritsFile ? await fileOf(omittedConfig, data, given.env) : null;
   const file = given.file ?? inheritedFile;
   const overridden = [...(file?.values.keys() ?? [])].filter(
     (name) =>
@@ -77,13 +83,15 @@ export async function combineStarts(named: Sources, data: string, last: StartRec
       settings: textsOf(flags, data),
       config: isPiped ? textsOf(givenSettings({ typed: {}, env: {}, file }), data) : storedPath(file?.path, data),
       overridden: overridden.length === 0 || isPiped ? undefined : overridden.map((name) => settingOf(name).key),
+      ...(missingConfig !== null && { config: omittedConfig, overridden: last?.overridden }),
       insecure: (flags.get("insecure") ?? (isPiped ? own.get("insecure") : undefined))?.value === true || undefined,
       has_privileged_port: last?.has_privileged_port,
       backup_to: last?.backup_to,
     },
-    inherited: describe(kept, inherits),
+    inherited: describe(kept, inheritsFile),
     dropped: describe(lost, !inherits),
     lacksRecord: last === null && named.typed.existing === true,
+    missingConfig,
   };
 }
 
@@ -135,7 +143,7 @@ async function fileOf(config: string | SettingTexts, data: string, env: Environm
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     throw error.with({
-      hint: "the node was last started with this file: restore it, name another with --config, or start without --existing and with all flags",
+      hint: "the node was last started with this file: correct it, name another with --config, or start without --existing and with all flags",
     });
   }
 }

@@ -1,6 +1,6 @@
 /** The rules by which a start inherits settings, and the stored form of those settings. */
 import { expect, test } from "bun:test";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { configFileOf } from "../../cli/config/config_file.ts";
 import { type NodeSettingValues, settingNames, settingOf } from "../../cli/config/node_settings.ts";
@@ -43,6 +43,18 @@ test("flags still override the remembered file, whose address does not undo a mo
     const moved = await start({ existing: true, advertise }, first.record);
     const { values } = await start({ existing: true }, moved.record);
     expect([values.advertise, values.data, values.logLevel, values.etcdPort]).toEqual([undefined, data, "debug", 2379]);
+  }));
+
+test("a start without the remembered file leaves the record unchanged, so the file applies again when it returns", () =>
+  inTempDirectory(async (directory) => {
+    const config = join(directory, "node.toml");
+    writeFileSync(config, 'advertise = "host-a"\netcd_port = 2379');
+    const { record } = await start({ advertise, logLevel: "debug" }, null, config);
+    expect(record).toMatchObject({ config, overridden: ["advertise"] });
+    rmSync(config);
+    const without = await start({ existing: true }, record);
+    expect(without).toMatchObject({ missingConfig: config, inherited: "--log-level debug", dropped: "" });
+    expect([without.values.etcdPort, without.record]).toEqual([undefined, record]);
   }));
 
 test("naming the remembered file again keeps the flags that override it, and another file reports them as dropped", () =>

@@ -21,7 +21,16 @@ test(
     a.signal("SIGHUP");
     await a.logs(" configuration reloaded");
     expect(a.log).not.toContain("require a restart");
-    await a.ok("proa node stop --data other/moved && rm node.toml");
+    await a.ok("rm node.toml");
+    a.signal("SIGHUP");
+    await a.logs(" configuration not reloaded");
+    await a.ok("proa node stop --data other/moved");
+
+    // A script may delete its temporary file after the first start.
+    await a.start("proa node start --existing --data other/moved");
+    expect(a.log).toContain(`starting without the configuration file of the last start file=${a.home}/node.toml`);
+    expect(a.log).toContain(`using settings of the last start settings="--no-ui --etcd-port ${port}"`);
+    await a.ok("proa node stop --data other/moved && echo nonsense > node.toml");
     await a.fails("proa node start --existing --data other/moved", 2, "the node was last started with this file");
 
     // The released unit sets this variable.

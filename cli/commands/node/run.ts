@@ -191,10 +191,15 @@ function recordNeeds(
   });
 }
 
-function logRemembered({ inherited, dropped }: Configuration, minLevel: LogLevel, logger: Logger): void {
+function logRemembered({ inherited, dropped, missingConfig }: Configuration, minLevel: LogLevel, logger: Logger): void {
   // A remembered setting may open a port, so no log level hides it.
   const atLeast = (level: LogLevel): LogLevel => (priority[minLevel] < priority[level] ? minLevel : level);
   if (inherited !== "") logger.log(atLeast("info"), "using settings of the last start", { settings: inherited });
+  if (missingConfig !== null)
+    logger.log(atLeast("warn"), "starting without the configuration file of the last start", {
+      file: missingConfig,
+      hint: "restore the file and restart the node, or start once without --existing to forget it",
+    });
   if (dropped === "") return;
   const hint = "to keep them, restart the node with these flags";
   logger.log(atLeast("warn"), "dropping settings of the last start", { settings: dropped, hint });

@@ -55,6 +55,8 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   const { runNode } = await import("./run.ts");
   const read = async (): Promise<typeof atStart> => {
     const now = await combineStarts({ ...given, file: await configFile(options, context) }, data ?? "", last);
+    if (now.missingConfig !== null)
+      throw new ProaError("USAGE", `Cannot read ${now.missingConfig}: there is no such file`);
     return valuesOf(sourcedSettings(now.sources));
   };
   return runNode(
