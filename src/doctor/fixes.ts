@@ -12,13 +12,16 @@ export function startCommand({ isDemo, reports }: Examination): string {
   return isDemo ? "proa demo up" : existingNodeCommand;
 }
 
-/** The commands that stop a node and start it with `change`: additional flags, or commands that contain `&&`. */
-export function restartCommandWith(examination: Examination, id: number, change: string): string {
+/** Additional flags for the start, or a command to run before it. */
+type Change = string | { readonly before: string };
+
+/** The commands that stop a node and start it with `change`. */
+export function restartCommandWith(examination: Examination, id: number, change: Change): string {
   if (examination.reports.some(isReplica))
     return `restart the program of replica ${id} with the version and options of the others`;
   const data = `--data ${quoteLine([examination.machines.get(id)?.start?.directory ?? "DIRECTORY"])}`;
   const stop = `proa node stop ${data}${forShell({ posix: "; ", windows: andThen })}`;
-  if (change.includes("&&")) return stop + change.replace(" && ", andThen);
+  if (typeof change !== "string") return `${stop}${change.before}${andThen}${existingNodeCommand} …`;
   // Compatibility (0.2.0): there is no --existing.
   const isOld = /^0\.[12]\./.test(examination.reports.find(({ node_id }) => node_id === id)?.version ?? "");
   const start = ["proa node start", isOld ? "" : "--existing", change, data].filter((words) => words !== "");

@@ -48,8 +48,7 @@ const sharedSettings: readonly SharedSetting[] = [
     order: (a, b) => releaseOf(b).localeCompare(releaseOf(a), "en", { numeric: true }),
     pluralName: "versions",
     consequence: "an upgrade is not finished",
-    fix: (examination, { id }) =>
-      restartCommandWith(examination, id, "INSTALL_THE_NEWER_BUILD && proa node start --existing …"),
+    fix: (examination, { id }) => restartCommandWith(examination, id, { before: "INSTALL_THE_NEWER_BUILD" }),
   },
   {
     check: "settings",

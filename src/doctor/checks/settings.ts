@@ -53,13 +53,12 @@ const rules: readonly Rule[] = [
     applies: ({ start, machine }) => !start.takes_faults && memoryFileSystems.has(machine.disk?.file_system ?? ""),
     describe: (nodes) =>
       `the data of ${nodes} is in memory (tmpfs): when the machine stops, acknowledged writes are gone`,
-    fix: (examination, id) => restartCommandWith(examination, id, "mv DIRECTORY DISK && proa node start --existing …"),
+    fix: (examination, id) => restartCommandWith(examination, id, { before: "mv DIRECTORY DISK" }),
   },
   {
     applies: ({ machine }) => networkFileSystems.has(machine.disk?.file_system ?? ""),
     describe: (nodes) => `the data of ${nodes} is on a network file system, whose locks and syncs cannot be relied on`,
-    fix: (examination, id) =>
-      restartCommandWith(examination, id, "mv DIRECTORY LOCAL_DISK && proa node start --existing …"),
+    fix: (examination, id) => restartCommandWith(examination, id, { before: "mv DIRECTORY LOCAL_DISK" }),
   },
   {
     applies: ({ id, start }, { roundTrips }) =>
