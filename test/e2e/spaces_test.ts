@@ -67,6 +67,7 @@ test("a node that relays a stream ends it when the host of the space crashes, an
   withCluster(async (cluster) => {
     await cluster.ok("space", "create", "alone", "--voters", "2");
     const streams = await Promise.all(["watch", "events"].map((path) => cluster.fetch(1, `/v1/spaces/alone/${path}`)));
+    expect(streams.map(({ status }) => status)).toEqual([200, 200]);
     const ends = Promise.allSettled(streams.map((response) => response.text()));
     await cluster.kill(2);
     expect((await ends).map(({ status }) => status)).toEqual(["rejected", "rejected"]);

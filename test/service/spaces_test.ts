@@ -93,6 +93,22 @@ test("a space's watches and events are relayed through a node that does not host
     await changes.return();
   }));
 
+test.each(["watch", "snapshot"])("a relayed %s waits until its deadline for a host of a new space", (route) =>
+  inVirtualTime(async ({ cluster }) => {
+    cluster.kill(3); // so the space cannot elect a leader
+    await cluster.agreedLeader([1, 2]);
+    await send(cluster.at(1).url, "POST /v1/spaces", { body: { name: "new", voters: [2, 3] } });
+    const url = `${cluster.at(1).url}/v1/spaces/new/${route}`;
+    const patient = fetch(url, { headers: { "x-proa-timeout-ms": "20000" } });
+    const impatient = await fetch(url, { headers: { "x-proa-timeout-ms": "1000" } });
+    expect([impatient.status, await impatient.text()]).toEqual([503, expect.stringContaining("no leader is known")]);
+    cluster.start(3);
+    const response = await patient;
+    expect(response.status).toBe(200);
+    await response.body?.cancel();
+  }),
+);
+
 test("any node reports the role and status of every node in a space", () =>
   inVirtualTime(async ({ cluster }) => {
     const id = await create(cluster.at(1), { name: "some", voters: [2, 3] });
