@@ -101,7 +101,8 @@ test.each(["watch", "snapshot"])("a relayed %s waits until its deadline for a ho
     const url = `${cluster.at(1).url}/v1/spaces/new/${route}`;
     const patient = fetch(url, { headers: { "x-proa-timeout-ms": "20000" } });
     const impatient = await fetch(url, { headers: { "x-proa-timeout-ms": "1000" } });
-    expect([impatient.status, await impatient.text()]).toEqual([503, expect.stringContaining("no leader is known")]);
+    expect(impatient.status).toBe(503);
+    expect(await impatient.text()).toContain("no leader is known");
     cluster.start(3);
     const response = await patient;
     expect(response.status).toBe(200);
