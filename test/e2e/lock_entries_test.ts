@@ -225,9 +225,13 @@ lockTest("a large range is deleted in one revision around a long queue, without 
   const { client, sh } = scene;
   const put = (key: string, lease?: number) => client.put(key, "", { lease });
   await Promise.all(Array.from({ length: 45_000 }, (_, at) => put(`jobs/${at % 2 ? "a" : "z"}/${at}x`)));
-  const revision = await client.revision();
   const traced = await sh("proa del --prefix jobs/ --verbose");
-  expect(traced).toContain(`ok rev=${revision + 1} deleted=45001`);
+  expect(traced).toMatch(/ok rev=\d+ deleted=45001/);
+  const revision = Number(/ok rev=(\d+)/.exec(traced)?.[1]);
+  for (const key of ["jobs/a/1x", "jobs/plain", "jobs/z/0x"]) {
+    expect(await client.get(key, { revision: revision - 1 })).not.toBe(null);
+    expect(await client.get(key, { revision })).toBe(null);
+  }
   expect(traced.match(/GET \/v1\/kv/g)?.length).toBe(1);
 
   const ids = Array.from({ length: 130 }, (_, at) => 2 ** 40 + at);
