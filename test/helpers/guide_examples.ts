@@ -18,7 +18,7 @@ export async function expectDocumentedOutput(examples: readonly string[]): Promi
     const ports = [await freePort(), await freePort(), await freePort(), await freePort()] as const;
     const servers = `1,127.0.0.1:${ports[0]},127.0.0.1:${ports[1]}`;
     const data = join(directory, "n0");
-    await using node = await startNode({ id: 1, servers, data, electionTimeoutMs: 60, heartbeatMs: 20 });
+    await using node = await startNode({ id: 1, servers, data });
     const files = examples.map((code, at) => {
       const service = code.includes("startNode(") ? `127.0.0.1:${ports[2]}` : node.service; // one node of its own
       const source = code

@@ -50,9 +50,8 @@ export const serverConsumer: Consumer = {
   assert.equal(proa.ProaError, proaClient.ProaError);
   assert.equal(proa.ProaError, raft.ProaError);
   const serverAt = (at) => "1,127.0.0.1:" + given.ports[at] + ",127.0.0.1:" + given.ports[at + 1];
-  const timings = { id: 1, electionTimeoutMs: 60, heartbeatMs: 20 };
 
-  const options = { ...timings, servers: serverAt(0), data: given.data + "/node", etcdPort: given.ports[2] };
+  const options = { id: 1, servers: serverAt(0), data: given.data + "/node", etcdPort: given.ports[2] };
   const node = await proa.startNode(options);
   await assert.rejects(proa.startNode(options), { name: "ProaError", code: "DATA_LOCKED" });
   await assert.rejects(proa.startNode({ ...options, data: given.data + "/other" }), { code: "PORT_BUSY" });
@@ -78,7 +77,7 @@ export const serverConsumer: Consumer = {
   };
   const tls = { cert: given.nodeCert };
   for (const sum of [2, 4]) {
-    const replica = await raft.startReplica({ ...timings, servers: serverAt(3), data: given.data + "/app", tls, machine });
+    const replica = await raft.startReplica({ id: 1, servers: serverAt(3), data: given.data + "/app", tls, machine });
     assert.equal((await replica.propose(2, { timeoutMs: 30_000 })).result, sum);
     await replica.stop();
   }

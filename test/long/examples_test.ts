@@ -45,13 +45,7 @@ function testExample(file: string, title: string, body: (scene: Scene) => Promis
 async function onNode(examples: string, body: (scene: Scene) => Promise<void>): Promise<void> {
   await inTempDirectory(async (data) => {
     const servers = `1,127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`;
-    await using node = await startNode({
-      id: 1,
-      servers,
-      data: join(data, "n1"),
-      electionTimeoutMs: 60,
-      heartbeatMs: 20,
-    });
+    await using node = await startNode({ id: 1, servers, data: join(data, "n1") });
     using client = connect({ endpoints: [node.service], timeoutMs: 20_000 });
     const running: Program[] = [];
     const run = (file: string, ...args: readonly string[]): Program => {
