@@ -1,4 +1,5 @@
 /** The checks that precede every call: the client's requirement of a leader, and the restrictions of a learner. */
+import type { Clock } from "../../store/groups/mod.ts";
 import type { EtcdContext } from "./context.ts";
 import { type EtcdError, etcdError } from "./errors.ts";
 import type { EtcdMembers } from "./members.ts";
@@ -10,9 +11,23 @@ const leaderlessTimeoutsMax = 3;
 /** A learner also serves serializable ranges. */
 const learnerCalls = /\/(Status|Snapshot|Check|Authenticate)$|Health\/Watch$/;
 
-export function withInterceptors(rpc: Rpc, members: EtcdMembers, electionTimeoutMs: number): Rpc {
-  const leaderlessMsMax = leaderlessTimeoutsMax * electionTimeoutMs;
-  return rpc.kind === "unary" ? interceptUnary(rpc, members) : interceptStream(rpc, members, leaderlessMsMax);
+/** How long streams that require a leader do without one. */
+export interface LeaderPatience {
+  readonly leaderlessMsMax: number;
+  /**
+   * Whether the node has just started, so that a new stream is accepted too. etcd serves its port only once it has a
+   * leader, and its clients give up a watch that reconnects to `no leader`.
+   */
+  isStarting(): boolean;
+}
+
+export function leaderPatience(clock: Clock, electionTimeoutMs: number): LeaderPatience {
+  const [startedAt, leaderlessMsMax] = [clock.now(), leaderlessTimeoutsMax * electionTimeoutMs];
+  return { leaderlessMsMax, isStarting: () => clock.now() - startedAt < leaderlessMsMax };
+}
+
+export function withInterceptors(rpc: Rpc, members: EtcdMembers, patience: LeaderPatience): Rpc {
+  return rpc.kind === "unary" ? interceptUnary(rpc, members) : interceptStream(rpc, members, patience);
 }
 
 function interceptUnary(rpc: UnaryRpc, members: EtcdMembers): UnaryRpc {
@@ -35,13 +50,14 @@ function interceptUnary(rpc: UnaryRpc, members: EtcdMembers): UnaryRpc {
   };
 }
 
-function interceptStream(rpc: StreamRpc, members: EtcdMembers, leaderlessMsMax: number): StreamRpc {
+function interceptStream(rpc: StreamRpc, members: EtcdMembers, patience: LeaderPatience): StreamRpc {
   return {
     ...rpc,
     open(call, sink) {
-      const rejection = rejectionOf(call, call.context, members.isLearner && !learnerCalls.test(rpc.path));
+      const needsVoter = members.isLearner && !learnerCalls.test(rpc.path);
+      const rejection = patience.isStarting() && !needsVoter ? null : rejectionOf(call, call.context, needsVoter);
       if (rejection === null)
-        return requiresLeader(call) ? openRequiringLeader(rpc, leaderlessMsMax, call, sink) : rpc.open(call, sink);
+        return requiresLeader(call) ? openRequiringLeader(rpc, patience, call, sink) : rpc.open(call, sink);
       sink.end(rejection);
       return rejectedStream;
     },
@@ -65,12 +81,12 @@ function hasLeader({ service: { node, group }, cluster }: EtcdContext): boolean 
 /** Opens a stream that ends when the node stays without a leader, so that the client moves to another node. */
 function openRequiringLeader(
   rpc: StreamRpc,
-  leaderlessMsMax: number,
+  { leaderlessMsMax }: LeaderPatience,
   ...[call, sink]: Parameters<StreamRpc["open"]>
 ): ReturnType<StreamRpc["open"]> {
   const { node, clock } = call.context.service;
   let cancelTimer: (() => void) | null = null;
-  const stopListening = node.onChange(() => {
+  const followLeader = (): void => {
     if (hasLeader(call.context)) {
       cancelTimer?.();
       cancelTimer = null;
@@ -79,7 +95,9 @@ function openRequiringLeader(
         receiver.cancelled();
         sink.end(etcdError("noLeader"));
       });
-  });
+  };
+  const stopListening = node.onChange(followLeader);
+  followLeader();
   const stop = (): void => {
     stopListening();
     cancelTimer?.();

@@ -17,7 +17,7 @@ import { clusterService } from "./cluster_service.ts";
 import { Compactions } from "./compactions.ts";
 import { withMetrics } from "./call_metrics.ts";
 import { electionService } from "./election_service.ts";
-import { withInterceptors } from "./interceptors.ts";
+import { leaderPatience, withInterceptors } from "./interceptors.ts";
 import { forbidden, JsonGateway } from "./json_gateway.ts";
 import { JsonWebSocket, subprotocolHeaders } from "./json_web_socket.ts";
 import { kvService } from "./kv_service.ts";
@@ -109,6 +109,7 @@ export interface EtcdServer {
 /** Listens. Throws a {@link ProaError} with PORT_BUSY when the port is taken. */
 export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdServer> {
   const { service, tls = null, others = [], electionTimeoutMs = 1000 } = options;
+  const patience = leaderPatience(service.clock, electionTimeoutMs);
   const { clock } = service;
   const settings = etcdSettings(options.settings);
   const messageBytesMax = messageBytesMaxOf(settings);
@@ -122,7 +123,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const traffic = new Traffic();
   const compactions = new Compactions(service.node);
   const rpcs = rpcsOf(members, traffic, compactions)
-    .map((rpc) => withInterceptors(rpc, members, electionTimeoutMs))
+    .map((rpc) => withInterceptors(rpc, members, patience))
     .map((rpc) => withMetrics(rpc, service.requests, traffic));
   const receive = (request: ServerRequest): Promise<Uint8Array> =>
     service.bodies.receive(request, {
@@ -133,7 +134,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     });
   const peers = new PeerSamples(service);
   const metrics = etcdMetrics(traffic, peers, ({ node }) => reportedQuota(settings, service.limits, node));
-  const gate = new StartupGate(service, groupOf);
+  const gate = new StartupGate(service, groupOf, patience);
   const api = {
     gate,
     methods: new Map(rpcs.map((rpc) => [rpc.path, gate.method(rpc, grpcMethodOf(rpc, contextOf))])),

@@ -7,6 +7,7 @@ import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import { etcdError, statusOfError } from "./errors.ts";
+import type { LeaderPatience } from "./interceptors.ts";
 import { errorResponse } from "./json_gateway.ts";
 import { rejectedStream, type Rpc } from "./rpc.ts";
 import { requestTimeoutMs } from "./store_access.ts";
@@ -17,6 +18,7 @@ export class StartupGate {
   constructor(
     private readonly service: ServiceContext,
     private readonly groupOf: (call: CallHead) => GroupId | null,
+    private readonly patience: LeaderPatience,
   ) {}
 
   /** Wraps the gRPC method of `rpc`. The client and the space of a call are resolved only after the wait. */
@@ -28,7 +30,7 @@ export class StartupGate {
           if (this.isOpenFor(call) || this.isExempt(rpc)) return method.call(message, call);
           const kept = new Uint8Array(message);
           let cancel: (() => void) | undefined;
-          const stopWaiting = this.hold(call, kept.length, (status) => {
+          const stopWaiting = this.hold(rpc, call, kept.length, (status) => {
             if (status === null) cancel = method.call(kept, call);
             else call.end(status);
           });
@@ -44,7 +46,7 @@ export class StartupGate {
         if (this.isOpenFor(call) || this.isExempt(rpc)) return method.open(call);
         let receiver: ReturnType<typeof method.open> = rejectedStream;
         call.pause();
-        const stopWaiting = this.hold(call, 0, (status) => {
+        const stopWaiting = this.hold(rpc, call, 0, (status) => {
           if (status === null) receiver = method.open(call);
           else call.end(status);
           call.resume();
@@ -74,7 +76,7 @@ export class StartupGate {
       (path === "/metrics" && this.service.node.catchUpOf(groupZero) === "behind") ||
       (["/metrics", "/debug/vars"].includes(path) && this.mayHaveEnded(call));
     if (!isGated || this.isOpenFor(call) || this.isExempt(rpc)) return null;
-    const status = await new Promise<GrpcStatus | null>((resolve) => this.hold(call, 0, resolve));
+    const status = await new Promise<GrpcStatus | null>((resolve) => this.hold(rpc, call, 0, resolve));
     return status && errorResponse(status);
   }
 
@@ -93,12 +95,19 @@ export class StartupGate {
     return node.catchUpOf(groupZero) === "founding" && access.freshness.isCutOff;
   }
 
-  private hold(call: CallHead, bytes: number, done: (status: GrpcStatus | null) => void): () => void {
+  private hold(
+    rpc: Rpc | undefined,
+    call: CallHead,
+    bytes: number,
+    done: (status: GrpcStatus | null) => void,
+  ): () => void {
     const { service } = this;
     const credentials = credentialsOfCall(call);
     // A call that waits is a use of its token. This grants nothing: the call is authorized after the wait.
     service.access.rightsOf(new Caller(call.client.address, credentials));
-    const failsFast = call.metadata("hasleader") === "true" && service.node.view(groupZero).leader === null;
+    const isPatient = rpc?.kind === "stream" && this.patience.isStarting();
+    const failsFast =
+      !isPatient && call.metadata("hasleader") === "true" && service.node.view(groupZero).leader === null;
     const held = {
       kind: "other",
       credentials,

@@ -43,3 +43,22 @@ for (const electionTimeoutMs of [400, 2500])
       await world.sleep(electionTimeoutMs);
       expect(error).toBe("etcdserver: no leader");
     }));
+
+test("a stream that requires a leader waits for it during the first three election timeouts after a start", () =>
+  inVirtualTime({ electionTimeoutMs: 1000 }, async ({ cluster, world, follower }) => {
+    const dial = connectGrpc.bind(null, world, world.newClient("etcd"));
+    const watchAfterRestart = async (delayMs: number) => {
+      cluster.kill(follower.id);
+      await cluster.isolate(follower.id);
+      cluster.start(follower.id);
+      await world.sleep(delayMs);
+      const client = await EtcdClient.connect(3, { host: `n${follower.id}`, dial, metadata: { hasleader: "true" } });
+      const stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+      stream.send({ create_request: { key: Buffer.from("k") } });
+      expect(await range(client, "k").catch(String)).toContain("no leader"); // the client repeats this call elsewhere
+      cluster.heal();
+      return stream;
+    };
+    expect(await (await watchAfterRestart(1000)).next()).toMatchObject({ created: true });
+    expect((await (await watchAfterRestart(4000)).ended())?.message).toBe("etcdserver: no leader");
+  }));
