@@ -86,5 +86,5 @@ export const clusterCases: Table = {
   ),
   "/etcdserverpb.Cluster/MemberPromote": asRoot(() => one({ ID: 1 }), { fails: "can only promote a learner" }),
   "GET /v1/members": asRoot(() => ({ query: "spaces=led" })),
-  "POST /v1/members": asRoot((node) => padded(newLearner(node))),
+  "POST /v1/members": asRoot((node) => padded(newLearner(node)), { onePass: "spaces" }),
 };
