@@ -38,8 +38,8 @@ const retryMs = 50;
 export const listenDeno: Listen = ({ hostname, port }, accept) => {
   try {
     const listener = Deno.listen({ hostname, port });
-    void acceptAll(listener, accept);
-    return { port: listener.addr.port, close: () => listener.close() };
+    const released = acceptAll(listener, accept); // a pending accept keeps the socket open
+    return { port: listener.addr.port, close: () => listener.close(), released };
   } catch (error) {
     // A failed name lookup has no error code.
     const isLookup = error instanceof Error && error.message.includes("failed to lookup address");

@@ -71,6 +71,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
       connection.destroy();
     }
     input.cancelIdleSweep();
+    await listener.released;
   }
 }
 

@@ -40,6 +40,8 @@ export interface StreamListener {
   readonly bound?: Promise<void>;
   /** Stops accepting connections. Open connections stay open. */
   close(): void;
+  /** Resolves once the port is free after {@link close}. Omitted if closing is synchronous. */
+  readonly released?: Promise<void>;
 }
 
 /** Starts listening. Throws the runtime's error. Only listeners on `node:net` support `path`, a Unix socket. */

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { inspect } from "node:util";
+import { portIsFree } from "../../../src/demo/ports.ts";
 import * as current from "../../../src/raft_library.ts";
 import { variants } from "../../helpers/all_setups.ts";
 import {
@@ -12,6 +13,7 @@ import {
   releasedSources,
 } from "../../helpers/released_build.ts";
 import { leftOut } from "../../helpers/tools.ts";
+import { until } from "../../helpers/until.ts";
 import { patient, withReplicas } from "../../raft_app/replicas.ts";
 
 class Call {
@@ -53,8 +55,9 @@ for (const [release, form] of variants([[latestRelease, exact]], { nightly: [[pr
   test.skipIf(reason !== null)(
     `commands keep their form in an upgrade from ${release} and a rollback${leftOut(reason)}`,
     () =>
-      withReplicas(3, async (start) => {
+      withReplicas(3, async (start, list) => {
         const old = await libraryOf(release);
+        const upgraded = new Set<number>();
         const replicas = await Promise.all(
           [1, 2, 3].map((id) => start(id, { ...options, ...(id === 2 && { snapshotEntries: 2 }) }, old)),
         );
@@ -70,6 +73,10 @@ for (const [release, form] of variants([[latestRelease, exact]], { nightly: [[pr
           [2, old],
         ] as const) {
           await replicas[at].stop();
+          // On Deno, these releases can return from stop() before their client port is free.
+          const port = Number(list[at].split(":").at(-1));
+          if (!upgraded.has(at)) await until("the port is free", () => portIsFree("127.0.0.1", port));
+          upgraded.add(at);
           replicas[at] = await start(at + 1, options, library);
           await expectForms(replicas, form);
           expect(await replicas[at].propose(command, once)).toEqual(outcome);
