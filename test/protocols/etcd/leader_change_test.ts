@@ -1,7 +1,7 @@
 /** Reads and streams that are waiting when the leader is lost. */
 import { expect, test } from "bun:test";
 import { WatchRequest, WatchResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { beforeFirstElection, inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { connectGrpc } from "../../cluster/virtual_network.ts";
 import { EtcdClient, withEtcdCluster } from "./etcd_cluster.ts";
 import { opGet, put, range, txn } from "./kv_calls.ts";
@@ -61,4 +61,18 @@ test("a stream that requires a leader waits for it during the first three electi
     };
     expect(await (await watchAfterRestart(1000)).next()).toMatchObject({ created: true });
     expect((await (await watchAfterRestart(4000)).ended())?.message).toBe("etcdserver: no leader");
+  }));
+
+test("a stream that requires a leader waits for the first election of a new cluster", () =>
+  beforeFirstElection(async (cluster) => {
+    const { world } = cluster;
+    await cluster.isolate(1);
+    await world.sleep(100);
+    const dial = connectGrpc.bind(null, world, world.newClient("etcd"));
+    const client = await EtcdClient.connect(3, { host: "n1", dial, metadata: { hasleader: "true" } });
+    const stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    stream.send({ create_request: { key: Buffer.from("k") } });
+    expect(await range(client, "k").catch(String)).toContain("no leader"); // the node has received the earlier call
+    cluster.heal();
+    expect(await stream.next()).toMatchObject({ created: true });
   }));
