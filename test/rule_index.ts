@@ -193,7 +193,10 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     tests: ["test/raft/rules_snapshots_test.ts", "test/e2e/snapshots_test.ts"],
     mutants: ["log compacted before the snapshot is durable", "snapshot says that it holds what is committed"],
   },
-  S2: { tests: ["test/raft/rules_snapshots_test.ts"], mutants: ["snapshot drops a matching tail"] },
+  S2: {
+    tests: ["test/raft/rules_snapshots_test.ts", "test/long/store/groups/snapshots_test.ts"],
+    mutants: ["snapshot drops a matching tail", "snapshot that the log has overtaken is installed"],
+  },
   S3: {
     tests: ["test/raft/rules_snapshots_test.ts", "test/long/store/groups/snapshots_test.ts"],
     mutants: ["installed snapshot leaves the old log on disk"],

@@ -73,11 +73,14 @@ export const snapshotsMutants: readonly Mutant[] = [
       replace: "",
     },
   ),
-  mutant("snapshot that the log has overtaken is installed", {
-    file: "src/driver/snapshotter.ts",
-    find: "if (isLast && !raft.canInstall(snapshot)) {",
-    replace: "if (isLast && !raft.canInstall(snapshot) && raft.view.term < 0) {",
-  }),
+  {
+    ...mutant("snapshot that the log has overtaken is installed", {
+      file: "src/driver/snapshotter.ts",
+      find: "if (isLast && !raft.canInstall(snapshot)) {",
+      replace: "if (isLast && !raft.canInstall(snapshot) && raft.view.term < 0) {",
+    }),
+    scenario: { file: "test/long/store/groups/snapshots_test.ts", title: "delayed entries overtake it" },
+  },
   mutant("leader never leaves the snapshot state", {
     file: "src/raft/progress.ts",
     find: "if (this.matchIndex + 1 < firstIndex) return hasAdvanced;",

@@ -36,17 +36,17 @@ export const valueMutants: readonly Mutant[] = [
     find: "of loaded.references ?? [])",
     replace: "of [])",
   }),
-  fast("a segment is deleted during a load", {
+  scripted("a segment is deleted during a load", "a get keeps the superseded segment", {
     file: large,
     find: "const releaseSegments = segments.hold(holes);",
     replace: "const releaseSegments = () => undefined;",
   }),
-  fast("a segment is deleted while its checkpoint is sent", {
+  scripted("a segment is deleted while its checkpoint is sent", "and its readers are done", {
     file: "src/store/images/checkpoint.ts",
     find: "close: large.storage.segments.hold()",
     replace: "close: () => undefined",
   }),
-  fast("the cache fills a reused extent", {
+  scripted("the cache fills a reused extent", "does not become the value of a newer key", {
     file: large,
     find: "if (this.segmentOf(extent) !== reference.segment || this.offsetOf(extent) !== reference.offset) return;",
     replace: "",
@@ -134,4 +134,9 @@ function fast(name: string, ...edits: readonly Edit[]): Mutant {
 
 function whole(name: string, ...edits: readonly Edit[]): Mutant {
   return { ...fast(name, ...edits), isWhole: true };
+}
+
+/** For a bug that needs an order of events that seeds rarely produce. */
+function scripted(name: string, title: string, ...edits: readonly Edit[]): Mutant {
+  return { ...fast(name, ...edits), scenario: { file: "test/store/disk_values_test.ts", title } };
 }

@@ -162,6 +162,30 @@ test("V3 a segment is deleted only after the snapshot that no longer needs it is
   expect([subject.disk.list().size, subject.segments.bytes]).toEqual([0, 0]);
 });
 
+test("V3 a get keeps the superseded segment of its value until the load has ended", () => {
+  const subject = filled(40);
+  const expected = subject.beginRead(getOf("k1"))();
+  const finish = subject.beginRead(getOf("k1"));
+  const held = subject.pending.splice(0);
+  subject.apply(delRange("", null), compact(1000));
+  subject.checkpoint();
+  subject.pending.push(...held);
+  expect([finish(), subject.disk.list().size]).toEqual([expected, 0]);
+});
+
+test("V4 a load that ends after its version was compacted does not become the value of a newer key", () => {
+  const subject = filled(1);
+  const finish = subject.beginRead(getOf("k0"));
+  const held = subject.pending.splice(0);
+  subject.apply(del("k0"), compact(1000));
+  subject.apply(put("new", valueOf(7)));
+  const expected = subject.beginRead(getOf("new"))();
+  subject.cache.bytesMax = 1000;
+  subject.pending.push(...held);
+  finish();
+  expect(subject.beginRead(getOf("new"))()).toEqual(expected);
+});
+
 test("V3 a transfer that ends during a load keeps its superseded segments until the load has ended", () => {
   const subject = filled(40);
   const transfer = subject.store.files.expand(subject.checkpoint().reader);

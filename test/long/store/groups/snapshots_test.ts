@@ -316,6 +316,26 @@ describe("snapshots", () => {
     expect(new Set(hashes(cluster)).size).toBe(1);
   });
 
+  test("S2 a snapshot is discarded if delayed entries overtake it in the turn of its last chunk", () => {
+    const cluster = new TestCluster({ nodes: 3 });
+    const [follower, leader] = [cluster.follower(), cluster.leader()];
+    const transport = cluster.transports.get(follower.id);
+    const [receive, delayed] = [transport.onMessage, []];
+    transport.onMessage = (message) => delayed.push(message);
+    fill(cluster, leader, { from: 0, count: 3 });
+    const appends = delayed.splice(0);
+    leader.compactLog(0);
+    transport.onMessage = (message) => (message.kind === "InstallSnapshot" ? delayed.push(message) : receive(message));
+    cluster.until(() => delayed.length > 0);
+    const [whole] = delayed;
+    expect([whole.chunk.length, follower.status(0).last_index + 3]).toEqual([whole.bytes, whole.snapshot.index]);
+    transport.onMessage = receive;
+    for (const message of [whole, ...appends]) receive(message);
+    cluster.until(() => follower.status(0).applied_index === leader.status(0).applied_index);
+    expect([follower.status(0).snapshot_index, cluster.snapshots(follower.id).list()]).toEqual([0, []]);
+    expect(new Set(hashes(cluster)).size).toBe(1);
+  });
+
   test("S5 a new leader restarts an interrupted snapshot transfer without mixing chunks", () => {
     const cluster = new TestCluster({ nodes: 3, limits: { ...limits, chunkBytesMax: 20, inflightChunksMax: 1 } });
     const away = cluster.follower().id;
