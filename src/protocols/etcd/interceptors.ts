@@ -15,32 +15,31 @@ const learnerCalls = /\/(Status|Snapshot|Check|Authenticate)$|Health\/Watch$/;
 export interface LeaderPatience {
   readonly leaderlessMsMax: number;
   /**
-   * Whether the node has just started, so that a new stream is accepted too. etcd serves its port only once it has a
-   * leader, and its clients give up a watch that reconnects to `no leader`.
+   * Whether `rpc` is accepted without a leader, because it opens a stream on a node that has just started. etcd serves
+   * its port only once it has a leader, and its clients give up a watch that reconnects to `no leader`. The Go client
+   * authenticates before each stream.
    */
-  isStarting(): boolean;
+  accepts(rpc: Rpc): boolean;
 }
 
 export function leaderPatience(clock: Clock, electionTimeoutMs: number): LeaderPatience {
   const [startedAt, leaderlessMsMax] = [clock.now(), leaderlessTimeoutsMax * electionTimeoutMs];
-  return { leaderlessMsMax, isStarting: () => clock.now() - startedAt < leaderlessMsMax };
+  const opensStream = (rpc: Rpc): boolean => rpc.kind === "stream" || rpc.path.endsWith("/Authenticate");
+  return { leaderlessMsMax, accepts: (rpc) => opensStream(rpc) && clock.now() - startedAt < leaderlessMsMax };
 }
 
 export function withInterceptors(rpc: Rpc, members: EtcdMembers, patience: LeaderPatience): Rpc {
-  return rpc.kind === "unary" ? interceptUnary(rpc, members) : interceptStream(rpc, members, patience);
+  return rpc.kind === "unary" ? interceptUnary(rpc, members, patience) : interceptStream(rpc, members, patience);
 }
 
-function interceptUnary(rpc: UnaryRpc, members: EtcdMembers): UnaryRpc {
+function interceptUnary(rpc: UnaryRpc, members: EtcdMembers, patience: LeaderPatience): UnaryRpc {
   const { fast } = rpc;
   const isAllowedOnLearner = learnerCalls.test(rpc.path);
   return {
     ...rpc,
     handle(request, call) {
-      const rejection = rejectionOf(
-        call,
-        call.context,
-        members.isLearner && !isAllowedOnLearner && request["serializable"] !== true,
-      );
+      const needsVoter = members.isLearner && !isAllowedOnLearner && request["serializable"] !== true;
+      const rejection = patience.accepts(rpc) && !needsVoter ? null : rejectionOf(call, call.context, needsVoter);
       return rejection === null ? rpc.handle(request, call) : Promise.reject(rejection);
     },
     ...(fast !== undefined && {
@@ -55,7 +54,7 @@ function interceptStream(rpc: StreamRpc, members: EtcdMembers, patience: LeaderP
     ...rpc,
     open(call, sink) {
       const needsVoter = members.isLearner && !learnerCalls.test(rpc.path);
-      const rejection = patience.isStarting() && !needsVoter ? null : rejectionOf(call, call.context, needsVoter);
+      const rejection = patience.accepts(rpc) && !needsVoter ? null : rejectionOf(call, call.context, needsVoter);
       if (rejection === null)
         return requiresLeader(call) ? openRequiringLeader(rpc, patience, call, sink) : rpc.open(call, sink);
       sink.end(rejection);

@@ -105,7 +105,7 @@ export class StartupGate {
     const credentials = credentialsOfCall(call);
     // A call that waits is a use of its token. This grants nothing: the call is authorized after the wait.
     service.access.rightsOf(new Caller(call.client.address, credentials));
-    const isPatient = rpc?.kind === "stream" && this.patience.isStarting();
+    const isPatient = rpc !== undefined && this.patience.accepts(rpc);
     const failsFast =
       !isPatient && call.metadata("hasleader") === "true" && service.node.view(groupZero).leader === null;
     const held = {

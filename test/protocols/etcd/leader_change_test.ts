@@ -1,10 +1,12 @@
 /** Reads and streams that are waiting when the leader is lost. */
 import { expect, test } from "bun:test";
+import { AuthenticateRequest, AuthenticateResponse } from "../../../src/protocols/etcd/proto/auth_messages.ts";
 import { WatchRequest, WatchResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { beforeFirstElection, inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { connectGrpc } from "../../cluster/virtual_network.ts";
 import { EtcdClient, withEtcdCluster } from "./etcd_cluster.ts";
 import { opGet, put, range, txn } from "./kv_calls.ts";
+import { enableUsers } from "./more_calls.ts";
 
 /** Reads one key, a streamed range, a filtered range and a transaction. Returns each result or error message. */
 function readAll(client: EtcdClient): Promise<readonly string[]> {
@@ -75,4 +77,27 @@ test("a stream that requires a leader waits for the first election of a new clus
     expect(await range(client, "k").catch(String)).toContain("no leader"); // the node has received the earlier call
     cluster.heal();
     expect(await stream.next()).toMatchObject({ created: true });
+  }));
+
+test("the Go client's authentication before a stream also waits for a leader after a start", () =>
+  inVirtualTime({ electionTimeoutMs: 1000 }, async ({ cluster, world, follower }) => {
+    const dial = connectGrpc.bind(null, world, world.newClient("etcd"));
+    const options = { host: `n${follower.id}`, dial, metadata: { hasleader: "true" } };
+    await enableUsers(await EtcdClient.connect(3, options));
+    const authenticateAfterRestart = async (delayMs: number) => {
+      cluster.kill(follower.id);
+      await cluster.isolate(follower.id);
+      cluster.start(follower.id);
+      await world.sleep(delayMs);
+      const client = await EtcdClient.connect(3, options);
+      const login = { name: "root", password: "secret" };
+      const outcome = client
+        .call("etcdserverpb.Auth/Authenticate", [AuthenticateRequest, AuthenticateResponse], login)
+        .then(() => "authenticated", String);
+      await world.sleep(500);
+      cluster.heal();
+      return outcome;
+    };
+    expect(await authenticateAfterRestart(1000)).toBe("authenticated");
+    expect(await authenticateAfterRestart(4000)).toContain("no leader");
   }));
