@@ -105,3 +105,11 @@ test("a follower forwards a write even if connecting to the leader takes more th
     });
     expect(await put(follower, 15_000)).toMatchObject({ status: 200, answer: { revision: 2 } });
   }));
+
+test("an attempt that the deadline cuts short does not hide why the leader could not be reached", () =>
+  inVirtualTime({ limits: { retryMs: 20 } }, async ({ cluster, world, leader, follower }) => {
+    await cluster.setHandlers(leader.id, null);
+    world.network.conditions = { ...world.network.conditions, spreadMs: 20 };
+    for (let timeoutMs = 400; timeoutMs < 500; timeoutMs += 10)
+      expect(errorIn((await put(follower, timeoutMs)).answer).message).toEndWith(" ms (no connection)");
+  }));
