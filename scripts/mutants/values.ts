@@ -76,12 +76,12 @@ export const valueMutants: readonly Mutant[] = [
     find: " || entryChecksum({ ...stored, payload }) !== range.checksum",
     replace: "",
   }),
-  fast("a transaction continues after a failed load", {
+  scripted("a transaction continues after a failed load", "is not served, compared, or copied", {
     file: large,
     find: " || load.error !== null",
     replace: "",
   }),
-  whole("a backup continues after a failed load", {
+  scripted("a backup continues after a failed load", "is not served, compared, or copied", {
     file: "src/store/images/image_stream.ts",
     find: "if (this.load !== null && this.load.error !== null) throw this.load.error;",
     replace: "",
@@ -130,10 +130,6 @@ export const valueMutants: readonly Mutant[] = [
 
 function fast(name: string, ...edits: readonly Edit[]): Mutant {
   return { name: `values: ${name}`, edits };
-}
-
-function whole(name: string, ...edits: readonly Edit[]): Mutant {
-  return { ...fast(name, ...edits), isWhole: true };
 }
 
 /** For a bug that needs an order of events that seeds rarely produce. */
