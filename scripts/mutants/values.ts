@@ -86,11 +86,14 @@ export const valueMutants: readonly Mutant[] = [
     find: "if (this.load !== null && this.load.error !== null) throw this.load.error;",
     replace: "",
   }),
-  fast("a checkpoint is sent with the size of its file", {
-    file: "src/driver/snapshotter.ts",
-    find: "this.imageBytes += sink.externalBytes ?? 0;",
-    replace: "",
-  }),
+  {
+    ...fast("a checkpoint is sent with the size of its file", {
+      file: "src/driver/snapshotter.ts",
+      find: "this.imageBytes += sink.externalBytes ?? 0;",
+      replace: "",
+    }),
+    scenario: { file: "test/service/checkpoint_transfer_test.ts", title: "sends the whole snapshot" },
+  },
   fast("segments are enabled below level 7", {
     file: "src/store/store.ts",
     find: "if (level >= featureLevels.segments)",
