@@ -112,6 +112,17 @@ test("a change whose result cannot be read is not reported as refused", () =>
     expect(leader.node?.rules(0).roles.has("r")).toBe(true);
   }));
 
+test("a follower forwards the write of a user if its clock is four minutes ahead or behind", async () => {
+  for (const minutes of [4, -4])
+    await inVirtualTime(async ({ follower, newSession }) => {
+      follower.wallOffsetMs = minutes * 60_000;
+      const { admin } = newSession().library;
+      await admin.addUser({ name: "root", password: "root", roles: ["root"] });
+      await admin.setAuth(true);
+      expect(await outcomeOf(newSession({ user: "root" }).http(follower, put))).toBe("ok");
+    });
+});
+
 test("the library reports a denial although one host is switched off", () =>
   inVirtualTime(async ({ world, follower, newSession }) => {
     const { admin } = newSession().library;
