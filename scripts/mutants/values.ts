@@ -36,17 +36,17 @@ export const valueMutants: readonly Mutant[] = [
     find: "of loaded.references ?? [])",
     replace: "of [])",
   }),
-  scripted("a segment is deleted during a load", "a get keeps the superseded segment", {
+  fast("a segment is deleted during a load", {
     file: large,
     find: "const releaseSegments = segments.hold(holes);",
     replace: "const releaseSegments = () => undefined;",
   }),
-  scripted("a segment is deleted while its checkpoint is sent", "and its readers are done", {
+  fast("a segment is deleted while its checkpoint is sent", {
     file: "src/store/images/checkpoint.ts",
     find: "close: large.storage.segments.hold()",
     replace: "close: () => undefined",
   }),
-  scripted("the cache fills a reused extent", "does not become the value of a newer key", {
+  fast("the cache fills a reused extent", {
     file: large,
     find: "if (this.segmentOf(extent) !== reference.segment || this.offsetOf(extent) !== reference.offset) return;",
     replace: "",
@@ -76,24 +76,21 @@ export const valueMutants: readonly Mutant[] = [
     find: " || entryChecksum({ ...stored, payload }) !== range.checksum",
     replace: "",
   }),
-  scripted("a transaction continues after a failed load", "is not served, compared, or copied", {
+  fast("a transaction continues after a failed load", {
     file: large,
     find: " || load.error !== null",
     replace: "",
   }),
-  scripted("a backup continues after a failed load", "is not served, compared, or copied", {
+  whole("a backup continues after a failed load", {
     file: "src/store/images/image_stream.ts",
     find: "if (this.load !== null && this.load.error !== null) throw this.load.error;",
     replace: "",
   }),
-  {
-    ...fast("a checkpoint is sent with the size of its file", {
-      file: "src/driver/snapshotter.ts",
-      find: "this.imageBytes += sink.externalBytes ?? 0;",
-      replace: "",
-    }),
-    scenario: { file: "test/service/checkpoint_transfer_test.ts", title: "sends the whole snapshot" },
-  },
+  fast("a checkpoint is sent with the size of its file", {
+    file: "src/driver/snapshotter.ts",
+    find: "this.imageBytes += sink.externalBytes ?? 0;",
+    replace: "",
+  }),
   fast("segments are enabled below level 7", {
     file: "src/store/store.ts",
     find: "if (level >= featureLevels.segments)",
@@ -135,7 +132,6 @@ function fast(name: string, ...edits: readonly Edit[]): Mutant {
   return { name: `values: ${name}`, edits };
 }
 
-/** For a bug that needs an order of events that seeds rarely produce. */
-function scripted(name: string, title: string, ...edits: readonly Edit[]): Mutant {
-  return { ...fast(name, ...edits), scenario: { file: "test/store/disk_values_test.ts", title } };
+function whole(name: string, ...edits: readonly Edit[]): Mutant {
+  return { ...fast(name, ...edits), isWhole: true };
 }
