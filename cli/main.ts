@@ -4,8 +4,9 @@ import { runCommand } from "./commands/implementations.ts";
 import { printVersion } from "./commands/version.ts";
 import { createContext, type Environment, type Globals } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
-import { globalsInContext, usesContext } from "./client/contexts.ts";
+import { globalsInContext } from "./client/contexts.ts";
 import { errorReport, isNegativeAnswer } from "./output/error_report.ts";
+import { traitsOf } from "./parser/command.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { firstSteps, helpPage } from "./parser/help.ts";
 import { usageError } from "./parser/usage_error.ts";
@@ -70,7 +71,8 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     case "run": {
       const { command, input, globals } = invocation;
       const isServer = command.timeLimit === "served";
-      const isNode = ["node start", "etcd"].includes(command.path.join(" "));
+      const isNode = command.runsNode === true;
+      const traits = traitsOf(command, input);
       if (command.inSpace !== true && globals.space !== undefined) {
         const name = `${command.path.join(" ")} with --space`;
         throw usageError(
@@ -84,11 +86,10 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         ...(command.inSpace !== true && { PROA_SPACE: "" }),
       };
       const given = resolveGlobals(globals, { ...processContext.env, ...ignoredVariables });
-      const isInContext = globals.context !== undefined || usesContext(command.path, input.options);
+      const isInContext = globals.context !== undefined || traits.connects;
       const resolve = (): Globals =>
         isInContext ? globalsInContext(given, processContext.env, globals.context) : given;
-      // The node for which a command waits may not have saved its context yet.
-      const resolved = command.path[0] === "wait" ? (unlessFailed(resolve) ?? given) : resolve();
+      const resolved = command.waitsForContext === true ? (unlessFailed(resolve) ?? given) : resolve();
       const space = command.inSpace === true ? resolved.space : null;
       const context = createContext({ ...processContext, commands, globals: { ...resolved, space } });
       for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
@@ -98,24 +99,27 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         const { enforceTimeout } = await import("./process/time_limit.ts");
         enforceTimeout(context, context.globals.output !== "table");
       }
-      if (isInContext && mayRunLong(invocation)) context.runtime.shortenDnsCache?.();
+      if (isInContext && traits.runsLong) context.runtime.shortenDnsCache?.();
       if (isInContext) await warnOfShadowedNode(context);
       const hasUser = context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"];
       try {
         // A node has its own certificates, and acts for its clients.
         if (!isNode) await configureTls(context);
-        const authorization = hasUser
-          ? await (await import("./client/sign_in.ts")).signIn(context, command.path)
-          : undefined;
+        // A node without a terminal tries to join without the password, which its cluster may not require.
+        const asksPassword = traits.asksPassword && (!isNode || (await import("node:tty")).isatty(0));
+        const authorization =
+          hasUser && (traits.connects || isNode)
+            ? await (await import("./client/sign_in.ts")).signIn(context, { asksPassword })
+            : undefined;
         if (!isNode && authorization !== undefined) setProcessAuthorization(authorization);
         return await runCommand(command, input, { ...context, authorization, resolveGlobals: resolve });
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
         const { quiet, mode } = context.output;
-        if (quiet && mode === "table" && isNegativeAnswer(error, command.path)) process.exit(error.exit);
+        if (quiet && mode === "table" && isNegativeAnswer(error, command)) process.exit(error.exit);
         const { explain } = await import("./client/error_hints.ts");
         const hasTypedEndpoints = globals.endpoints !== undefined;
-        throw await explain(error, { ...input, path: command.path, context, isClient: isInContext, hasTypedEndpoints });
+        throw await explain(error, { ...input, declared: command, context, isClient: isInContext, hasTypedEndpoints });
       }
     }
     case "version":
@@ -136,12 +140,6 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     default:
       return unreachable(invocation);
   }
-}
-
-/** Whether a node may move to another address while the command runs. */
-function mayRunLong({ command: { path, timeLimit }, input: { options } }: Invocation & { kind: "run" }): boolean {
-  const isContinuous = [options["watch"], options["follow"]].some(Boolean);
-  return timeLimit === "step" || isContinuous || path.some((word) => ["wait", "probe", "keepalive"].includes(word));
 }
 
 async function requireHelpPage(path: readonly string[], env: Environment): Promise<string> {

@@ -4,15 +4,6 @@ import { serviceList } from "../parser/values.ts";
 import { givenCredentials, withContext } from "../../src/client/contexts.ts";
 import type { ConnectionSettings } from "../../src/client/contexts.ts";
 
-/** Commands that work on local files or start their own nodes. The current context does not apply to them. */
-const localCommands =
-  /^(context (?!export)\w+|demo|etcd|lab|sim|cert (?!rotate)\w+|config|log|man|version|completion|node (start|stop|install|reset-password|recover)|backup (info|restore))\b/;
-
-/** Whether the command `path` with these options connects to the cluster of the current context. */
-export function usesContext(path: readonly string[], options: Readonly<Record<string, unknown>>): boolean {
-  return !localCommands.test(path.join(" ")) && !(path[0] === "bench" && options["local"] !== undefined);
-}
-
 /** Fills in the global options that neither a flag nor a variable has set. */
 export function globalsInContext(globals: Globals, env: Environment, name: string | undefined): Globals {
   const settings = withContext(connectionSettings(globals, env), { env, name });

@@ -6,6 +6,7 @@
 import { readFileSync } from "node:fs";
 import type { Context } from "../context.ts";
 import { stderrIsTerminal } from "../output/output.ts";
+import type { Command } from "../parser/command.ts";
 import { connectionFlags, connectionFlagsForOthers } from "./connection_options.ts";
 import { connectionSettings } from "./contexts.ts";
 import { withPortDiagnosis } from "./replicate_ports.ts";
@@ -18,7 +19,7 @@ import { quoteLine, unsetCommand } from "../../src/lib/shell_quote.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
 
 export interface FailedCommand {
-  readonly path: readonly string[];
+  readonly declared: Pick<Command, "options" | "readsThenWrites" | "writesManyKeys">;
   readonly args: Readonly<Record<string, unknown>>;
   readonly options: Readonly<Record<string, unknown>>;
   readonly context: Context;
@@ -29,10 +30,6 @@ export interface FailedCommand {
 
 const explainTimeoutMs = 1500;
 const importHint = "run proa context export on a host of the cluster, and proa context import on this machine";
-/** Commands that read keys and then write them. */
-const readsThenWrites = ["kv incr", "kv edit", "kv revert", "kv import"];
-/** Commands that send one request for each of many keys. */
-const writesManyKeys = ["kv import", "kv batch"];
 
 /** The error as the user sees it: with the cause that its attempts show, and with commands that work as printed. */
 export async function explain(thrown: ProaError, failed: FailedCommand): Promise<ProaError> {
@@ -94,7 +91,7 @@ function contextFileHint(error: ProaError, { globals, env }: Pick<Context, "glob
 /** A hint that depends on where the connection settings come from; null if the error's own hint is right. */
 async function hintForCause(
   error: ProaError,
-  { path, context, hasTypedEndpoints }: FailedCommand,
+  { declared, context, hasTypedEndpoints }: FailedCommand,
 ): Promise<Hint | null> {
   const { code, reason, attempts } = error;
   const { globals, env } = context;
@@ -110,7 +107,8 @@ async function hintForCause(
   // The error suggests a demo, which these endpoints would not reach.
   if (reason !== "no_endpoint") return null;
   const start = "start the node on its host with: proa node start --existing";
-  if (hasTypedEndpoints) return path[0] === "bench" ? null : `check the address, or ${start}`; // bench has its own cluster
+  const canStartCluster = "local" in declared.options;
+  if (hasTypedEndpoints) return canStartCluster ? null : `check the address, or ${start}`;
   const variable = env["PROA_ENDPOINTS"]?.trim() ?? "";
   if (variable !== "")
     return `the endpoints come from PROA_ENDPOINTS=${quoteLine([variable])}: start these nodes, or run: ${unsetCommand("PROA_ENDPOINTS")}`;
@@ -179,14 +177,14 @@ function render({ command }: SuggestedCommand, { code }: ProaError, failed: Fail
 }
 
 /** A node suggests the grant for the one request that it has denied. The command may need more. */
-function widenGrant(command: readonly string[], { path, options }: FailedCommand): readonly string[] {
+function widenGrant(command: readonly string[], { declared, options }: FailedCommand): readonly string[] {
   const [, group, verb, role = "", access = "", key = "-", ...rest] = command;
   if (group !== "role" || verb !== "grant" || !["read", "write", "readwrite"].includes(access)) return command;
   const isOneKey = !key.startsWith("-") && [undefined, "--space", "--user"].includes(rest[0]);
   const { prefix = key.slice(0, key.lastIndexOf("/") + 1), dryRun } = options;
-  if (writesManyKeys.includes(path.join(" ")) && isOneKey && typeof prefix === "string" && prefix !== "")
+  if (declared.writesManyKeys === true && isOneKey && typeof prefix === "string" && prefix !== "")
     return proa`role grant ${role} readwrite --prefix ${prefix} ${rest}`.command;
-  return readsThenWrites.includes(path.join(" ")) && dryRun !== true ? command.with(4, "readwrite") : command;
+  return declared.readsThenWrites === true && dryRun !== true ? command.with(4, "readwrite") : command;
 }
 
 /** A node writes its hints for all clients, so a command may end in a placeholder for a name that this command knows. */

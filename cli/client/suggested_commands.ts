@@ -2,8 +2,7 @@
 import { type Hint, type HintPart, hintText, type SuggestedCommand } from "../../src/lib/errors.ts";
 import type { Context } from "../context.ts";
 import { connectionFlags } from "./connection_options.ts";
-import { usesContext } from "./contexts.ts";
-import type { Command } from "../parser/command.ts";
+import { type Command, traitsOf } from "../parser/command.ts";
 
 /** Prints a note that suggests a command. */
 export function noteCommand(note: Hint, context: Context): void {
@@ -41,5 +40,5 @@ export function commandsInLine(line: string, context: Context): Hint {
 
 function clientCommandOf([program, ...words]: readonly string[], { commands }: Context): Command | undefined {
   const declared = commands.findLast(({ path }) => program === "proa" && path.every((word, at) => words[at] === word));
-  return declared !== undefined && usesContext(declared.path, {}) ? declared : undefined;
+  return declared !== undefined && traitsOf(declared).connects ? declared : undefined;
 }

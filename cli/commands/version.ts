@@ -5,6 +5,7 @@ import { productVersion } from "../version.ts";
 
 export const version = command({
   path: ["version"],
+  connects: false,
   summary: "Print the version of proa and of the runtime inside it",
   examples: [
     { command: "proa version", description: "for a bug report" },

@@ -1,7 +1,8 @@
 /** The text that reports a failure, and its exit status. Every failure of every command ends here. */
 import { errorCode, fileErrors } from "../../src/lib/system_errors.ts";
 import { jsonLine } from "./output.ts";
-import { type ErrorCode, hintText, ProaError } from "../../src/lib/errors.ts";
+import type { Command } from "../parser/command.ts";
+import { hintText, ProaError } from "../../src/lib/errors.ts";
 
 export interface ErrorReport {
   /** For stderr. */
@@ -22,19 +23,10 @@ export function errorReport(thrown: unknown, json: boolean): ErrorReport {
   return { text: `proa: error: ${oneLine(error.message)}${tried}\n${hint}${stack}`, exit: error.exit };
 }
 
-/** The commands for which an error is the negative answer to a question or a condition, on which scripts branch. */
-const negativeAnswers: Readonly<Partial<Record<ErrorCode, RegExp>>> = {
-  NOT_FOUND: /^(kv (get|del|history)|(user|role|space) show|node status)$/,
-  LEASE_NOT_FOUND: /^lease (ttl|revoke)$/,
-  LEASE_EXISTS: /^lease grant$/,
-  PRECONDITION_FAILED: /^kv (put|del|txn)$/,
-  CHECK_FAILED: /^kv diff$/,
-};
-
-/** Whether `--quiet` leaves the outcome of the command at `path` to its exit status. */
-export function isNegativeAnswer({ code, reason, subject }: ProaError, path: readonly string[]): boolean {
-  if (path.join(" ") === "leader show") return code === "CHECK_FAILED" && subject !== undefined; // another node leads
-  return reason === undefined && negativeAnswers[code]?.test(path.join(" ")) === true;
+/** Whether `--quiet` leaves the outcome of the command to its exit status. */
+export function isNegativeAnswer(error: ProaError, { negativeAnswers = [] }: Command): boolean {
+  if (typeof negativeAnswers === "function") return negativeAnswers(error);
+  return error.reason === undefined && negativeAnswers.includes(error.code);
 }
 
 /** Codes that never indicate a bug. A write that fails with one of them does not report its path. */

@@ -3,6 +3,7 @@
  * depend on the parser. The type of a command's input is inferred from its specs.
  */
 import { assert } from "../../src/lib/assert.ts";
+import type { ErrorCode, ProaError } from "../../src/lib/errors.ts";
 
 /** The declaration of one command. cli/commands/implementations.ts names the function that runs it. */
 export interface Command<
@@ -32,7 +33,29 @@ export interface Command<
   readonly startsProgram?: true;
   /** Whether everything after its name, except a request for help, is passed on as arguments. */
   readonly hasOwnParser?: true;
+  /**
+   * Whether the command is a client of the cluster that the global options select, which is the default. Other commands
+   * work on local files or start their own nodes, and ignore the current context.
+   */
+  readonly connects?: Trait;
+  /** Whether the command prompts for a missing password of `--user`. Default: whether it `connects`. */
+  readonly asksPassword?: Trait;
+  /** Whether the process becomes a node, which has its own certificates and uses credentials only to join. */
+  readonly runsNode?: true;
+  /** Whether a node may move to another address while the command runs. The time limit `step` implies this. */
+  readonly runsLong?: Trait;
+  /** Whether a missing context is no error, because the node for which the command waits may still save it. */
+  readonly waitsForContext?: true;
+  /** The errors that answer a question or a condition with no. `--quiet` reports them only by the exit status. */
+  readonly negativeAnswers?: readonly ErrorCode[] | ((error: ProaError) => boolean);
+  /** Whether the command reads keys and then writes them, so that a suggested grant must allow both. */
+  readonly readsThenWrites?: true;
+  /** Whether the command sends a request for each of many keys, so that a suggested grant must cover their prefix. */
+  readonly writesManyKeys?: true;
 }
+
+/** A property of a command that may depend on its parsed arguments and options. */
+export type Trait = boolean | ((request: Readonly<Record<string, unknown>>) => boolean);
 
 export interface Example {
   /** A line to type, or several. */
@@ -112,6 +135,18 @@ export function command<
   const O extends OptionSpecs = NoSpecs,
 >(spec: Omit<Command<A, O, P>, "args" | "options"> & { readonly args?: A; readonly options?: O }): Command<A, O, P> {
   return { args: {} as A, options: {} as O, ...spec };
+}
+
+/** The traits of one call of a command, with their defaults. Without `input`, no argument or option is given. */
+export function traitsOf(declared: Command, input?: Input<ArgumentSpecs, OptionSpecs>) {
+  const holds = (trait: Trait): boolean =>
+    typeof trait === "boolean" ? trait : trait({ ...input?.args, ...input?.options });
+  const connects = holds(declared.connects ?? true);
+  return {
+    connects,
+    asksPassword: holds(declared.asksPassword ?? connects),
+    runsLong: holds(declared.runsLong ?? declared.timeLimit === "step"),
+  };
 }
 
 /** An argument that must be given. */

@@ -44,7 +44,7 @@ test("the hint for a refused port 443 names the default client port", async () =
   });
   const context = { globals: {}, env: {} } as Context;
   const { hint } = await explain(error, {
-    path: ["kv", "get"],
+    declared: { options: {} },
     args: {},
     options: {},
     context,

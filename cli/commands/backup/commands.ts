@@ -20,6 +20,7 @@ const backupFile = required(
 
 const save = command({
   path: ["backup", "save"],
+  asksPassword: ({ data, config }) => (data ?? config) === undefined,
   inSpace: true,
   summary: "Save a backup of the whole cluster to a file",
   description:
@@ -72,6 +73,7 @@ const save = command({
 
 const info = command({
   path: ["backup", "info"],
+  connects: false,
   summary: "Verify a backup and list its spaces, users and settings",
   description:
     "Verifies every checksum and the digest. If the file is corrupt or truncated, reports the position and exits " +
@@ -90,6 +92,7 @@ const { id, servers, members, learners, data, cluster } = nodeSettingFlags;
 
 const restore = command({
   path: ["backup", "restore"],
+  connects: false,
   summary: "Restore a backup into the data directory of a new node",
   description:
     "Run it once for each node, with the same file and server list, then start the nodes. It restores all spaces with their keys, history and leases, " +
@@ -170,6 +173,7 @@ const status = command({
 
 const ls = command({
   path: ["backup", "ls"],
+  asksPassword: ({ address }) => address === undefined,
   summary: "List the scheduled backups in a directory or an S3 bucket",
   description:
     "With an address, it needs no running cluster. backup info and backup restore accept the same address, and use its newest backup. " +

@@ -17,6 +17,7 @@ const signing = {
 
 const ca = command({
   path: ["cert", "ca"],
+  connects: false,
   summary: "Create a certificate authority (CA)",
   description:
     "Writes ca.crt, which all nodes and clients need, and ca.key, which can impersonate any node or user. With --renew, the old certificate stays in ca.crt: distribute that file first, then reissue all certificates.",
@@ -34,6 +35,7 @@ const ca = command({
 
 const node = command({
   path: ["cert", "node"],
+  connects: false,
   summary: "Issue node certificates",
   description:
     "Each certificate covers the node's host names and localhost. Copy a node's files and ca.crt into one directory on its host. Existing files are replaced, and running nodes reload them.",
@@ -58,6 +60,7 @@ const node = command({
 
 const client = command({
   path: ["cert", "client"],
+  connects: false,
   summary: "Issue a client certificate",
   description: "If authentication is enabled, the common name is the user name.",
   args: { name: required(text, "the user name") },
@@ -73,6 +76,7 @@ const client = command({
 
 const show = command({
   path: ["cert", "show"],
+  connects: false,
   summary: "Show and verify certificates",
   description:
     "Takes files or endpoints of running nodes. Exits with 8 if a certificate has expired, or does not match its key or CA.",

@@ -5,6 +5,7 @@ import { settingRows, settingText } from "../../../src/lib/cluster_settings.ts";
 
 const status = command({
   path: ["cluster", "status"],
+  runsLong: ({ watch }) => watch !== undefined,
   inSpace: true,
   summary: "Show every node, and whether the cluster is healthy",
   description:
@@ -29,6 +30,7 @@ const status = command({
 
 const events = command({
   path: ["cluster", "events"],
+  runsLong: ({ follow }) => follow === true,
   inSpace: true,
   summary: "Show the event timeline: elections, votes, replication, faults",
   description:

@@ -37,7 +37,7 @@ export function clusterLookup(
       await configureTls(queryContext);
       const { user, password, token } = connectionSettings(globals, context.env);
       const hasSecret = (user === undefined ? token : password) !== undefined; // Tab never asks for a password
-      setProcessAuthorization((hasSecret ? await signIn(queryContext, []) : null) ?? null);
+      setProcessAuthorization((hasSecret ? await signIn(queryContext) : null) ?? null);
       const responses = endpointsOf(queryContext).map((endpoint) =>
         queries[kind](clientOf(queryContext, { endpoints: [endpoint], deadline }), prefix),
       );

@@ -4,6 +4,7 @@ import { text, choice } from "../../parser/values.ts";
 
 const completion = command({
   path: ["completion"],
+  connects: false,
   summary: "Print a shell completion script",
   description:
     "Completes commands, options and their values. The script also calls this command to complete keys, lease ids " +

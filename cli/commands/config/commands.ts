@@ -5,6 +5,7 @@ import { text } from "../../parser/values.ts";
 
 const check = command({
   path: ["config", "check"],
+  connects: false,
   summary: "Validate a configuration file",
   description: "Prints each error with its line number. Exits with 2 if the file is invalid.",
   args: { file: required(text, "a TOML file") },
@@ -16,6 +17,7 @@ const check = command({
 
 const print = command({
   path: ["config", "print"],
+  connects: false,
   summary: "Show a node's effective settings and the source of each",
   description:
     "Reads the same flags, variables and file as proa node start, without starting a node. The output is a valid " +
@@ -32,12 +34,14 @@ const print = command({
 
 const schema = command({
   path: ["config", "schema"],
+  connects: false,
   summary: "Print the JSON Schema of configuration files",
   examples: [{ command: "proa config schema > proa.schema.json", description: "for an editor that completes TOML" }],
 });
 
 const example = command({
   path: ["config", "example"],
+  connects: false,
   summary: "Print a configuration file with every setting",
   examples: [{ command: "proa config example > node.toml", description: "a template to edit" }],
 });

@@ -11,6 +11,7 @@ function newName(name: string): string {
 
 const add = command({
   path: ["context", "add"],
+  connects: false,
   inSpace: true,
   summary: "Save endpoints, credentials and a space under a name",
   description:
@@ -57,6 +58,7 @@ const exportFile = command({
 
 const importFile = command({
   path: ["context", "import"],
+  connects: false,
   summary: "Save a connection file as the current context",
   description: "Copies the certificates to the configuration directory, so the file can be deleted afterwards.",
   args: { file: required(pathText, "a file from proa context export, or - for stdin") },
@@ -72,6 +74,7 @@ const importFile = command({
 
 const use = command({
   path: ["context", "use"],
+  connects: false,
   summary: "Set the current context",
   description: "Commands use the current context by default. Flags and variables override its settings.",
   args: { name: optional(text, "the name of the context") },
@@ -81,6 +84,7 @@ const use = command({
 
 const ls = command({
   path: ["context", "ls"],
+  connects: false,
   summary: "List contexts",
   description: "An asterisk marks the current context. Passwords and tokens are never printed.",
   examples: [{ command: "proa context ls", description: "all contexts" }],
@@ -88,6 +92,7 @@ const ls = command({
 
 const rm = command({
   path: ["context", "rm"],
+  connects: false,
   summary: "Remove a context",
   description: "Asks for confirmation at a terminal.",
   args: { name: required(text, "the name of the context") },

@@ -27,6 +27,7 @@ const etcdPort = option(
 
 const foreground = command({
   path: ["demo"],
+  connects: false,
   summary: "Run a cluster of three nodes on this machine",
   description:
     "Runs in the foreground and stops its nodes on exit. At a terminal, it shows a prompt for proa commands. " +
@@ -46,6 +47,7 @@ const foreground = command({
 
 const up = command({
   path: ["demo", "up"],
+  connects: false,
   summary: "Start the demo in the background and wait until it is ready",
   description: "Starts only the nodes that are not running. The default timeout is 30 s.",
   options: { nodes, transport, secure, etcdPort, dir },
@@ -59,6 +61,7 @@ const up = command({
 
 const status = command({
   path: ["demo", "status"],
+  connects: false,
   summary: "Show the demo's processes and injected faults",
   description: "Exits with 3 if no node is running.",
   options: { dir },
@@ -70,6 +73,7 @@ const status = command({
 
 const env = command({
   path: ["demo", "env"],
+  connects: false,
   summary: "Print the environment variables that select the demo",
   options: {
     shell: optionOr("name", choice("sh", "fish", "powershell"), "sh", "the shell syntax: sh, fish or powershell"),
@@ -84,6 +88,7 @@ const env = command({
 
 const logs = command({
   path: ["demo", "logs"],
+  connects: false,
   summary: "Print the node logs",
   args: { node: optional(nodeId, "a node id; all nodes by default") },
   options: {
@@ -99,6 +104,7 @@ const logs = command({
 
 const kill = command({
   path: ["demo", "kill"],
+  connects: false,
   summary: "Crash nodes (SIGKILL)",
   description: "If one of the nodes is not running, kills none and exits with 5.",
   args: { nodes: rest(nodeOrLeader, "node ids, or leader") },
@@ -111,6 +117,7 @@ const kill = command({
 
 const restart = command({
   path: ["demo", "restart"],
+  connects: false,
   summary: "Restart running or stopped nodes",
   description: "Waits until each node responds, but not for a leader. The default timeout is 30 s.",
   args: { nodes: rest(nodeId, "node ids") },
@@ -127,6 +134,7 @@ const oneWay = flag("affect only messages from the first node to the second");
 
 const pause = command({
   path: ["demo", "pause"],
+  connects: false,
   summary: "Suspend node processes (SIGSTOP)",
   description: "A paused node keeps its ports and memory but does not respond. A restart ends the pause.",
   args: { nodes: rest(nodeOrLeader, "node ids, or leader") },
@@ -139,6 +147,7 @@ const pause = command({
 
 const resume = command({
   path: ["demo", "resume"],
+  connects: false,
   summary: "Resume paused nodes (SIGCONT)",
   args: { nodes: rest(nodeId, "node ids; all paused nodes by default") },
   options: { dir },
@@ -150,6 +159,7 @@ const resume = command({
 
 const partition = command({
   path: ["demo", "partition"],
+  connects: false,
   summary: "Cut the links between groups of nodes",
   description:
     "Replaces the previous partition, unless --add is given. A single group is isolated from all other nodes. With several groups, unlisted nodes keep their links. " +
@@ -170,6 +180,7 @@ const partition = command({
 
 const delay = command({
   path: ["demo", "delay"],
+  connects: false,
   summary: "Add latency to the links between nodes",
   description: "The delay applies in each direction, so a round trip grows by twice the delay. 0 removes the delay.",
   args: { links, delay: required(parseDelay, "the one-way delay, such as 50ms") },
@@ -183,6 +194,7 @@ const delay = command({
 
 const drop = command({
   path: ["demo", "drop"],
+  connects: false,
   summary: "Drop a fraction of the messages between nodes",
   description: "Messages are dropped at random in each direction. 0 removes the fault.",
   args: { links, share: required(parseLossRate, "the loss rate, such as 20% or 0.2") },
@@ -195,6 +207,7 @@ const drop = command({
 
 const heal = command({
   path: ["demo", "heal"],
+  connects: false,
   summary: "Remove link faults and resume paused nodes",
   description:
     "Also heals the links of stopped nodes. If links are given, heals only those links. Does not start killed nodes: use proa demo restart.",
@@ -208,6 +221,7 @@ const heal = command({
 
 const down = command({
   path: ["demo", "down"],
+  connects: false,
   summary: "Stop the cluster",
   description: "Keeps the data. Does nothing if no node is running.",
   options: { wipe: flag("also delete the demo's data and logs"), yes: yesFlag, dir },

@@ -4,6 +4,9 @@ import { text } from "../../parser/values.ts";
 
 const etcd = command({
   path: ["etcd"],
+  connects: false,
+  runsNode: true,
+  asksPassword: ({ flags }) => /initial-cluster-state[=,]existing/.test(String(flags)),
   summary: "Run a node with etcd's flags, variables and configuration file",
   description: [
     "Accepts the flags of etcd 3.4 to 3.7, ETCD_* variables and --config-file instead of proa's options.",

@@ -27,6 +27,7 @@ const file = optionOr("path", pathText, "-", "the input file; - is stdin", "f");
 
 const put = command({
   path: ["kv", "put"],
+  negativeAnswers: ["PRECONDITION_FAILED"],
   inSpace: true,
   summary: "Write a value",
   description:
@@ -59,6 +60,7 @@ const put = command({
 
 const get = command({
   path: ["kv", "get"],
+  negativeAnswers: ["NOT_FOUND"],
   inSpace: true,
   summary: "Print a value",
   description:
@@ -95,6 +97,7 @@ const get = command({
 
 const incr = command({
   path: ["kv", "incr"],
+  readsThenWrites: true,
   inSpace: true,
   summary: "Add to a number, and print the sum",
   description:
@@ -117,6 +120,7 @@ const incr = command({
 
 const del = command({
   path: ["kv", "del"],
+  negativeAnswers: ["NOT_FOUND", "PRECONDITION_FAILED"],
   inSpace: true,
   summary: "Delete a key, or a range of keys",
   description:
@@ -188,6 +192,7 @@ const ls = command({
 
 const batch = command({
   path: ["kv", "batch"],
+  writesManyKeys: true,
   inSpace: true,
   summary: "Run many operations, one per line, on one connection",
   description:
@@ -218,6 +223,7 @@ const batch = command({
 
 const history = command({
   path: ["kv", "history"],
+  negativeAnswers: ["NOT_FOUND"],
   inSpace: true,
   summary: "Show the versions of a key",
   description:
@@ -240,6 +246,7 @@ const history = command({
 
 const txn = command({
   path: ["kv", "txn"],
+  negativeAnswers: ["PRECONDITION_FAILED"],
   inSpace: true,
   summary: "Run an if/then/else transaction",
   description:
@@ -271,6 +278,7 @@ const txn = command({
 
 const edit = command({
   path: ["kv", "edit"],
+  readsThenWrites: true,
   inSpace: true,
   summary: "Edit a value in a text editor",
   description:
@@ -299,6 +307,7 @@ const span = {
 
 const diff = command({
   path: ["kv", "diff"],
+  negativeAnswers: ["CHECK_FAILED"],
   inSpace: true,
   summary: "Show what changed since a revision or a time",
   description:
@@ -314,6 +323,7 @@ const diff = command({
 
 const revert = command({
   path: ["kv", "revert"],
+  readsThenWrites: true,
   inSpace: true,
   summary: "Restore keys to an earlier revision or time",
   description:

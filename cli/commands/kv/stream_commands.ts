@@ -102,6 +102,8 @@ const importFormats = [
 
 const importKeys = command({
   path: ["kv", "import"],
+  readsThenWrites: true,
+  writesManyKeys: true,
   inSpace: true,
   summary: "Import keys from a file, a directory or another store",
   description:

@@ -4,12 +4,14 @@ import { text } from "../../parser/values.ts";
 
 const ls = command({
   path: ["lab", "ls"],
+  connects: false,
   summary: "List the experiments",
   examples: [{ command: "proa lab ls", description: "their names, and what they show" }],
 });
 
 const run = command({
   path: ["lab", "run"],
+  connects: false,
   summary: "Run Raft experiments on a temporary cluster",
   description:
     "Each experiment prints its steps and the nodes' events, checks the outcome, and asks a study question. Exits " +

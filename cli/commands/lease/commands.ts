@@ -7,6 +7,7 @@ const id = required(integer(1), "the id of the lease");
 
 const grant = command({
   path: ["lease", "grant"],
+  negativeAnswers: ["LEASE_EXISTS"],
   inSpace: true,
   summary: "Grant a lease: a time to live that keys can be attached to",
   description:
@@ -30,6 +31,7 @@ const grant = command({
 
 const keepalive = command({
   path: ["lease", "keepalive"],
+  runsLong: true,
   inSpace: true,
   summary: "Keep a lease alive",
   description:
@@ -45,6 +47,7 @@ const keepalive = command({
 
 const revoke = command({
   path: ["lease", "revoke"],
+  negativeAnswers: ["LEASE_NOT_FOUND"],
   inSpace: true,
   summary: "Revoke a lease and delete its keys in one revision",
   description: "Exits with 5 when there is no such lease.",
@@ -71,6 +74,7 @@ const ls = command({
 
 const ttl = command({
   path: ["lease", "ttl"],
+  negativeAnswers: ["LEASE_NOT_FOUND"],
   inSpace: true,
   summary: "Show how much time a lease has left, and which keys are attached to it",
   description: "Exits with 5 if the lease does not exist. With --keys, JSON output includes all attached keys.",

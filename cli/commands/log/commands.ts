@@ -6,6 +6,7 @@ const directory = required(text, "the data directory of a stopped node");
 
 const show = command({
   path: ["log", "show"],
+  connects: false,
   inSpace: true,
   summary: "Print the Raft log of a stopped node",
   description:
@@ -29,6 +30,7 @@ const show = command({
 
 const verify = command({
   path: ["log", "verify"],
+  connects: false,
   summary: "Verify a node's data directory without changing it",
   description:
     "Checks checksums, gaps, terms, the stored term and vote, identity, snapshots and the write-ahead log. Lists " +
@@ -44,6 +46,7 @@ const other = required(text, "the data directory of another node of the same clu
 
 const diff = command({
   path: ["log", "diff"],
+  connects: false,
   inSpace: true,
   summary: "Find where the logs of two nodes diverge, and which is correct",
   description:

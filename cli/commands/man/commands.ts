@@ -4,6 +4,7 @@ import { text } from "../../parser/values.ts";
 
 const man = command({
   path: ["man"],
+  connects: false,
   summary: "Print a manual page, or write all of them",
   description:
     "The pages contain the text of proa help in man format. --dir writes one file per command, such as proa-kv-put.1.",

@@ -19,6 +19,9 @@ const data = option("directory", pathText, "the data directory of the node", {
 
 const start = command({
   path: ["node", "start"],
+  connects: false,
+  runsNode: true,
+  asksPassword: ({ join, token, tokenFile }) => join !== undefined && (token ?? tokenFile) === undefined,
   summary: "Run a node, in the foreground or in the background",
   description:
     "Without flags, runs one durable node on loopback. --init creates a cluster with TLS and users, which other hosts join with --join and --token. " +
@@ -78,6 +81,7 @@ const start = command({
 
 const stop = command({
   path: ["node", "stop"],
+  connects: false,
   summary: "Stop the node that uses a data directory, and wait for it to exit",
   description: "Exits with 5 when no node runs there.",
   options: {
@@ -93,6 +97,7 @@ const stop = command({
 
 const install = command({
   path: ["node", "install"],
+  connects: false,
   summary: "Turn an existing node into a systemd service",
   description:
     "Writes and enables proa.service, stops the node if it is running, and waits until the service is ready, for 1m unless --timeout is given. " +
@@ -108,6 +113,7 @@ const install = command({
 
 const status = command({
   path: ["node", "status"],
+  negativeAnswers: ["NOT_FOUND"],
   inSpace: true,
   summary: "Show the status of one node",
   description:
@@ -123,6 +129,7 @@ const status = command({
 
 const recover = command({
   path: ["node", "recover"],
+  connects: false,
   summary: "Recover from permanent quorum loss as a new single-node cluster",
   description:
     "Reads the newest snapshot and the log of a stopped node, reports what may be lost, and asks for confirmation. " +
@@ -152,6 +159,7 @@ const recover = command({
 
 const resetPassword = command({
   path: ["node", "reset-password"],
+  connects: false,
   summary: "Set a new root password, using access to the files of a running node",
   description:
     "Prompts for the password, or reads it from stdin. Creates the user root if it was deleted. The cluster needs a quorum and keeps serving.",

@@ -4,6 +4,7 @@ import { duration, integer, text } from "../../parser/values.ts";
 
 const probe = command({
   path: ["probe"],
+  runsLong: true,
   inSpace: true,
   summary: "Write once per second and report downtime",
   description:

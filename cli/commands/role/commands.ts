@@ -56,6 +56,7 @@ const ls = command({
 
 const show = command({
   path: ["role", "show"],
+  negativeAnswers: ["NOT_FOUND"],
   summary: "Show the permissions of a role",
   args: { name },
   examples: [{ command: "proa role show app", description: "one permission per line" }],

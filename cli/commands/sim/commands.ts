@@ -12,6 +12,7 @@ const seedMax = 0xffff_ffff;
 
 const sim = command({
   path: ["sim"],
+  connects: false,
   summary: "Run the deterministic fault simulator",
   description:
     "Runs the real node code in virtual time. Each seed selects a mix of faults, nodes, clients and limits. A run " +

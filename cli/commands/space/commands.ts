@@ -43,6 +43,7 @@ const ls = command({
 
 const show = command({
   path: ["space", "show"],
+  negativeAnswers: ["NOT_FOUND"],
   summary: "Show one space",
   description: "Exits with 5 if the space does not exist.",
   args: { name },

@@ -55,6 +55,7 @@ const ls = command({
 
 const show = command({
   path: ["user", "show"],
+  negativeAnswers: ["NOT_FOUND"],
   summary: "Show a user's roles and permissions",
   args: { name },
   examples: [{ command: "proa user show ada --user ada", description: "your own permissions" }],

@@ -6,6 +6,8 @@ import { integer, memberList, text } from "../../parser/values.ts";
 
 const leader = command({
   path: ["wait", "leader"],
+  runsLong: true,
+  waitsForContext: true,
   inSpace: true,
   summary: "Wait until a leader is elected",
   description:
@@ -19,6 +21,8 @@ const leader = command({
 
 const ready = command({
   path: ["wait", "ready"],
+  runsLong: true,
+  waitsForContext: true,
   inSpace: true,
   summary: "Wait until a node can serve reads and writes",
   description:
@@ -32,6 +36,8 @@ const ready = command({
 
 const members = command({
   path: ["wait", "members"],
+  runsLong: true,
+  waitsForContext: true,
   inSpace: true,
   summary: "Wait until exactly these nodes vote, and no change is in progress",
   description: "Returns when the leader reports these voters. Exits with 124 if --timeout expires.",
@@ -41,6 +47,8 @@ const members = command({
 
 const key = command({
   path: ["wait", "key"],
+  runsLong: true,
+  waitsForContext: true,
   inSpace: true,
   summary: "Wait until a key exists, has a value or is gone, or a prefix has N keys",
   description:

@@ -181,9 +181,7 @@ async function withCurrentSettings(context: Context, earlierContexts: ReadonlySe
   const { user, token } = current.globals;
   const isAsBefore = user === context.globals.user && token === context.globals.token;
   const isAnonymous = user === null && token === undefined;
-  setProcessAuthorization(
-    (isAsBefore ? context.authorization : isAnonymous ? null : await signIn(current, [])) ?? null,
-  );
+  setProcessAuthorization((isAsBefore ? context.authorization : isAnonymous ? null : await signIn(current)) ?? null);
   setProcessSecurity(plainHttp);
   await configureTls(current);
   return current;
