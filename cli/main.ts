@@ -10,10 +10,11 @@ import { traitsOf } from "./parser/command.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { firstSteps, helpPage } from "./parser/help.ts";
 import { usageError } from "./parser/usage_error.ts";
-import { err, out, warnings } from "./output/output.ts";
+import { err, out, warn, warnings } from "./output/output.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
 import { configureTls } from "./client/security.ts";
 import { exitOfSignal } from "./process/stop_signals.ts";
+import { onLostAccess } from "../src/lib/acl.ts";
 import { unreachable } from "../src/lib/assert.ts";
 import { ProaError, unlessFailed } from "../src/lib/errors.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
@@ -27,6 +28,7 @@ export async function main(runtime: Runtime): Promise<never> {
   const env = process.env;
   const wantsJson = (): boolean => asksForJson(argv) ?? ["json", "jsonl"].includes(env["PROA_OUTPUT"] ?? "");
   warnings.asJson = wantsJson;
+  onLostAccess(warn);
   const fail = (error: unknown): never => {
     const report = errorReport(error, wantsJson());
     err(report.text);

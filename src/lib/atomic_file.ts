@@ -1,19 +1,16 @@
 /**
- * The one way to write a whole file: under a temporary name, and then renamed. The new file keeps the owner, group and
- * mode of the file that it replaces, and a symbolic link keeps pointing to it. Devices and pipes are never replaced.
+ * The one way to write a whole file: under a temporary name, and then renamed. The new file keeps the owner, group, mode
+ * and ACL of the file that it replaces, and a symbolic link keeps pointing to it. Devices and pipes are never replaced.
  */
 import * as fs from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
+import { warnOfLostAccess } from "./acl.ts";
 import { ProaError } from "./errors.ts";
+import { accessOf, type FileAccess, type FileOwner, OwnerError, setAccess } from "./file_access.ts";
 import { canonicalPath } from "./same_file.ts";
 import { sleepSync } from "./sleep.ts";
 import { errorCode, isError, orNull, wrapWriteErrors, writeError } from "./system_errors.ts";
 import { windows } from "./windows.ts";
-
-export interface FileOwner {
-  readonly uid: number;
-  readonly gid: number;
-}
 
 export interface FileOptions {
   /** The mode of a new file, less the umask. Default: 0600. On Windows, a mode for the owner alone becomes an ACL. */
@@ -86,7 +83,7 @@ export class AtomicFile {
     this.attempt(() => {
       this.descriptor = fs.openSync(this.target.temporary, prepareTemporary(this.target, options), this.target.mode);
       removeAtExit(this.target.temporary);
-      setAccess(this.descriptor, this.target, options);
+      prepareAccess(this.descriptor, this.target, options);
     });
   }
 
@@ -172,7 +169,7 @@ export async function streamToFile(
     const target = (await lstat(path).catch(() => null)) === null ? newTarget(path, options) : targetOf(path, options);
     const file = await open(target.temporary, prepareTemporary(target, options), target.mode);
     try {
-      setAccess(file.fd, target, options);
+      prepareAccess(file.fd, target, options);
       for await (const chunk of chunks) {
         await file.writeFile(chunk);
         bytes += chunk.length;
@@ -288,8 +285,8 @@ interface Target {
   readonly flags: number;
   /** The mode with which the temporary file is created. */
   readonly mode: number;
-  /** The owner and mode that the temporary file gets before its content. */
-  readonly access: { readonly owner: FileOwner | undefined; readonly mode: number | undefined };
+  /** The access that the temporary file gets before its content. */
+  readonly access: FileAccess;
 }
 
 function targetOf(givenPath: string, options: FileOptions): Target {
@@ -306,10 +303,12 @@ function targetOf(givenPath: string, options: FileOptions): Target {
     chain.slice(0, -1).some((link) => ![0, status?.uid].includes(fs.lstatSync(link).uid));
   const path = isRedirected ? givenPath : (chain.at(-1) ?? givenPath);
   const target = { ...newTarget(path, options), exists: status !== undefined };
-  if (status?.isFile() !== true || isRedirected || options.isEnforced === true) return target;
+  if (status?.isFile() !== true || options.isEnforced === true) return target;
+  // The link is replaced, and the directories that protected its target do not protect the new file.
+  if (isRedirected) return { ...target, mode: 0o600 };
   if (options.isSecret === true && isSharedDirectory(dirname(path)) && status.uid !== process.getuid?.()) return target;
   const isExposed = options.isSecret === true && (status.mode & 0o006) !== 0;
-  return { ...target, mode: 0o600, access: { owner: status, mode: isExposed ? 0o600 : status.mode & 0o777 } };
+  return { ...target, mode: 0o600, access: isExposed ? { owner: status, mode: 0o600 } : accessOf(path, status) };
 }
 
 function newTarget(
@@ -323,7 +322,8 @@ function newTarget(
   const access = { owner, mode: isEnforced === true ? mode : undefined };
   const { O_WRONLY, O_CREAT, O_TRUNC, O_NOFOLLOW, O_EXCL } = fs.constants;
   const flags = O_WRONLY | O_CREAT | (isInternal === true ? O_TRUNC | O_NOFOLLOW : O_EXCL);
-  return { path, exists: false, temporary, flags, mode, access };
+  // A descriptor that was opened before the file had its group could read the content later.
+  return { path, exists: false, temporary, flags, mode: isEnforced === true ? mode & 0o700 : mode, access };
 }
 
 /** Returns the flags that open the temporary file. Windows ignores modes, so a private file is created with an ACL first. */
@@ -337,25 +337,9 @@ function isSharedDirectory(directory: string): boolean {
   return (fs.statSync(directory).mode & 0o1002) === 0o1002;
 }
 
-/** Only root can give a file away. Throws EPERM if a user other than root could then no longer read it. */
-function setAccess(descriptor: number, { access: { owner, mode } }: Target, { isInternal }: FileOptions): void {
-  if (owner === undefined && mode === undefined) return;
-  const created = fs.fstatSync(descriptor);
-  const { uid, gid } = owner ?? created;
-  const chown = (user: number): boolean => orNull(() => fs.fchownSync(descriptor, user, gid)) !== null;
-  const hasOwner = uid === created.uid || chown(uid);
-  const hasGroup = gid === created.gid || chown(hasOwner ? uid : created.uid);
-  if (mode === undefined) return;
-  const losesReader = (mode & 0o040) === 0 ? !hasOwner && uid !== 0 : !hasGroup && (uid !== 0 || gid !== 0);
-  if (losesReader && (mode & 0o004) === 0 && isInternal !== true) throw new OwnerError({ uid, gid });
-  // Another group must not inherit the permissions of the former group. Some file systems have no modes.
-  orNull(() => fs.fchmodSync(descriptor, hasGroup ? mode : (mode & 0o707) | ((mode & 0o007) << 3)));
-}
-
-class OwnerError extends Error {
-  constructor({ uid, gid }: FileOwner) {
-    super(`this user cannot keep its owner and group, ${uid}:${gid}`);
-  }
+function prepareAccess(descriptor: number, { path, temporary, access }: Target, { isInternal }: FileOptions): void {
+  const loss = setAccess({ path: temporary, descriptor }, access, { needsOwner: isInternal !== true });
+  if (loss !== null) warnOfLostAccess(`${path} may have lost readers: ${loss}`);
 }
 
 function translate(error: unknown, path: string, { isInternal }: FileOptions): unknown {

@@ -1,4 +1,5 @@
 /** The `Runtime` implementation for Bun. */
+import { openBunAcls } from "./bun_acls.ts";
 import { nodeEngineSettings, applyEngineSettings, shortenDnsCache } from "./bun_settings.ts";
 import { openBunSqlite } from "./bun_sqlite.ts";
 import { listenBun, serveBun } from "./bun_tcp.ts";
@@ -6,9 +7,11 @@ import { openBunUdp } from "./bun_udp.ts";
 import { bunWindowsFunctions } from "./bun_windows.ts";
 import type { Launcher } from "./launcher.ts";
 import type { Runtime } from "./runtime.ts";
+import { provideAclFunctions } from "../lib/acl.ts";
 import { provideWindowsFunctions } from "../lib/windows.ts";
 
 if (process.platform === "win32") provideWindowsFunctions(bunWindowsFunctions);
+provideAclFunctions(openBunAcls);
 
 /** Where Bun mounts the modules inside a compiled executable, on Linux and macOS and on Windows. */
 const compiledRoots = ["/$bunfs/", "B:/~BUN", "B:\\~BUN"];

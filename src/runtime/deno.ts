@@ -4,6 +4,10 @@ import { openNodeSqlite } from "./node_sqlite.ts";
 import { listenDeno, serveDeno } from "./deno_tcp.ts";
 import { openNodeUdp } from "./node_udp.ts";
 import type { Runtime } from "./runtime.ts";
+import { openDenoAcls } from "./deno_acls.ts";
+import { provideAclFunctions } from "../lib/acl.ts";
+
+provideAclFunctions(openDenoAcls);
 
 declare const Deno: {
   readonly version: { readonly deno: string };

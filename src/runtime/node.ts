@@ -4,6 +4,10 @@ import { openNodeSqlite } from "./node_sqlite.ts";
 import { listenNode, serveNode } from "./node_tcp.ts";
 import { openNodeUdp } from "./node_udp.ts";
 import type { Runtime } from "./runtime.ts";
+import { aclsByPrograms } from "./acl_programs.ts";
+import { provideAclFunctions } from "../lib/acl.ts";
+
+provideAclFunctions(aclsByPrograms);
 
 const [, main = ""] = process.argv;
 

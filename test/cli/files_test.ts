@@ -13,7 +13,7 @@ import { leftOut, missing } from "../helpers/tools.ts";
 import { proa, proaCommand } from "./proa.ts";
 
 const sample = fileURLToPath(new URL("../released/connection_1.json", import.meta.url));
-const notRoot = missing(["setpriv"], { root: true });
+const notRoot = missing(["setpriv", "setfacl"], { root: true });
 
 /** The output of a script that runs in the home directory `HOME`, in which `p` is proa with `-q`. */
 async function shell(HOME: string, script: string, env: Record<string, string> = {}): Promise<string> {
@@ -120,19 +120,22 @@ test("a backup to a directory replaces no file if that of one space cannot be wr
     }),
   ));
 
-test.skipIf(notRoot !== null)(`every command keeps the owner and mode of a service's file${leftOut(notRoot)}`, () =>
-  inTempDirectory((HOME) =>
-    withSingleNode(async ({ endpoint }) => {
-      const files = "app.env saved.json backup cursor ada.key ada.crt proa.1 .config/proa/contexts.json";
-      const script = `write() {
+test.skipIf(notRoot !== null)(
+  `every command keeps the owner, mode and ACL of a service's file${leftOut(notRoot)}`,
+  () =>
+    inTempDirectory((HOME) =>
+      withSingleNode(async ({ endpoint }) => {
+        const files = "app.env saved.json backup cursor ada.key ada.crt proa.1 .config/proa/contexts.json";
+        const script = `write() {
           echo '{"revision":0}' >cursor; p kv export app.env; p context export saved.json --replace 2>/dev/null; p backup save backup; p cert client ada --dir .
           p kv watch a --count 1 --cursor cursor >/dev/null; p man --dir . >/dev/null; p context add $1 -e ${endpoint}
         }
         p put a 1; p cert ca --dir .; write one
-        chown 1234:4321 ${files}; chmod 640 ${files}; write two; stat -c '%u:%g %a' ${files} | uniq -c`;
-      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).trim()).toBe("8 1234:4321 640");
-    }),
-  ),
+        chown 1234:4321 ${files}; chmod 640 ${files}; write two; stat -c '%u:%g %a' ${files} | uniq -c
+        setfacl -m g::-,u:4001:r ${files}; getfacl ${files} >acls; write three; getfacl ${files} | diff acls -`;
+        expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).trim()).toBe("8 1234:4321 640");
+      }),
+    ),
 );
 
 test.skipIf(notRoot !== null)(`a user does not lock a service out of its file${leftOut(notRoot)}`, () =>
@@ -146,6 +149,22 @@ test.skipIf(notRoot !== null)(`a user does not lock a service out of its file${l
       expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split("\n")).toEqual([
         "proa: error: Cannot write theirs: this user cannot keep its owner and group, 1234:4321",
         ...["public 7:7 644", "shared 7:4321 660", "theirs 1234:4321 600", ""],
+      ]);
+    }),
+  ),
+);
+
+test.skipIf(notRoot !== null)(`a file whose group cannot be kept gains no reader${leftOut(notRoot)}`, () =>
+  inTempDirectory((HOME) =>
+    withSingleNode(async ({ endpoint }) => {
+      chmodSync(HOME, 0o777);
+      const script = `touch denied listed; chown 7:4321 *; chmod 604 denied; chmod 600 listed; setfacl -m u:4001:r listed
+        AS='setpriv --reuid 7 --regid 7 --clear-groups --inh-caps +dac_read_search --ambient-caps +dac_read_search'
+        for file in *; do p kv export $file; echo $(getfacl -cn $file); done`;
+      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).trim().split("\n")).toEqual([
+        "proa: warning: denied may have lost readers: this user cannot keep its group, 4321",
+        "user::rw- group::--- other::---",
+        "user::rw- user:4001:r-- group::--- mask::r-- other::---",
       ]);
     }),
   ),

@@ -62,10 +62,10 @@ for (const [name, write] of Object.entries(writers)) {
 test.skipIf(notRoot !== null)(`root follows no link of the owner to another user's file${leftOut(notRoot)}`, () =>
   inTempDirectory((directory) => {
     const [link, other] = [join(directory, "link"), join(directory, "other")];
-    fs.writeFileSync(other, "old");
+    fs.writeFileSync(other, "old", { mode: 0o600 });
     fs.symlinkSync(other, link);
     fs.lchownSync(link, service.uid, service.gid);
-    replaceFile(link, "new", { owner: service });
+    replaceFile(link, "new", { owner: service, mode: 0o644 });
     expect([fs.readFileSync(other, "utf8"), accessOf(link)]).toEqual(["old", "1234:4321 600"]);
   }),
 );

@@ -87,7 +87,11 @@ const layers = Object.keys(reaches);
 const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonly because: string }[] = [
   { from: /^src\/auth\/passwords\.ts$/, to: /^src\/runtime\/bcrypt\.ts$/, because: "only Bun has a native bcrypt" },
   { from: /^src\/auth\/hash_queue\.ts$/, to: /^node:(os|process)$/, because: "the size of the thread pool" },
-  { from: /^src\/lib\/(pipes|same_file|atomic_file)\.ts$/, to: /^node:(fs|path)$/, because: "every layer has files" },
+  {
+    from: /^src\/lib\/(pipes|same_file|atomic_file|file_access)\.ts$/,
+    to: /^node:(fs|path)$/,
+    because: "every layer has files",
+  },
   {
     from: /^src\/recovery\/(startup_files|replica_directory)\.ts$/,
     to: /^src\/(server\/|net\/tls\/|runtime\/current\.ts$)/,
