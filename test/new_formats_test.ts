@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { JwtTokens } from "../src/auth/jwt.ts";
 import { withBackup } from "../src/recovery/backup_reader.ts";
 import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
+import { hasCertificate } from "../src/service/join/ca_adoption.ts";
 import { authorityIn, replacedKeyIds } from "../src/service/join/join_records.ts";
 import { MemorySegments, SegmentStore } from "../src/storage/mod.ts";
 import { fieldsOf } from "../src/wire/message_codec.ts";
@@ -51,6 +52,15 @@ test("the result of a scheduled backup has the revision of the records", () => {
 test("the record of the CA lists the CAs that have ended", () => {
   const authority = authorityIn(recordsWith("join/ca", '{"cert":"","key":"","ended":["0b","0a"]}'));
   expect(replacedKeyIds(authority)).toEqual(["0b", "0a"]);
+});
+
+test("the records of a rotation name the members that have new certificates, or that expose the new key", () => {
+  const records = new Map([
+    ["join/ca", { revision: 7, value: '{"cert":"","key":"","unknownTo":[],"missedBy":[3],"exposedBy":[3]}' }],
+    ["join/adopted/2/certificate", { revision: 8, value: "7" }],
+  ]);
+  expect([1, 2].map((id) => hasCertificate(records, id))).toEqual([false, true]);
+  expect(authorityIn(records)?.exposedBy).toEqual([3]);
 });
 
 test("a JWT names the cluster that issued it", async () => {

@@ -311,7 +311,7 @@ export const caStatus = z.object({
   previous: z.object({ fingerprint: text, ends_at: text }).nullable().describe("the CA that a rotation is replacing"),
   waiting_for: ids.describe("the members that have not yet applied the last step of a rotation"),
   missed_by: ids.describe("the members that a forced rotation has left out, until they return"),
-  exposed_to: ids.describe("the removed members that may have the key of the CA that signs"),
+  exposed_to: ids.describe("the removed or left-out members that may expose the key of the CA that signs"),
 });
 
 export const joinOffer = z.object({

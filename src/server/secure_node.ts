@@ -8,7 +8,7 @@ import type { Logger } from "../lib/logger.ts";
 import { NodeTls, type NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { PeerTls } from "../net/tls/peer_tls.ts";
 import type { CertificatePolicy } from "./managed/certificate_policy.ts";
-import type { ClientMaterial, TlsCredentials } from "../net/tls/credentials.ts";
+import type { ClientMaterial, TlsCredentials, TlsMaterial } from "../net/tls/credentials.ts";
 import { readPemFile } from "../net/tls/pem.ts";
 
 export interface NodeSecurity {
@@ -51,12 +51,30 @@ export function secureNode(
     }),
     service: {
       listen: tls.listener(),
-      security: new PeerSecurity(credentials, acceptsPlain),
+      security: new PeerSecurity(
+        policy === undefined ? credentials : credentialsForMembers(credentials, policy),
+        acceptsPlain,
+      ),
       acceptsPlain,
       needsCertificate: settings.clientCertificates === "required",
       checkClient: policy?.checkClient.bind(policy),
       trust: policy?.trust,
       certificates: () => tls.certificates(),
+    },
+  };
+}
+
+/** Trusts only the CAs that are valid for nodes, so that an old disk gets no forwarded request and names no peer. */
+function credentialsForMembers(credentials: TlsCredentials, { trust }: CertificatePolicy): TlsCredentials {
+  const restricted = new WeakMap<TlsMaterial, TlsMaterial>();
+  return {
+    current() {
+      const material = credentials.current();
+      const ca = trust.files().memberCas?.join("");
+      if (ca === undefined) return material;
+      let result = restricted.get(material);
+      if (result?.ca !== ca) restricted.set(material, (result = { ...material, ca }));
+      return result;
     },
   };
 }

@@ -9,3 +9,11 @@ test("a timeout after the old CA has ended asks for another rotation only if the
   expect(hint).toContain("would start another rotation");
   expect(unfinishedError({ ...ended, exposed_to: [4] }, false).hint).toContain("node 4 left during the rotation");
 });
+
+test("a timeout names the member that the rotation waits for, and both ways to continue without it", () => {
+  const previous = { fingerprint: "", ends_at: "" };
+  const status = { ca: "", fingerprint: "", previous, waiting_for: [2], missed_by: [], exposed_to: [] };
+  const { message, hint } = unfinishedError(status, false);
+  expect(message).toContain("waits for node 2");
+  expect(hint).toMatch(/proa cluster remove 2.*proa cert rotate --force/);
+});

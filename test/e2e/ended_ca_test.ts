@@ -3,11 +3,12 @@ import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { request } from "node:https";
-import { dirname, join } from "node:path";
 import { createServer } from "node:tls";
+import { dirname, join } from "node:path";
 import type { Json } from "../../src/api/types.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
 import { connect } from "../../src/mod.ts";
+import { keyIdOf } from "../../src/net/tls/inspect.ts";
 import { nightlyTest, variants } from "../helpers/all_setups.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
@@ -157,15 +158,48 @@ test(
 );
 
 test(
-  "the old certificate of a member that has adopted the new CA is not accepted as a peer",
+  "a node that has confirmed the new CA and restarts alone takes no certificate of the old CA for a node",
   withHosts(async (a, b) => {
-    await startPair(a, b);
-    const old = identityOf(b, "node");
+    const command = await startPair(a, b);
+    const old = identityOf(a, "node");
+    const oldKeyId = keyIdOf(await a.ok(`cat ${pki}/ca.crt`));
     await a.ok("proa cert rotate --overlap 1h");
+    await Promise.all([a.kill(), b.kill()]);
+    expect(await b.ok(`cat ${pki}/ca.superseded`)).toBe(oldKeyId);
+    const outcome = Promise.withResolvers<string>();
+    const peerPort = createServer(old, (socket) => socket.on("error", () => undefined).resume());
+    const clientPort = createServer(old, (socket) => {
+      socket.on("error", () => undefined).on("data", () => outcome.resolve("sent a request"));
+      socket.on("close", () => outcome.resolve("disconnected"));
+    }).on("tlsClientError", () => outcome.resolve("disconnected"));
+    await once(peerPort.listen(Number(a.peer.split(":")[1]), "127.0.0.1"), "listening");
+    await once(clientPort.listen(Number(a.service.split(":")[1]), "127.0.0.1"), "listening");
+    try {
+      await b.start(command, "this certificate was signed by the old CA");
+      const { status } = await send(old, `${b.service}/v1/join/members`);
+      expect([status, await outcome.promise]).toEqual([401, "disconnected"]);
+    } finally {
+      peerPort.close();
+      clientPort.close();
+    }
+  }),
+  120_000,
+);
+
+test(
+  "a rotation waits for a node that has the new key but still accepts old node certificates",
+  withHosts(async (a, b, c) => {
+    const command = (await startPair(a, b)).replace(b.at, c.at);
+    await c.start(command, "administrator context saved");
+    await c.kill();
+    const status = async (): Promise<string> => (await send(identityOf(a), `${a.service}/v1/ca`)).text;
+    await send(identityOf(a), `${a.service}/v1/ca/rotation`, { replace: JSON.parse(await status()).fingerprint });
+    await until("only node 3 lacks the new CA", async () => (await status()).includes('"waiting_for":[3]'));
     await b.kill();
-    const server = createServer(old, (socket) => socket.on("error", () => undefined).resume());
-    await once(server.listen(Number(b.peer.split(":")[1]), "127.0.0.1"), "listening");
-    await a.logs("this certificate was signed by the old CA").finally(() => server.close());
+    await c.start(command);
+    await until("node 3 has confirmed", async () => (await status()).includes('"waiting_for":[2]'));
+    expect(await status()).not.toContain('"previous":null');
+    await a.fails("proa cert rotate --force", 7, "node 2 missed the end of the old CA, and may pass");
   }),
   120_000,
 );

@@ -51,7 +51,7 @@ test("a client without a certificate loses access when users are disabled in a c
     limits: defaultServiceLimits,
     trust: new CaTrust(
       () => cluster.node(1).records,
-      () => "",
+      () => ({ ownCa: "", memberCas: null }),
     ),
   });
   const authorization = await rootToken(access);

@@ -21,6 +21,8 @@ interface ClusterFeatures {
 const timeoutMsDefault = 60_000;
 const attemptMs = 5000;
 const pollMs = 200;
+/** A rotation that takes longer names the members that it waits for. */
+const quietMs = 5000;
 const wayBack =
   "stop such a node, copy pki/ca.crt and pki/ca.key from another node's data directory into its own, " +
   "keeping the owner, and start it";
@@ -45,6 +47,7 @@ export async function rotate({ overlap = 0, force, yes }: RequestOf<"cert rotate
   await confirmAtTerminal({ yes }, output, () => question);
   const deadline = performance.now() + (globals.timeoutMs ?? timeoutMsDefault);
 
+  let noteAt = performance.now() + quietMs;
   let status: CaStatus | null = null;
   let failure: ProaError | null = null;
   const isDone = ({ previous, waiting_for: waiting }: CaStatus): boolean =>
@@ -75,6 +78,10 @@ export async function rotate({ overlap = 0, force, yes }: RequestOf<"cert rotate
       continue;
     }
     failure = null;
+    if (performance.now() > noteAt && status.waiting_for.length > 0) {
+      output.note(`waiting for ${nodesText(status.waiting_for)}`);
+      noteAt = Infinity;
+    }
   }
   report(status, features, context);
 }
@@ -88,7 +95,7 @@ function report(status: CaStatus, features: ClusterFeatures, context: Context): 
   if (!isExposed) return;
   const hint = [
     `replace the new CA too${previous === null ? "" : ", once this rotation has ended"}: `,
-    proa`cert rotate`,
+    proa`cert rotate ${status.missed_by.length > 0 ? ["--force"] : []}`,
   ];
   throw new ProaError("CHECK_FAILED", `The CA is still exposed: ${exposureText(status)}`, { applied: "yes", hint });
 }
@@ -113,8 +120,10 @@ function noteEffects({ previous, missed_by: missing }: CaStatus, features: Clust
     );
 }
 
-function exposureText(status: CaStatus): string {
-  return `${nodesText(status.exposed_to)} left during the rotation, and may have the key of the new CA`;
+function exposureText({ exposed_to: exposed, missed_by: missing }: CaStatus): string {
+  const removed = exposed.filter((id) => !missing.includes(id));
+  if (removed.length > 0) return `${nodesText(removed)} left during the rotation, and may have the key of the new CA`;
+  return `${nodesText(exposed)} missed the end of the old CA, and may pass the new key to a holder of the old key`;
 }
 
 /** The error at the timeout. `status` is the latest that the cluster reported. */
@@ -139,6 +148,11 @@ export function unfinishedError(status: CaStatus | null, force: boolean): ProaEr
     applied: "yes",
     hint: force
       ? "every space needs a majority with new certificates: start the missing nodes, and the rotation continues"
-      : ["it continues when all nodes run; otherwise remove the missing nodes, or use ", proa`cert rotate --force`],
+      : [
+          "it continues when all nodes run; remove a node that is lost with ",
+          proa`cluster remove ${String(waiting[0] ?? "ID")}`,
+          ", or leave it out with ",
+          proa`cert rotate --force`,
+        ],
   });
 }

@@ -59,7 +59,7 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
 
 export function rotationFindings({ ca, machines }: Examination): readonly Finding[] {
   if (ca === undefined) return [];
-  const { previous, exposed_to: removed } = ca;
+  const { previous, exposed_to: exposed } = ca;
   const nodes = [...ca.waiting_for, ...ca.missed_by];
   const finding = (
     message: string,
@@ -75,9 +75,14 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
   );
   if (trusted.length > 0 && trusted.every(({ from }) => from !== undefined && Date.parse(from) > Date.now()))
     return finding("the CA is not valid yet, so no host can join");
-  if (nodes.length === 0 && removed.length > 0)
-    return finding(`the disk of the removed ${nodesText(removed)} may hold the key of the CA`, undefined, "advice");
+  if (nodes.length === 0 && exposed.length > 0)
+    return finding(`the disk of the removed ${nodesText(exposed)} may hold the key of the CA`, undefined, "advice");
   if (nodes.length === 0) return [];
+  const exposing = exposed.filter((id) => nodes.includes(id));
+  if (exposing.length > 0) {
+    const message = `${nodesText(exposing)} missed the end of the old CA, and may expose the key of the new CA`;
+    return finding(message, "proa cert rotate --force");
+  }
   const command = "if it cannot connect, copy pki/ca.crt and pki/ca.key from another node, and restart it";
   return finding(`${nodesText(nodes)} missed the end of the old CA`, command);
 }

@@ -2,8 +2,9 @@
 import type { Socket } from "node:net";
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { TlsCredentials } from "./credentials.ts";
-import { parseCertificate, parseCertificates } from "./inspect.ts";
+import { certificateDetails, parseCertificate, parseCertificates } from "./inspect.ts";
 import { hasSigned } from "./checks.ts";
+import { isMemberName } from "./member_certificate.ts";
 
 export class OpenConnections {
   /** The TLS socket is null until the handshake is complete. */
@@ -21,14 +22,23 @@ export class OpenConnections {
     };
   }
 
-  /** Keeps the connections without a certificate, and those whose certificate a current CA has signed itself. */
-  closeUntrusted(): void {
+  /**
+   * Keeps the connections without a certificate, and those whose certificate a current CA has signed itself. For the
+   * certificates of nodes, only the CAs in `memberCas` count, if that is given.
+   */
+  closeUntrusted(memberCas?: string): void {
     const cas = parseCertificates(this.credentials.current().ca, "the CA file");
+    const casOfNodes = memberCas === undefined ? cas : parseCertificates(memberCas, "the CA file");
+    const isTrusted = (der: Buffer): boolean => {
+      const certificate = parseCertificate(der, "a connection");
+      if (isMemberName(certificateDetails(certificate).name))
+        return casOfNodes.some((ca) => hasSigned(ca, certificate));
+      return cas.some((ca) => hasSigned(ca, certificate));
+    };
     for (const [raw, secure] of this.sockets) {
       const presented = (secure?.getPeerCertificate() as Partial<PeerCertificate> | null | undefined)?.raw;
       if (secure !== null && presented === undefined) continue;
-      if (presented !== undefined && cas.some((ca) => hasSigned(ca, parseCertificate(presented, "a connection"))))
-        continue;
+      if (presented !== undefined && isTrusted(presented)) continue;
       secure?.destroy();
       raw.destroy();
     }

@@ -5,8 +5,8 @@ import { type MemberName, parseMemberName } from "../../net/tls/member_certifica
 import type { Node } from "../../store/groups/mod.ts";
 import { authorityIn, caRecord } from "../../service/join/join_records.ts";
 import { clientRejected, noCertificate } from "../../service/access/tls.ts";
-import { CaTrust } from "../../service/access/ca_trust.ts";
-import { hasAdopted } from "../../service/join/ca_rotation.ts";
+import { type CaFiles, CaTrust } from "../../service/access/ca_trust.ts";
+import { hasCertificate } from "../../service/join/ca_adoption.ts";
 import { chainLeadsTo } from "../../net/tls/checks.ts";
 
 export class CertificatePolicy {
@@ -16,16 +16,16 @@ export class CertificatePolicy {
   constructor(
     private readonly clusterId: string,
     private readonly node: () => Node,
-    ownCa: () => string,
+    files: () => CaFiles,
   ) {
-    this.trust = new CaTrust(() => node().records, ownCa);
+    this.trust = new CaTrust(() => node().records, files);
   }
 
   /** Why `certificate` is not accepted as member `id` on a peer connection; null if it is. */
   checkPeer(certificate: ClientCertificate, id: number): string | null {
     const member = parseMemberName(certificate);
     if (member?.id !== id) return `the certificate of ${certificate.commonName} was not issued to node ${id}`;
-    return this.checkMember(member) ?? this.checkCa(certificate) ?? this.checkSuperseded(certificate, id);
+    return this.checkMember(member) ?? this.checkSuperseded(certificate, id) ?? this.checkCa(certificate);
   }
 
   /** Why a client is rejected on the service port or the etcd port; null if it may proceed to authentication. */
@@ -60,7 +60,7 @@ export class CertificatePolicy {
   private checkSuperseded({ chain }: ClientCertificate, id: number): string | null {
     const { records } = this.node();
     const authority = authorityIn(records);
-    if (authority?.previous === undefined || !hasAdopted(records, id)) return null;
+    if (authority?.previous === undefined || !hasCertificate(records, id)) return null;
     if (chainLeadsTo(chain, authority.cert) || !chainLeadsTo(chain, authority.previous.cert)) return null;
     return `node ${id} has a certificate of the new CA, but this certificate was signed by the old CA`;
   }

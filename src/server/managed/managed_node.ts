@@ -74,7 +74,7 @@ export class ManagedNode {
         assert(this.node !== null, "a certificate was checked before the node existed");
         return this.node;
       },
-      () => maintenance.ownCa,
+      () => maintenance.caFiles,
     );
     return settings;
   }

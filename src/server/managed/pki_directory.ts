@@ -4,6 +4,7 @@
  *     ca.crt, ca.key       the cluster's CA. A joining node receives the key through the log
  *     cross.crt            during a rotation: the new CA, signed by the old one
  *     ca.history           the fingerprints of all CAs that this node has had
+ *     ca.superseded        the key id of the last CA that a rotation has made invalid for nodes
  *     node.crt, node.key   this node
  *     root.crt, root.key   the administrator on this host
  *     member.json          the node's id and addresses. Written last: without it the other files do not count
@@ -14,7 +15,7 @@ import { isIP } from "node:net";
 import { join } from "node:path";
 import { z } from "zod";
 import { ProaError } from "../../lib/errors.ts";
-import { certificateDetails, parseCertificate, parseKey } from "../../net/tls/inspect.ts";
+import { certificateDetails, keyIdOf, parseCertificate, parseKey } from "../../net/tls/inspect.ts";
 import type { KeyPair, Subject } from "../../net/tls/issue.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
 import { validFor } from "../../net/tls/member_certificate.ts";
@@ -40,7 +41,7 @@ const memberFile = z.object({
 
 export type MemberFile = Omit<z.infer<typeof memberFile>, "format">;
 const managedFiles = ["member.json", "ca.crt", "ca.key", "node.crt", "node.key", "root.crt", "root.key"] as const;
-type PkiFile = (typeof managedFiles)[number] | "README" | "cross.crt" | "ca.history";
+type PkiFile = (typeof managedFiles)[number] | "README" | "cross.crt" | "ca.history" | "ca.superseded";
 
 /** `README` marks the other files as created by proa. */
 export const readmeText = "proa manages the files in this directory. Keep the files that end in .key secret.\n";
@@ -74,7 +75,8 @@ export class PkiDirectory {
   create(member: MemberFile, files: Partial<Record<PkiFile, string>>): void {
     this.rejectForeignFiles();
     this.write("README", readmeText);
-    for (const file of [...managedFiles, "cross.crt"] as const) rmSync(this.path(file), { force: true });
+    for (const file of [...managedFiles, "cross.crt", "ca.superseded"] as const)
+      rmSync(this.path(file), { force: true });
     for (const [file, text] of Object.entries(files)) writeStateFile(join(this.data, "pki", file), text);
     this.writeMember(member);
   }
@@ -117,6 +119,20 @@ export class PkiDirectory {
   trustOnly(certs: readonly string[]): void {
     this.write("ca.history", [...new Set([...this.history(), ...certs.map(fingerprintOf)])].join("\n") + "\n");
     this.write("ca.crt", certs.join(""));
+  }
+
+  /** From now on, `cert` is trusted only for clients. */
+  supersede(cert: string): void {
+    this.write("ca.superseded", `${keyIdOf(cert)}\n`);
+  }
+
+  /** The trusted CAs that are valid for nodes; null if all are. The CA that this node signs with is always valid. */
+  memberCas(): readonly string[] | null {
+    const superseded = readStateFile(this.path("ca.superseded"))?.trim();
+    const trusted = this.trusted();
+    if (superseded === undefined || trusted.length < 2) return null;
+    const valid = trusted.filter((cert) => keyIdOf(cert) !== superseded || cert === this.authority()?.cert);
+    return valid.length < trusted.length ? valid : null;
   }
 
   /** The fingerprints of the present and former CAs. */

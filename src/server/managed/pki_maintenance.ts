@@ -7,7 +7,7 @@ import { memberSubject, certificateLifetimeMsDefault } from "../../net/tls/membe
 import type { NodeService, Node } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
-import { newestRecords } from "../../service/cluster/records.ts";
+import { changeRecords, newestRecords } from "../../service/cluster/records.ts";
 import { isOwnAddress, resolveHost } from "../../service/join/host_lookup.ts";
 import {
   inheritedSpaces,
@@ -25,14 +25,18 @@ import { isWildcard } from "../../lib/hosts.ts";
 import { invalidityOf } from "../../net/tls/checks.ts";
 import { keyIdOf, parseCertificate } from "../../net/tls/inspect.ts";
 import type { NodeTls } from "../../net/tls/node_tls.ts";
-import { recordAdoption, finishRotation } from "../../service/join/ca_rotation.ts";
+import type { CaFiles } from "../../service/access/ca_trust.ts";
+import { adoptionChanges, isOldCaSuperseded } from "../../service/join/ca_adoption.ts";
+import { finishRotation } from "../../service/join/ca_rotation.ts";
+import type { Call } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
 
 const requestTimeoutMs = 5000;
 
 export class PkiMaintenance {
-  /** The CA of this node's certificate, in PEM. */
-  ownCa: string;
+  caFiles: CaFiles;
+  /** The CAs for nodes that the open connections were last checked against. */
+  private enforcedCas: string | undefined;
   /** The revision of the CA's record that {@link followApplied} has last handled. */
   private comparedRevision = 0;
   private announcedEndpoints = "";
@@ -49,7 +53,8 @@ export class PkiMaintenance {
     private readonly settings: NodeSettings,
     private readonly logger: Logger,
   ) {
-    this.ownCa = ownCaIn(pki);
+    this.caFiles = caFilesIn(pki);
+    this.enforcedCas = this.caFiles.memberCas?.join("");
   }
 
   /** Needs no other node, so it also works for certificates that expired while the whole cluster was down. */
@@ -58,16 +63,18 @@ export class PkiMaintenance {
   }
 
   /** Makes the files follow the CA in the log. Returns whether a CA has ended. */
-  follow(authority: Authority): Promise<boolean> {
+  follow(authority: Authority, { isSuperseded = false } = {}): Promise<boolean> {
     const { pki, logger } = this;
     return this.inTurn(async () => {
       const before = pki.trusted();
       if (![null, authority.key].includes(pki.authority()?.key ?? null)) logger.log("info", "new CA adopted");
       pki.adopt(authority);
+      if (isSuperseded && authority.previous !== undefined) pki.supersede(authority.previous.cert);
       await this.renew();
       const wanted = [authority.cert, ...(authority.previous === undefined ? [] : [authority.previous.cert])];
       // A copy that was signed again for this clock is kept.
       pki.trustOnly(wanted.map((cert) => pki.trusted().find((one) => isSameCa(one, cert)) ?? cert));
+      this.caFiles = caFilesIn(pki);
       return before.some((cert) => !wanted.some((one) => isSameCa(one, cert)));
     });
   }
@@ -80,7 +87,7 @@ export class PkiMaintenance {
 
   private async renew(): Promise<void> {
     const { pki, member } = this;
-    this.ownCa = ownCaIn(pki);
+    this.caFiles = caFilesIn(pki);
     await this.repairAuthority();
     const { tlsSan = [], certLifetime = certificateLifetimeMsDefault } = this.settings;
     const { id, replicate, service } = parseAddress(member.self);
@@ -107,6 +114,7 @@ export class PkiMaintenance {
       logger.log("warn", "the CA is not valid at this time, so this node has signed it again", { hint });
     }
     pki.trustOnly(trusted);
+    this.caFiles = caFilesIn(pki);
   }
 
   /** Follows the steps of a rotation, and completes it on the leader. */
@@ -121,16 +129,24 @@ export class PkiMaintenance {
         const { removed, ready } = node.view(0);
         if (removed || !ready) return removed;
         const revision = node.records.get(caRecord)?.revision;
-        if (revision !== undefined && revision !== followed) {
-          const records = await newestRecords(call); // a node that replays its log must not return to an old CA
-          await this.switchTo(requireAuthority(records), tls, call.context);
-          await recordAdoption(call, records);
-          followed = records.get(caRecord)?.revision;
-        }
+        const isAdoptionDue = adoptionChanges(node, isOldCaSuperseded(call.context)).length > 0;
+        if (revision !== undefined && (revision !== followed || isAdoptionDue)) followed = await this.adopt(call, tls);
         await finishRotation(call);
         return false;
       },
     };
+  }
+
+  /** Follows the newest record of the CA, and then records that. Returns the revision of the record. */
+  private async adopt(call: Call, tls: NodeTls): Promise<number | undefined> {
+    const { context } = call;
+    const records = await newestRecords(call); // a node that replays its log must not return to an old CA
+    const revision = records.get(caRecord)?.revision;
+    const isSuperseded = isOldCaSuperseded(context);
+    const changes = adoptionChanges(context.node, isSuperseded);
+    await this.switchTo(requireAuthority(records), tls, context, { isSuperseded });
+    if (changes.length > 0) await changeRecords(call, changes);
+    return revision;
   }
 
   /** Follows the applied record without asking a leader, if the record is certainly newer than the files. */
@@ -139,20 +155,30 @@ export class PkiMaintenance {
     const revision = records.get(caRecord)?.revision;
     if (revision === undefined || revision === this.comparedRevision) return;
     const authority = requireAuthority(records);
+    const { ownCa } = this.caFiles;
     const hasOverlapEnded =
-      authority.previous === undefined && isSameCa(authority.cert, this.ownCa) && this.pki.trusted().length > 1;
-    const isNewer = hasOverlapEnded || replacedKeyIds(authority).includes(keyIdOf(this.ownCa));
+      authority.previous === undefined && isSameCa(authority.cert, ownCa) && this.pki.trusted().length > 1;
+    const isNewer = hasOverlapEnded || replacedKeyIds(authority).includes(keyIdOf(ownCa));
     if (isNewer && !context.node.view(0).removed) await this.switchTo(authority, tls, context);
     this.comparedRevision = revision;
   }
 
-  private async switchTo(authority: Authority, tls: NodeTls, { router }: ServiceContext): Promise<void> {
-    const hasEnded = await this.follow(authority);
+  private async switchTo(
+    authority: Authority,
+    tls: NodeTls,
+    { router }: ServiceContext,
+    { isSuperseded = false } = {},
+  ): Promise<void> {
+    const hasEnded = await this.follow(authority, { isSuperseded });
     tls.credentials.reloadIfChanged();
-    if (!hasEnded) return;
-    tls.connections.closeUntrusted();
-    router.reconnect();
-    this.logger.log("info", "the old CA has ended");
+    const memberCas = this.caFiles.memberCas?.join("");
+    const enforced = this.enforcedCas;
+    this.enforcedCas = memberCas;
+    const isRestricted = memberCas !== undefined && memberCas !== enforced;
+    if (isRestricted || hasEnded) tls.connections.closeUntrusted(memberCas);
+    // A reconnection interrupts forwarded requests, so it happens once in a rotation.
+    if (isRestricted || (hasEnded && enforced === undefined)) router.reconnect();
+    if (hasEnded) this.logger.log("info", "the old CA has ended");
   }
 
   /** Records the node's addresses once its log has them, so that a mistyped address does not outlast the process. */
@@ -251,8 +277,8 @@ export class PkiMaintenance {
 }
 
 /** A joining node has no CA key yet, and trusts one CA. */
-function ownCaIn(pki: PkiDirectory): string {
-  return pki.authority()?.cert ?? pki.trusted()[0] ?? "";
+function caFilesIn(pki: PkiDirectory): CaFiles {
+  return { ownCa: pki.authority()?.cert ?? pki.trusted()[0] ?? "", memberCas: pki.memberCas() };
 }
 
 /** Compares the keys, because a CA may have been signed again. */

@@ -14,15 +14,23 @@ import { type Credentials, hasPassword } from "./caller.ts";
 /**
  * - `current`: issued by the newest CA that this node knows.
  * - `previous`: issued by a CA that is being replaced. It is valid until the rotation ends.
- * - `ended`: issued by no CA of the record.
- * - `unknown`: the same, but the record may be older than this node's files, as while the log is replayed.
+ * - `ended`: issued by no CA of the record, or to a node by a CA that is no longer valid for nodes.
+ * - `unknown`: issued by no CA of the record, which may be older than this node's files, as while the log is replayed.
  */
 export type CertificateStatus = "current" | "previous" | "ended" | "unknown";
 
-/** What follows from one revision of the record and one CA in the files. */
+/** The CAs in this node's files, in PEM. Unlike the applied record, they never return to an earlier state. */
+export interface CaFiles {
+  /** The CA of this node's own certificate. */
+  readonly ownCa: string;
+  /** The CAs that are valid for nodes, while the old CA is trusted only for clients; otherwise null. */
+  readonly memberCas: readonly string[] | null;
+}
+
+/** What follows from one revision of the record and one state of the files. */
 interface TrustState {
   readonly revision: number | undefined;
-  readonly ownCa: string;
+  readonly files: CaFiles;
   readonly authority: Authority | null;
   /** Whether the record does not mention the CA that this node signs with. */
   readonly isRecordBehind: boolean;
@@ -34,8 +42,7 @@ export class CaTrust {
 
   constructor(
     private readonly records: () => NodeService["records"],
-    /** The CA of this node's own certificate, in PEM. */
-    private readonly ownCa: () => string,
+    readonly files: () => CaFiles,
   ) {}
 
   statusOf(certificate: ClientCertificate): CertificateStatus {
@@ -71,13 +78,18 @@ export class CaTrust {
 
   private get state(): TrustState {
     const records = this.records();
-    const ownCa = this.ownCa();
+    const files = this.files();
     const revision = records.get(caRecord)?.revision;
-    if (this.cached?.ownCa === ownCa && this.cached.revision === revision) return this.cached;
+    if (
+      this.cached?.files.ownCa === files.ownCa &&
+      this.cached.files.memberCas === files.memberCas &&
+      this.cached.revision === revision
+    )
+      return this.cached;
     const authority = authorityIn(records);
     const isRecordBehind =
-      authority !== null && ![keyIdOf(authority.cert), ...replacedKeyIds(authority)].includes(keyIdOf(ownCa));
-    return (this.cached = { revision, ownCa, authority, isRecordBehind, statuses: new WeakMap() });
+      authority !== null && ![keyIdOf(authority.cert), ...replacedKeyIds(authority)].includes(keyIdOf(files.ownCa));
+    return (this.cached = { revision, files, authority, isRecordBehind, statuses: new WeakMap() });
   }
 }
 
@@ -86,7 +98,13 @@ export function isMemberCertificate(certificate: ClientCertificate | undefined):
   return certificate !== undefined && parseMemberName(certificate) !== null;
 }
 
-function statusIn({ authority, ownCa, isRecordBehind }: TrustState, { chain }: ClientCertificate): CertificateStatus {
+function statusIn({ authority, files, isRecordBehind }: TrustState, certificate: ClientCertificate): CertificateStatus {
+  const { ownCa, memberCas } = files;
+  const { chain } = certificate;
+  if (memberCas !== null && !memberCas.some((ca) => chainLeadsTo(chain, ca))) {
+    if (isMemberCertificate(certificate)) return "ended";
+    if (authority === null) return "previous";
+  }
   // Before the first rotation, the handshake has checked the only CA.
   if (authority === null || (authority.unknownTo === undefined && !isRecordBehind)) return "current";
   if (chainLeadsTo(chain, authority.cert))

@@ -1,6 +1,6 @@
 /**
  * Replaces the CA of a running cluster in two log entries. The first stores the new CA next to the old one. Each node then
- * gets new keys and certificates, and records that. The second ends the old CA, and each node then closes the connections
+ * adopts the new CA (`ca_adoption.ts`). The second ends the old CA, and each node then closes the connections
  * that it had authenticated. All state is in cluster records, so any leader completes a rotation.
  */
 
@@ -28,9 +28,8 @@ import { groupZero } from "../group.ts";
 import { endAccessTokens } from "../access/users.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { invalidRequest } from "../../lib/errors.ts";
-import type { NodeId } from "../../raft/mod.ts";
 import type { ServiceContext } from "../context.ts";
-import { memberIds } from "../../api/cluster_view.ts";
+import { hasCertificate, isEndDue, isOldCaSuperseded, mayLeaveOut, membersToAdopt } from "./ca_adoption.ts";
 
 const action = "rotate the CA";
 /** Keeps the record small. A node that has missed more rotations needs a copy of the CA. */
@@ -41,7 +40,7 @@ export const readCa = operation({
   need: "root",
   async run(call) {
     await catchUp(call);
-    return caStatus(call.context.node);
+    return caStatus(call.context);
   },
 });
 
@@ -55,7 +54,7 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
     for (;;) {
       const records = await newestRecords(call);
       const current = authorityToRotate(node);
-      if (replace !== fingerprintOf((current.previous ?? current).cert)) return caStatus(node);
+      if (replace !== fingerprintOf((current.previous ?? current).cert)) return caStatus(call.context);
       await agreeOnLevel(call, featureLevels.rotation);
       const rotation: Rotation = { endsAt: platform.wallTime() + overlapMs, isForced };
       const ifRevision = records.get(rotationRecord)?.revision ?? 0;
@@ -66,39 +65,40 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
       }
       if (!(await changeRecords(call, changes))) continue;
       await afterChange(awaitApplied(call));
-      return caStatus(node);
+      return caStatus(call.context);
     }
   },
 });
 
 /** Ends the old CA if the rotation is ready for that. Runs on the leader. */
 export async function finishRotation(call: Call): Promise<void> {
-  const { node, platform } = call.context;
+  const { context } = call;
+  const { node } = context;
+  if (!isEndDue(context) || !node.isEstablishedLeader(groupZero)) return;
+  // Checked first, so that the members that respond have applied the records that supersede the old CA.
+  if (!isOldCaSuperseded(context)) return;
+  const waiting = await membersToAdopt(context);
+  if (!isEndDue(context) || !mayLeaveOut(context, waiting)) return;
   const { records } = node;
-  const rotation = rotationIn(records);
-  if (rotation === null || !node.isEstablishedLeader(groupZero) || platform.wallTime() < rotation.endsAt) return;
-  const waiting = membersToAdopt(node);
-  if (waiting.length > 0 && !(rotation.isForced && keepsQuorums(node, waiting))) return;
+  const exposedBy = waiting.filter((id) => hasCertificate(records, id));
   const authority = requireAuthority(records);
   const { cert, key, unknownTo = [] } = authority;
   const ended = replacedKeyIds(authority).slice(0, endedCasMax);
   // One entry, so that no node signs a delegation token for the old CA with the new secret.
   await endAccessTokens(call, [
     { name: rotationRecord, value: null, ifRevision: records.get(rotationRecord)?.revision ?? 0 },
-    ...replacementOf(records, { cert, key, unknownTo, ended, missedBy: waiting }),
+    ...replacementOf(records, { cert, key, unknownTo, ended, missedBy: waiting, exposedBy }),
   ]);
 }
 
-/** Records that this node follows the CA as it is in `records`. */
-export async function recordAdoption(call: Call, records: Records): Promise<void> {
-  const { id } = call.context.node;
-  if (!hasAdopted(records, id))
-    await changeRecords(call, [{ name: `${adoptedRecordPrefix}${id}`, value: revisionOfCa(records) }]);
-}
-
-function caStatus(node: NodeService): Json<"caStatus"> {
-  const { cert, previous, unknownTo = [], missedBy = [] } = authorityToRotate(node);
-  const waiting = membersToAdopt(node);
+async function caStatus(context: ServiceContext): Promise<Json<"caStatus">> {
+  const { node } = context;
+  const unconfirmed = await membersToAdopt(context);
+  const { cert, previous, unknownTo = [], missedBy = [], exposedBy = [] } = authorityToRotate(node);
+  // The other members cannot confirm before these have their certificates.
+  const lacking = unconfirmed.filter((id) => !hasCertificate(node.records, id));
+  const waiting = lacking.length > 0 ? lacking : unconfirmed;
+  const removed = node.status(groupZero).members.retired.filter((id) => !unknownTo.includes(id));
   const rotation = rotationIn(node.records);
   return {
     ca: cert + (previous?.cert ?? ""),
@@ -109,7 +109,7 @@ function caStatus(node: NodeService): Json<"caStatus"> {
         : { fingerprint: fingerprintOf(previous.cert), ends_at: new Date(rotation.endsAt).toISOString() },
     waiting_for: waiting.filter((id) => !missedBy.includes(id)),
     missed_by: waiting.filter((id) => missedBy.includes(id)),
-    exposed_to: node.status(groupZero).members.retired.filter((id) => !unknownTo.includes(id)),
+    exposed_to: [...removed, ...waiting.filter((id) => exposedBy.includes(id))],
   };
 }
 
@@ -140,31 +140,7 @@ async function successorOf(current: Authority, { node, platform }: ServiceContex
 function replacementOf(records: Records, next: Authority): readonly RecordChange[] {
   const obsolete = [...records.list(tokenRecordPrefix), ...records.list(adoptedRecordPrefix)];
   return [
-    { name: caRecord, value: JSON.stringify(next), ifRevision: Number(revisionOfCa(records)) },
+    { name: caRecord, value: JSON.stringify(next), ifRevision: records.get(caRecord)?.revision ?? 0 },
     ...obsolete.map(({ name }) => ({ name, value: null })),
   ];
-}
-
-function membersToAdopt(node: NodeService): readonly NodeId[] {
-  return memberIds(node.status(groupZero).members).filter((id) => !hasAdopted(node.records, id));
-}
-
-/** Whether member `id` has recorded that it has a certificate of the CA in `records`. */
-export function hasAdopted(records: Records, id: NodeId): boolean {
-  return (
-    authorityIn(records)?.unknownTo === undefined ||
-    records.get(`${adoptedRecordPrefix}${id}`)?.value === revisionOfCa(records)
-  );
-}
-
-function revisionOfCa(records: Records): string {
-  return String(records.get(caRecord)?.revision ?? 0);
-}
-
-/** Whether every space keeps a majority when the nodes `excluded` can no longer connect. */
-function keepsQuorums(node: NodeService, excluded: readonly NodeId[]): boolean {
-  const { voters, outgoing } = node.status(groupZero).members;
-  return [voters, outgoing, ...node.spaces.list.map((space) => space.voters ?? [])].every(
-    (group) => group.length === 0 || 2 * group.filter((id) => !excluded.includes(id)).length > group.length,
-  );
 }

@@ -34,6 +34,8 @@ export interface Authority extends KeyPair {
   readonly unknownTo?: readonly number[];
   /** The members that a forced rotation has left out. */
   readonly missedBy?: readonly number[];
+  /** Those of them that have the key of this CA, and may still take a certificate of the ended CA for a peer. */
+  readonly exposedBy?: readonly number[];
   /** The key ids of the CAs that have ended, newest first. Compatibility (0.3.0): they were not recorded. */
   readonly ended?: readonly string[];
   /** The CA that is being replaced, and the new CA as signed by it, for clients and nodes that know only the old one. */

@@ -1,0 +1,108 @@
+/**
+ * How far each member has followed a rotation of the CA. A member first records that it has new certificates. Once all
+ * members have, it stops accepting the old CA for nodes, and records its adoption. The old CA ends only after that.
+ * "Rotation of the CA" in docs/internals/design.md has the invariant.
+ */
+import { memberIds } from "../../api/cluster_view.ts";
+import type { NodeId } from "../../raft/mod.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
+import type { RecordChange } from "../../wire/mod.ts";
+import type { ServiceContext } from "../context.ts";
+import { groupZero } from "../group.ts";
+import { adoptedRecordPrefix, authorityIn, caRecord, type Records, rotationIn } from "./join_records.ts";
+
+/** A forced rotation waits this long for all members, so that it does not leave out a running member. */
+const forceDelayMs = 2000;
+const probeTimeoutMs = 2000;
+
+/** Whether member `id` has recorded that it has a certificate of the CA in `records`. */
+export function hasCertificate(records: Records, id: NodeId): boolean {
+  return isRecorded(records, certificateRecord(id)) || hasAdopted(records, id);
+}
+
+/** Whether a rotation is in progress, and no peer that it waits for still needs a certificate of the old CA. */
+export function isOldCaSuperseded(context: ServiceContext): boolean {
+  const { node } = context;
+  const { records } = node;
+  if (rotationIn(records) === null) return false;
+  const members = membersOf(node);
+  // A member that has joined since the first adoption got its first certificate from the new CA.
+  if (members.some((id) => hasAdopted(records, id) && isRecorded(records, certificateRecord(id)))) return true;
+  const lacking = members.filter((id) => id !== node.id && !hasCertificate(records, id));
+  return mayLeaveOut(context, lacking);
+}
+
+/** The records that this node has yet to change, once its files and connections follow the applied CA. */
+export function adoptionChanges({ id, records }: NodeService, isSuperseded: boolean): readonly RecordChange[] {
+  const value = revisionOfCa(records);
+  if (rotationIn(records) === null) return hasAdopted(records, id) ? [] : [{ name: adoptionRecord(id), value }];
+  return [
+    { name: certificateRecord(id), value },
+    { name: adoptionRecord(id), value: isSuperseded ? value : null },
+  ].filter((change) => (records.get(change.name)?.value ?? null) !== change.value);
+}
+
+/** The members that have not confirmed the last step of a rotation. */
+export async function membersToAdopt(context: ServiceContext): Promise<readonly NodeId[]> {
+  const { node } = context;
+  const absent = await absentOlderMembers(context);
+  return membersOf(node).filter((id) => !hasAdopted(node.records, id) || absent.includes(id));
+}
+
+/** Whether the rotation may continue without the members `missing`. Every space must keep a majority. */
+export function mayLeaveOut({ node, platform }: ServiceContext, missing: readonly NodeId[]): boolean {
+  if (missing.length === 0) return true;
+  const rotation = rotationIn(node.records);
+  if (rotation?.isForced !== true || platform.wallTime() < rotation.endsAt + forceDelayMs) return false;
+  const { voters, outgoing } = node.status(groupZero).members;
+  return [voters, outgoing, ...node.spaces.list.map((space) => space.voters ?? [])].every(
+    (group) => group.length === 0 || 2 * group.filter((id) => !missing.includes(id)).length > group.length,
+  );
+}
+
+/** Whether a rotation is in progress whose overlap is over. */
+export function isEndDue({ node, platform }: ServiceContext): boolean {
+  return platform.wallTime() >= (rotationIn(node.records)?.endsAt ?? Infinity);
+}
+
+/**
+ * Compatibility (0.4.0): a member records its adoption as soon as it has new certificates, and is safe only once it has
+ * applied the end of the old CA. It must therefore be running and current when that end is proposed.
+ */
+async function absentOlderMembers(context: ServiceContext): Promise<readonly NodeId[]> {
+  const { node, router } = context;
+  if (!isEndDue(context) || !isOldCaSuperseded(context)) return [];
+  const older = node.servers.filter(
+    ({ id }) => hasAdopted(node.records, id) && !isRecorded(node.records, certificateRecord(id)),
+  );
+  // A node serves this route only after it has caught up with the leader.
+  const probes = older.map((server) => router.http.call(server, "GET /v1/join", {}, { timeoutMs: probeTimeoutMs }));
+  const results = await Promise.all(probes);
+  return older.filter((_, at) => results[at]?.value === null).map(({ id }) => id);
+}
+
+function membersOf(node: NodeService): readonly NodeId[] {
+  return memberIds(node.status(groupZero).members);
+}
+
+function hasAdopted(records: Records, id: NodeId): boolean {
+  return authorityIn(records)?.unknownTo === undefined || isRecorded(records, adoptionRecord(id));
+}
+
+function isRecorded(records: Records, name: string): boolean {
+  return records.get(name)?.value === revisionOfCa(records);
+}
+
+function revisionOfCa(records: Records): string {
+  return String(records.get(caRecord)?.revision ?? 0);
+}
+
+/** The leaders of all releases wait for this record. */
+function adoptionRecord(id: NodeId): string {
+  return `${adoptedRecordPrefix}${id}`;
+}
+
+/** Has the same prefix, so that the leaders of all releases delete it. */
+function certificateRecord(id: NodeId): string {
+  return `${adoptedRecordPrefix}${id}/certificate`;
+}

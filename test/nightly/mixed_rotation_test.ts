@@ -1,0 +1,36 @@
+/** A rotation of the CA in a cluster with a member of the last release. */
+import { expect, test } from "bun:test";
+import { pki, withHosts } from "../e2e/host.ts";
+import { latestRelease, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
+
+const mixedTest = test.skipIf(obstacleToReleasedBuilds() !== null);
+
+mixedTest(
+  "the old CA ends only while an older member runs",
+  withHosts(async (a, b) => {
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    const join = `node start --join ${a.service} --advertise ${b.at} --learner`;
+    const command = `PROA_JOIN_TOKEN=${await a.token()} ${releasedBinary(latestRelease)} ${join}`;
+    await b.start(command, "administrator context saved");
+    await a.ok("proa cert rotate --overlap 1h");
+    await b.kill();
+    await a.fails("proa cert rotate --timeout 5s", 124, "The rotation waits for node 2");
+    await b.start(command, "the old CA has ended");
+  }),
+  240_000,
+);
+
+mixedTest(
+  "an older leader waits until newer members have superseded the old CA, including one that joins meanwhile",
+  withHosts(async (a, b, c) => {
+    await a.start(`${releasedBinary(latestRelease)} node start --init --advertise ${a.at}`, "context saved");
+    for (const host of [b, c]) {
+      const join = `proa node start --join ${a.service} --advertise ${host.at} --learner`;
+      await host.start(`PROA_JOIN_TOKEN=${await a.ok("proa token create")} ${join}`, "administrator context saved");
+      await a.ok("proa cert rotate --overlap 1h");
+      expect(await host.ok(`ls ${pki}`)).toContain("ca.superseded");
+    }
+    await c.ok("proa cert rotate && proa put k v");
+  }),
+  240_000,
+);
