@@ -102,6 +102,10 @@ export const memberChangeResult = z.object({
 
 export const status = z.object({
   cluster_id: z.string().regex(/^[0-9a-f]{32}$/),
+  lineage: text
+    .nullable()
+    .optional()
+    .describe("the same in a cluster and in its restores; null until a new node has applied the first entries"),
   cluster: text,
   node_id: z.int(),
   boot: number.describe("how often the data directory was opened"),

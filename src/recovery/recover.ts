@@ -18,6 +18,7 @@ import {
   codecFile,
   type OfflineSegments,
 } from "../storage/mod.ts";
+import { inheritLineage } from "../service/cluster/lineage.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
@@ -86,6 +87,7 @@ export async function recoverDirectory(
     const clusterId = randomBytes(16).toString("hex"); // two recovered nodes must not share a cluster id
     const membership = newMembership({ voters: [nodeId], servers: [self] });
     endSavedRotation(store);
+    inheritLineage(store, survivor.identity.clusterId);
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
     const revisionBump = replica === null ? (request.revisionBump ?? defaultRevisionBump) : 0;

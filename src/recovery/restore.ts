@@ -14,9 +14,10 @@ import {
   type SavedSnapshot,
 } from "../storage/mod.ts";
 import { type Store, ValueCache, type ValueStorage } from "../store/mod.ts";
-import { defaultRevisionBump, featureLevels, supportedLevel, type Space } from "../wire/mod.ts";
+import { defaultRevisionBump, defaultSpace, featureLevels, supportedLevel, type Space } from "../wire/mod.ts";
 import { missingSpaces, withBackup, type BackupContents, contentsOf, readDirectory } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
+import { inheritLineage } from "../service/cluster/lineage.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import type { BackupSource } from "./plain_file.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -66,8 +67,14 @@ export interface Restored extends RestoreOptions {
   readonly losses: readonly string[];
 }
 
+interface LoadedSpace extends SavedState {
+  readonly cluster?: string;
+  /** The cluster that a restore continues. Only `default` has it: another space alone becomes an unrelated cluster. */
+  readonly clusterId?: string;
+}
+
 /** A backup after all checks. */
-interface LoadedBackup extends BackupContents<SavedState & { readonly cluster?: string }> {
+interface LoadedBackup extends BackupContents<LoadedSpace> {
   /** Set for a snapshot of etcd. */
   readonly losses?: readonly string[];
 }
@@ -130,12 +137,14 @@ function newCluster(
   });
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
   const hasEndedRotation = endSavedRotation(store);
+  const hasInherited = main.clusterId !== undefined && inheritLineage(store, main.clusterId);
   if (withoutAuth) store.disableAuth();
   const revision = (replica ?? store).revision + bumpRevision;
   const keepsRevisions = replica !== null || losses !== undefined || isEtcdMember;
   const revisionBump = request.bumpRevision ?? (keepsRevisions ? 0 : defaultRevisionBump);
   const changes = [
     ...(hasEndedRotation ? ["rotation ended"] : []),
+    ...(hasInherited ? ["lineage"] : []),
     ...(withoutAuth ? ["without auth"] : []),
     ...(replica === null ? [`new lease ids, bump ${revisionBump}`] : []),
     ...(markCompacted ? ["compacted"] : []),
@@ -157,9 +166,14 @@ function newCluster(
   };
 }
 
-function loadSpace(saved: SavedSnapshot, storage: ValueStorage | null): LoadedBackup["main"] {
-  const { cluster, isReplica = false } = saved.facts;
-  return { last: saved.meta, cluster, ...stateOf(saved, isReplica, storage) };
+function loadSpace(saved: SavedSnapshot, storage: ValueStorage | null): LoadedSpace {
+  const { cluster, clusterId, space = defaultSpace, isReplica = false } = saved.facts;
+  return {
+    last: saved.meta,
+    cluster,
+    ...(space === defaultSpace && { clusterId }),
+    ...stateOf(saved, isReplica, storage),
+  };
 }
 
 function loadFile(

@@ -12,8 +12,9 @@ import type { Member } from "./member.ts";
 import { writeStateFile } from "../storage/mod.ts";
 import type { Node } from "../store/groups/mod.ts";
 import { groupZero } from "../service/group.ts";
+import { lineageChange } from "../service/cluster/lineage.ts";
 import { written } from "../lib/byte_writer.ts";
-import { writeLevel, supportedLevel, featureLevels } from "../wire/mod.ts";
+import { writeLevel, writeRecordChanges, supportedLevel, featureLevels } from "../wire/mod.ts";
 import { parseHost } from "../lib/hosts.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
 import { detach } from "../net/http/failure_boundary.ts";
@@ -102,22 +103,26 @@ export function memberRecorder(
 }
 
 /**
- * Starts a new cluster at this build's feature level. Only a founding member that started with an empty log does so, and
- * only if it leads before any command was written. Compatibility (0.2.0): if a peer may run that release, the cluster
- * starts at its level. Returns a stop function.
+ * Starts a new cluster at this build's feature level, with a new lineage. Only a founding member that started with an empty
+ * log does so, and only if it leads before any command was written. Compatibility (0.2.0): if a peer may run that release,
+ * the cluster starts at its level. Returns a stop function.
  */
 export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => void {
-  const { log, isVoter } = node.inspect(groupZero);
+  const { log, isVoter, options } = node.inspect(groupZero);
   if (log.lastIndex > 0 || !isVoter) return () => undefined;
-  const propose = (level: number): void => {
-    const commands = written(writeLevel, level);
-    node.write(groupZero, { commands, count: 1, stamp: node.rules(groupZero).stamp }, () => undefined);
+  // The number of a directory is random.
+  const lineage = createHash("sha256").update(`${node.clusterId}/${options.directory}`).digest("hex").slice(0, 32);
+  const lineageCommand = written(writeRecordChanges, [lineageChange(lineage)]);
+  const propose = (level: number, ...others: readonly Uint8Array[]): void => {
+    const commands = Buffer.concat([written(writeLevel, level), ...others]);
+    const { stamp } = node.rules(groupZero);
+    node.write(groupZero, { commands, count: 1 + others.length, stamp }, () => undefined);
   };
   const stopping = new AbortController();
   const found = async (): Promise<void> => {
     const others = node.servers.filter(({ id }) => id !== node.id);
-    if (others.length === 0) return propose(supportedLevel);
-    propose(featureLevels.origins);
+    if (others.length === 0) return propose(supportedLevel, lineageCommand);
+    propose(featureLevels.origins, lineageCommand);
     const api = await peers;
     const verdicts = await Promise.all(others.map((peer) => permitsCurrentLevel(peer, api, stopping.signal)));
     if (!verdicts.includes(false)) propose(supportedLevel);
