@@ -272,7 +272,7 @@ export class Client {
     const stops = { signal: options.signal, closing: this.closing.signal };
     const { signal } = stops;
     const { router, polls, clock } = this;
-    const newest = (): Promise<number> => this.revision({ signal });
+    const newest = (): Promise<number> => this.revision(new HistoryPin().add({ signal })); // of any history
     const pin = HistoryPin.of(options) ?? new HistoryPin();
     const changes = (begin: Promise<number>): AsyncGenerator<WatchedRevision, void, void> =>
       watchRange({ ...range, previous, only, progress, begin, newest, pin, ...stops }, { router, polls, clock });
@@ -294,14 +294,20 @@ export class Client {
 
   /**
    * Yields the selected keys now and after changes. States that pass while the loop's body runs are skipped. Once the
-   * first state is read, the loop outlasts outages, compaction and a restore.
+   * first state is read, the loop outlasts outages, compaction and a restore. Throws DATA_FOREIGN if an unrelated
+   * cluster replaces this one.
    */
   mirror(
     selection: WatchSelection,
     options: Pick<CallOptions, "signal"> = {},
   ): AsyncGenerator<MirroredState, void, void> {
     checkFields(options, shapes.observe, "mirror options");
-    return mirrorNewest({ store: this, clock: this.clock }, selection, options.signal);
+    return mirrorNewest(
+      { store: this, clock: this.clock },
+      selection,
+      options.signal,
+      HistoryPin.of(options) ?? new HistoryPin(),
+    );
   }
 
   /**

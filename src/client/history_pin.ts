@@ -1,40 +1,77 @@
 /**
  * Binds a sequence of calls to one history. A restored or recovered cluster, and a space that was created again, have
  * another history, in which a revision or a lease id that the client kept may name something else.
+ *
+ * Work that starts again in another history, such as a mirror, stays bound to its lineage: the cluster and its restores.
+ * Otherwise it would take a node that has started on an empty directory for a cluster whose keys were all deleted.
  */
 import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import { NotAppliedError } from "./outcomes.ts";
 import { mark } from "../lib/simulation.ts";
 
+export interface History {
+  /** The cluster id and the group. */
+  readonly id: string;
+  /** Null matches every lineage. Compatibility (0.4.0): nodes report none. */
+  readonly lineage: string | null;
+}
+
 const pinOption = Symbol("history pin");
 
 export class HistoryPin {
-  /** Without a `history`, the first successful call sets it. */
-  constructor(public history: string | null = null) {}
+  /** The first successful call sets the fields that are null. */
+  constructor(
+    public id: string | null = null,
+    public lineage: string | null = null,
+  ) {}
 
   /** The pin that {@link add} has put into `options`, or null. */
   static of(options: object): HistoryPin | null {
     return pinOption in options && options[pinOption] instanceof HistoryPin ? options[pinOption] : null;
   }
 
-  /** A call with the returned options rejects with COMPACTED instead of reaching another history. */
+  /** A call with the returned options rejects instead of reaching another history or lineage. */
   add<Options extends object>(options: Options): Options {
     return { ...options, [pinOption]: this };
   }
 
-  allows(history: string): boolean {
-    return (this.history ?? history) === history;
+  /** Why a call must not reach `history`; null if it may. */
+  rejectionOf(history: History, operationName: string): NotAppliedError | null {
+    if (isSameHistory(history, { id: this.id ?? history.id, lineage: this.lineage })) return null;
+    return this.id === null ? otherClusterError(operationName) : otherHistoryError(operationName);
+  }
+
+  /** Records that a call has succeeded in `history`. */
+  bind({ id, lineage }: History): void {
+    this.id ??= id;
+    this.lineage ??= lineage;
+  }
+
+  /** A pin for work that starts again. It accepts any history of this lineage. */
+  successor(): HistoryPin {
+    return new HistoryPin(null, this.lineage);
   }
 }
 
-export function historyOf({ cluster_id: clusterId, group = 0 }: NodeReport): string {
-  return `${clusterId}/${group}`;
+/** Binds independent calls, which keep no revision, to a lineage alone. */
+export class LineagePin extends HistoryPin {
+  override bind({ lineage }: History): void {
+    this.lineage ??= lineage;
+  }
+}
+
+export function historyOf({ cluster_id: clusterId, group = 0, lineage = null }: NodeReport): History {
+  return { id: `${clusterId}/${group}`, lineage };
+}
+
+export function isSameHistory(a: History, b: History): boolean {
+  return a.id === b.id && (a.lineage === null || b.lineage === null || a.lineage === b.lineage);
 }
 
 export const otherHistoryText = "the cluster or space was restored or replaced";
 
-export function otherHistoryError(operationName: string): NotAppliedError {
+function otherHistoryError(operationName: string): NotAppliedError {
   mark("client: cluster was restored");
   return new NotAppliedError("COMPACTED", `Cannot ${operationName}: ${otherHistoryText}, and has another history`, {
     reason: "other_history",
@@ -44,4 +81,17 @@ export function otherHistoryError(operationName: string): NotAppliedError {
 
 export function isOtherHistory(error: unknown): error is ProaError {
   return error instanceof ProaError && error.reason === "other_history";
+}
+
+export const otherClusterText = "the endpoints now belong to another cluster, which is not a restore of the original";
+
+function otherClusterError(operationName: string): NotAppliedError {
+  return new NotAppliedError("DATA_FOREIGN", `Cannot ${operationName}: ${otherClusterText}`, {
+    reason: "other_cluster",
+    hint: "check whether the nodes started on empty data directories; to use the new cluster, start this program again",
+  });
+}
+
+export function isOtherCluster(error: unknown): error is ProaError {
+  return error instanceof ProaError && error.reason === "other_cluster";
 }

@@ -6,7 +6,7 @@
 import { attemptOf, type EndpointFailure, failureOfError } from "../api/endpoints.ts";
 import type { Attempt, ProaError } from "../lib/errors.ts";
 import type { Platform } from "../runtime/platform.ts";
-import { otherHistoryText } from "./history_pin.ts";
+import { type History, isSameHistory, otherHistoryText } from "./history_pin.ts";
 
 /** `identified`: a write with a request id, which the store applies at most once. */
 export type RequestKind = "read" | "write" | "identified";
@@ -30,7 +30,7 @@ export class Attempts {
   count = 0;
   /** The attempts that may have been applied. */
   readonly lost: Attempt[] = [];
-  private history: string | null = null;
+  private history: History | null = null;
 
   /** Whether an earlier attempt may have been applied. Only a result under the same id settles that. */
   get isUncertain(): boolean {
@@ -38,10 +38,11 @@ export class Attempts {
   }
 
   /** Call it before each attempt. A write that one cluster may have applied is not repeated in its successor. */
-  mayContinueIn(endpoint: string, history: string): boolean {
+  mayContinueIn(endpoint: string, history: History): boolean {
     if (!this.isUncertain || this.history === null) this.history = history;
-    if (history !== this.history) this.addLoss(endpoint, { cause: "other_cluster", reason: otherHistoryText });
-    return history === this.history;
+    if (isSameHistory(history, this.history)) return true;
+    this.addLoss(endpoint, { cause: "other_cluster", reason: otherHistoryText });
+    return false;
   }
 
   /** Records a failed attempt and decides what happens next. */

@@ -130,6 +130,7 @@ export const errorReasons = [
   "token_unconfirmed",
   "unknown_route",
   "unreadable_file",
+  "other_cluster",
   "other_history",
   "unreliable_time",
   ...alarmCauses,

@@ -85,6 +85,7 @@ describe("proa kv watch", () => {
       expect(jsonObject(readFileSync(cursor, "utf8"))).toEqual({
         revision: 2,
         history: expect.stringMatching(/^\w{32}\/0$/),
+        lineage: expect.stringMatching(/^\w{32}$/),
       });
       expect((await next("3")).stdout).toBe("3\tput\tb\t\\x09\\xff\n4\tput\ta\t2\n5\tdelete\ta\n");
       await client.put("c", "3");
@@ -124,6 +125,7 @@ describe("proa kv watch", () => {
       expect(jsonObject(readFileSync(cursor, "utf8"))).toEqual({
         revision: 4,
         history: expect.stringMatching(/^\w{32}\/0$/),
+        lineage: expect.stringMatching(/^\w{32}$/),
       });
     }));
 });

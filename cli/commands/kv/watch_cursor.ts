@@ -21,7 +21,7 @@ export class Cursor {
   constructor(private readonly path: string) {
     const saved = readCursor(path);
     this.revision = saved?.revision ?? null;
-    this.pin = new HistoryPin(saved?.history);
+    this.pin = saved?.pin ?? new HistoryPin();
     process.on("exit", () => this.save());
   }
 
@@ -48,18 +48,20 @@ export class Cursor {
 
   save(): void {
     if (!this.isDirty) return;
-    const content = jsonLine({ revision: this.revision, history: this.pin.history ?? undefined });
+    const { id, lineage } = this.pin;
+    const content = jsonLine({ revision: this.revision, history: id ?? undefined, lineage: lineage ?? undefined });
     this.isDirty = false; // a failure ends the command, and must not be repeated at exit
     replaceFile(this.path, content, { isVolatile: true });
   }
 }
 
-function readCursor(path: string): { readonly revision: number; readonly history: string | null } | null {
+function readCursor(path: string): { readonly revision: number; readonly pin: HistoryPin } | null {
   const status = statSync(path, { throwIfNoEntry: false });
   if (status === undefined) return null;
   const object = status.isFile() ? readJsonObject(path) : null; // a pipe would never end
-  const { revision, history } = object ?? {};
-  if (isCount(revision)) return { revision, history: typeof history === "string" ? history : null };
+  const { revision, history, lineage } = object ?? {};
+  const textOf = (field: unknown): string | null => (typeof field === "string" ? field : null);
+  if (isCount(revision)) return { revision, pin: new HistoryPin(textOf(history), textOf(lineage)) };
   throw new ProaError("USAGE", `Cannot use ${path} as a cursor: it is not {"revision":N}`, {
     hint: "specify a file that does not exist, or one that an earlier run has written",
   });

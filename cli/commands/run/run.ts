@@ -2,11 +2,13 @@
 import { hostname } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import { longRunningClient } from "../../client/library.ts";
+import { statesOfOwnCluster } from "../../client/own_cluster.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { Supervisor, variableBytesMax } from "../../process/supervisor.ts";
 import type { RequestOf } from "../index.ts";
+import { HistoryPin } from "../../../src/client/history_pin.ts";
 import { mirror } from "../../../src/client/watch/mirror.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
@@ -32,7 +34,8 @@ export async function runWithKeys(request: RunRequest, context: Context): Promis
   const cancelEarlyExit = onAbort(supervisor.stopped, () => supervisor.exitIfStopped());
   const sources = await Promise.all(
     prefixes.map(async (prefix) => {
-      const states = mirror(client, prefix, undefined);
+      const pin = new HistoryPin();
+      const states = statesOfOwnCluster(() => mirror(client, prefix, undefined, pin), context);
       const items = (await states.next()).value ?? [];
       if (items.length === 0) context.output.note(`proa: warning: there are no keys under ${prefix}`);
       return { prefix, states, items };

@@ -298,7 +298,7 @@ export class HttpClient {
     const { rejectionMs } = state;
     if (this.remainingMs() < (rejectionMs === null ? sendMsMin : retryMsMin + 2 * rejectionMs)) return noTimeLeft;
     const cluster = response.headers.get(clusterHeader);
-    if (cluster !== null && !state.attempts.mayContinueIn(endpoint, cluster))
+    if (cluster !== null && !state.attempts.mayContinueIn(endpoint, { id: cluster, lineage: null }))
       throw uncertainError({ ...state, id: null });
     if (state.kind === "identified") state.id ??= newRequestId(response, this.platform);
     return null;

@@ -92,8 +92,9 @@ export class Updater {
         `Cannot update ${displayKey(key)}: timed out before a write without conflict`,
       );
     };
+    let pin = new HistoryPin();
     for (let conflicts = 1; ; conflicts++) {
-      const pin = new HistoryPin();
+      pin = pin.successor();
       const found = await this.store.get(key, pin.add(limits()));
       const { text, value } = await unlessAborted(change(found), signal);
       if (text === null || (await replace(this.store, { key, found, value: text }, pin.add(limits()))) !== null)

@@ -15,7 +15,7 @@ import {
   type LeaseSessions,
   ttlMsDefault,
 } from "./session.ts";
-import { isOtherHistory } from "../history_pin.ts";
+import { HistoryPin, isOtherHistory } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 import { ProaError } from "../../lib/errors.ts";
 
@@ -105,9 +105,11 @@ export async function acquireLock(name: string, options: LockOptions, sessions: 
   const { clock, closing } = sessions;
   const limit = new WaitLimit(options, clock);
   const wait = async (entry: QueueEntry): Promise<Turn> => ((await entry.join()) ? entry.waitForTurn() : "lost");
+  let pin = new HistoryPin();
   for (let hasWaited = false; ; hasWaited = true) {
+    pin = pin.successor();
     try {
-      const lock = await attempt({ name, options, limit, sessions }, wait);
+      const lock = await attempt({ name, options, limit, sessions, pin }, wait);
       if (lock instanceof Lock) return lock;
       mark("client: lock queue joined again");
     } catch (error) {
@@ -124,18 +126,22 @@ export async function acquireLock(name: string, options: LockOptions, sessions: 
 export async function tryLock(name: string, options: LockOptions, sessions: LeaseSessions): Promise<Lock | null> {
   const { timeoutMs = sessions.timeoutMs, signal } = options;
   const limit = new WaitLimit({ timeoutMs, signal }, sessions.clock);
-  for (;;) {
-    const lock = await attempt({ name, options, limit, sessions }, (entry) => entry.tryTurn());
+  for (let pin = new HistoryPin(); ; pin = pin.successor()) {
+    const lock = await attempt({ name, options, limit, sessions, pin }, (entry) => entry.tryTurn());
     if (lock !== "lost") return lock === "taken" ? null : lock;
   }
 }
 
 /** Asks for the lock in a new session, and releases the session unless it gets the lock. */
 async function attempt(
-  call: Pick<LockRequest, "name" | "limit"> & { readonly options: LockOptions; readonly sessions: LeaseSessions },
+  call: Pick<LockRequest, "name" | "limit"> & {
+    readonly options: LockOptions;
+    readonly sessions: LeaseSessions;
+    readonly pin: HistoryPin;
+  },
   takeTurn: (entry: QueueEntry) => Promise<Turn>,
 ): Promise<Lock | "taken" | "lost"> {
-  const { name, options, limit, sessions } = call;
+  const { name, options, limit, sessions, pin } = call;
   const { ttlMs = ttlMsDefault, holders = 1, onRenewed, onWaiting } = options;
   const prefix = lockKeyPrefix(name);
   if (!(Number.isSafeInteger(holders) && holders > 0))
@@ -146,7 +152,7 @@ async function attempt(
     session = await sessions.grant(
       ttlMs,
       { code: "LOCK_LOST", action: `hold the lock ${name} any longer` },
-      limit.call,
+      pin.add(limit.call),
     );
     const entry = new QueueEntry(session, { name, prefix, holders, value, limit, onWaiting }, sessions);
     const turn = await takeTurn(entry);

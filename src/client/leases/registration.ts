@@ -54,7 +54,7 @@ export async function register(
 
 /**
  * A registered key. While a newer registration has the key, this one reports the reason `key_taken`, and takes the key
- * back when it disappears or has no lease. A denial is reported once, and retried every 5 s.
+ * back when it disappears or has no lease. A denial or an unrelated cluster is reported once, and retried every 5 s.
  */
 export class Registration {
   private readonly releasing = new AbortController();
@@ -98,7 +98,7 @@ export class Registration {
       if (loss instanceof ProaError && this.failure === null) this.report(loss);
       if (this.isStopped()) return unlink();
       try {
-        this.session = await this.request.grant({ signal });
+        this.session = await this.request.grant(this.session.pin.successor().add({ signal }));
         if (this.isStopped()) await this.session.abandon();
       } catch (error) {
         if (error instanceof ProaError) onError(error);

@@ -8,7 +8,7 @@ import type { Platform } from "../../runtime/platform.ts";
 import { defaultRevisionBump, type GrantedLease } from "../../wire/mod.ts";
 import { closedError } from "../call_errors.ts";
 import type { CallOptions, OperationRunner, RangeOptions } from "../calls.ts";
-import { HistoryPin, isOtherHistory } from "../history_pin.ts";
+import { HistoryPin, isOtherCluster, isOtherHistory } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import type { Bytes, KeyValue } from "../keys/key_value.ts";
 import type { RangePage } from "../keys/operations.ts";
@@ -85,7 +85,8 @@ export class LeaseSessions {
     terms: SessionTerms,
     options: CallOptions,
   ): Promise<LeaseSession> {
-    const [sentAt, pin] = [this.clock.now(), new HistoryPin()];
+    const sentAt = this.clock.now();
+    const pin = HistoryPin.of(options) ?? new HistoryPin();
     const lease = await this.client.run(operation, pin.add(options));
     if (!this.closing.aborted) return new LeaseSession(this, terms, { lease, sentAt, pin });
     throw outcomeError(closedError(operation.operationName));
@@ -244,7 +245,9 @@ export class LeaseSession {
       if (deleted !== 1 || this.lost.aborted) await this.deleteDetachedKey(this.pin.add(options));
     } catch (error) {
       if (!isOtherHistory(error)) throw error;
-      await this.revokeRestoredLease(new HistoryPin().add(options));
+      await this.revokeRestoredLease(this.pin.successor().add(options)).catch((cause: unknown) => {
+        if (!isOtherCluster(cause)) throw cause;
+      });
     } finally {
       this.sessions.open.delete(this);
     }

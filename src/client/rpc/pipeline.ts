@@ -21,7 +21,7 @@ import { endpointFailureIn, failureOf, type RpcOutcome } from "./connection.ts";
 import { Frame, frameBytesMax, type Call, type Expiry } from "./frame.ts";
 import type { ClientClock, Route, EndpointRouter } from "./router.ts";
 import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
-import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
+import type { HistoryPin } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 import { onAbort } from "../../lib/signals.ts";
 import { abortReason } from "../../lib/sleep.ts";
@@ -167,8 +167,10 @@ export class CallPipeline {
     const { router } = this.options;
     const { writer } = this;
     if (!frame.attempts.mayContinueIn(endpoint, history)) return this.failAsUnknown(frame);
-    for (const call of frame.calls)
-      if (call.pin?.allows(history) === false) this.fail(call, otherHistoryError(call.operation.operationName));
+    for (const call of frame.calls) {
+      const rejection = call.pin?.rejectionOf(history, call.operation.operationName);
+      if (rejection) this.fail(call, rejection);
+    }
     if (!frame.isWaiting) return;
     frame.removeEnded();
     const { kind, consistency, hasLargeValue } = frame.first;
@@ -181,7 +183,7 @@ export class CallPipeline {
     connection.request({ ...request, hasLargeValue, body: writer.peek() }, (outcome) => {
       if (outcome.kind === "done") {
         router.discovery.measure(this.options.clock.now() - sentAt);
-        for (const { pin } of frame.calls) if (pin !== null) pin.history ??= history;
+        for (const { pin } of frame.calls) pin?.bind(history);
       }
       if ("response" in outcome) router.onResponse(endpoint, outcome.response);
       this.onOutcome(frame, endpoint, outcome);

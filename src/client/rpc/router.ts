@@ -14,7 +14,7 @@ import { leaderUnknown, noAvailableNodeError, upgradeFailed } from "../call_erro
 import { outcomeError } from "../outcomes.ts";
 import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
-import { historyOf } from "../history_pin.ts";
+import { type History, historyOf } from "../history_pin.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
 import { pause } from "../../lib/sleep.ts";
 
@@ -40,8 +40,7 @@ export interface EndpointRouterOptions {
 export interface Route {
   readonly endpoint: string;
   readonly connection: RpcConnection;
-  /** See history_pin.ts. */
-  readonly history: string;
+  readonly history: History;
 }
 
 /** A request that waits for a route. */
@@ -321,6 +320,7 @@ export class EndpointRouter {
     if (report.role === "leader" && clusters.isChosen(report.cluster_id)) this.learned.clear();
     this.learned.set(endpoint, report);
     if (report.removed) return { cause: "rejected", reason: "it has left the cluster", isDown: true };
-    return report.leader === null ? leaderUnknown : report;
+    if (report.leader === null) return leaderUnknown;
+    return report.lineage === null ? { cause: "no_leader", reason: "it has not caught up with the leader" } : report;
   }
 }

@@ -1,5 +1,6 @@
 /** A local copy of the keys under a prefix, kept current by a watch. */
 import { ProaError } from "../../lib/errors.ts";
+import { HistoryPin } from "../history_pin.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { percentEncode } from "../../lib/key_text.ts";
 import type { Bytes, KeyValue } from "../keys/key_value.ts";
@@ -23,15 +24,18 @@ export interface MirrorDependencies {
 /**
  * Yields the current keys of `selection` as `initial` events, and then their changes. Yields `"reload"` and starts again
  * if the history was compacted or the cluster was restored. Only the first load fails if the cluster is unreachable.
+ * Throws DATA_FOREIGN in a cluster of another lineage.
  */
 export async function* mirrorEvents(
   store: KeyStore,
   selection: WatchSelection,
   signal: AbortSignal | undefined,
+  pin = new HistoryPin(),
 ): AsyncGenerator<WatchedRevision | "reload", void, void> {
   for (let isReload = false; ; isReload = true) {
     try {
-      yield* store.watch(selection, { initial: true, signal });
+      pin.id = null; // each load may find another history
+      yield* store.watch(selection, pin.add({ initial: true, signal }));
     } catch (error) {
       if (!(error instanceof ProaError) || signal?.aborted === true) throw error;
       const isOutage = isReload && isTransient(error) && error.code !== "STOPPING"; // STOPPING: the client was closed
@@ -47,9 +51,10 @@ export async function* mirror(
   store: KeyStore,
   prefix: Bytes,
   signal: AbortSignal | undefined,
+  pin = new HistoryPin(),
 ): AsyncGenerator<readonly KeyValue[], void, void> {
   const items = new Map<string, KeyValue>();
-  for await (const step of mirrorEvents(store, { prefix }, signal))
+  for await (const step of mirrorEvents(store, { prefix }, signal, pin))
     if (apply(step, items) !== null) yield [...items.values()];
 }
 
@@ -58,6 +63,7 @@ export async function* mirrorNewest(
   { store, clock }: MirrorDependencies,
   selection: WatchSelection,
   callerSignal: AbortSignal | undefined,
+  pin: HistoryPin,
 ): AsyncGenerator<MirroredState, void, void> {
   const left = new AbortController();
   const { signal } = anySignal(left.signal, callerSignal);
@@ -65,7 +71,7 @@ export async function* mirrorNewest(
   /** `revision` is null while the consumer has seen `items`, or while they are incomplete. */
   const unseen = { revision: null as number | null, failure: null as { error: unknown } | null, wake: (): void => {} };
   const read = async (): Promise<void> => {
-    for await (const step of mirrorEvents(store, selection, signal)) {
+    for await (const step of mirrorEvents(store, selection, signal, pin)) {
       unseen.revision = apply(step, items);
       unseen.wake();
     }

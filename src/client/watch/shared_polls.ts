@@ -1,4 +1,5 @@
 /** The long polls of one client. Watches of the same keys at the same position share one request and its response. */
+import type { History } from "../history_pin.ts";
 import { written } from "../../lib/byte_writer.ts";
 import { onAbort } from "../../lib/signals.ts";
 import { abortReason, throwIfAborted } from "../../lib/sleep.ts";
@@ -30,7 +31,7 @@ interface PollRequest {
 
 interface PollResult {
   readonly endpoint: string;
-  readonly history: string;
+  readonly history: History;
   readonly outcome: RpcOutcome;
   /** The decoded response, which the first watch leaves for the others. */
   changes?: ChangesResponse;

@@ -6,6 +6,7 @@ import { anySignal } from "../../lib/signals.ts";
 import { pause } from "../../lib/sleep.ts";
 import { checkFields, isAnyField } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
+import { HistoryPin } from "../history_pin.ts";
 import { type Bytes, bytesOf, type KeyValue } from "../keys/key_value.ts";
 import { invalidCall, NotAppliedError } from "../outcomes.ts";
 import { backoffMs } from "../retry.ts";
@@ -40,6 +41,7 @@ export async function waitFor(
   const message = `Timed out waiting for ${describeCondition(condition)}`;
   const { key, prefix = "" } = condition;
   let seen = "the timeout expired before the first response";
+  const pin = new HistoryPin();
   const timeout = new AbortController();
   const { signal, unlink } = anySignal(timeout.signal, closing, callerSignal);
   const expire = (): void => timeout.abort(new NotAppliedError("WAIT_TIMEOUT", message, { tried: [seen] }));
@@ -48,7 +50,7 @@ export async function waitFor(
     for (let failures = 1; ; failures++) {
       let [count, item] = [0, null as KeyValue | null];
       try {
-        for await (const step of mirrorEvents(store, key === undefined ? { prefix } : { key }, signal)) {
+        for await (const step of mirrorEvents(store, key === undefined ? { prefix } : { key }, signal, pin)) {
           if (step === "reload") break;
           for (const { now } of step.events) {
             if (now === null) count--;

@@ -1,5 +1,5 @@
 /** Client-side watches: fetches batches of changes from any reachable node, and tracks the position. */
-import { CorruptError, ProaError } from "../../lib/errors.ts";
+import { CorruptError, type ErrorReason, ProaError } from "../../lib/errors.ts";
 import {
   readChangesResponse,
   type Change,
@@ -13,7 +13,7 @@ import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { Attempts, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
 import { endpointFailureIn, failureOf } from "../rpc/connection.ts";
 import type { ClientClock, EndpointRouter } from "../rpc/router.ts";
-import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
+import type { HistoryPin } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 import { TimeBudget } from "../../lib/time_budget.ts";
 import { pause, throwIfAborted } from "../../lib/sleep.ts";
@@ -129,11 +129,11 @@ export function untilAborted(steps: Steps, signal: AbortSignal | undefined): Ste
  * changes would be mistaken for the expected ones. Throws FUTURE_REVISION in the second case. Assumes the first case
  * while no node can confirm the revision.
  */
-async function rejectFutureRevision({ newest }: WatchRequest, from: number): Promise<void> {
+async function rejectFutureRevision({ newest }: WatchRequest, from: number, reason?: ErrorReason): Promise<void> {
   mark("client: watch ahead of its node");
   try {
     const revision = await newest();
-    if (revision + 1 < from) throw outcomeError(futureRevisionError(from, revision));
+    if (revision + 1 < from) throw outcomeError(futureRevisionError(from, revision).with({ reason }));
   } catch (error) {
     if (!isTransient(error)) throw error;
   }
@@ -163,8 +163,12 @@ async function fetchChanges(
     const startedAt = clock.now();
     const result = await polls.poll({ selection, from, timeoutMs, travelMs }, request);
     const { endpoint, history, outcome } = result;
-    if (!request.pin.allows(history)) throw otherHistoryError("watch");
-    request.pin.history = history;
+    const rejection = request.pin.rejectionOf(history, "watch");
+    // Compatibility (0.4.0): programs expect FUTURE_REVISION from a cluster that was created again with the same id.
+    if (rejection !== null && request.pin.id === history.id)
+      await rejectFutureRevision(request, from.revision, rejection.reason);
+    if (rejection !== null) throw rejection;
+    request.pin.bind(history);
     if (outcome.kind === "done") return (result.changes ??= decodeChanges(outcome.response.body));
     if (outcome.kind !== "refused" && clock.now() - startedAt >= travelMs) timeouts++;
     const decision = attempts.after("read", endpoint, failureOf(outcome));

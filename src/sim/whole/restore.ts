@@ -1,6 +1,7 @@
-/** Replaces the cluster by a restored one at the same addresses, while a client of the old cluster keeps running (U15). */
+/** Replaces the cluster by a restored one and then by an empty one, while clients of the old cluster keep running (U15). */
+import { isOtherCluster } from "../../client/history_pin.ts";
 import { asProaError, ProaError } from "../../lib/errors.ts";
-import { newMembership } from "../../raft/mod.ts";
+import { type Membership, newMembership } from "../../raft/mod.ts";
 import { restoreOf } from "../../recovery/restore.ts";
 import { Store } from "../../store/mod.ts";
 import { happens, pick, streamOf } from "../run/random_draws.ts";
@@ -69,14 +70,44 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
     () => "follow kept the old keys",
   );
   await workload.checkResults();
+  // Nodes that simulate older builds write no lineage.
+  if (cluster.plan.faults.has("levels")) return;
+  library.close();
+  await checkEmptyCluster(cluster);
 }
 
-async function replaceCluster(cluster: WholeCluster, file: Uint8Array): Promise<void> {
+/** All nodes return with empty disks, and create a cluster with the same id. */
+async function checkEmptyCluster(cluster: WholeCluster): Promise<void> {
+  const { library } = new Session(cluster, "mirror", { ...asRoot, timeoutMs: recoveryMs });
+  const states = library.mirror({ key: "/mirrored" });
+  await states.next();
+  const outcomes: unknown[] = [];
+  cluster.spawn(
+    states
+      .next()
+      .catch(asProaError)
+      .then((outcome) => outcomes.push(outcome)),
+  );
+  cluster.refound(cluster.clusterId, await stopCluster(cluster));
+  cluster.start();
+  await cluster.eventually(
+    () => isOtherCluster(outcomes[0]),
+    "U15",
+    () => `a mirror did not reject a new cluster: ${JSON.stringify(outcomes)}`,
+  );
+}
+
+/** Returns the membership of the next cluster. */
+async function stopCluster(cluster: WholeCluster): Promise<Membership> {
   for (const host of cluster.hosts) cluster.kill(host, () => cluster.failPermanently(host));
   cluster.network.dropAll();
   await cluster.sleep(300);
   const voters = cluster.ids.toSorted((a, b) => a - b);
-  const membership = newMembership({ voters, servers: voters.map(serverOf) });
+  return newMembership({ voters, servers: voters.map(serverOf) });
+}
+
+async function replaceCluster(cluster: WholeCluster, file: Uint8Array): Promise<void> {
+  const membership = await stopCluster(cluster);
   const restored = restoreOf(new BackupFile(fileOfBytes(file)), {
     file: "backup",
     id: 1,

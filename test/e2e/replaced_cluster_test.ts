@@ -1,0 +1,134 @@
+/** Running work follows a restore or recovery of its own cluster, and no other cluster at the same address. */
+import { expect, test } from "bun:test";
+import { once } from "node:events";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "../../src/mod.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { spawn } from "../helpers/child_process.ts";
+import { rejection } from "../helpers/errors.ts";
+import { until } from "../helpers/until.ts";
+
+const ttlMs = 600_000;
+const otherCluster = { code: "DATA_FOREIGN", reason: "other_cluster" };
+const clientOf = (cluster) => connect({ endpoints: cluster.endpoints.split(","), timeoutMs: 30_000 });
+
+async function succeed(cluster, ...args) {
+  const result = await cluster.proa([...args, "--timeout", "30s"]);
+  expect(result.status, result.stderr).toBe(0);
+  return result;
+}
+
+const save = (cluster, name) => succeed(cluster, "backup", "save", join(cluster.directory, name));
+
+/** Starts all nodes on empty directories, or on a backup. */
+async function replace(cluster, backup = null) {
+  for (const id of cluster.ids) {
+    await cluster.kill(id);
+    rmSync(cluster.data(id), { recursive: true });
+    const target = ["--id", String(id), "--servers", cluster.servers, "--data", cluster.data(id)];
+    if (backup !== null) await succeed(cluster, "backup", "restore", join(cluster.directory, backup), ...target);
+  }
+  for (const id of cluster.ids) cluster.start(id);
+  await cluster.leader();
+}
+
+function startCommand(cluster, ...args) {
+  const child = spawn(proaBinary(), ["-e", cluster.endpoints, ...args], { cwd: cluster.directory });
+  const command = {
+    stdin: child.stdin,
+    stdout: "",
+    stderr: "",
+    status: once(child, "close").then(([status]) => status),
+    async [Symbol.asyncDispose]() {
+      child.kill();
+      await command.status;
+    },
+  };
+  for (const name of ["stdout", "stderr"]) child[name].on("data", (text) => (command[name] += text));
+  return command;
+}
+
+test("mirrors, waits, lock waiters and registrations reject three empty nodes with the same cluster id", () =>
+  withCluster(async (cluster) => {
+    using client = clientOf(cluster);
+    await client.put("app/a", "old");
+    const waiting = rejection(client.waitFor({ key: "app/a", gone: true }));
+    const loops = [client.mirror({ prefix: "app/" }), client.prefix("app/").follow()];
+    for (const loop of loops) await loop.next();
+    const held = await client.lock("job", { ttlMs });
+    const queued = Promise.withResolvers();
+    const locking = rejection(client.lock("job", { ttlMs, onWaiting: queued.resolve }));
+    await queued.promise;
+    const registration = await client.register("web", "here", { ttlMs });
+    const watch = client.watch({}, { initial: true });
+    await watch.next();
+
+    await replace(cluster);
+    for (const loop of loops) expect(await rejection(loop.next())).toMatchObject(otherCluster);
+    expect(await waiting).toMatchObject(otherCluster);
+    expect(await locking).toMatchObject(otherCluster);
+    expect(await rejection(Array.fromAsync(watch))).toMatchObject({ code: "FUTURE_REVISION" });
+    await until(() => held.lost.aborted && registration.error?.reason === "other_cluster");
+    await held.release();
+    expect((await client.range({})).items).toEqual([]);
+    expect(await client.put("app/b", "a new call uses the new cluster")).toEqual({ ok: true, revision: 2 });
+  }));
+
+test("a cursor and a batch reject a new cluster that has passed their revision", () =>
+  withCluster(async (cluster) => {
+    using client = clientOf(cluster);
+    await using batch = startCommand(cluster, "kv", "batch");
+    batch.stdin.write("put a old\n");
+    await until(() => batch.stdout !== "");
+    const watch = ["kv", "watch", "--from", "2", "--count", "1", "--cursor", join(cluster.directory, "cursor")];
+    await succeed(cluster, ...watch);
+
+    await replace(cluster);
+    for (const key of ["b", "c"]) await client.put(key, "new");
+    expect(await cluster.proa(watch)).toMatchObject({ status: 5, stdout: "" });
+    batch.stdin.end("del b\n");
+    expect(await batch.status).toBe(9);
+    expect((await client.get("b")).text).toBe("new");
+  }, 1));
+
+test("proa run ignores a new cluster and its restore, and follows a restore and a recovery of its own", () =>
+  withCluster(async (cluster) => {
+    using client = clientOf(cluster);
+    await client.put("app/a", "saved");
+    await save(cluster, "own");
+    await client.put("app/a", "first");
+    const program = ["sh", "-c", 'echo "$A"; exec sleep 100'];
+    await using run = startCommand(
+      cluster,
+      "run",
+      "-q",
+      "--prefix",
+      "app/",
+      "--restart",
+      "--debounce",
+      "1ms",
+      "--",
+      ...program,
+    );
+    const warnings = () => run.stderr.split("belong to another cluster").length - 1;
+    await until(() => run.stdout !== "");
+
+    await replace(cluster);
+    await client.put("app/a", "foreign");
+    await save(cluster, "foreign");
+    await until(() => warnings() === 1);
+    await replace(cluster, "own");
+    await until(() => run.stdout.includes("saved"));
+
+    await cluster.kill(1);
+    await succeed(cluster, "node", "recover", "--data", cluster.data(1), "--yes");
+    cluster.start(1);
+    await client.put("app/a", "recovered");
+    await until(() => run.stdout.includes("recovered"));
+
+    await replace(cluster, "foreign");
+    await until(() => warnings() === 2);
+    expect(run.stdout).toBe("first\nsaved\nrecovered\n");
+  }, 1));
