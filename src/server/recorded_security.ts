@@ -64,22 +64,7 @@ const fields: { readonly [N in Name]-?: Field<NonNullable<SecurityOptions[N]>> }
 /** Adds the recorded options that a start omits, and reads the key. Throws USAGE if the start would be less secure. */
 export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
   const stored = given.insecure === true ? {} : readRecord(given.data);
-  const hasAddresses = given.servers.length > 0 || (given.advertise ?? given.join) !== undefined;
-  // A new certificate, audit log or address replaces the options that belong to the old one.
-  const names: readonly Name[] = [
-    "clusterKeyFile",
-    ...(given.cert === undefined && given.etcdMember === undefined
-      ? (["cert", "key", "ca", "tlsMode", "clientCerts", "tlsSan", "certLifetime"] as const)
-      : []),
-    ...(given.auditLog === undefined ? (["auditLog", "auditWrites"] as const) : []),
-    ...(hasAddresses ? [] : (["listen", "listenService", "allowedHosts", "transport"] as const)),
-  ];
-  const inherited = names.flatMap((name) => {
-    const [key, parse] = fields[name];
-    const text = stored[key];
-    return given[name] === undefined && typeof text === "string" ? [[name, parse(text)]] : [];
-  });
-  const options = { ...given, ...(Object.fromEntries(inherited) as SecurityOptions) };
+  const options = { ...given, ...inheritedSecurity(given) };
   const { transport = "tcp", clusterKeyFile: keyFile, mtu } = options;
   if ("tls.cert" in stored && stored["transport.kind"] === "tcp" && transport === "udp" && keyFile === undefined) {
     throw new ProaError("USAGE", "Cannot switch to UDP: TLS protected the peer port, and it does not cover UDP", {
@@ -100,6 +85,30 @@ export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
   };
   rejectDroppedProtections(settings, stored);
   return settings;
+}
+
+/** The recorded options that a start with the options `given` inherits. Throws DATA_CORRUPT. */
+export function inheritedSecurity(
+  given: SecurityOptions & Pick<StartOptions, "data" | "insecure" | "servers" | "advertise" | "join" | "etcdMember">,
+): SecurityOptions {
+  if (given.insecure === true) return {};
+  const stored = readRecord(given.data);
+  const hasAddresses = given.servers.length > 0 || (given.advertise ?? given.join) !== undefined;
+  // A new certificate, audit log or address replaces the options that belong to the old one.
+  const names: readonly Name[] = [
+    "clusterKeyFile",
+    ...(given.cert === undefined && given.etcdMember === undefined
+      ? (["cert", "key", "ca", "tlsMode", "clientCerts", "tlsSan", "certLifetime"] as const)
+      : []),
+    ...(given.auditLog === undefined ? (["auditLog", "auditWrites"] as const) : []),
+    ...(hasAddresses ? [] : (["listen", "listenService", "allowedHosts", "transport"] as const)),
+  ];
+  const inherited = names.flatMap((name) => {
+    const [key, parse] = fields[name];
+    const text = stored[key];
+    return given[name] === undefined && typeof text === "string" ? [[name, parse(text)]] : [];
+  });
+  return Object.fromEntries(inherited) as SecurityOptions;
 }
 
 /** The files that a start inherits. */

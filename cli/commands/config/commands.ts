@@ -20,7 +20,7 @@ const print = command({
   connects: false,
   summary: "Show a node's effective settings and the source of each",
   description:
-    "Reads the same flags, variables and file as proa node start, without starting a node. The output is a valid " +
+    "Reads the same flags, variables, file and data directory as proa node start, without starting a node. The output is a valid " +
     "configuration file.",
   options: {
     ...nodeSettingFlags,
@@ -28,6 +28,7 @@ const print = command({
   },
   examples: [
     { command: "proa config print --config node.toml", description: "the file, merged with variables and defaults" },
+    { command: "proa config print --existing", description: "what a restart would use" },
     { command: "proa config print --id 1 --heartbeat 50ms > node.toml", description: "turn flags into a file" },
   ],
 });

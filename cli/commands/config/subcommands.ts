@@ -7,6 +7,7 @@ import { jsonSchema } from "../../config/schema.ts";
 import { kebabCase } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
 import type { RequestOf } from "../index.ts";
+import { effectiveSettings } from "./effective.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 /** Prints the errors in the file at `path`. Throws USAGE if there are any. */
@@ -25,11 +26,12 @@ export function checkConfig({ file: path }: RequestOf<"config check">, { output 
 }
 
 /** Prints the settings that a node would start with, and their sources. */
-export function printConfig(options: RequestOf<"config print">, { env, output }: Context): void {
-  const resolved = sourcedSettings({ typed: options, env, file: configFileOf(options, env) });
-  const rows = [...resolved].map(([name, { value, source }]) => {
-    const setting = settingOf(name);
-    return { name, key: setting.key, value: setting.type.toml(value), source };
+export async function printConfig(options: RequestOf<"config print">, { env, output }: Context): Promise<void> {
+  const resolved = await effectiveSettings({ typed: options, env, file: configFileOf(options, env) });
+  const rows = settingNames.flatMap((name) => {
+    const { key, type } = settingOf(name);
+    const found = resolved.get(name);
+    return found === undefined ? [] : [{ name, key, value: type.toml(found.value), source: found.source }];
   });
   const json = Object.fromEntries(
     rows.flatMap(({ name, value, source }) => keysOf(name).map((key) => [key, { value, source }])),

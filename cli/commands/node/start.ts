@@ -3,7 +3,7 @@ import { accessSync, constants, statSync } from "node:fs";
 import { join } from "node:path";
 import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts";
 import { combineStarts, lastStartOf } from "../../config/remembered.ts";
-import { defaultDataDirectory } from "../../../src/demo/paths.ts";
+import { needsSmallMemory, startDirectoryOf } from "../../config/start_settings.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
@@ -29,7 +29,7 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   const detaches = options.detach === true && tellParent === null;
   const given = { typed: options, env: context.env, file: await configFile(options, context) };
   const own = valuesOf(sourcedSettings(given));
-  const data = own.data ?? ((own.id ?? own.servers) === undefined ? defaultDataDirectory(context.env) : null);
+  const data = startDirectoryOf(given);
   if (data !== null) checkFileOwnership(data);
   // `proa etcd` takes only the flags that it is given, as etcd does.
   const last = data === null || options.etcd !== undefined ? null : lastStartOf(data, given);
@@ -40,8 +40,7 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
     ownerOf: (directory) => readIdentityOrExplain({ runtime: context.runtime, directory }),
   });
   const limit = values.memoryLimit ?? memoryLimit();
-  // With normal settings, the allocator keeps hundreds of megabytes of freed memory under load.
-  const memory = limit < 2 ** 30 ? "small" : values.memory;
+  const memory = needsSmallMemory(values) ? "small" : values.memory;
   const usesPipes = dependsOnPipes([process.argv, context.env, values]);
   if (!detaches) context.runtime.prepareToServe(memory, !usesPipes); // may re-execute the process, so the server code is imported afterwards
   if (options.newCa && values.init === true && tellParent === null) {
