@@ -17,7 +17,13 @@ export interface Invitation {
 /** One line of JSON. Its fields replace those of earlier lines. */
 export interface StartReport {
   readonly isReady?: true;
+  /** The node has opened its ports. */
+  readonly isServing?: true;
+  /** With either of these two, the node will never be ready. */
+  readonly isRemoved?: true;
+  readonly alarm?: string;
   readonly status?: string;
+  /** A warning or an error in the node's log. */
   readonly warning?: string;
   readonly invitation?: Invitation;
 }

@@ -3,7 +3,7 @@ import type { Runtime } from "../runtime/runtime.ts";
 import { directoryInUse, isEtcdMemberDirectory } from "../storage/mod.ts";
 import { type NodeFile, readNodeFile } from "./node_file.ts";
 import { waitForExit, processIsRunning, signalProcess } from "./processes.ts";
-import { quoteWord } from "../lib/shell_quote.ts";
+import { joinCommand, quoteWord } from "../lib/shell_quote.ts";
 import { windows } from "../lib/windows.ts";
 
 /** How many milliseconds a graceful stop may take before the node is killed. */
@@ -41,4 +41,12 @@ export function restartCommand(data: string): string {
   return isEtcdMemberDirectory(data)
     ? `proa etcd --initial-cluster-state existing --data-dir ${quoteWord(data)}`
     : `proa node start --existing --data ${quoteWord(data)}`;
+}
+
+/** How a host becomes a member again with the empty directory `data`. Neither command can found a cluster. */
+export function rejoinAdvice(data: string): string {
+  return (
+    `join with a token from proa token create: ${joinCommand("TOKEN", ["HOST", "--data", data])} ` +
+    "(in a static cluster, replace the token with a new --id from proa cluster add)"
+  );
 }

@@ -96,6 +96,8 @@ export interface ManagedOptions {
   readonly onInitialized: (token: JoinToken, endpoint: string) => void;
   /** Called when the node serves and has the administrator's certificate, and when the members change. */
   readonly onAdministrator: (access: AdministratorAccess) => void;
+  /** Called if the members report a removal that this node has missed. */
+  readonly onRemoved?: () => void;
 }
 
 export interface AdministratorAccess {

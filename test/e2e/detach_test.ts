@@ -1,6 +1,8 @@
 /** Nodes that a script starts in the background, and the unit that turns them into services. */
 import { expect, test } from "bun:test";
 import { readFileSync, statSync } from "node:fs";
+import { writeQuarantine } from "../../src/storage/mod.ts";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { type LocalHost, withHosts } from "./host.ts";
 
 /** Stops the nodes of the default directories, which are not children of the test. */
@@ -38,6 +40,45 @@ test(
     const start = `PROA_JOIN_TOKEN=${"x".repeat(32)} proa node start --join ${b.service} --advertise ${a.at} --detach`;
     const { status, stderr } = await a.run(`${start} --timeout 3s`);
     expect([status, stderr]).toEqual([124, expect.stringMatching(/error: Timed out.*ports \(.*\), and was stopped/)]);
+  }),
+);
+
+test(
+  "--detach fails with the removal of its node, whether the node saw or missed it, and stops that node",
+  withDetached(async (a, b) => {
+    const { token } = JSON.parse(await a.ok(`proa node start --init --advertise ${a.at} --detach --json`));
+    const join = `proa node start --join ${a.service} --advertise ${b.at} --token ${token} --learner --detach`;
+    for (const id of [2, 3]) {
+      await b.ok(`rm -rf .local && ${join}`);
+      if (id === 2) await b.ok("proa node stop");
+      await a.ok(`proa cluster remove ${id} --yes`);
+      if (id === 3) await b.ok("proa node stop");
+      await b.fails("proa node start --existing --detach", 9, `error: Node ${id} was removed`);
+      await b.fails("proa node stop", 5, "Cannot find a running node");
+    }
+  }),
+);
+
+test(
+  "--detach names the port that its node has bound, and fails with an alarm that takes the node out of service",
+  withDetached(async (a, b) => {
+    const local = `ready at ${a.service}, on this host at ${b.service}`;
+    expect(await a.ok(`proa node start --advertise ${a.at} --listen-client ${b.service} --detach`)).toContain(local);
+    expect(await a.ok("proa node stop && proa node start --data .local/state/proa/node --detach")).toContain(local);
+    await a.ok("proa node stop");
+    const alarm = { kind: "CORRUPT", node: 1, message: "the state hash differs" } as const;
+    writeQuarantine(`${a.home}/.local/state/proa/node`, { alarm, group: 0, boot: 1 });
+    await a.fails("proa node start --existing --detach", 9, "error: Node 1 is out of service (alarm CORRUPT");
+  }),
+);
+
+nightlyTest(
+  "a timeout of --detach says why the peers reject the node",
+  withDetached(async (a, b) => {
+    const start = `proa node start --servers '1,${a.at};2,${b.at}' --data .local/state/proa/node`;
+    await a.start(`${start} --id 1 --cluster other`);
+    const { status, stderr } = await b.run(`${start} --id 2 --detach --timeout 10s`);
+    expect([status, stderr]).toEqual([124, expect.stringMatching(/error: Timed out.*another cluster/)]);
   }),
 );
 

@@ -15,12 +15,13 @@ import { exitOfSignal } from "../../process/stop_signals.ts";
 import { readTokenFile } from "../token/subcommands.ts";
 import { invitationText } from "./managed.ts";
 import { defaultDataDirectory } from "../../../src/demo/paths.ts";
-import { readNodeFile } from "../../../src/host/node_file.ts";
-import { killNode, stopMs, stopNode } from "../../../src/host/node_process.ts";
+import { type NodeFile, readNodeFile } from "../../../src/host/node_file.ts";
+import { killNode, rejoinAdvice, stopMs, stopNode } from "../../../src/host/node_process.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
+import { isWildcard, parseHost } from "../../../src/lib/hosts.ts";
 import { exportPipes, isPipe } from "../../../src/lib/pipes.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { wrapWriteErrors } from "../../../src/lib/system_errors.ts";
@@ -28,6 +29,8 @@ import { readPemFile } from "../../../src/net/tls/pem.ts";
 import { readClusterKey } from "../../../src/transport/mod.ts";
 
 const timeoutMsDefault = 60_000;
+/** How many of the node's latest warnings a timeout names. */
+const warningsMax = 4;
 
 /** Exits as the node does if it fails. A timeout or a signal leaves no process that `proa node stop` cannot find. */
 export async function startDetached(values: NodeValues, context: Context): Promise<never> {
@@ -51,44 +54,88 @@ export async function startDetached(values: NodeValues, context: Context): Promi
   const child = spawnSelf(descriptor, pipes, context);
   closeSync(descriptor);
   child.once("exit", (code, signal) => (state.exit = code ?? 128 + constants.signals[signal ?? "SIGKILL"]));
-  if (child.stdout !== null)
-    createInterface(child.stdout).on("line", (line) => void Object.assign(state.report, JSON.parse(line)));
+  const warnings = new Set<string>();
+  const receive = (report: StartReport): void => {
+    Object.assign(state.report, report);
+    if (report.isServing) warnings.clear(); // the node has got past their causes
+    if (report.warning !== undefined) warnings.add(report.warning);
+  };
+  if (child.stdout !== null) createInterface(child.stdout).on("line", (line) => receive(JSON.parse(line)));
   await once(child, "spawn");
-  await waitUntil(performance.now() + timeoutMs, () => state.report.isReady ?? (state.exit ?? state.signal) !== null);
+  await waitUntil(performance.now() + timeoutMs, () => {
+    const { isReady, isRemoved, alarm } = state.report;
+    return (isReady ?? isRemoved ?? alarm ?? state.exit ?? state.signal) !== null;
+  });
 
   const { report, exit, signal } = state;
-  const { invitation, isReady = false } = report;
+  const { invitation, isReady = false, isRemoved = false } = report;
   const joinText = invitation === undefined ? "" : invitationText(invitation, ["--detach"]);
   assert(child.pid !== undefined, "started process without an id");
   const spawned = { pid: child.pid };
   const file = readNodeFile(data);
   const node = file?.pid === spawned.pid ? file : null;
-  const isStopped = exit === null && (signal !== null || node === null);
+  const isStopped = exit === null && (signal !== null || node === null || isRemoved);
   if (isStopped && !(await stopNode(spawned, performance.now() + stopMs)))
     await killNode(spawned, performance.now() + stopMs);
-  const hasSucceeded = isReady && exit === null && signal === null && node !== null;
+  const hasSucceeded = isReady && exit === null && !isStopped && node !== null;
   if (!hasSucceeded || (output.mode === "table" && !output.quiet))
     for await (const text of createReadStream(log, { start, encoding: "utf8" })) err(String(text));
   if (hasSucceeded) {
     const { id, pid, service } = node;
-    const summary = output.quiet ? "" : `node ${id} is ready at ${service} (pid ${pid}, log ${log})\n`;
+    const summary = output.quiet
+      ? ""
+      : `node ${id} is ready at ${addressText(node, values)} (pid ${pid}, log ${log})\n`;
     output.result({ id, pid, service, data, log, ...invitation }, () => joinText + summary);
     process.exit(0);
   }
   if (invitation !== undefined) output.result(invitation, () => joinText);
+  if (exit !== null && child.signalCode !== null)
+    output.note(`proa: error: ${child.signalCode} ended the node before it was ready; the log is ${log}`);
   if (signal !== null || exit !== null) process.exit(signal ?? (exit || 1));
-  const outcome =
-    node === null
-      ? `the node had not opened its ports (${report.warning ?? "it was loading its data"}), and was stopped`
-      : `node ${node.id} is waiting for a quorum or catching up (${report.status}), and keeps running as pid ${node.pid}`;
-  const next =
-    node === null
-      ? "correct the cause, or raise --timeout"
-      : `start the other nodes, or stop this one with: proa node stop --data ${quoteWord(data)}`;
-  throw new ProaError("WAIT_TIMEOUT", `Timed out after ${durationText(timeoutMs)}: ${outcome}`, {
-    hint: `${next}; the log is ${log}`,
-    applied: "unknown",
-  });
+  const error = notReadyError(node, report, { data, timeoutMs, warnings: [...warnings].slice(-warningsMax) });
+  throw error.with({ hint: [...error.hintParts, `; the log is ${log}`] });
+}
+
+/** Adds the local address if the node is bound to another port or a specific host, where the advertised address may not lead. */
+function addressText({ service, localService = service }: NodeFile, { listenClient }: NodeValues): string {
+  const hasOtherPort = parseHost(service)?.port !== parseHost(localService)?.port;
+  const hasOtherHost = listenClient !== undefined && !isWildcard(listenClient.host) && localService !== service;
+  return hasOtherPort || hasOtherHost ? `${service}, on this host at ${localService}` : service;
+}
+
+/** `node` is null if the node has not opened its ports. */
+function notReadyError(
+  node: NodeFile | null,
+  { isRemoved, alarm, status, warning = "it was loading its data" }: StartReport,
+  { data, timeoutMs, warnings }: Readonly<{ data: string; timeoutMs: number; warnings: readonly string[] }>,
+): ProaError {
+  const timedOut = (outcome: string, hint: string): ProaError =>
+    new ProaError("WAIT_TIMEOUT", `Timed out after ${durationText(timeoutMs)}: ${outcome}`, {
+      hint,
+      applied: "unknown",
+    });
+  if (node === null)
+    return timedOut(
+      `the node had not opened its ports (${warning}), and was stopped`,
+      "correct the cause, or raise --timeout",
+    );
+  const { id, pid } = node;
+  if (isRemoved)
+    return new ProaError("DATA_FOREIGN", `Node ${id} was removed from its cluster or replaced, and has been stopped`, {
+      hint: `to use this host again, empty ${quoteWord(data)} and ${rejoinAdvice(data)}`,
+    });
+  const stop = `proa node stop --data ${quoteWord(data)}`;
+  if (alarm !== undefined)
+    return new ProaError("DATA_CORRUPT", `Node ${id} is out of service (${alarm}), and keeps running as pid ${pid}`, {
+      hint: `replace its data with a copy from the cluster: proa node repair --data ${quoteWord(data)}`,
+      applied: "yes",
+    });
+  const waiting = `node ${id} is waiting for a quorum or catching up (${status}), and keeps running as pid ${pid}`;
+  if (warnings.length === 0) return timedOut(waiting, `start the other nodes, or stop this one with: ${stop}`);
+  return timedOut(
+    `${waiting}; it reports: ${warnings.join("; ")}`,
+    `correct these causes and start any node that is down, or stop this node with: ${stop}`,
+  );
 }
 
 /** The node inherits no descriptors, so this process reads the pipes for it. The node reports invalid contents. */

@@ -44,6 +44,7 @@ export function managedOptions(
       if (flags.tellParent) flags.tellParent({ invitation });
       else output.result(invitation, () => invitationText(invitation, []));
     },
+    onRemoved: () => flags.tellParent?.({ isRemoved: true }),
     onAdministrator(access) {
       try {
         saveAdministratorContext(access, { env, runtime }, logger);

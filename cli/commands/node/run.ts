@@ -9,9 +9,7 @@ import { err } from "../../output/output.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import type { Start } from "../../config/remembered.ts";
 import { productVersion } from "../../version.ts";
-import { followStatus, serviceManager } from "../../process/service_manager.ts";
-import type { StartReport } from "../../process/detached.ts";
-import { waitUntil } from "../../../src/host/wait.ts";
+import { serviceManager } from "../../process/service_manager.ts";
 import { firstStopSignal } from "../../process/stop_signals.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
@@ -21,12 +19,13 @@ import { restartCommand } from "../../../src/host/node_process.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
 import { isService } from "./unit.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
+import { reportToParent } from "./start_report.ts";
 import { NodeLog } from "./node_log.ts";
 import type { EtcdMemberOptions, StartOptions } from "../../../src/server/settings.ts";
 import type { WarmUpOptions } from "../../../src/server/warm_up/warm_up.ts";
 import { startStoreNode } from "../../../src/server/store_node.ts";
 import { membersDirectory } from "../../../src/demo/paths.ts";
-import { isManaged, managedMember } from "../../../src/server/managed/pki_directory.ts";
+import { isManaged } from "../../../src/server/managed/pki_directory.ts";
 import { updateStartRecord } from "../../../src/server/start_record.ts";
 import { scheduleIn } from "../../../src/service/backup/schedule.ts";
 import { drainMs } from "../../../src/server/drain.ts";
@@ -82,7 +81,8 @@ export async function runNode(
   let id = isNew ? (configuration.atStart.id ?? null) : values.id;
   const writeLog = (line: string, level: LogLevel): void => {
     err(marked(line, level));
-    if (level === "warn") tellParent?.({ warning: line.replace(/^\S+ +warn +/i, "").trim() });
+    if (level === "warn" || level === "error")
+      tellParent?.({ warning: line.replace(/^\S+ +(?:warn|error) +/i, "").trim() });
   };
   const logger = new NodeLog({ ...values, id, etcd }, etcd?.writeLog ?? writeLog);
   process.on("SIGHUP", () => void reloadConfiguration(configuration, logger));
@@ -144,23 +144,6 @@ export async function runNode(
   if (started !== null) logger.log("info", `node ${String(id)} stops`);
   await started?.running.disposeAsync();
   process.exit(exit);
-}
-
-/** A script continues with commands, so a joining node is ready only when it has saved its context and become a voter. */
-function reportToParent(
-  node: Node,
-  data: string,
-  hasContext: () => boolean,
-  tell: (report: StartReport) => void,
-): void {
-  const hasJoined = (): boolean => {
-    const member = managedMember(data);
-    return member === null || (hasContext() && !member.wantsPromotion);
-  };
-  followStatus(node, (status, becomesReady) => {
-    tell({ status });
-    if (becomesReady) void waitUntil(Infinity, hasJoined).then(() => tell({ isReady: true }));
-  });
 }
 
 /** Keeps in the record of the start what a service for this node would need. Returns a function that ends this. */

@@ -231,6 +231,7 @@ export class PkiMaintenance {
         if (!(await Promise.all(peers.map(isRejectedBy))).includes(true)) return false;
         const hint = "to add this host again, stop the node and join with an empty data directory";
         this.logger.log("error", "this node was removed from the cluster", { hint });
+        this.settings.managed?.onRemoved?.();
         return true;
       },
     };
