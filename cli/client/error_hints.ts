@@ -10,6 +10,7 @@ import type { Command } from "../parser/command.ts";
 import { connectionFlags, connectionFlagsForOthers } from "./connection_options.ts";
 import { connectionSettings } from "./contexts.ts";
 import { withPortDiagnosis } from "./replicate_ports.ts";
+import { stoppedNodeHint } from "./stopped_node.ts";
 import { withConnection } from "./suggested_commands.ts";
 import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
@@ -112,7 +113,7 @@ async function hintForCause(
   const variable = env["PROA_ENDPOINTS"]?.trim() ?? "";
   if (variable !== "")
     return `the endpoints come from PROA_ENDPOINTS=${quoteLine([variable])}: start these nodes, or run: ${unsetCommand("PROA_ENDPOINTS")}`;
-  if (globals.context === undefined) return null;
+  if (globals.context === undefined) return stoppedNodeHint(env);
   return [`the context ${globals.context} sets these endpoints; ${start}; to see other contexts: `, proa`context ls`];
 }
 

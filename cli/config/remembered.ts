@@ -29,6 +29,9 @@ type Settings = ReadonlyMap<NodeSettingName, SourcedValue>;
 /** A new address replaces the whole member list, which a node that has data does not need. */
 const addressNames = ["servers", "members", "learners", "advertise"] as const;
 
+/** The variable inherits nothing, but still prevents a new cluster. */
+const forgetAdvice = "start once with all flags, and with PROA_EXISTING=true instead of --existing";
+
 /** The record of `data`. A start that inherits nothing does not depend on it. Throws DATA_CORRUPT. */
 export function lastStartOf(data: string, given: Sources): StartRecord | null {
   const isNeeded = given.typed.existing === true && !givenSettings(given).has("insecure");
@@ -111,7 +114,7 @@ function textIn(texts: SettingTexts, name: NodeSettingName, data: string): strin
 function readTexts(texts: SettingTexts, names: readonly NodeSettingName[], data: string): Settings {
   const read = (name: NodeSettingName): unknown =>
     parseOrThrow(textIn(texts, name, data), settingOf(name).type.parse, (reason) => {
-      const hint = `specify --${kebabCase(name)}, or start once without --existing and with all flags`;
+      const hint = `specify --${kebabCase(name)}, or ${forgetAdvice}`;
       return new ProaError("USAGE", `Cannot use the remembered --${kebabCase(name)}: ${reason}`, { hint });
     });
   return new Map(names.map((name) => [name, { value: read(name), source: data }]));
@@ -143,7 +146,7 @@ async function fileOf(config: string | SettingTexts, data: string, env: Environm
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     throw error.with({
-      hint: "the node was last started with this file: correct it, name another with --config, or start without --existing and with all flags",
+      hint: `the node was last started with this file: correct it, name another with --config, or ${forgetAdvice}`,
     });
   }
 }

@@ -12,20 +12,25 @@ export function startCommand({ isDemo, reports }: Examination): string {
   return isDemo ? "proa demo up" : existingNodeCommand;
 }
 
-/** Additional flags for the start, or a command to run before it. */
-type Change = string | { readonly before: string };
+/** Additional flags for the start, a command to run before it, or a placeholder for a new path of the data directory. */
+type Change = string | { readonly before: string } | { readonly moveTo: string };
 
-/** The commands that stop a node and start it with `change`. */
+/** The commands that stop a node and start it with `change`. They can never found a cluster. */
 export function restartCommandWith(examination: Examination, id: number, change: Change): string {
   if (examination.reports.some(isReplica))
     return `restart the program of replica ${id} with the version and options of the others`;
-  const data = `--data ${quoteLine([examination.machines.get(id)?.start?.directory ?? "DIRECTORY"])}`;
-  const stop = `proa node stop ${data}${forShell({ posix: "; ", windows: andThen })}`;
-  if (typeof change !== "string") return `${stop}${change.before}${andThen}${existingNodeCommand} …`;
-  // Compatibility (0.2.0): there is no --existing.
+  const directory = quoteLine([examination.machines.get(id)?.start?.directory ?? "DIRECTORY"]);
+  // Compatibility (0.2.0): there is no --existing, so only a successful stop shows that the directory holds the node.
   const isOld = /^0\.[12]\./.test(examination.reports.find(({ node_id }) => node_id === id)?.version ?? "");
-  const start = ["proa node start", isOld ? "" : "--existing", change, data].filter((words) => words !== "");
-  return stop + start.join(" ");
+  const stop = `proa node stop --data ${directory}`;
+  const start = isOld ? "proa node start" : existingNodeCommand;
+  if (typeof change === "string") {
+    const separator = isOld ? andThen : forShell({ posix: "; ", windows: andThen });
+    return `${stop}${separator}${`${start} ${change}`.trim()} --data ${directory}`;
+  }
+  if ("before" in change) return [stop, change.before, `${start} --data ${directory}`].join(andThen);
+  const move = `${forShell({ posix: "mv", windows: "move" })} ${directory} ${change.moveTo}`;
+  return [stop, move, `${existingNodeCommand} --data ${change.moveTo}`].join(andThen);
 }
 
 const restartAdvice = "run this on the node's host, or its usual command under systemd or proa etcd";
@@ -33,8 +38,9 @@ const restartAdvice = "run this on the node's host, or its usual command under s
 /** Nodes do not report how they were started. */
 export function withFlagsReminder(finding: Finding): Finding {
   if (finding.command === existingNodeCommand) return { ...finding, message: `${finding.message}; ${restartAdvice}` };
-  if (!/^proa node stop .*proa node start .*[^…]$/.test(finding.command)) return finding;
-  return { ...finding, message: `${finding.message}; keep the node's other flags when you restart it` };
+  if (!/^proa node stop .*proa node start /.test(finding.command)) return finding;
+  const advice = "keep the node's other flags when you restart it, and repeat proa node install for a service";
+  return { ...finding, message: `${finding.message}; ${advice}` };
 }
 
 /** An id that no current or removed member has. */

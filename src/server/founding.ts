@@ -7,6 +7,8 @@ import { createHash } from "node:crypto";
 import type { StartOptions, NodeEnvironment, NodeSettings } from "./settings.ts";
 import { ProaError } from "../lib/errors.ts";
 import { notListed } from "./addresses.ts";
+import { rejoinAdvice } from "../host/node_process.ts";
+import { hasService } from "../host/service_unit.ts";
 import { readJsonObject } from "../host/state_file.ts";
 import type { Member } from "./member.ts";
 import { writeStateFile } from "../storage/mod.ts";
@@ -51,7 +53,9 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
   if (endpoints.length > 0) return; // an empty directory can join
   if (options.existing === true)
     throw new ProaError("USAGE", `Cannot restart a node: there is no node in ${data}`, {
-      hint: `${check}; for a first start, omit --existing`,
+      hint:
+        `${check}, or specify the node's directory with --data${hasService() ? "; this host's service starts with systemctl start proa" : ""}. ` +
+        `If the data is lost, ${rejoinAdvice(data)}. If no other member is left, see proa help backup restore`,
     });
   if (managed?.init === false && managed.token !== null) return;
   if (!servers.some((server) => server.id === id)) throw notListed(id, servers);

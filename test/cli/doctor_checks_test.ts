@@ -25,11 +25,11 @@ test("a clock offset within the measurement error is not reported", () => {
 function growCommand(replicate: string): string | undefined {
   const view = { nodes: [], quorum: 1, voters: 1, voters_active: 1, leader: 1 };
   const reports = [{ key_count: 0, members: { voters: [1], retired: [] }, servers: [{ id: 1, replicate }] }];
-  return quorumFindings({ view, reports } as unknown as Examination)[0]?.command;
+  return quorumFindings({ view, reports, machines: new Map() } as unknown as Examination)[0]?.command;
 }
 
 test("a single node on loopback is advised to grow with --init", () => {
-  expect(growCommand("127.0.0.1:4001")).toContain("--init --advertise HOST");
+  expect(growCommand("127.0.0.1:4001")).toContain("--existing --init --advertise HOST --data DIRECTORY");
   expect(growCommand("db1:4001")).toBe("proa cluster add 2 HOST:PORT");
 });
 
@@ -109,7 +109,7 @@ test("the command that aligns an election timeout can be pasted, also for a node
   expect(commandFor("0.3.0")).toBe(
     "proa node stop --data n3; proa node start --existing --election-timeout 400ms --data n3",
   );
-  expect(commandFor("0.2.0")).toBe("proa node stop --data n3; proa node start --election-timeout 400ms --data n3");
+  expect(commandFor("0.2.0")).toBe("proa node stop --data n3 && proa node start --election-timeout 400ms --data n3");
 });
 
 test("a disk needs room for one more copy of the values in segments", () => {

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { stoppedNodeHint } from "../../cli/client/stopped_node.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { withHosts } from "./host.ts";
 
@@ -100,5 +101,27 @@ test(
 
     await a.ok("proa config print --existing --data n > all.toml && proa node stop --data n");
     await a.start("proa node start --config all.toml", "node 7 serving");
+  }),
+);
+
+test(
+  "the hints for a single voter and for an empty directory never create a second cluster",
+  withHosts(async (a, b) => {
+    await a.start(`proa node start --data n --advertise ${a.at} --no-ui`);
+    await a.ok(`proa put greeting hello -e ${a.service}`);
+    const { stdout } = await a.run(`proa doctor --json -e ${a.service}`);
+    const [, stop = "", grow = ""] = /(proa node stop [^;"]*); ([^;"]*--init[^;"]*)/.exec(stdout) ?? [];
+    await a.ok(stop);
+    await a.start(grow.replace("HOST", a.at));
+    expect(a.log).toContain("using settings of the last start settings=--no-ui");
+
+    expect(stoppedNodeHint({ PROA_DATA: `${a.home}/n` })).toContain("start this host's node");
+
+    const { stderr } = await b.run("proa node start --existing --data lost");
+    expect(stderr).not.toContain("omit --existing");
+    const [rejoin = ""] = /PROA_JOIN_TOKEN=.*?lost/.exec(stderr) ?? [];
+    await b.start(`${rejoin.replace("=TOKEN", `=${await a.token()}`).replace("HOST", a.service)} --advertise ${b.at}`);
+    await b.logs("administrator context saved");
+    expect(await b.ok("proa get greeting")).toBe("hello");
   }),
 );

@@ -139,7 +139,8 @@ const restore = command({
     {
       command:
         "proa backup restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003' --data ./n1",
-      description: "the first of three nodes; the same for 2 and 3, then proa node start with the same flags",
+      description:
+        "the first of three nodes; the same for 2 and 3, then proa node start --existing with the same flags",
     },
     {
       command: "proa backup restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001' --data ./n1",

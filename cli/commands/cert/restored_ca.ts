@@ -18,7 +18,7 @@ export function noteTrustedCa(
   if (output.mode === "table")
     err(
       `proa: warning: the new cluster trusts only the CA ${name} (${fingerprint.slice(0, 16)}…), the newest in this data. ` +
-        "If a later rotation has ended that CA, its certificates work again: start with --init --new-ca, or run proa cert rotate\n",
+        "If a later rotation has ended that CA, its certificates work again: start with --existing --init --new-ca, or run proa cert rotate\n",
     );
   return { trusted_ca: { name, fingerprint } };
 }

@@ -27,7 +27,7 @@ const start = command({
     "Without flags, runs one durable node on loopback. --init creates a cluster with TLS and users, which other hosts join with --join and --token. " +
     "Alternatively, start all nodes with the same --servers. The node logs to stderr, shuts down gracefully on SIGTERM and SIGINT, and reloads on SIGHUP. " +
     "Each setting can also come from a variable, such as PROA_LOG_LEVEL, or from the --config file: a flag overrides a variable, and a variable overrides the file. " +
-    "The flag --existing adds the settings of the last start; to turn one off, start once without that flag.",
+    "The flag --existing adds the settings of the last start; to turn one off, start once with PROA_EXISTING=true instead.",
   options: {
     ...nodeSettingFlags,
     token: option("token", text, "the join token from --init or proa token create", {

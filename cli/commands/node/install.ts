@@ -7,7 +7,8 @@ import { err } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
 import { findUser, planService } from "./service_plan.ts";
 import { verifiedProcess } from "./subcommands.ts";
-import { isService, type ServicePlan, unitPath, unitText } from "./unit.ts";
+import { type ServicePlan, unitText } from "./unit.ts";
+import { isService, unitPath } from "../../../src/host/service_unit.ts";
 import { defaultDataDirectory } from "../../../src/demo/paths.ts";
 import { findNode, stopNode } from "../../../src/host/node_process.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
@@ -75,7 +76,7 @@ function directoryOf(given: string | undefined, { env }: Context): string {
   if (other !== undefined) throw new ProaError("USAGE", `Both ${data} and ${other} hold a node`, { hint });
   if (data !== undefined) return data;
   throw new ProaError("NOT_FOUND", `Cannot install a service: there is no node in ${paths.join(" or ")}`, {
-    hint: `create or join a cluster first with proa node start --detach, or ${hint}`,
+    hint: `check that its volume is mounted, or ${hint}; a new host must first create or join a cluster: see proa help node start`,
   });
 }
 

@@ -17,7 +17,8 @@ import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "..
 import { hasIdentity, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
-import { isService } from "./unit.ts";
+import { isService } from "../../../src/host/service_unit.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
 import { reportToParent } from "./start_report.ts";
 import { NodeLog } from "./node_log.ts";
@@ -100,11 +101,13 @@ export async function runNode(
     });
   else if (configuration.lacksRecord && !isNew && etcd === undefined)
     logger.log("warn", "the settings of the last start were not recorded", {
-      hint: "if the node had other flags, such as --etcd-port, restart it once with them",
+      hint: "if the node had other flags, such as --etcd-port, restart it once with --existing and those flags",
     });
   // The unit makes the data directory the home directory. Files that root creates here are useless to the service.
   if (isService(data) && !isSameFile(env["HOME"], data))
-    logger.log("warn", "this node runs outside its service", { hint: "hand it back with proa node install" });
+    logger.log("warn", "this node runs outside its service", {
+      hint: `hand it back with proa node install --data ${quoteWord(options.data)}`,
+    });
 
   await etcd?.prepare(logger);
   const starting = startStoreNode(options, {
@@ -181,10 +184,10 @@ function logRemembered({ inherited, dropped, missingConfig }: Configuration, min
   if (missingConfig !== null)
     logger.log(atLeast("warn"), "starting without the configuration file of the last start", {
       file: missingConfig,
-      hint: "restore the file and restart the node, or start once without --existing to forget it",
+      hint: "restore the file and restart the node, or name another file with --config",
     });
   if (dropped === "") return;
-  const hint = "to keep them, restart the node with these flags";
+  const hint = "to keep them, restart the node with --existing and these flags";
   logger.log(atLeast("warn"), "dropping settings of the last start", { settings: dropped, hint });
 }
 

@@ -23,7 +23,7 @@ const hidden = /^\/(?:home|root|run\/user|tmp|var\/tmp)\//;
 export async function planService(data: string, { runtime }: Context): Promise<ServicePlan> {
   const refuse = (reason: string, hint: string): ProaError =>
     new ProaError("USAGE", `Cannot install a service for ${data}: ${reason}`, { hint });
-  const restart = `proa node start --detach --data ${quoteWord(data)}`;
+  const restart = `proa node start --existing --detach --data ${quoteWord(data)}`;
   const record = readStartRecord(data);
   if (record === null && isEtcdMemberDirectory(data))
     throw refuse("it belongs to proa etcd", "keep etcd's unit, and let it run proa etcd with the same flags");

@@ -7,7 +7,7 @@ import { configureTls } from "../../client/security.ts";
 import { dataDirectoryOf } from "../../config/resolve.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { statusFields, statusSummary } from "./status_text.ts";
-import { isService } from "./unit.ts";
+import { isService } from "../../../src/host/service_unit.ts";
 import type { RequestOf } from "../index.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { lockHolder } from "../../../src/host/lock_holder.ts";

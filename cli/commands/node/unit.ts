@@ -1,10 +1,6 @@
 /** The systemd unit that `proa node install` writes. A test keeps deploy/systemd/proa.service equal to its common part. */
-import { readFileSync } from "node:fs";
+import { firstUnitLine } from "../../../src/host/service_unit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { canonicalPath } from "../../../src/lib/same_file.ts";
-import { orNull } from "../../../src/lib/system_errors.ts";
-
-export const unitPath = "/etc/systemd/system/proa.service";
 
 export interface ServicePlan {
   /** The program and its arguments, without those of `node start`. All paths are absolute. */
@@ -50,7 +46,7 @@ export function unitText(plan: ServicePlan): string {
     `CapabilityBoundingSet=${capability}`,
     ...(hasPrivilegedPort ? [`AmbientCapabilities=${capability}`] : []),
   ];
-  return `${firstLine(data)}# That command replaces this file. Make changes with: systemctl edit proa
+  return `${firstUnitLine(data)}# That command replaces this file. Make changes with: systemctl edit proa
 
 [Unit]
 Description=proa, a replicated key-value store
@@ -94,15 +90,6 @@ ${user === "proa" ? "RemoveIPC=yes\n" : ""}
 [Install]
 WantedBy=multi-user.target
 `;
-}
-
-/** Whether `proa node install` has written the installed unit for this data directory. */
-export function isService(data: string): boolean {
-  return orNull(() => readFileSync(unitPath, "utf8"))?.startsWith(firstLine(canonicalPath(data))) === true;
-}
-
-function firstLine(data: string): string {
-  return `# Written by proa node install for ${JSON.stringify(data)}.\n`;
 }
 
 /** One word of a unit file, as in systemd.syntax(7), in which `%` starts no specifier. */

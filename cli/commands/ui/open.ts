@@ -1,4 +1,5 @@
 /** Implements `proa ui`: opens the address of a responding node, or of a gateway that holds the credentials. */
+import { stoppedNodeHint } from "../../client/stopped_node.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { clusterIn } from "../demo/cluster.ts";
@@ -41,7 +42,7 @@ export async function openDashboard({ print, port, dir }: RequestOf<"ui">, conte
       "UNREACHABLE",
       { action: "open the dashboard", problem: `no node responds at ${endpoints.join(", ") || String(dir)}` },
       {
-        hint: "start a cluster with: proa demo up",
+        hint: stoppedNodeHint(context.env) ?? "start a cluster with: proa demo up",
         attempts,
       },
     );

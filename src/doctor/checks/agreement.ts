@@ -38,7 +38,8 @@ const sharedSettings: readonly SharedSetting[] = [
       restartCommandWith(
         examination,
         id,
-        expected === "none" ? "(without --cluster-key-file)" : "--cluster-key-file FILE_OF_THE_OTHERS",
+        // Only --insecure drops a recorded key, and it drops the TLS, audit, bind and transport settings too.
+        expected === "none" ? "--insecure ITS_FLAGS_WITHOUT_THE_KEY" : "--cluster-key-file FILE_OF_THE_OTHERS",
       ),
   },
   {

@@ -40,6 +40,6 @@ function stuckFinding({ id, state }: PeerReport, reports: Examination["reports"]
     return [{ ...common, check: "disk", command }];
   }
   const reason = reports.find(({ node_id }) => node_id === id)?.unreadable ?? "the next entry";
-  const command = "proa node stop --data DIRECTORY, then start it with the build of the others";
+  const command = "proa node stop --data DIRECTORY, then restart it with --existing and the build of the others";
   return [{ ...common, check: "versions", message: `${common.message}: ${reason}`, command }];
 }

@@ -4,7 +4,7 @@ import type { ProaError } from "../../lib/errors.ts";
 import type { NodeRow } from "../../api/cluster_view.ts";
 import { type Examination, isReplica } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { startCommand, unusedId } from "../fixes.ts";
+import { restartCommandWith, startCommand, unusedId } from "../fixes.ts";
 import { joinCommand } from "../../lib/shell_quote.ts";
 
 const check = "quorum";
@@ -83,14 +83,15 @@ function tooFewVotersFinding(examination: Examination): Finding {
   };
 }
 
-function growCommand({ reports, isManaged, isDemo }: Examination): string {
+function growCommand(examination: Examination): string {
+  const { reports, isManaged, isDemo } = examination;
   const join = `on a new host: ${joinCommand("TOKEN", ["HOST"])}`;
   if (isManaged) return `proa token create; ${join}`;
   const id = unusedId(reports);
   const address = reports[0]?.servers[0]?.replicate ?? "";
   // A node that was started without flags is node 1, has never had peers, and is unreachable from other hosts.
   if (id === 2 && !isDemo && !reports.some(isReplica) && isLoopbackName(parseHost(address)?.name ?? ""))
-    return `stop the node, then: proa node start --init --advertise HOST; ${join}`;
+    return `${restartCommandWith(examination, 1, "--init --advertise HOST")}; ${join}`;
   return `proa cluster add ${id} HOST:PORT`;
 }
 

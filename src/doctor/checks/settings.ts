@@ -28,7 +28,8 @@ const rules: readonly Rule[] = [
     applies: ({ id }, { reports }) => reports.some((node) => node.node_id === id && node.accepts_strangers === true),
     describe: (nodes) =>
       `anyone who can reach the peer port of ${nodes} can read and change all data: it has neither certificates nor a cluster key`,
-    fix: () => "openssl rand -hex 32 > cluster.key, then start all nodes with PROA_CLUSTER_KEY_FILE=cluster.key",
+    fix: () =>
+      "openssl rand -hex 32 > cluster.key, then restart all nodes with --existing and PROA_CLUSTER_KEY_FILE=cluster.key",
   },
   {
     applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needs_certificate && hasUsers === false,
@@ -47,18 +48,18 @@ const rules: readonly Rule[] = [
   {
     applies: ({ start }) => start.takes_faults && isExposed(start.service),
     describe: (nodes) => `${nodes} has fault injection enabled: --allow-faults is for tests`,
-    fix: (examination, id) => restartCommandWith(examination, id, "(without --allow-faults)"),
+    fix: (examination, id) => restartCommandWith(examination, id, ""), // a restart does not inherit --allow-faults
   },
   {
     applies: ({ start, machine }) => !start.takes_faults && memoryFileSystems.has(machine.disk?.file_system ?? ""),
     describe: (nodes) =>
       `the data of ${nodes} is in memory (tmpfs): when the machine stops, acknowledged writes are gone`,
-    fix: (examination, id) => restartCommandWith(examination, id, { before: "mv DIRECTORY DISK" }),
+    fix: (examination, id) => restartCommandWith(examination, id, { moveTo: "NEW_DIRECTORY" }),
   },
   {
     applies: ({ machine }) => networkFileSystems.has(machine.disk?.file_system ?? ""),
     describe: (nodes) => `the data of ${nodes} is on a network file system, whose locks and syncs cannot be relied on`,
-    fix: (examination, id) => restartCommandWith(examination, id, { before: "mv DIRECTORY LOCAL_DISK" }),
+    fix: (examination, id) => restartCommandWith(examination, id, { moveTo: "NEW_LOCAL_DIRECTORY" }),
   },
   {
     applies: ({ id, start }, { roundTrips }) =>

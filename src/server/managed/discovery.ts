@@ -58,7 +58,10 @@ export async function discover(endpoint: string, token: JoinToken, timeoutMs: nu
     const plain = await get(null).catch(() => null);
     await plain?.body?.cancel();
     if (plain?.headers.has("x-proa-node") === true && !plain.headers.has("x-proa-tls"))
-      return rejected(`${endpoint} does not use TLS, so its cluster has no join tokens`, "start that node with --init");
+      return rejected(
+        `${endpoint} does not use TLS, so its cluster has no join tokens`,
+        "if it is a single node, restart it with --existing --init --advertise HOST; otherwise, see proa help cluster add",
+      );
     const { sent, reason } = classifyFetchFailure(error);
     const mayBePeerPort = sent !== "no" && !endpoint.endsWith(`:${defaultPeerPort + servicePortOffset}`);
     const portHint = mayBePeerPort ? " (--join takes the client port, not the peer port)" : "";

@@ -1,0 +1,25 @@
+/** Tells whether this host runs a node as the systemd service `proa`. It only reads the unit file. */
+import { readFileSync } from "node:fs";
+import { canonicalPath } from "../lib/same_file.ts";
+import { orNull } from "../lib/system_errors.ts";
+
+export const unitPath = "/etc/systemd/system/proa.service";
+
+/** Whether a unit is installed, by `proa node install` or by hand. */
+export function hasService(): boolean {
+  return installedUnit() !== null;
+}
+
+/** Whether `proa node install` has written the installed unit for this data directory. */
+export function isService(data: string): boolean {
+  return installedUnit()?.startsWith(firstUnitLine(canonicalPath(data))) === true;
+}
+
+/** The comment that marks a unit as written for `data`, which is a real path. */
+export function firstUnitLine(data: string): string {
+  return `# Written by proa node install for ${JSON.stringify(data)}.\n`;
+}
+
+function installedUnit(): string | null {
+  return orNull(() => readFileSync(unitPath, "utf8"));
+}
