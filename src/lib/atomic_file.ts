@@ -4,9 +4,9 @@
  */
 import * as fs from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
-import { warnOfLostAccess } from "./acl.ts";
 import { ProaError } from "./errors.ts";
 import { accessOf, type FileAccess, type FileOwner, OwnerError, setAccess } from "./file_access.ts";
+import { Rollback } from "./rollback.ts";
 import { canonicalPath } from "./same_file.ts";
 import { sleepSync } from "./sleep.ts";
 import { errorCode, isError, orNull, wrapWriteErrors, writeError } from "./system_errors.ts";
@@ -19,6 +19,8 @@ export interface FileOptions {
   readonly owner?: FileOwner | undefined;
   /** Applies `mode` and `owner` to an existing file too, and ignores the umask. */
   readonly isEnforced?: boolean;
+  /** Takes the place of `mode` and `owner` for a file that has been deleted. */
+  readonly formerAccess?: FileAccess | undefined;
   /** A secret inherits no access from a file that any user can read, or that any user could have planted. */
   readonly isSecret?: boolean;
   /** Begins the name of the temporary file, instead of the name of the file itself. */
@@ -46,7 +48,7 @@ export function replaceFile(path: string, content: string | Uint8Array, options:
 }
 
 /** Replaces files that belong together. See {@link AtomicFile.commitAll}. */
-export function replaceFiles(contents: readonly FileContent[]): void {
+export function replaceFiles(contents: readonly FileContent[], rollback?: Rollback): void {
   const files: AtomicFile[] = [];
   const given = new Map<string, string>();
   try {
@@ -60,11 +62,22 @@ export function replaceFiles(contents: readonly FileContent[]): void {
       file.append(content);
       file.close();
     }
-    AtomicFile.commitAll(files);
+    AtomicFile.commitAll(files, rollback);
   } finally {
     for (const file of files) file.abort();
   }
 }
+
+/** Hides a file or directory under a temporary name until `rollback` ends. Throws LOCAL_RESOURCE. */
+export function removePath(path: string, temporaryPrefix: string, rollback: Rollback): void {
+  const { temporary } = newTarget(path, { temporaryPrefix });
+  if (wrapWriteErrors(path, () => orNull(() => renameOver(path, temporary), "ENOENT")) === null) return;
+  rollback.onFailure(() => fs.renameSync(temporary, path));
+  rollback.atEnd(() => fs.rmSync(temporary, { recursive: true, force: true }));
+}
+
+/** A file that cannot get a hard link is kept in memory for a rollback, unless it is as large as a backup. */
+const rollbackBytesMax = 64 * 1024 * 1024;
 
 /** A file that is written in pieces. Throws USAGE if the path is not a regular file, and LOCAL_RESOURCE. */
 export class AtomicFile {
@@ -89,29 +102,23 @@ export class AtomicFile {
 
   /**
    * Replaces the files in order, once all of them are on disk. After an error none is replaced. Only a crash between two
-   * renames leaves a mixture.
+   * renames leaves a mixture. With `outer`, a later failure of the caller restores the files too.
    */
-  static commitAll(files: readonly AtomicFile[]): void {
-    const undo: (() => void)[] = [];
-    const copies: string[] = [];
-    try {
-      for (const file of files) file.close();
-      for (const file of files) {
-        const { path, temporary, exists } = file.target;
-        const copy = `${temporary}${temporarySuffix}`;
-        const hasCopy = exists && file !== files.at(-1) && orNull(() => fs.linkSync(path, copy)) !== null;
-        if (hasCopy) copies.push(copy);
-        file.attempt(() => renameOver(temporary, path));
-        // On a file system without hard links, a replaced file cannot be restored.
-        if (hasCopy || !exists) undo.push(() => (hasCopy ? fs.renameSync(copy, path) : fs.unlinkSync(path)));
+  static commitAll(files: readonly AtomicFile[], outer?: Rollback): void {
+    const renameAll = (rollback: Rollback): void => {
+      try {
+        for (const file of files) file.close();
+        for (const file of files) {
+          const undo = outer === undefined && file === files.at(-1) ? null : file.prepareUndo(rollback);
+          file.attempt(() => renameOver(file.target.temporary, file.target.path));
+          if (undo !== null) rollback.onFailure(undo);
+        }
+      } finally {
+        for (const file of files) file.abort();
       }
-    } catch (error) {
-      for (const step of undo) orNull(step);
-      throw error;
-    } finally {
-      for (const file of files) file.abort();
-      for (const copy of copies) orNull(() => fs.unlinkSync(copy));
-    }
+    };
+    if (outer === undefined) Rollback.run(renameAll);
+    else renameAll(outer);
     const durable = files.filter(({ options, target }) => syncsDirectory(target, options));
     for (const [directory, file] of new Map(durable.map((each) => [dirname(each.target.path), each])))
       file.attempt(() => syncDirectory(directory));
@@ -141,6 +148,23 @@ export class AtomicFile {
     this.descriptor = null;
     if (descriptor !== null) orNull(() => fs.closeSync(descriptor));
     removeTemporary(this.target.temporary);
+  }
+
+  /** Returns the step that restores the present file after it has been replaced. */
+  private prepareUndo(rollback: Rollback): () => void {
+    const { path, temporary, exists } = this.target;
+    if (!exists) return () => fs.unlinkSync(path);
+    const link = `${temporary}${temporarySuffix}`;
+    if (orNull(() => fs.linkSync(path, link)) !== null) {
+      rollback.atEnd(() => fs.unlinkSync(link));
+      return () => fs.renameSync(link, path);
+    }
+    // The file system is full or has no hard links, or the file belongs to another user.
+    const content = orNull(() => (fs.statSync(path).size <= rollbackBytesMax ? fs.readFileSync(path) : null));
+    return () => {
+      if (content === null) throw new ProaError("LOCAL_RESOURCE", `Cannot restore ${path}: it has no copy`);
+      replaceFile(path, content, this.options);
+    };
   }
 
   private attempt<T>(work: () => T): T {
@@ -303,6 +327,8 @@ function targetOf(givenPath: string, options: FileOptions): Target {
     chain.slice(0, -1).some((link) => ![0, status?.uid].includes(fs.lstatSync(link).uid));
   const path = isRedirected ? givenPath : (chain.at(-1) ?? givenPath);
   const target = { ...newTarget(path, options), exists: status !== undefined };
+  if (status === undefined && options.formerAccess !== undefined)
+    return { ...target, mode: 0o600, access: options.formerAccess };
   if (status?.isFile() !== true || options.isEnforced === true) return target;
   // The link is replaced, and the directories that protected its target do not protect the new file.
   if (isRedirected) return { ...target, mode: 0o600 };
@@ -338,8 +364,7 @@ function isSharedDirectory(directory: string): boolean {
 }
 
 function prepareAccess(descriptor: number, { path, temporary, access }: Target, { isInternal }: FileOptions): void {
-  const loss = setAccess({ path: temporary, descriptor }, access, { needsOwner: isInternal !== true });
-  if (loss !== null) warnOfLostAccess(`${path} may have lost readers: ${loss}`);
+  setAccess({ path: temporary, descriptor }, access, { name: path, needsOwner: isInternal !== true });
 }
 
 function translate(error: unknown, path: string, { isInternal }: FileOptions): unknown {

@@ -3,7 +3,7 @@
  * gets fewer readers, never more. The mode alone is not enough: with an ACL, its group digit is the ACL's mask.
  */
 import * as fs from "node:fs";
-import { type Acl, type AclEntry, aclFunctions, aclTags } from "./acl.ts";
+import { type Acl, type AclEntry, aclFunctions, aclTags, warnOfLostAccess } from "./acl.ts";
 import { orNull } from "./system_errors.ts";
 
 export interface FileOwner {
@@ -41,22 +41,22 @@ export function accessOf(path: string, status: fs.Stats): FileAccess {
 }
 
 /**
- * Gives `access` to an empty file that only its owner can open. Returns why it may have fewer readers, or null. Only
+ * Gives `access` to an empty file that only its owner can open. Warns if `name` may lose readers by that. Only
  * root can give a file away: if `needsOwner`, throws {@link OwnerError} rather than lock out the owner or the group.
  */
 export function setAccess(
   file: OpenFile,
   access: FileAccess,
-  { needsOwner }: { readonly needsOwner: boolean },
-): string | null {
+  { name, needsOwner }: { readonly name: string; readonly needsOwner: boolean },
+): void {
   const { owner, mode, acl } = access;
-  if (owner === undefined && mode === undefined) return null;
+  if (owner === undefined && mode === undefined) return;
   const created = fs.fstatSync(file.descriptor);
   const { uid, gid } = owner ?? created;
   const chown = (user: number): boolean => orNull(() => fs.fchownSync(file.descriptor, user, gid)) !== null;
   const hasOwner = uid === created.uid || chown(uid);
   const hasGroup = gid === created.gid || chown(hasOwner ? uid : created.uid);
-  if (mode === undefined) return null;
+  if (mode === undefined) return;
 
   const entries = typeof acl === "object" ? acl : entriesOfMode(mode);
   const groupReads = (commonTo(entries, aclTags.group, aclTags.mask) & readBit) !== 0;
@@ -67,8 +67,12 @@ export function setAccess(
   const wanted = hasGroup ? entries : forAnotherGroup(entries);
   const safeMode = setAcl(file, wanted, acl);
   orNull(() => fs.fchmodSync(file.descriptor, (mode & 0o7000) | safeMode)); // some file systems have no modes
-  if (safeMode === modeOf(wanted))
-    return othersRead && (safeMode & readBit) === 0 ? `this user cannot keep its group, ${gid}` : null;
+  const warn = (reason: string): void => warnOfLostAccess(`${name} may have lost readers: ${reason}`);
+  if (safeMode !== modeOf(wanted)) warn(whyAclIsLost(acl));
+  else if (othersRead && (safeMode & readBit) === 0) warn(`this user cannot keep its group, ${gid}`);
+}
+
+function whyAclIsLost(acl: Acl | undefined): string {
   const { remedy } = aclFunctions();
   const reason = acl === "undetectable" ? "proa cannot check whether it had an ACL" : "proa cannot set its ACL";
   return remedy === null ? reason : `${reason}; ${remedy}`;

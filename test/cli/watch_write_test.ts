@@ -4,8 +4,10 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import type { Client } from "../../src/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { proaCommand } from "./proa.ts";
 
@@ -13,12 +15,15 @@ interface Scene {
   readonly client: Client;
   /** Runs `proa kv watch` with the words of `line`, and `--exec` if a command is given. */
   readonly watch: (line: string, reload?: string) => Promise<Finished>;
+  /** The output of a script in a mount namespace of its own, in which `p` is proa with `-q`. */
+  readonly shell: (script: string) => Promise<string>;
   readonly at: (name: string) => string;
   /** The content of every file under `out`, except the record. */
   readonly tree: () => Record<string, string>;
 }
 
 const [program, ...before] = proaCommand;
+const notRoot = missing(["unshare", "setpriv", "setfacl"], { root: true });
 const once = "--prefix app/ --write out --count 1";
 
 function withScene(body: (scene: Scene) => Promise<void>): () => Promise<void> {
@@ -30,6 +35,10 @@ function withScene(body: (scene: Scene) => Promise<void>): () => Promise<void> {
           const args = ["kv", "watch", ...line.split(" "), ...(reload === undefined ? [] : ["--exec", reload])];
           return run(program, [...before, ...args], { cwd, env: { PROA_ENDPOINTS: endpoint } });
         };
+        const shell = async (script: string): Promise<string> => {
+          const text = `exec 2>&1; p() { $AS ${proaCommand.join(" ")} -q "$@"; }\n${script}`;
+          return (await run("unshare", ["-m", "sh", "-c", text], { cwd, env: { PROA_ENDPOINTS: endpoint } })).stdout;
+        };
         const tree = (): Record<string, string> => {
           const names = fs.readdirSync(at("out"), { recursive: true, encoding: "utf8" });
           const files = names.filter(
@@ -38,7 +47,7 @@ function withScene(body: (scene: Scene) => Promise<void>): () => Promise<void> {
           return Object.fromEntries(files.map((name) => [name, fs.readFileSync(at(`out/${name}`), "utf8")]));
         };
         fs.mkdirSync(at("out"));
-        await body({ client, watch, at, tree });
+        await body({ client, watch, shell, at, tree });
       }),
     );
 }
@@ -197,5 +206,75 @@ test(
     await putAll(client, { a: "2" });
     expect([(await running).stderr, tree()]).toEqual(["", { a: "2", b: "1" }]);
     expect((await watch("--prefix app/ --write out/a --count 1")).stderr).toContain("out/a: it is not a directory");
+  }),
+);
+
+/** Prepares a batch that removes, replaces and creates files, and swaps files with directories. `state` lists everything. */
+const mixedBatch = `state() { find out -printf '%p %m\\n' | sort; grep -r '' out | cut -c-200 | sort; }
+  txn() { printf 'then %s\\n' "$@" | p kv txn >/dev/null; }
+  write() { p kv watch ${once} --exec 'echo reloaded'; }
+  txn 'put app/a 1' 'put app/b/c 1' 'put app/kept 1' 'put app/old/gone 1' 'put app/z 1'; write >/dev/null
+  txn 'del app/a' 'del app/b/c' 'del app/old/gone' 'put app/a/x 2' 'put app/b 2' 'put app/kept 2' 'put app/new/y 2' 'put app/z 2'`;
+const listFiles = "echo $(find out -type f ! -name '..proa-watch-*' | sort | xargs grep '') $(find out -empty)";
+const afterMixedBatch = "out/a/x:2 out/b:2 out/kept:2 out/new/y:2 out/z:2";
+
+test.skipIf(notRoot !== null)(
+  `a batch that fails changes nothing, and the next run completes it${leftOut(notRoot)}`,
+  withScene(async ({ shell }) => {
+    const output = await shell(`mount -t tmpfs -o size=1m,nr_inodes=100,mode=755 none out; ${mixedBatch}
+      attempt() { state >before; write 2>&1 | grep -o 'E[A-Z]\\{4,\\}\\|reloaded'; state | diff before -; }
+      mount -o remount,size=$((8 * $(getconf PAGESIZE))) out; attempt
+      mount -o remount,size=1m,nr_inodes=13 out; attempt
+      mount -o remount,nr_inodes=100 out; mount --bind out/z out/z; attempt
+      mount -o remount,nr_inodes=17 out; attempt # no inode is left for the hard link that would restore a file
+      mount -o remount,nr_inodes=100 out; umount out/z
+      chmod 555 out/old; AS='setpriv --bounding-set -dac_override'; attempt
+      AS=; write; ${listFiles}`);
+    expect(output.trim().split("\n")).toEqual([
+      "ENOSPC",
+      "ENOSPC",
+      "EBUSY",
+      "EBUSY",
+      "EACCES",
+      "reloaded",
+      afterMixedBatch,
+    ]);
+  }),
+);
+
+nightlyTest(
+  "the next run completes and reloads a batch that was killed at any rename or removal",
+  withScene(async ({ shell }) => {
+    const output = await shell(`${mixedBatch}; cp -a out start
+      for call in rename unlink; do for nth in $(seq 12); do
+        rm -r out; cp -a start out
+        (AS="strace -o /dev/null -e inject=/^$call:signal=KILL:when=$nth"; write) >log 2>&1; write >>log
+        echo $(grep -m1 reloaded log) $(${listFiles})
+      done; done | uniq`);
+    expect(output).toBe(`reloaded ${afterMixedBatch}\n`);
+  }),
+);
+
+test.skipIf(notRoot !== null)(
+  `a batch undoes local edits and deletes, and restores the former access${leftOut(notRoot)}`,
+  withScene(async ({ client, watch, shell, at, tree }) => {
+    await putAll(client, { a: "1", b: "1", c: "1", "sub/d": "1" });
+    await watch(once);
+    await shell("chown 7:8 out/a; chmod 600 out/a; chmod 700 out/sub; chmod 750 out; setfacl -m u:9:rX out/a out/sub");
+    const access = (): Promise<string> => shell("getfacl out out/a out/sub out/sub/d; ls -A out");
+    const isSettled = (): boolean => fs.readFileSync(at("out/..proa-watch-11cd0952")).includes('"reload":false');
+    const former = await access();
+    await putAll(client, { c: "2" });
+    const running = watch("--prefix app/ --write out --count 3", "touch loaded$(cat out/c)");
+    await until(() => fs.existsSync(at("loaded2")) && isSettled());
+    fs.rmSync(at("out/a"));
+    fs.writeFileSync(at("out/b"), "x");
+    await putAll(client, { c: "3" });
+    await until(() => fs.existsSync(at("loaded3")) && isSettled());
+    expect([tree(), await access()]).toEqual([{ a: "1", b: "1", c: "3", "sub/d": "1" }, former]);
+    fs.renameSync(at("out"), at("moved"));
+    await putAll(client, { c: "4" });
+    await running;
+    expect([tree(), await access()]).toEqual([{ a: "1", b: "1", c: "4", "sub/d": "1" }, former]);
   }),
 );

@@ -1,0 +1,233 @@
+/**
+ * The files of `proa kv watch --write`, and the record that lists them. Only listed files are removed. A batch that fails
+ * is undone, and the record lets the next run complete a batch that was killed.
+ */
+import * as fs from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { whyNotAPath } from "../../export/formats.ts";
+import { jsonLine, warn } from "../../output/output.ts";
+import { KnownFiles } from "./watch_known_files.ts";
+import { emptyPlan, parentsOf, pathOf, type Plan, planDirectory } from "./watch_plan.ts";
+import type { KeyValue } from "../../../src/client/keys/key_value.ts";
+import {
+  type FileContent,
+  ownerForFilesIn,
+  removePath,
+  replaceFiles,
+  syncDirectory,
+} from "../../../src/lib/atomic_file.ts";
+import { crc32 } from "../../../src/lib/checksum.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { setAccess } from "../../../src/lib/file_access.ts";
+import { isRecord, parseJson } from "../../../src/lib/json.ts";
+import { Rollback } from "../../../src/lib/rollback.ts";
+import { canonicalPath } from "../../../src/lib/same_file.ts";
+import { orNull, wrapWriteErrors } from "../../../src/lib/system_errors.ts";
+
+interface Destination {
+  /** A directory for a prefix, and a file for a single key. */
+  readonly path: string;
+  readonly prefix: Uint8Array | null;
+  readonly space: string;
+  /** Whether a change must be followed by a reload. */
+  readonly reloads: boolean;
+}
+
+interface FileRecord {
+  readonly reload: boolean;
+  /** The paths under the root that belong to keys. Those of directories end with a slash. */
+  readonly files: readonly string[];
+}
+
+const emptyRecord: FileRecord = { reload: false, files: [] };
+
+export class WrittenFiles {
+  private record: FileRecord;
+  /** The record on disk. */
+  private saved: FileRecord;
+  private readonly known = new KnownFiles();
+  private readonly root: string;
+  private readonly recordPath: string;
+  /** Short and hidden, so that a program that reads the whole directory ignores the temporary files. */
+  private readonly temporaryPrefix: string;
+
+  constructor(private readonly destination: Destination) {
+    const { path, prefix, space } = destination;
+    this.root = prefix === null ? dirname(path) : path;
+    this.makeRoot();
+    // Each watch has its own record, so that two watches of one directory do not remove each other's files.
+    const id = crc32(prefix ?? Buffer.from(basename(path)), crc32(Buffer.from(prefix === null ? "" : space)));
+    this.recordPath = join(this.root, `..proa-watch-${id.toString(16)}`);
+    this.temporaryPrefix = `..proa${id.toString(16)}`;
+    this.saved = readRecord(this.recordPath);
+    this.record = this.saved;
+    this.removeLeftovers();
+  }
+
+  get needsReload(): boolean {
+    return this.record.reload;
+  }
+
+  /** Makes the files equal to `items`, or throws and leaves them as they were. */
+  update(items: readonly KeyValue[]): { readonly written: number; readonly removed: number } {
+    const { root, known, destination } = this;
+    this.makeRoot();
+    if (!fs.existsSync(this.recordPath)) this.saved = emptyRecord;
+    const plan = wrapWriteErrors(destination.path, () => this.plan(items));
+    const files = [...plan.owned];
+    const written = plan.writes.size;
+    const removed = [...plan.stale].filter((name) => !name.endsWith("/")).length;
+    const reload = this.needsReload || (destination.reloads && written + removed > 0);
+    const names = new Set(files.flatMap((name) => [name, ...parentsOf(name)]));
+    known.track([...withAncestors(destination.path), ...[...names].map((name) => pathOf(root, name))]);
+    Rollback.run((rollback) => {
+      this.save({ reload, files: [...new Set([...this.record.files, ...files])] }, rollback);
+      rollback.barrier();
+      this.apply(plan, rollback);
+    });
+    known.onWritten(plan.writes.values());
+    this.finishRemovals(plan);
+    this.settle({ reload, files });
+    return { written, removed };
+  }
+
+  onReloaded(): void {
+    this.settle({ ...this.record, reload: false });
+  }
+
+  private makeRoot(): void {
+    const { root } = this;
+    const hint = "specify a directory that this user can write";
+    const isDirectory = orNull(() => fs.statSync(root).isDirectory());
+    if (isDirectory === true) return;
+    if (isDirectory === false)
+      throw new ProaError("LOCAL_RESOURCE", `Cannot write into ${root}: it is not a directory`, { hint });
+    const create = (): void => {
+      for (const path of withAncestors(root)) orNull(() => this.restoreDirectory(path), "EEXIST");
+      fs.mkdirSync(root, { recursive: true });
+    };
+    wrapWriteErrors(root, create, hint);
+  }
+
+  /** A run that was killed has left its temporary files, which may hold the values of deleted keys. */
+  private removeLeftovers(): void {
+    const { path, prefix } = this.destination;
+    const parents = ["", ...this.record.files.flatMap(parentsOf)].map((name) => join(this.root, name));
+    if (prefix === null) parents.push(dirname(canonicalPath(path))); // the file may be a link
+    for (const parent of new Set(parents))
+      for (const name of orNull(() => fs.readdirSync(parent)) ?? [])
+        if (name.startsWith(`${this.temporaryPrefix}.`))
+          fs.rmSync(join(parent, name), { recursive: true, force: true });
+  }
+
+  private plan(items: readonly KeyValue[]): Plan {
+    const { path, prefix } = this.destination;
+    const holds = (file: string, item: KeyValue): boolean => this.known.holds(file, item);
+    if (prefix !== null) return planDirectory({ root: this.root, prefix, owned: this.record.files, holds }, items);
+    const plan = emptyPlan();
+    for (const item of items) if (!holds(path, item)) plan.writes.set(path, item);
+    return plan;
+  }
+
+  /** Removes a file only after the writes, which fail more often, unless a write needs its path. */
+  private apply({ stale, displaced, directories, writes }: Plan, rollback: Rollback): void {
+    const { root, temporaryPrefix } = this;
+    const isDisplaced = (name: string): boolean => [name, ...parentsOf(name)].some((part) => displaced.has(part));
+    const remove = (name: string): void => removePath(pathOf(root, name), temporaryPrefix, rollback);
+    for (const name of stale) if (isDisplaced(name)) remove(name);
+    for (const name of directories) {
+      const path = pathOf(root, name);
+      const isNew = wrapWriteErrors(path, () => orNull(() => this.makeDirectory(path), "EEXIST")) !== null;
+      if (isNew) rollback.onFailure(() => fs.rmdirSync(path));
+    }
+    const contents = [...writes].map(([path, { value }]) => this.fileContent(path, value));
+    replaceFiles(contents, rollback);
+    for (const name of stale) if (!isDisplaced(name) && !name.endsWith("/")) remove(name);
+  }
+
+  /** Gives a new directory the access of its parent. */
+  private makeDirectory(path: string): void {
+    if (this.restoreDirectory(path)) return;
+    const { uid, gid, mode } = fs.statSync(dirname(path));
+    fs.mkdirSync(path, mode & 0o775);
+    for (const user of [-1, uid]) orNull(() => fs.lchownSync(path, user, gid)); // only root can change the user
+    orNull(() => fs.chmodSync(path, mode & 0o2775));
+  }
+
+  /** Creates a directory that was deleted locally, with its former access. False if this watch has never seen it. */
+  private restoreDirectory(path: string): boolean {
+    const access = this.known.lastAccessOf(path, "directory");
+    if (access === undefined || process.platform === "win32") return false;
+    fs.mkdirSync(path, 0o700);
+    const descriptor = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW);
+    try {
+      setAccess({ path, descriptor }, access, { name: path, needsOwner: false });
+    } finally {
+      fs.closeSync(descriptor);
+    }
+    return true;
+  }
+
+  /** A new file is as accessible as its directory, so that a service of another user can read it. */
+  private fileContent(path: string, content: Uint8Array): FileContent {
+    const directory = fs.statSync(dirname(path));
+    const isNew = fs.lstatSync(path, { throwIfNoEntry: false }) === undefined;
+    return {
+      path,
+      content,
+      owner: isNew ? directory : ownerForFilesIn(dirname(path)),
+      mode: directory.mode & 0o664,
+      isEnforced: isNew,
+      formerAccess: this.known.lastAccessOf(path, "file"),
+      temporaryPrefix: this.temporaryPrefix,
+    };
+  }
+
+  /** The syncs keep a power cut from bringing back a file that the record no longer lists. */
+  private finishRemovals({ stale }: Plan): void {
+    for (const name of stale) if (name.endsWith("/")) orNull(() => fs.rmdirSync(pathOf(this.root, name)));
+    const parents = new Set([...stale].map((name) => dirname(pathOf(this.root, name))));
+    for (const parent of parents) orNull(() => syncDirectory(parent));
+  }
+
+  /** Records finished work. A failure must not prevent the reload, and only makes the next run repeat that work. */
+  private settle(record: FileRecord): void {
+    this.known.observe();
+    this.record = record;
+    try {
+      this.save(record);
+    } catch (error) {
+      if (!(error instanceof ProaError)) throw error;
+      warn(`the list of written files is out of date: ${error.message}`);
+    }
+  }
+
+  private save(record: FileRecord, rollback?: Rollback): void {
+    const { recordPath: path, temporaryPrefix, saved } = this;
+    const content = textOf(record);
+    if (content === textOf(saved)) return;
+    rollback?.onFailure(() => (this.saved = saved));
+    if (content === textOf(emptyRecord)) wrapWriteErrors(path, () => fs.rmSync(path, { force: true }));
+    else replaceFiles([{ path, content, owner: ownerForFilesIn(this.root), temporaryPrefix }], rollback);
+    this.saved = record;
+  }
+}
+
+function readRecord(path: string): FileRecord {
+  const status = fs.lstatSync(path, { throwIfNoEntry: false });
+  if (status === undefined) return emptyRecord;
+  const saved = status.isFile() ? parseJson(fs.readFileSync(path)) : null;
+  if (!isRecord(saved) || saved["version"] !== 1 || !Array.isArray(saved["files"]))
+    throw new ProaError("USAGE", `Cannot read the list of written files in ${path}`, { hint: "delete it" });
+  const files = saved["files"].map(String).filter((name) => whyNotAPath(name.replace(/\/$/, "")) === null);
+  return { reload: saved["reload"] === true, files };
+}
+
+function textOf({ reload, files }: FileRecord): string {
+  return jsonLine({ version: 1, reload, files });
+}
+
+/** `a`, `a/b` and `a/b/c` for `a/b/c`. */
+function withAncestors(path: string): readonly string[] {
+  return dirname(path) === path ? [] : [...withAncestors(dirname(path)), path];
+}
