@@ -278,3 +278,28 @@ test.skipIf(notRoot !== null)(
     expect([tree(), await access()]).toEqual([{ a: "1", b: "1", c: "4", "sub/d": "1" }, former]);
   }),
 );
+
+test(
+  "a retry of the reload uses the current keys",
+  withScene(async ({ client, watch, at }) => {
+    await client.put("k", "typo");
+    const running = watch("k --write out/file --count 1 -q --retries 200 --retry-pause 20ms", "grep good out/file");
+    await until(() => fs.existsSync(at("out/file")));
+    await client.put("k", "good");
+    expect(await running).toMatchObject({ status: 0, stdout: "good\n" });
+  }),
+);
+
+test(
+  "a burst of puts causes few reloads, and the last one has the last value",
+  withScene(async ({ client, watch, at }) => {
+    await client.put("k", "0");
+    const running = watch("k --write out/file", "echo $(cat out/file) >>log; ! grep -qx 300 out/file");
+    await until(() => fs.existsSync(at("log")));
+    for (let value = 1; value <= 300; value++) await client.put("k", String(value));
+    await running;
+    const loaded = fs.readFileSync(at("log"), "utf8").trim().split("\n");
+    expect(loaded.at(-1)).toBe("300");
+    expect(loaded.length).toBeLessThan(15);
+  }),
+);

@@ -19,7 +19,7 @@ const watch = command({
     "they fit in a variable. If the command still fails after --retries, watch exits with 7. Signals are " +
     "forwarded, and the command is killed if watch is killed. --timeout ends both, with exit status 124. " +
     "--write keeps a file equal to the key, or a directory equal to --prefix. --exec then runs after each batch of " +
-    "changed files, and --count counts batches.",
+    "changed files, and --count counts batches. A burst of changes is collected for up to 5 s, and a retry uses the current keys.",
   args: { key: optional(text, "one key; omit it for a range, or for everything") },
   options: {
     prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),

@@ -80,17 +80,28 @@ export class EventHandler {
     return this.retry(handled.revision, () => this.runWithFiles(handled));
   }
 
-  /** The same for a command that gets no event, and only the variable PROA_REVISION. */
-  run({ revision }: { readonly revision: number }): Promise<void> {
-    const variables = { ...unsetVariables, PROA_REVISION: String(revision) };
-    return this.retry(revision, () => this.supervisor.run({ command: this.request.command, variables }));
+  /**
+   * The same for a command that gets no event, and only the variable PROA_REVISION. Before each retry, `refresh` brings
+   * the files up to date and returns their revision, because a corrected key may be what the command needs.
+   */
+  reload(first: number, refresh: () => number): Promise<void> {
+    const attempt = (revision: number): Promise<Ending> => {
+      const variables = { ...unsetVariables, PROA_REVISION: String(revision) };
+      return this.supervisor.run({ command: this.request.command, variables });
+    };
+    return this.retry(first, attempt, refresh);
   }
 
-  private async retry(revision: number, attempt: () => Promise<Ending>): Promise<void> {
+  private async retry(
+    first: number,
+    attempt: (revision: number) => Promise<Ending>,
+    refresh = (): number => first,
+  ): Promise<void> {
     const { retries, pauseMs } = this.request;
     for (let attempts = 1; ; attempts++) {
       this.throwIfEnding();
-      const { status } = (this.lastEnding = await attempt());
+      const revision = attempts === 1 ? first : refresh();
+      const { status } = (this.lastEnding = await attempt(revision));
       if (status === 0) return;
       this.throwIfEnding(); // the command was interrupted, so the event is not done
       const failure = `the command exited with ${status} on revision ${revision}`;

@@ -1,12 +1,18 @@
 /**
  * Implements `proa kv watch --write`: makes a file equal to a key, or the files of a directory equal to the keys under a
- * prefix.
+ * prefix, and runs the reload after each batch.
  */
+import { statesOfOwnCluster } from "../../client/own_cluster.ts";
 import type { Context } from "../../context.ts";
 import { warn } from "../../output/output.ts";
+import { burstGapMs, ChangePacer } from "../../process/change_pacer.ts";
 import type { EventHandler } from "./watch_exec.ts";
 import { WrittenFiles } from "./watch_files.ts";
 import type { Client } from "../../../src/client/client.ts";
+import { HistoryPin } from "../../../src/client/history_pin.ts";
+import type { MirroredState } from "../../../src/client/watch/mirror.ts";
+import { assert } from "../../../src/lib/assert.ts";
+import { systemClock } from "../../../src/runtime/system_clock.ts";
 
 interface WriteRequest {
   readonly path: string;
@@ -27,20 +33,56 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
     space: context.globals.space ?? "default",
     reloads: handler !== null,
   });
-  let states = 0;
-  for await (const { revision, items } of client.mirror(selection, { signal })) {
+  const pin = new HistoryPin();
+  const open = (): AsyncIterable<MirroredState> => client.mirror(selection, pin.add({ signal }));
+  // Without a command there is no reload to save, so every state is written at once.
+  const pacer = new ChangePacer(systemClock, { delayMs: 0, gapMs: handler === null ? 0 : burstGapMs });
+  const keys = await follow(statesOfOwnCluster(open, context, signal), pacer);
+  let batches = 0;
+  let applied: MirroredState | undefined;
+  const writeNewest = (): number => {
+    keys.failed.throwIfAborted();
+    const { revision, items } = keys.newest;
     const { written, removed } = files.update(items);
-    const summary = `rev=${revision} written=${written} removed=${removed}`;
     if ("key" in selection && items.length === 0)
       warn(`the key does not exist at revision ${revision}, so ${path} is unchanged`);
-    else if (written + removed > 0 || states === 0) {
-      context.output.confirmation({ revision, written, removed }, summary);
-      states++;
+    else if (keys.newest !== applied && (written + removed > 0 || batches === 0)) {
+      context.output.confirmation(
+        { revision, written, removed },
+        `rev=${revision} written=${written} removed=${removed}`,
+      );
+      batches++;
     }
+    applied = keys.newest;
+    return revision;
+  };
+  for (;;) {
+    const revision = writeNewest();
     if (files.needsReload && handler !== null) {
-      await handler.run({ revision });
+      await handler.reload(revision, writeNewest);
       files.onReloaded();
     }
-    if (states === request.count) return;
+    if (batches >= request.count) return;
+    do await pacer.due(keys.failed);
+    while (keys.newest === applied); // a retry has written this change
   }
+}
+
+interface FollowedKeys {
+  readonly newest: MirroredState;
+  /** Aborted with the error that has ended the watch. */
+  readonly failed: AbortSignal;
+}
+
+/** Resolves with the first state, and reads later states in the background until the client is closed. */
+async function follow(states: AsyncGenerator<MirroredState, void, void>, pacer: ChangePacer): Promise<FollowedKeys> {
+  const first = await states.next();
+  assert(first.done !== true, "the mirror ended without an error");
+  const failure = new AbortController();
+  const keys = { newest: first.value, failed: failure.signal };
+  const read = async (): Promise<void> => {
+    for await (keys.newest of states) pacer.onChange();
+  };
+  read().catch((error: unknown) => failure.abort(error));
+  return keys;
 }

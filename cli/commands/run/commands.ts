@@ -22,7 +22,12 @@ const run = command({
       read: (texts: readonly string[]) => texts.map((each) => prefix.read([each])),
     },
     restart: flag("restart the program when a variable changes"),
-    debounce: optionOr("duration", duration, "250ms", "with --restart: how long to collect further changes"),
+    debounce: optionOr(
+      "duration",
+      duration,
+      "250ms",
+      "with --restart: how long to collect further changes; a burst extends it",
+    ),
     killAfter: optionOr("duration", duration, "10s", "with --restart: the time between SIGTERM and SIGKILL"),
     envPrefix: option("text", text, "prepend this to every variable name"),
     keepCase: flag("do not convert names to upper case"),

@@ -6,6 +6,7 @@ import { statesOfOwnCluster } from "../../client/own_cluster.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
+import { burstGapMs, ChangePacer } from "../../process/change_pacer.ts";
 import { Supervisor, variableBytesMax } from "../../process/supervisor.ts";
 import type { RequestOf } from "../index.ts";
 import { HistoryPin } from "../../../src/client/history_pin.ts";
@@ -19,6 +20,7 @@ import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { utf8Text } from "../../../src/lib/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import type { Ending } from "../../../src/runtime/launcher.ts";
+import { systemClock } from "../../../src/runtime/system_clock.ts";
 
 type RunRequest = RequestOf<"run">;
 type Variables = Readonly<Record<string, string>>;
@@ -47,10 +49,16 @@ export async function runWithKeys(request: RunRequest, context: Context): Promis
     throw new ProaError("TOO_LARGE", `The environment variables exceed ${environmentBytesMax} bytes`);
   };
   const program = new Program(request, current, supervisor, context);
+  // A short --debounce asks for prompt restarts, so it also shortens the pause that ends a burst.
+  const pacer = new ChangePacer(systemClock, {
+    delayMs: request.debounce,
+    gapMs: Math.min(2 * request.debounce, burstGapMs),
+  });
   const follow = async (source: (typeof sources)[number]): Promise<void> => {
-    for await (source.items of source.states) program.onChange();
+    for await (source.items of source.states) pacer.onChange();
   };
-  if (request.restart) Promise.all(sources.map(follow)).catch((error: unknown) => program.fail(error));
+  if (request.restart)
+    Promise.all([...sources.map(follow), program.restartWhenDue(pacer)]).catch((error: unknown) => program.fail(error));
   cancelEarlyExit();
   const registration = await register(request, { client, supervisor }, context);
   if (!request.restart && registration === null) client.close();
@@ -99,7 +107,6 @@ class Program {
   private variables: Variables;
   private isRestarting = false;
   private failure: { readonly error: unknown } | null = null;
-  private debounceTimer: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly request: RunRequest,
@@ -125,11 +132,11 @@ class Program {
     }
   }
 
-  onChange(): void {
-    this.debounceTimer ??= setTimeout(() => {
-      this.debounceTimer = undefined;
+  async restartWhenDue(pacer: ChangePacer): Promise<never> {
+    for (;;) {
+      await pacer.due();
       this.restartIfChanged();
-    }, this.request.debounce);
+    }
   }
 
   /** The watch has failed permanently. The program is stopped, because it would otherwise miss changes unnoticed. */
