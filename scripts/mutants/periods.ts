@@ -23,7 +23,7 @@ export const periodMutants: readonly Mutant[] = [
   ),
   mutant(
     "an undo deletes the previous record",
-    "record === null ? { delete: key }",
+    "previous === null ? { delete: key }",
     "true ? { delete: key }",
     "restores the previous record",
   ),

@@ -2,32 +2,32 @@
  * Runs a job at most once in each period of the cluster's clock. The holder of a lock claims the period in a record
  * before the job starts, and undoes the claim if the job fails.
  *
- * The record is the key `/proa/lock/NAME`, with `NAME` percent-encoded. It has no lease and no trailing slash, so it is
- * outside the queue of the lock. Its value is a JSON object:
- *
- *     claimed_at                 the cluster's time at the claim, in RFC 3339. Clients read no other field
- *     period, period_ms          the start and the length of the claimed period
- *     token                      the fencing token of the holder, which makes the value unique
- *     host, user, pid, command   the holder, as it describes itself
- *
- * A period is claimed if it began at or before `claimed_at`. A claim is a transaction that compares the create revision
- * of the holder's key and the mod revision of the record. An undo compares the value of the record, and restores the
- * previous value. If the job has started, the undo also compares the holder's key.
+ * period_record.ts describes the record. A period is claimed if it began at or before the latest claim of its length.
+ * A claim is a transaction that compares the create revision of the holder's key and the mod revision of the record. An
+ * undo compares the value of the record, and restores the previous value. If the job has started, the undo also compares
+ * the holder's key.
  */
 import { asProaError, nullIfFailed, proa, type ProaError } from "../lib/errors.ts";
-import { isRecord, parseJson } from "../lib/json.ts";
 import { timeText } from "../lib/moment.ts";
 import { anySignal } from "../lib/signals.ts";
 import { pause } from "../lib/sleep.ts";
 import { checkFields, shapes, wrongType } from "./arguments.ts";
-import type { CallOptions } from "./calls.ts";
+import type { CallOptions, HistoryOptions } from "./calls.ts";
 import type { HttpClient } from "./http/client.ts";
 import type { KeyStore } from "./keys/key_store.ts";
-import type { KeyValue } from "./keys/key_value.ts";
+import type { HistoryPage } from "./keys/operations.ts";
 import type { Txn, TxnOutcome } from "./keys/txn.ts";
 import { type Lock, lockKeyPrefix, type LockOptions } from "./leases/lock.ts";
 import type { LeaseSessions } from "./leases/session.ts";
 import { invalidCall, NotAppliedError } from "./outcomes.ts";
+import {
+  claimFields,
+  type PeriodRecord,
+  readRecord,
+  skewMsMax,
+  startOf,
+  withOverwrittenClaim,
+} from "./period_record.ts";
 
 export interface OncePerOptions extends Omit<LockOptions, "holders"> {
   /** With false, the call skips the job instead of waiting for the lock. */
@@ -42,7 +42,13 @@ export type Job<T> = (lock: Lock, period: Date) => T | Promise<T>;
 /** A job is skipped if the period is claimed, or with `wait: false` if the lock is held. */
 export type OncePerResult<T> =
   | { readonly ran: true; readonly period: Date; readonly value: T }
-  | { readonly ran: false; readonly period: Date; readonly reason: "claimed" | "held" };
+  | {
+      readonly ran: false;
+      readonly period: Date;
+      readonly reason: "claimed" | "held";
+      /** Set if the job may not have run: a client of 0.4.0 has overwritten the claims, and their history is compacted. */
+      readonly assumed?: true;
+    };
 
 /** The arguments of one call, and the parts of the client that it uses. */
 interface Call extends Pick<LeaseSessions, "platform" | "closing" | "timeoutMs"> {
@@ -51,14 +57,15 @@ interface Call extends Pick<LeaseSessions, "platform" | "closing" | "timeoutMs">
   readonly options: OncePerOptions;
   readonly client: KeyStore & {
     txn(txn: Txn, options: CallOptions): Promise<TxnOutcome>;
+    history(key: string, options: HistoryOptions): Promise<HistoryPage>;
     lock(name: string, options: LockOptions): Promise<Lock>;
     tryLock(name: string, options: LockOptions): Promise<Lock | null>;
   };
   readonly overHttp: <T>(options: CallOptions, read: (http: HttpClient) => Promise<T>) => Promise<T>;
 }
 
-/** The most that a host's clock or a record may be ahead of the cluster without counting as wrong. Milliseconds. */
-const skewMsMax = 60_000;
+/** The size of a page of the record's history, which makes a response of about 300 kB. */
+const versionsPerPage = 1000;
 /** The pause between attempts to read the clocks of a majority. Milliseconds. */
 const retryMs = 200;
 
@@ -74,9 +81,10 @@ export async function runOncePer<T>(call: Call, job: Job<T>): Promise<OncePerRes
 
   const arrival = await observe(call);
   const dueMs = arrival.nowMs + earlyByMs(call, arrival.nowMs);
-  const skipped = { ran: false, period: new Date(dueMs - (dueMs % periodMs)), reason: "claimed" } as const;
-  const isClaimed = (record: KeyValue | null): boolean => claimTime(name, record) >= skipped.period.getTime();
-  if (isClaimed(arrival.record)) return skipped;
+  const skipped = { ran: false, period: new Date(startOf({ periodMs, nowMs: dueMs })), reason: "claimed" } as const;
+  const isClaimed = ({ claims }: PeriodRecord): boolean =>
+    (claims.get(periodMs) ?? -Infinity) >= skipped.period.getTime();
+  if (isClaimed(arrival.record)) return { ...skipped, ...(arrival.record.isAssumed && { assumed: true }) };
   await pause(call.platform.clock, dueMs - arrival.nowMs, { signal: options.signal, closing: call.closing });
   const lock = await lockUnless(call, isClaimed);
   if (typeof lock === "string") return { ...skipped, reason: lock };
@@ -89,21 +97,26 @@ export async function runOncePer<T>(call: Call, job: Job<T>): Promise<OncePerRes
   }
 }
 
-/** The key that records the latest claim. It is outside the queue of the lock, so other users of the lock ignore it. */
+/** The key that records the claims. It is outside the queue of the lock, so other users of the lock ignore it. */
 export function periodKey(name: string): string {
   return lockKeyPrefix(name).slice(0, -1);
 }
 
 /** Reads the record and then the time, so a claim can be in the future only if a clock is or was wrong. */
-async function observe(call: Call): Promise<{ readonly record: KeyValue | null; readonly nowMs: number }> {
-  const [{ name }, { clock }, { timeoutMs = call.timeoutMs, signal }] = [call, call.platform, call.options];
+async function observe(call: Call): Promise<{ readonly record: PeriodRecord; readonly nowMs: number }> {
+  const { client, name, periodMs } = call;
+  const { clock } = call.platform;
+  const { timeoutMs = call.timeoutMs, signal } = call.options;
+  const versionsBelow = (below: number): Promise<HistoryPage> =>
+    client.history(periodKey(name), { below, limit: versionsPerPage, timeoutMs, signal });
   for (const deadline = clock.now() + timeoutMs; ; await pause(clock, retryMs, { signal })) {
-    const record = await call.client.get(periodKey(name), { timeoutMs, signal });
-    const claimedMs = claimTime(name, record);
+    const record = readRecord(name, await client.get(periodKey(name), { timeoutMs, signal }));
+    const claimedMs = record.latestMs;
     const nowMs = await call.overHttp({ timeoutMs, signal }, (http) => clusterTime(http, claimedMs - skewMsMax));
     if (nowMs === null && clock.now() < deadline) continue;
     if (nowMs === null) break;
-    if (claimedMs <= nowMs + skewMsMax) return { record, nowMs };
+    if (claimedMs <= nowMs + skewMsMax)
+      return { record: await withOverwrittenClaim(record, { periodMs, nowMs }, versionsBelow), nowMs };
     const problem = `its last run is dated ${timeText(claimedMs)}, but the cluster's clock shows ${timeText(nowMs)}`;
     const hint = ["if ", proa`doctor`, " finds no wrong clock, delete the record: ", proa`kv del ${periodKey(name)}`];
     throw new NotAppliedError("PRECONDITION_FAILED", `Cannot run ${name}: ${problem}`, { reason: "future_time", hint });
@@ -129,17 +142,6 @@ async function clusterTime(http: HttpClient, earliestMs: number): Promise<number
   return Date.parse((await http.call("GET /v1/machine", {}, "read the clock of a node")).time);
 }
 
-/** When the latest run began. Periods are compared with this time, so the length of the period may change. */
-function claimTime(name: string, record: KeyValue | null): number {
-  if (record === null) return -Infinity;
-  const fields = parseJson(record.value);
-  const timeMs = isRecord(fields) && typeof fields["claimed_at"] === "string" ? Date.parse(fields["claimed_at"]) : NaN;
-  if (!Number.isNaN(timeMs)) return timeMs;
-  const message = `Cannot run ${name}: the key ${record.keyText} is not the record of a period`;
-  const hint = ["use another name, or delete the key: ", proa`kv del ${record.keyText}`];
-  throw new NotAppliedError("PRECONDITION_FAILED", message, { hint });
-}
-
 /** The time until the next period if this host's clock is slightly ahead and has begun it, as cron has; otherwise 0. */
 function earlyByMs({ periodMs, platform, options }: Call, nowMs: number): number {
   const [remainingMs, aheadMs] = [periodMs - (nowMs % periodMs), platform.wallTime() - nowMs];
@@ -148,13 +150,13 @@ function earlyByMs({ periodMs, platform, options }: Call, nowMs: number): number
 }
 
 /** Acquires the lock, but leaves its queue as soon as another caller claims the period. */
-async function lockUnless({ client, name, options }: Call, isClaimed: (record: KeyValue | null) => boolean) {
+async function lockUnless({ client, name, options }: Call, isClaimed: (record: PeriodRecord) => boolean) {
   if (options.wait === false) return (await client.tryLock(name, options)) ?? "held";
   const waiting = new AbortController();
   const { signal } = anySignal(waiting.signal, options.signal);
   const watchRecord = async (): Promise<void> => {
     for await (const { events } of client.watch({ key: periodKey(name) }, { initial: true, signal }))
-      if (events.some(({ now }) => isClaimed(now))) return waiting.abort();
+      if (events.some(({ now }) => isClaimed(readRecord(name, now)))) return waiting.abort();
   };
   watchRecord().catch(() => undefined); // the record is read again under the lock
   try {
@@ -167,14 +169,16 @@ async function lockUnless({ client, name, options }: Call, isClaimed: (record: K
   }
 }
 
-/** Replaces `record` with a claim of the period of `nowMs`, and runs the job. If either fails, restores `record`. */
+/** Adds a claim of the period of `nowMs` to `record`, and runs the job. If either fails, restores `record`. */
 async function claimAndRun<T>(
   { client, name, periodMs, platform, options, timeoutMs }: Call,
   job: Job<T>,
-  { lock, record, nowMs }: { readonly lock: Lock; readonly record: KeyValue | null; readonly nowMs: number },
+  { lock, record, nowMs }: { readonly lock: Lock; readonly record: PeriodRecord; readonly nowMs: number },
 ): Promise<OncePerResult<T>> {
-  const [key, startMs] = [periodKey(name), nowMs - (nowMs % periodMs)];
-  const times = { period: timeText(startMs), period_ms: periodMs, claimed_at: new Date(nowMs).toISOString() };
+  const key = periodKey(name);
+  const previous = record.item;
+  const startMs = startOf({ periodMs, nowMs });
+  const times = claimFields(record, { periodMs, nowMs });
   const owner = { ...platform.identity?.(), ...(options.command !== undefined && { command: options.command }) };
   // The token makes the value unique, so the undo recognizes a claim whose outcome is unknown.
   const value = JSON.stringify({ ...times, token: lock.token, ...owner });
@@ -182,7 +186,7 @@ async function claimAndRun<T>(
   const whileHeld = (): CallOptions => ({ timeoutMs: Math.max(timeoutMs, lock.heldUntil - platform.clock.now()) });
   let hasStarted = false;
   try {
-    const claim = { if: [fence, { key, modRevision: record?.modRevision ?? 0 }], then: [{ put: key, value }] };
+    const claim = { if: [fence, { key, modRevision: previous?.modRevision ?? 0 }], then: [{ put: key, value }] };
     const { succeeded } = await client.txn(claim, { ...whileHeld(), signal: options.signal });
     lock.check();
     if (!succeeded) throw new NotAppliedError("LOCK_LOST", `Cannot run ${name}: its lock or its record was changed`);
@@ -191,7 +195,7 @@ async function claimAndRun<T>(
   } catch (error) {
     // A job that lost its lock was interrupted at an unknown point, and may still be running.
     if (hasStarted && lock.lost.aborted) throw error;
-    const then = [record === null ? { delete: key } : { put: key, value: record.value }];
+    const then = [previous === null ? { delete: key } : { put: key, value: previous.value }];
     await client
       .txn({ if: [{ key, value }, ...(hasStarted ? [fence] : [])], then }, whileHeld())
       .catch((cause: unknown) => options.onUndoFailed?.(asProaError(cause)));

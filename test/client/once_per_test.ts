@@ -9,6 +9,7 @@ import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 
 const [secondMs, minuteMs, hourMs, yearMs] = [1000, 60_000, 3_600_000, 365 * 86_400_000];
+const dayMs = 24 * hourMs;
 const key = "/proa/lock/job";
 const hour = (count: number): Date => new Date(wallEpochMs + count * hourMs);
 // For `toEqual`, because `toMatchObject` takes any two dates for equal.
@@ -268,26 +269,78 @@ test("a record from the future is an error that names the fix, but a small setba
     expect(await client.oncePer("job", hourMs, succeed)).toEqual(ranIn(1));
   }));
 
-test("after the duration has changed, a period runs unless the last run began in it", () =>
-  inVirtualTime(async (scene) => {
-    const ran = async (periodMs: number) => (await scene.client.oncePer("job", periodMs, succeed)).ran;
-    setTime(scene, 13 * hourMs + 20 * minuteMs);
-    expect([await ran(24 * hourMs), await ran(hourMs)]).toEqual([true, false]);
-    setTime(scene, 14 * hourMs);
-    expect([await ran(hourMs), await ran(24 * hourMs)]).toEqual([true, false]);
-  }));
-
-test("reads the sample of the stored record, and writes the same fields", () =>
+test("jobs with different periods share a lock, and each runs once in its own period", () =>
   inVirtualTime(async (scene) => {
     const { client } = scene;
-    const sample = readFileSync(new URL("../released/period_record.json", import.meta.url), "utf8");
-    await client.put(key, sample);
-    expect(await client.oncePer("job", hourMs, fail)).toMatchObject({ ran: false });
+    const ran = async (periodMs: number) => (await client.oncePer("job", periodMs, succeed)).ran;
+    const both = async () => [await ran(hourMs), await ran(dayMs), await ran(hourMs), await ran(dayMs)];
+    expect(await both()).toEqual([true, true, false, false]);
+    setTime(scene, hourMs);
+    await client.oncePer("job", hourMs, fail).catch(String);
+    expect(await both()).toEqual([true, false, false, false]);
+    setTime(scene, dayMs);
+    expect([await ran(dayMs), await ran(hourMs)]).toEqual([true, true]);
+    setTime(scene, 3 * dayMs);
+    await ran(hourMs);
+    expect(Object.keys(JSON.parse((await client.get(key))?.text ?? "").claims)).toEqual([String(hourMs)]);
+  }));
+
+test("a waiter stays in the queue while a job with another period claims the lock", () =>
+  inVirtualTime(async ({ client }) => {
+    const lock = await client.lock("job");
+    const calls = [hourMs, dayMs].map((periodMs) => client.oncePer("job", periodMs, succeed));
+    while ((await queueLength(client)) < 3);
+    await lock.release();
+    expect(await Promise.all(calls)).toEqual([ranIn(0), ranIn(0)]);
+  }));
+
+/** Claims an hour as 0.4.0 does, which drops the claims of other periods. */
+async function claimAsReleased(scene: Scene, count: number): Promise<void> {
+  setTime(scene, count * hourMs);
+  const token = (await scene.client.revision()) + 1;
+  await scene.client.put(key, JSON.stringify({ period_ms: hourMs, claimed_at: hour(count), token }));
+}
+
+test("a claim that 0.4.0 has overwritten is found in the history, unless it was undone", () =>
+  inVirtualTime(async (scene) => {
+    const { client } = scene;
+    await claimAsReleased(scene, 0);
+    expect(await client.oncePer("job", dayMs, fail).catch(String)).toBe("Error: the job failed");
+    await claimAsReleased(scene, 1);
+    expect(await client.oncePer("job", dayMs, succeed)).toEqual(ranIn(0));
+    expect(await client.oncePer("job", hourMs, fail)).toEqual(skippedIn(1));
+    await claimAsReleased(scene, 2);
+    expect(await client.oncePer("job", dayMs, fail)).toEqual(skippedIn(0));
+    expect(await client.oncePer("job", minuteMs, succeed)).toEqual(ranIn(2));
+    expect(await client.oncePer("job", dayMs, fail)).toEqual(skippedIn(0));
+    await claimAsReleased(scene, 24);
+    expect(await client.oncePer("job", dayMs, succeed)).toEqual(ranIn(24));
+  }));
+
+test("without the history, a record of 0.4.0 claims the periods of every length", () =>
+  inVirtualTime(async (scene) => {
+    const { client } = scene;
+    await client.oncePer("job", dayMs, succeed);
+    await claimAsReleased(scene, 1);
+    await client.admin.compact(await client.revision());
+    expect(await client.oncePer("job", dayMs, fail)).toEqual({ ...skippedIn(0), assumed: true });
+    setTime(scene, dayMs);
+    for (const periodMs of [hourMs, dayMs]) expect(await client.oncePer("job", periodMs, succeed)).toEqual(ranIn(24));
+  }));
+
+test("reads the samples of the stored record, and writes the same fields", () =>
+  inVirtualTime(async (scene) => {
+    const { client } = scene;
+    const sample = (name: string) => readFileSync(new URL(`../released/${name}.json`, import.meta.url), "utf8");
+    await client.put(key, sample("period_record"));
+    expect(await client.oncePer("job", hourMs, fail)).toEqual(skippedIn(0));
+    await client.put(key, sample("period_claims"));
+    for (const periodMs of [hourMs, dayMs]) expect(await client.oncePer("job", periodMs, fail)).toEqual(skippedIn(0));
     setTime(scene, hourMs);
     await client.oncePer("job", hourMs, succeed);
     const written = JSON.parse(new TextDecoder().decode((await client.get(key))?.value));
     expect(written).toMatchObject({ period: "2030-01-01T01:00:00Z", period_ms: hourMs });
-    expect(Object.keys(written).sort()).toEqual(Object.keys(JSON.parse(sample)).sort());
+    expect(Object.keys(written).sort()).toEqual(Object.keys(JSON.parse(sample("period_claims"))).sort());
   }));
 
 test("rejects a foreign record and invalid arguments", () =>

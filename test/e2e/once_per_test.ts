@@ -65,6 +65,8 @@ test(
     await revoke();
     await a.ok(grant);
     expect([await laptop.ok(line), await laptop.ok(line)]).toEqual(["ran", ""]);
+    const other = line.replace("36500d", "36499d");
+    expect([await laptop.ok(other), await laptop.ok(other), await laptop.ok(line)]).toEqual(["ran", "", ""]);
 
     await a.ok(`proa put --space shop /proa/lock/a%20job '{"claimed_at":"2999-01-01T00:00:00Z"}'`);
     await laptop.ok(await hintOf(6));

@@ -91,6 +91,10 @@ async function runOncePer(call: LockCall, periodMs: number, context: Context): P
   try {
     const result = await client.oncePer(name, periodMs, job, periodic);
     if (result.ran) return result.value;
+    if (result.assumed === true)
+      warn(
+        `skipped a job that may not have run in this period, because proa 0.4.0 has used the lock ${name} with another period; upgrade all clients of the lock`,
+      );
     const reason = result.reason === "held" ? `lock ${name} is held` : `period ${timeText(+result.period)} is claimed`;
     context.output.trace(`skipped: the ${reason}`);
     return null;

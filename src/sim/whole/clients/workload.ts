@@ -173,7 +173,7 @@ export class Workload {
       timeoutMs: 5000,
       usesToken: kind === "etcd",
     };
-    const spentPeriods = new Set<number>();
+    const spentPeriods = new Set<string>();
     const compete = async (session: Session): Promise<void> => {
       for (; this.isOperating; await session.sleep(waitMs(random, 300))) {
         const draw = new Draws(session, cluster.pickNode(random));
