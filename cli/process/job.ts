@@ -7,7 +7,7 @@
  * consists of the program, the orphans that proa has adopted or that have the job's marker in their environment, and
  * the descendants of these. On Windows, the system lists the descendants of proa, and every signal kills.
  */
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { readProcessStat } from "../../src/host/processes.ts";
 import { sleep } from "../../src/lib/sleep.ts";
@@ -128,6 +128,15 @@ export class Job {
     const { marker } = this.options;
     return marker !== null && orNull(() => readFileSync(`/proc/${pid}/environ`).includes(marker)) === true;
   }
+}
+
+/** The name of a process's program, without the arguments, which may hold secrets. */
+export function processName(pid: number): string {
+  const name =
+    tableSource === "ps"
+      ? spawnSync("/bin/ps", ["-p", String(pid), "-o", "ucomm="], { encoding: "utf8" }).stdout
+      : orNull(() => readFileSync(`/proc/${pid}/comm`, "utf8"));
+  return name?.trim() || "a process";
 }
 
 /** False if the process is gone, or belongs to another user. */

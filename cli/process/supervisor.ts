@@ -5,13 +5,12 @@
 import { randomUUID } from "node:crypto";
 import { closeSync, constants as fileConstants, openSync } from "node:fs";
 import { constants } from "node:os";
-import { isatty } from "node:tty";
 import type { Context } from "../context.ts";
 import { errorReport } from "../output/error_report.ts";
 import { escapeText } from "../output/escape.ts";
-import { err } from "../output/output.ts";
+import { err, warn } from "../output/output.ts";
 import { guardScript } from "./guard_script.ts";
-import { Job, ownSession, tableSource } from "./job.ts";
+import { Job, ownSession, processName, tableSource } from "./job.ts";
 import { shellError, shellLine } from "./shell.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { errorCode, fileErrors, orNull } from "../../src/lib/system_errors.ts";
@@ -53,10 +52,12 @@ const programSignals = [
 /** The whole job gets these too. They end no process, so receiving one twice is harmless. */
 const harmlessSignals = ["SIGWINCH", "SIGURG", "SIGCONT"] as const;
 
-/** The share of the remaining time that is given to the guard, because it starts counting slightly later. */
-const guardTimeFraction = 0.95;
-/** How long proa waits for the children of a program before it says so at a terminal. Milliseconds. */
+/** The guard's timer is shorter by this, because the guard must first start `sleep`. Milliseconds. */
+const guardMarginMs = 5;
+/** How long proa waits for the children of a program before it names them. Milliseconds. */
 const noteAfterMs = 500;
+/** A server may have hundreds of workers. */
+const namedChildrenMax = 5;
 
 export class Supervisor {
   private readonly stopping = new AbortController();
@@ -144,6 +145,7 @@ export class Supervisor {
   end({ killAt }: { readonly killAt: number }): void {
     if (this.starting === null || this.killAt !== null) return;
     this.killAt = killAt;
+    if (this.deadline !== null && killAt < this.deadline) this.setDeadline(killAt);
     this.withJob((job) => job.signal("SIGTERM"));
     const kill = (): void => this.withJob((job) => job.signal("SIGKILL"));
     this.killTimer = setTimeout(kill, Math.max(0, killAt - performance.now()));
@@ -181,8 +183,9 @@ export class Supervisor {
     const marker = program.isUnmarked === true ? null : randomUUID();
     let job: Job | null = null;
     this.notifyGuard = async () => {
-      const remainingMs = this.deadline === null ? null : Math.max(0, this.deadline - performance.now());
-      const seconds = remainingMs === null ? "-" : ((guardTimeFraction * remainingMs) / 1000).toFixed(3);
+      const remainingMs =
+        this.deadline === null ? null : Math.max(0, this.deadline - guardMarginMs - performance.now());
+      const seconds = remainingMs === null ? "-" : (remainingMs / 1000).toFixed(3);
       await this.guard?.write(`${job === null ? "new" : (job.leader ?? "-")} ${marker ?? "-"} ${seconds} ${folder}\n`);
     };
     await this.notifyGuard();
@@ -258,13 +261,29 @@ export class Supervisor {
   }
 
   private async drain(job: Job): Promise<void> {
-    let noteAt = isatty(2) ? performance.now() + noteAfterMs : Infinity;
+    const startedAt = performance.now();
+    let silenceMs = noteAfterMs;
+    let named: readonly number[] | null = null;
     await job.drained((pids) => {
-      if (performance.now() >= (this.killAt ?? Infinity)) job.signal("SIGKILL");
-      if (performance.now() < noteAt || this.killAt !== null) return;
-      noteAt = Infinity;
-      this.context.output.note(`proa: waiting for the program's children (pid ${pids.join(", ")}); Ctrl-C ends them`);
+      const now = performance.now();
+      if (now >= (this.killAt ?? Infinity)) return job.signal("SIGKILL");
+      const isNamed = named !== null && (pids.length === 0 || named.some((pid) => pids.includes(pid)));
+      if (isNamed || now - startedAt < silenceMs) return;
+      silenceMs = 2 * (now - startedAt); // a chain of short processes must not fill the log
+      named = pids;
+      this.reportWait(pids);
     });
+  }
+
+  private reportWait(pids: readonly number[]): void {
+    const { output } = this.context;
+    const names = pids.slice(0, namedChildrenMax).map((pid) => `${escapeText(processName(pid))} (pid ${pid})`);
+    if (pids.length > names.length) names.push(`and ${pids.length - names.length} more`);
+    const list = names.length === 0 ? "" : `: ${names.join(", ")}`;
+    const text = `waiting for the program's children${list}; start a process with setsid if it should outlive the job`;
+    // After a stop, the only JSON on stderr is the error that caused the stop.
+    if (output.mode !== "table" && !output.quiet && this.killAt === null) warn(text);
+    else output.note(`proa: ${text}`);
   }
 }
 

@@ -7,7 +7,7 @@ import { processIsRunning } from "../../src/host/processes.ts";
 import type { ProcessCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { spawn } from "../helpers/child_process.ts";
+import { spawn, spawnSync } from "../helpers/child_process.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 
@@ -132,5 +132,44 @@ test(
   "the -n of flock gets a hint",
   onCluster(async (cluster) => {
     expect((await cluster.proa(["lock", "-n", "job", "--", "true"])).stderr).toContain("--no-wait");
+  }),
+);
+
+test(
+  "a lock that waits for a child names that process and setsid, but not its arguments",
+  onCluster(async (cluster) => {
+    for (const flags of [[], ["--json"]]) {
+      using holder = start(cluster, ["lock", "server", ...flags], "sleep 600 & echo $!");
+      const [, child] = await holder.printed(/^(\d+)\n/);
+      await holder.printed(new RegExp(`: sleep \\(pid ${child}\\);.*setsid`));
+      process.kill(Number(child));
+      expect((await holder.ended).status).toBe(0);
+    }
+  }),
+);
+
+test(
+  "a restart names the child that it waits for",
+  onCluster(async (cluster) => {
+    const flags = ["--prefix", "patient/", "--restart", "--debounce", "1ms", "--kill-after", "1d"];
+    using running = start(cluster, ["run", ...flags], "(trap '' TERM; echo on; exec sleep 600) & wait");
+    await running.printed(/^on$/m);
+    await cluster.proa(["kv", "put", "patient/n", "1"]);
+    await running.printed(/: sleep \(pid \d+\)/);
+  }),
+);
+
+test(
+  "the timer of the guard is set to 90% of the TTL, and to the grace period once the key is deleted",
+  onCluster(async (cluster) => {
+    const script = "trap 'kill -STOP $PPID' TERM; echo $$; while :; do sleep 600 & wait; done";
+    using holder = start(cluster, ["lock", "guarded", "--ttl", "10000s"], script);
+    const [program] = await holder.printed(/^\d+(?=\n)/);
+    const list = (...args: string[]): string => spawnSync("pgrep", args, { encoding: "utf8" }).stdout.trim();
+    const guard = list("-P", String(holder.child.pid), "-f", "proa-guard");
+    const [, seconds] = await until("the guard sleeps", () => /sleep ([\d.]+)/.exec(list("-a", "-s", guard, "sleep")));
+    expect(Math.round(Number(seconds) / 100)).toBe(90);
+    await cluster.proa(["kv", "del", "--prefix", "/proa/lock/guarded/"]);
+    await until("the job of the suspended holder is killed", () => !processIsRunning(Number(program)));
   }),
 );
