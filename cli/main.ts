@@ -35,8 +35,10 @@ export async function main(runtime: Runtime): Promise<never> {
     process.exit(report.exit);
   };
   try {
-    const invocation = parseCommandLine(argv, commands);
-    if (invocation.kind === "run" && invocation.command.startsProgram === true) await runtime.launcher();
+    const isLossy = argv.some((word) => word.includes("\uFFFD"));
+    const exactArgv = isLossy ? (await runtime.launcher()).exactArguments(argv) : argv;
+    const invocation = parseCommandLine(argv, commands, exactArgv);
+    if (invocation.kind === "run" && invocation.command.programIn !== undefined) await runtime.launcher();
     installDefaultHandlers(fail);
     await runInvocation(invocation, { runtime, env, startedAt: performance.now(), wantsJson });
   } catch (error) {

@@ -29,8 +29,11 @@ export interface Command<
   readonly timeLimit?: "step" | "served";
   /** Whether the command operates on the space in `--space` or PROA_SPACE. Other commands reject that option. */
   readonly inSpace?: true;
-  /** Whether the command can start a program, which inherits the descriptors and ignored signals of this process. */
-  readonly startsProgram?: true;
+  /**
+   * The argument or option that holds a program to start. The program gets the exact bytes of its words, and inherits the
+   * descriptors and ignored signals of this process.
+   */
+  readonly programIn?: string;
   /** Whether everything after its name, except a request for help, is passed on as arguments. */
   readonly hasOwnParser?: true;
   /**

@@ -9,8 +9,10 @@ import { InvalidValueError, kebabCase } from "./command.ts";
 import type { ArgumentSpecs, Command, Input, OptionSpec, OptionSpecs } from "./command.ts";
 import { globalOptions, type GlobalInput } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
+import { checkProgramWords } from "./program_words.ts";
 import { adviceFor, correctedCommand, correctionsOf, equivalentCommand, translateOptions } from "./synonyms.ts";
 import { usageError } from "./usage_error.ts";
+import { warn } from "../output/output.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { similarWords } from "../../src/lib/suggestion.ts";
@@ -31,8 +33,11 @@ export type Invocation =
   /** A group was given without a subcommand. */
   | { readonly kind: "missingVerb"; readonly path: readonly string[] };
 
-/** Parses the arguments (without the program name). Throws USAGE, with a suggestion if a similar command exists. */
-export function parseCommandLine(argv: readonly string[], table: readonly Command[]): Invocation {
+/**
+ * Parses the arguments (without the program name). Throws USAGE, with a suggestion if a similar command exists. The words
+ * of a program come from `exactArgv`, which is `argv` with the original bytes in place of invalid UTF-8.
+ */
+export function parseCommandLine(argv: readonly string[], table: readonly Command[], exactArgv = argv): Invocation {
   // A suggestion is tested without suggestions of its own, which could lead back to the same line forever.
   const isAccepted = (line: readonly string[]): boolean =>
     unlessFailed(() =>
@@ -41,13 +46,21 @@ export function parseCommandLine(argv: readonly string[], table: readonly Comman
         line,
       ),
     ) ?? false;
-  return parse(argv, table, isAccepted);
+  for (const warning of checkProgramWords(exactArgv, table, isAccepted)) warn(warning);
+  const invocation = parse(argv, table, isAccepted);
+  if (exactArgv === argv || invocation.kind !== "run" || invocation.command.programIn === undefined) return invocation;
+  const exact = parse(exactArgv, table, isAccepted);
+  assert(exact.kind === "run", "invalid UTF-8 changed the meaning of a command line");
+  const { input } = invocation;
+  const name = invocation.command.programIn;
+  const part = name in input.args ? "args" : "options";
+  return { ...invocation, input: { ...input, [part]: { ...input[part], [name]: exact.input[part][name] } } };
 }
 
 /** An argument that the user meant for another command must not become a program. Only `--` shows that it is one. */
 function maySuggest(invocation: Invocation, line: readonly string[]): boolean {
   if (invocation.kind !== "run") return invocation.kind !== "missingVerb";
-  const program = invocation.input.args["cmd"];
+  const program = invocation.input.args[invocation.command.programIn ?? ""];
   return !Array.isArray(program) || program.length === 0 || line.includes("--");
 }
 

@@ -206,7 +206,7 @@ export class Supervisor {
       // Like execvp(3), this passes a script without a #! line to the shell.
       if (code === "ENOEXEC" && launch.argv[0] !== "/bin/sh")
         return this.launch({ ...launch, argv: ["/bin/sh", "-c", 'exec "$@"', "proa", ...launch.argv] });
-      const message = `Cannot run ${escapeText(launch.argv[0] ?? "")}: ${fileErrors[code]?.[0] ?? code}`;
+      const message = `Cannot run ${escapeText(launch.argv[0]?.toWellFormed() ?? "")}: ${fileErrors[code]?.[0] ?? code}`;
       err(errorReport(new ProaError("LOCAL_RESOURCE", message), this.context.output.mode !== "table").text);
       return { status: code === "ENOENT" ? 127 : 126, signal: null };
     }

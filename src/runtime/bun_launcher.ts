@@ -7,6 +7,7 @@ import type * as Ffi from "bun:ffi";
 import { closeSync, readdirSync, readFileSync, readlinkSync, writeSync } from "node:fs";
 import { constants } from "node:os";
 import process from "node:process";
+import { exactBytes, exactText } from "../lib/exact_text.ts";
 import { orNull } from "../lib/system_errors.ts";
 import { type Ending, killedBy, type Launch, type Launched, type Launcher } from "./launcher.ts";
 import { libraryName } from "./unix_datagram.ts";
@@ -56,6 +57,13 @@ export class BunLauncher implements Launcher {
     if (this.libc.posix_spawnattr_setflags(structure(), POSIX_SPAWN_SETSID) !== 0) throw systemError("ENOSYS");
   }
 
+  exactArguments(words: readonly string[]): readonly string[] {
+    return words.map((word, at) => {
+      const bytes = this.arguments.at(at - words.length); // the runtime's own arguments come first
+      return bytes !== undefined && word.includes("\uFFFD") ? exactText(bytes) : word;
+    });
+  }
+
   async start(launch: Launch): Promise<Launched> {
     if (this.keepAlive === null) {
       this.keepAlive = setInterval(() => undefined, 2 ** 30);
@@ -94,7 +102,7 @@ export class BunLauncher implements Launcher {
     if (stdin !== 0) libc.posix_spawn_file_actions_adddup2(actions, stdin, 0);
     for (const descriptor of isHelper ? [1, 2] : [])
       libc.posix_spawn_file_actions_addopen(actions, descriptor, Buffer.from("/dev/null\0"), O_WRONLY, 0);
-    const args = stringTable(this.originalBytes(argv));
+    const args = stringTable(argv.map(exactBytes));
     const env = stringTable(this.environmentWith(variables));
     // A program can inherit only what this process has at that moment.
     const handlers = ignored.map((signal) => ({ signal, action: structure() }));
@@ -105,18 +113,6 @@ export class BunLauncher implements Launcher {
     libc.posix_spawn_file_actions_destroy(actions);
     if (errno === 0) return pid[0] ?? NaN;
     throw systemError(Object.entries(constants.errno).find(([, each]) => each === errno)?.[0] ?? "EINVAL");
-  }
-
-  /** Bun has replaced invalid UTF-8 in arguments. The words of a program are found from the end of the command line. */
-  private originalBytes(argv: readonly string[]): Buffer[] {
-    const candidates = this.arguments.flatMap((each) => [each.subarray(each.indexOf("=") + 1), each]);
-    const validPart = (text: string): string => text.replaceAll("\uFFFD", "");
-    const words = argv.toReversed().map((word) => {
-      const at = candidates.findLastIndex((each) => validPart(String(each)) === validPart(word));
-      if (!word.includes("\uFFFD") || at === -1) return Buffer.from(word);
-      return candidates.splice(at - (at % 2))[at % 2] ?? Buffer.from(word);
-    });
-    return words.toReversed();
   }
 
   private environmentWith(variables: Launch["variables"]): Buffer[] {
@@ -165,7 +161,10 @@ function readDescriptors(): number[] {
 }
 
 /** A C array of strings. The pointers and the strings share one buffer, so that either keeps the other alive. */
-function stringTable(items: readonly Buffer[]): { readonly pointers: BigUint64Array; readonly strings: Uint8Array } {
+function stringTable(items: readonly Uint8Array[]): {
+  readonly pointers: BigUint64Array;
+  readonly strings: Uint8Array;
+} {
   const tableBytes = 8 * (items.length + 1);
   const buffer = new ArrayBuffer(items.reduce((sum, item) => sum + item.length + 1, tableBytes));
   const pointers = new BigUint64Array(buffer, 0, items.length + 1);

@@ -38,6 +38,11 @@ export interface Launcher {
   readonly ignoredSignals: ReadonlySet<NodeJS.Signals>;
   /** Whether the orphans of a program become children of this process, which reaps them between two tasks. */
   readonly adoptsOrphans: boolean;
+  /**
+   * `words` are the last arguments of this process, in which the runtime has replaced invalid UTF-8. Returns them in a
+   * form that {@link start} passes on with their original bytes, if it can: see lib/exact_text.ts.
+   */
+  exactArguments(words: readonly string[]): readonly string[];
   /** Rejects with a system error, such as ENOENT. */
   start(launch: Launch): Promise<Launched>;
   /** Ends this process in the same way, without a core dump. If it returns, the caller exits with the status. */
@@ -51,6 +56,7 @@ const signalDeliveryMsMax = 2000;
 export const portableLauncher: Launcher = {
   ignoredSignals: new Set(),
   adoptsOrphans: false,
+  exactArguments: (words) => words,
   async start({ argv: [program = "", ...args], variables, stdin, isOwnSession }) {
     const isHelper = variables === null;
     const env = Object.entries(isHelper ? { PATH: process.env["PATH"] } : { ...process.env, ...variables });

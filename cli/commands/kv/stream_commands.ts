@@ -38,7 +38,7 @@ const watch = command({
     keyEncoding,
   },
   timeLimit: "step",
-  startsProgram: true,
+  programIn: "exec",
   examples: [
     { command: "proa kv watch --prefix config/", description: "new changes under config/" },
     {

@@ -115,7 +115,7 @@ function grantingWrite(part: HintPart): HintPart {
  * assignment or a whole command line that was passed as the program by mistake.
  */
 function publicName(program: string): string {
-  return /[\s=]/.test(program) ? "" : basename(program);
+  return /[\s=]/.test(program) ? "" : basename(program).toWellFormed();
 }
 
 function waitingNote(lock: LockState): string {

@@ -38,7 +38,7 @@ const run = command({
     }),
   },
   timeLimit: "step",
-  startsProgram: true,
+  programIn: "cmd",
   examples: [
     { command: "proa run --prefix app/ -- ./server", description: "app/port becomes PORT" },
     {

@@ -7,9 +7,11 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { readLines } from "../../input/line_reader.ts";
 import { resolveAliases } from "../../parser/aliases.ts";
+import { usageError } from "../../parser/usage_error.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import { Prompt, runWords, wordsOf } from "./prompt.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { utf8Text } from "../../../src/lib/key_text.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
 import { signedInUser } from "../../client/contexts.ts";
@@ -26,6 +28,8 @@ export async function shell(_request: unknown, context: Context): Promise<void> 
       for (const { bytes } of lines) {
         const words = wordsOf(Buffer.from(bytes).toString(), session);
         if (words[0] === "quit" || words[0] === "exit") return;
+        if (words.length > 0 && utf8Text(bytes) === null)
+          throw usageError("shell", "a line is not valid UTF-8", "run that command outside proa shell");
         const status = words.length === 0 ? 0 : await runWords(words, session, "ignore");
         if (status !== 0) process.exit(status);
       }

@@ -1,0 +1,154 @@
+/**
+ * Checks the words after a program that no `--` precedes. The parser reads proa's options anywhere on the line, so it
+ * would take `-n 4` from the job in `proa lock deploy ./job -n 4`.
+ */
+import { type Command, kebabCase, type OptionSpecs } from "./command.ts";
+import { globalOptions } from "./global_options.ts";
+import { markBarePrefix } from "./key_prefix.ts";
+import { usageError } from "./usage_error.ts";
+import { quoteExactly } from "../input/shell_words.ts";
+import { similarWords } from "../../src/lib/suggestion.ts";
+
+/** An operand, `--`, or an option with its value. `short` and `long` are options of proa. */
+interface Token {
+  readonly kind: "operand" | "separator" | "short" | "long" | "unknown";
+  /** The option without its value, which may be a secret. */
+  readonly name: string;
+  readonly words: readonly string[];
+}
+
+interface ProgramLine {
+  readonly command: Command;
+  readonly before: readonly Token[];
+  /** The program and all that follows it. */
+  readonly after: readonly Token[];
+}
+
+/**
+ * Throws USAGE if a short or unknown option follows the program, and otherwise returns the warnings. `accepts` tests
+ * whether a command line is valid.
+ */
+export function checkProgramWords(
+  argv: readonly string[],
+  table: readonly Command[],
+  accepts: (argv: readonly string[]) => boolean,
+): readonly string[] {
+  const line = splitAtProgram(argv, table);
+  if (line === null || line.before.some(({ kind }) => kind === "separator")) return [];
+  const { command, before, after } = line;
+  const short = after.find(({ kind }) => kind === "short");
+  if (short !== undefined) {
+    const reason = `${short.name} follows the program, but is also an option of proa`;
+    throw usageError(command.path.join(" "), reason, spellings(line, accepts));
+  }
+  const unknown = after.find(({ kind }) => kind === "unknown");
+  const onlyPrints = [...before, ...after].some(({ name }) => ["--help", "--version", "-h", "-V"].includes(name));
+  if (unknown !== undefined && !onlyPrints) {
+    const names = Object.keys({ ...globalOptions, ...command.options }).map(kebabCase);
+    const [similar] = unknown.name.startsWith("--") ? similarWords(unknown.name.slice(2), names) : [];
+    const hint = (similar === undefined ? "" : `did you mean --${similar}? Otherwise, `) + spellings(line, () => false);
+    throw usageError(command.path.join(" "), `unknown option '${unknown.name}'`, hint);
+  }
+  // Compatibility (0.4.0): scripts rely on proa reading these words.
+  const taken = after.filter(({ kind }) => kind === "long" || kind === "separator").map(({ name }) => name);
+  if (taken.length === 0) return [];
+  const advice = "write proa's options first, then --, then the program with its arguments";
+  return [`the program does not get ${[...new Set(taken)].join(" and ")}, which proa reads itself; ${advice}`];
+}
+
+/** Null unless the line names a program. An unknown option before the program hides where the program begins. */
+function splitAtProgram(argv: readonly string[], table: readonly Command[]): ProgramLine | null {
+  const operandsOf = (tokens: readonly Token[]) => tokens.filter(({ kind }) => kind === "operand");
+  const typed = operandsOf(tokenize(argv, globalOptions));
+  const command = table.find(({ path }) => path.every((word, at) => typed[at]?.words[0] === word));
+  const position = Object.keys(command?.args ?? {}).indexOf(command?.programIn ?? "");
+  if (command === undefined || position === -1) return null;
+  const tokens = tokenize(argv, { ...globalOptions, ...command.options });
+  const program = operandsOf(tokens)[command.path.length + position];
+  if (program === undefined) return null;
+  const before = tokens.slice(0, tokens.indexOf(program));
+  return before.some(({ kind }) => kind === "unknown") ? null : { command, before, after: tokens.slice(before.length) };
+}
+
+/** Groups the words as commander does, for which a negative number is an operand. */
+function tokenize(argv: readonly string[], options: OptionSpecs): readonly Token[] {
+  const marked = markBarePrefix(argv);
+  const tokens: Token[] = [];
+  let takesOptions = true;
+  for (let at = 0; at < argv.length;) {
+    const word = marked[at] ?? "";
+    const isOption = takesOptions && /^-./s.test(word) && !/^-(\d+|\d*\.\d+)(e[+-]?\d+)?$/.test(word);
+    const { kind, name, wordCount } = isOption ? readOption(word, options) : operand;
+    if (kind === "separator") takesOptions = false;
+    tokens.push({ kind, name, words: argv.slice(at, at + wordCount) });
+    at += wordCount;
+  }
+  return tokens;
+}
+
+type TokenStart = Omit<Token, "words"> & { readonly wordCount: number };
+
+const operand: TokenStart = { kind: "operand", name: "", wordCount: 1 };
+
+function readOption(word: string, options: OptionSpecs): TokenStart {
+  if (word === "--") return { kind: "separator", name: word, wordCount: 1 };
+  if (word === "--help") return { kind: "long", name: word, wordCount: 1 };
+  if (word.startsWith("--")) {
+    const [name = ""] = word.split("=", 1);
+    const spec = Object.entries(options).find(([each]) => `--${kebabCase(each)}` === name)?.[1];
+    if (spec === undefined) return { kind: "unknown", name, wordCount: 1 };
+    if (spec.placeholder !== null) return { kind: "long", name, wordCount: name === word ? 2 : 1 };
+    return name === word ? { kind: "long", name, wordCount: 1 } : { kind: "unknown", name: `${name}=…`, wordCount: 1 };
+  }
+  // In a group such as -qn4, the first letter that takes a value takes the rest of the word, or else the next word.
+  for (let at = 1; at < word.length; at++) {
+    const name = word.slice(0, at + 1);
+    const spec = Object.values(options).find(({ short }) => short === word[at]);
+    if (spec === undefined) return { kind: word.slice(at) === "h" ? "short" : "unknown", name, wordCount: 1 };
+    if (spec.placeholder !== null) return { kind: "short", name, wordCount: name === word ? 2 : 1 };
+  }
+  return { kind: "short", name: word, wordCount: 1 };
+}
+
+/** The line with the options given to the program, and with the options given to proa if proa accepts them. */
+function spellings({ before, after }: ProgramLine, accepts: (argv: readonly string[]) => boolean): string {
+  const wordsOf = (tokens: readonly Token[]): readonly string[] => tokens.flatMap(({ words }) => words);
+  const moved = after.filter(({ kind }) => kind === "short" || kind === "long");
+  const kept = after.filter(({ kind }) => kind === "operand" || kind === "unknown");
+  const lineOf = (own: readonly Token[], program: readonly Token[]): readonly string[] => [
+    ...withoutSecrets(own.flatMap(withoutPassword)),
+    "--",
+    ...withoutSecrets(wordsOf(program)),
+  ];
+  const textOf = (line: readonly string[]): string => `proa ${line.map(quoteExactly).join(" ")}`;
+  const forProgram = lineOf(before, after);
+  const forProa = lineOf([...before, ...moved], kept);
+  // An option at the end of the line would take the separator as its value.
+  const isValid = accepts(forProa) && accepts(wordsOf([...before, ...moved]));
+  const hasSecret = forProgram.join() !== [...wordsOf(before), "--", ...wordsOf(after)].join();
+  return [
+    ...(hasSecret ? ["secrets are omitted here, and proa also reads its password from PROA_PASSWORD"] : []),
+    `to pass all words to the program, put -- before it: ${textOf(forProgram)}`,
+    ...(isValid ? [`to pass ${moved.map(({ name }) => name).join(" and ")} to proa: ${textOf(forProa)}`] : []),
+  ].join("; ");
+}
+
+/** proa asks for the password of a user who is named without one. */
+function withoutPassword({ name, words }: Token): readonly string[] {
+  return name === "--user" ? words.map((word) => word.replace(/:.*/s, "")) : words;
+}
+
+/** The usual ways to pass a secret to a program. The first group precedes the secret, and NUL separates words. */
+const secretPatterns = [
+  /(\0-[\w-]*(?:pass(?:word|wd|phrase)?|secret|token|api-?key)\0)(?!-)[^\0]+/gi,
+  /((?:pass(?:word|wd|phrase)?|secret|token|(?:api|access|secret)[-_]?key)(?:=|: ))[^\0]+/gi,
+  /((?:\0-u\0?|--user[\0= ]|PROA_USER=)(?!\d+:\d)[^\0:]+:)[^\0]+/g,
+  /(:\/\/[^\0/:@]*:)[^\0/]+(?=@)/g,
+  /(Authorization: *|\bBearer |\bproa1-)[^\0]+/gi,
+  /(^[^\0]*(?:mysql|mariadb).*?\0-p)[^\0]+/gs,
+];
+
+/** A hint often ends up in a log or in the mail of cron. */
+function withoutSecrets(words: readonly string[]): readonly string[] {
+  return secretPatterns.reduce((line, pattern) => line.replace(pattern, "$1***"), words.join("\0")).split("\0");
+}
