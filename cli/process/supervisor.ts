@@ -52,8 +52,8 @@ const programSignals = [
 /** The whole job gets these too. They end no process, so receiving one twice is harmless. */
 const harmlessSignals = ["SIGWINCH", "SIGURG", "SIGCONT"] as const;
 
-/** The guard's timer is shorter by this, because the guard must first start `sleep`. Milliseconds. */
-const guardMarginMs = 5;
+/** The guard's timer is shorter by this, because the guard must start `sleep` and find the job. Milliseconds. */
+const guardMarginMs = 20;
 /** How long proa waits for the children of a program before it names them. Milliseconds. */
 const noteAfterMs = 500;
 /** A server may have hundreds of workers. */
