@@ -93,7 +93,7 @@ export class AuditLog {
       const code = errorCode(error) ?? String(error);
       if (code !== "EINVAL") this.dropLines(0, code); // a pipe or a device has nothing to sync
     }
-    closeSync(this.file);
+    closeLog(this.file);
   }
 
   /** Switches to a new file if the current file was rotated. A write in progress finishes first. */
@@ -164,7 +164,7 @@ export class AuditLog {
       const current = statSync(path, { throwIfNoEntry: false });
       if (current !== undefined && current.ino === fstatSync(this.file).ino) return;
       const next = openLog(path);
-      closeSync(this.file);
+      closeLog(this.file);
       this.file = next;
     } catch (error) {
       this.dropLines(0, errorCode(error) ?? String(error)); // the old file stays in use until the new file can be created
@@ -172,8 +172,20 @@ export class AuditLog {
   }
 }
 
+const standardStreams = new Map([
+  ["/dev/stdout", 1],
+  ["/dev/stderr", 2],
+]);
+
 /** Only the owner may read the file. */
 function openLog(path: string): number {
+  // Under systemd, the standard streams are sockets, which cannot be opened by a path.
+  const stream = standardStreams.get(path);
+  if (stream !== undefined && fstatSync(stream).isSocket()) return stream;
   windows?.createPrivateFile(path);
   return openSync(path, "a", 0o600);
+}
+
+function closeLog(file: number): void {
+  if (![...standardStreams.values()].includes(file)) closeSync(file);
 }
