@@ -21,6 +21,7 @@ import { isService } from "../../../src/host/service_unit.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { isSameFile } from "../../../src/lib/same_file.ts";
 import { reportToParent } from "./start_report.ts";
+import { keepOwnerOf } from "./file_owner.ts";
 import { NodeLog } from "./node_log.ts";
 import type { EtcdMemberOptions, StartOptions } from "../../../src/server/settings.ts";
 import type { WarmUpOptions } from "../../../src/server/warm_up/warm_up.ts";
@@ -128,6 +129,7 @@ export async function runNode(
   const started = await Promise.race([starting, ended.then(() => null)]);
   if (started !== null) {
     const { node, reload } = started.handle;
+    if (etcd === undefined) keepOwnerOf(data);
     manager.follow(node);
     process.on("SIGHUP", reload);
     if (etcd !== undefined) stopWhenRemoved(node);
