@@ -410,7 +410,13 @@ suggest_next() {
     *[!A-Za-z0-9_./-]*) program="'$(printf '%s\n' "$target" | sed "s/'/'\\\\''/g")'" ;;
   esac
   if [ "$(command -v proa)" = "$target" ]; then program=proa; fi
-  echo "next, try three nodes on this machine: $program demo up"
+  # On a host with a service, a demo would be a second cluster.
+  service=$(sed -n 's/^ExecStart="\{0,1\}\(.*[^"]\)"\{0,1\} node start .*/\1/p' /etc/systemd/system/proa.service 2>/dev/null) || :
+  case $service in
+    '') echo "next, try three nodes on this machine: $program demo up" ;;
+    "$target") echo "next, restart this host's node: systemctl restart proa" ;;
+    *) note "proa.service runs $service; unless that is a link to this file, run as root: $program node install" ;;
+  esac
 }
 
 directory_hint() {
