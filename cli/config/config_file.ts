@@ -16,6 +16,8 @@ import { tomlProblemOf } from "../../src/runtime/library_errors.ts";
 export interface FileValue {
   readonly text: string;
   readonly line: number;
+  /** Whether the file gives a path relative to the home directory. */
+  readonly usesHome?: boolean;
 }
 
 export interface LocatedConfigIssue extends ConfigIssue {
@@ -54,7 +56,12 @@ export function readConfig(path: string): ConfigResult {
     if (key === undefined) continue;
     const valueText = textOf(valueAt(document, key.split(".")));
     const line = lineOf(lines, key) ?? 0;
-    values.set(name, { text: shape === "path" ? resolve(base, homePath(valueText)) : valueText, line });
+    const expanded = shape === "path" ? homePath(valueText) : valueText;
+    values.set(name, {
+      text: shape === "path" ? resolve(base, expanded) : expanded,
+      line,
+      usesHome: expanded !== valueText,
+    });
   }
   return { ok: true, file: { path, values } };
 }

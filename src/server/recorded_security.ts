@@ -111,15 +111,6 @@ export function inheritedSecurity(
   return Object.fromEntries(inherited) as SecurityOptions;
 }
 
-/** The files that a start inherits. */
-export function recordedPaths(
-  data: string,
-): Pick<SecurityOptions, "cert" | "key" | "ca" | "clusterKeyFile" | "auditLog"> {
-  const stored = readRecord(data);
-  const names = ["cert", "key", "ca", "clusterKeyFile", "auditLog"] as const;
-  return Object.fromEntries(names.map((name) => [name, stored[fields[name][0]]]));
-}
-
 /** Throws unless a start can read the record. */
 export function checkRecordedSecurity(data: string): void {
   const stored = readRecord(data);

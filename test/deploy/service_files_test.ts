@@ -32,7 +32,7 @@ test.skipIf(systemdReason !== null)(
 
 const plan: ServicePlan = {
   ...{ program: ["/bin/sh"], data: "/var/lib/proa", user: "proa", group: null },
-  ...{ readable: [], writable: [], hasPrivilegedPort: false, notifies: true },
+  ...{ required: [], usesRootHome: false, readable: [], writable: [], hasPrivilegedPort: false, notifies: true },
 };
 
 test("the unit of proa node install differs from the file in deploy only where it describes its node", () => {
@@ -44,7 +44,7 @@ test("the unit of proa node install differs from the file in deploy only where i
   const both = "Environment RestartPreventExitStatus ProtectHome";
   expect(onlyIn(written, shipped)).toBe(`Description RequiresMountsFor ExecStart ${both} BindPaths`);
   expect(onlyIn(shipped, written)).toBe(
-    "Description ExecStart ExecStartPost EnvironmentFile Group StateDirectory StateDirectoryMode LogsDirectory " +
+    "Description ExecStartPre ExecStart ExecStartPost EnvironmentFile Group StateDirectory StateDirectoryMode LogsDirectory " +
       `LogsDirectoryMode ${both}`,
   );
 });

@@ -102,10 +102,11 @@ systemd_check_procedures() {
 
   systemctl stop proa proa@2 proa@3
   [ "$(systemctl show -P Result proa proa@2 proa@3 | grep -cx success)" = 3 ]
+  chown root /var/lib/proa2/raft.db /var/log/proa/audit.jsonl
   timeout 600 systemctl start proa proa@2 proa@3
   has_greeting
   [ -s /var/log/proa/audit.jsonl ]
-  passed "all units stop cleanly, and start again with their data"
+  passed "all units stop cleanly, and start again with their data, even if root owns a file"
 
   systemd_proa context export | dist/proa -q context import -
   [ "$(dist/proa get greeting --timeout 2m)" = hello ]

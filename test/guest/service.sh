@@ -18,6 +18,7 @@ main() {
 }
 
 install_as_root() {
+  systemctl --version | sed -n 1p
   show release/install.sh
   show proa node start --init --advertise guest --detach "${slow[@]}"
   show proa node install "${slow[@]}"
@@ -48,8 +49,88 @@ check_root() {
   proa -q node install "${slow[@]}"
   passed "a stopped service stays stopped, creates no cluster on an empty volume, and can be installed again"
 
+  check_upgrades
+  check_flags
+  check_share
   systemctl -q disable --now proa && rm -r /etc/systemd/system/proa.service /usr/local/bin/proa ~/.local
   install_as_user
+}
+
+check_upgrades() {
+  release/install.sh | grep 'systemctl restart proa'
+  restart
+  # The sandbox hides the home directory, into which the link leads.
+  mkdir ~/v1 && mv /usr/local/bin/proa ~/v1 && ln -s ~/v1/proa /usr/local/bin
+  proa -q node install "${slow[@]}"
+  mv ~/v1 ~/v2 && ln -sf ~/v2/proa /usr/local/bin
+  restart
+  passed "the service survives an upgrade by install.sh and by a moved link"
+}
+
+check_flags() {
+  change_flags --snapshot-entries 10
+  head -c 200000 /dev/zero | proa -q put large - "${slow[@]}"
+  proa -q node stop "${slow[@]}"
+  restart
+  passed "the service starts after root has run its node by hand"
+
+  systemd-sysusers --inline 'g keys -' 'm proa keys'
+  install -d -m 710 -g keys /etc/keys
+  install -d -o proa /var/log/proa
+  install -m 640 -g keys <(echo 'etcd_port = 379') /etc/keys/node.toml
+  change_flags --config /etc/keys/node.toml --audit-log /var/log/proa/audit.jsonl
+  installs_as proa
+  : </dev/tcp/127.0.0.1/379
+  passed "new flags add a low port, an audit log and a file that a group may read"
+
+  install -m 600 -o nobody /dev/null ~/node.toml
+  change_flags --config ~/node.toml --audit-log /dev/stderr
+  installs_as root
+  change_flags --config /etc/keys/node.toml
+  installs_as proa
+  passed "the service runs as root only while it needs the private file of another user"
+}
+
+check_share() {
+  local share
+  for share in /mnt/share /share /home/share; do
+    mkdir "$share"
+    echo "none $share nosuchfs nofail 0 0" >>/etc/fstab
+    systemctl daemon-reload
+    proa -q cluster set "backup_to=$share/proa" "${slow[@]}"
+    installs_as proa
+
+    # A FUSE mount without a server blocks every call, as an unreachable NFS server does.
+    exec 7<>/dev/fuse
+    mount -i -t fuse -o fd=7,rootmode=40000,user_id=0,group_id=0,allow_other hanging "$share"
+    restart
+    installs_as proa
+    exec 7>&-
+    restart # every call now fails
+    umount -l "$share"
+
+    mount -t tmpfs later "$share"
+    proa -q cluster set "backup_to=$share/proa" backup_interval=5s "${slow[@]}"
+    timeout 300 sh -c "until ls $share/proa/*.snapshot >/dev/null 2>&1; do sleep 1; done"
+    proa -q cluster set backup_to=none "${slow[@]}"
+    umount -l "$share"
+    passed "the service starts while $share fails or hangs, and writes backups once it is mounted"
+  done
+}
+
+change_flags() {
+  proa -q node stop "${slow[@]}"
+  proa -q node start --existing --detach "$@" "${slow[@]}"
+}
+
+installs_as() {
+  proa -q node install "${slow[@]}"
+  [ "$(systemctl show -P User proa)" = "$1" ]
+}
+
+restart() {
+  timeout 300 systemctl restart proa
+  [ "$(proa get greeting "${slow[@]}")" = hello ]
 }
 
 install_as_user() {

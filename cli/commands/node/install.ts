@@ -5,9 +5,11 @@ import { dataDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
-import { findUser, planService } from "./service_plan.ts";
+import { createUserCommand, findUser } from "./service_account.ts";
+import { invokedProgram } from "./service_paths.ts";
+import { planService } from "./service_plan.ts";
 import { verifiedProcess } from "./subcommands.ts";
-import { type ServicePlan, unitText } from "./unit.ts";
+import { unitText } from "./unit.ts";
 import { isService, unitPath } from "../../../src/host/service_unit.ts";
 import { defaultDataDirectory } from "../../../src/demo/paths.ts";
 import { findNode, stopNode } from "../../../src/host/node_process.ts";
@@ -23,7 +25,6 @@ const timeoutMsDefault = 60_000;
 /** The TimeoutStopSec of the unit. Milliseconds. */
 const stopTimeoutMs = 30_000;
 const undoCommand = `systemctl disable --now proa && rm ${unitPath}`;
-const createUserCommand = ["systemd-sysusers", "--inline", 'u proa - "proa" /var/lib/proa'];
 
 export async function installService(request: RequestOf<"node install">, context: Context): Promise<void> {
   const { runtime, output, globals } = context;
@@ -32,9 +33,7 @@ export async function installService(request: RequestOf<"node install">, context
   const first = await planService(data, context);
   const unit = unitText(first);
   if (request.print) {
-    const steps = ownershipCommands(first)
-      .map((words) => quoteLine(words))
-      .join(" && ");
+    const steps = first.preparation.map((words) => quoteLine(words)).join(" && ");
     if (steps !== "") output.note(`before you start this unit, stop the node and run: ${steps}`);
     return output.result({ unit, user: first.user, data }, () => unit);
   }
@@ -54,7 +53,7 @@ export async function installService(request: RequestOf<"node install">, context
       });
     const plan = await planService(data, context); // backup_to may have changed until the node stopped
     if (unitText(plan) !== unit) writeUnit(unitText(plan));
-    for (const command of ownershipCommands(plan)) run(command);
+    for (const command of plan.preparation) run(command);
     run(["systemctl", "start", "--no-block", "proa"]);
   }
   await waitUntilActive(globals.timeoutMs ?? timeoutMsDefault);
@@ -80,8 +79,8 @@ function directoryOf(given: string | undefined, { env }: Context): string {
   });
 }
 
-function checkHost(data: string, { runtime }: Context): void {
-  const command = quoteLine([...runtime.self, "node", "install", "--data", data]);
+function checkHost(data: string, context: Context): void {
+  const command = quoteLine([...invokedProgram(context), "node", "install", "--data", data]);
   const refuse = (reason: string, hint: string): ProaError =>
     new ProaError("LOCAL_RESOURCE", `Cannot install the service: ${reason}`, { hint });
   if (!existsSync("/run/systemd/system"))
@@ -92,10 +91,6 @@ function checkHost(data: string, { runtime }: Context): void {
       "proa.service exists, and was not written for this node",
       `install the output of --print under another name, or remove that service: ${undoCommand}`,
     );
-}
-
-function ownershipCommands({ user, data }: ServicePlan): readonly (readonly string[])[] {
-  return user === "proa" ? [createUserCommand, ["chown", "-hR", "proa:", data]] : [];
 }
 
 function writeUnit(text: string): void {

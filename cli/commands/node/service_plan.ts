@@ -1,26 +1,71 @@
 /** Derives the user and the sandbox of a service from what the node has recorded. The data directory is never moved. */
-import { spawnSync } from "node:child_process";
-import { existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { type NodeSettingValues, settingOf } from "../../config/node_settings.ts";
 import { combineStarts } from "../../config/remembered.ts";
-import { sourcedSettings, valuesOf } from "../../config/resolve.ts";
+import { valuesOf } from "../../config/resolve.ts";
+import { withRecordedSecurity } from "../../config/start_settings.ts";
 import type { Context } from "../../context.ts";
 import { warn } from "../../output/output.ts";
-import type { ServicePlan } from "./unit.ts";
+import { type Account, accountFor } from "./service_account.ts";
+import { invokedProgram, isWithin, localPartOf, responds } from "./service_paths.ts";
+import { isHidden, type ServicePlan } from "./unit.ts";
+import { linkChain } from "../../../src/lib/atomic_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isPipe } from "../../../src/lib/pipes.ts";
 import { canonicalPath } from "../../../src/lib/same_file.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { completePaths } from "../../../src/net/tls/files.ts";
-import { recordedPaths } from "../../../src/server/recorded_security.ts";
-import { readStartRecord } from "../../../src/server/start_record.ts";
+import { readStartRecord, type StartRecord } from "../../../src/server/start_record.ts";
 import { isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
 
-/** The directories whose contents the sandbox hides, except for the paths that the unit names. */
-const hidden = /^\/(?:home|root|run\/user|tmp|var\/tmp)\//;
+interface NextStart {
+  readonly record: StartRecord;
+  readonly values: Partial<NodeSettingValues>;
+  /** The files that the node reads. */
+  readonly inputs: readonly string[];
+}
 
 /** `data` is the real path of a directory that holds a node. Throws USAGE if the service could not repeat its last start. */
-export async function planService(data: string, { runtime }: Context): Promise<ServicePlan> {
+export async function planService(data: string, context: Context): Promise<ServicePlan & Account> {
+  const start = await nextStartOf(data);
+  const { record, values, inputs } = start;
+  const program = invokedProgram(context);
+  const [executable = "", ...scripts] = program.filter((word) => word.startsWith("/"));
+  const auditLog = values.auditLog === undefined || isPipe(values.auditLog) ? null : values.auditLog;
+  const logDirectories = auditLog === null ? [] : directoriesOf(auditLog);
+  for (const path of logDirectories.filter((each) => !existsSync(each)))
+    warn(`the service cannot create ${path}; create that directory for its user, and restart the service`);
+  for (const path of [data, executable, ...scripts, ...inputs])
+    if (/^\/(?:tmp|run|dev\/shm)\//.test(path)) warn(`${path} may not survive a reboot`);
+
+  const outside = (paths: readonly string[]): string[] => [...new Set(paths)].filter((path) => !isWithin(path, data));
+  const backups = backupPaths(record.backup_to, data);
+  const writable = outside([...logDirectories, ...backups.writable]);
+  const directories = [...scripts.flatMap(packagesOf), ...inputs.flatMap(directoriesOf)];
+  const readable = outside([...directories, ...backups.readable])
+    .filter(isHidden)
+    .filter((path) => !writable.some((parent) => parent !== "/" && isWithin(path, parent)));
+  // systemd resolves the link at each start, so the mount follows an upgrade.
+  const programPaths = [...linkChain(executable), canonicalPath(executable)];
+  if (programPaths.some(isHidden)) readable.unshift(executable);
+  const mounted = [...readable, ...writable];
+  const outputs = [...logDirectories, ...backups.available];
+  return {
+    program,
+    data,
+    ...accountFor({ data, executable, inputs: [...scripts, ...inputs], auditLog, outputs, mounted }),
+    required: outside([executable, ...directories, ...logDirectories]),
+    readable,
+    writable,
+    usesRootHome: [data, ...programPaths, ...mounted].some((path) => isWithin(path, "/root")),
+    hasPrivilegedPort: hasPrivilegedPort(start),
+    notifies: context.runtime.name !== "node",
+  };
+}
+
+/** What `proa node start --existing` would use in the service, which has none of this process's variables. */
+async function nextStartOf(data: string): Promise<NextStart> {
   const refuse = (reason: string, hint: string): ProaError =>
     new ProaError("USAGE", `Cannot install a service for ${data}: ${reason}`, { hint });
   const restart = `proa node start --existing --detach --data ${quoteWord(data)}`;
@@ -35,75 +80,69 @@ export async function planService(data: string, { runtime }: Context): Promise<S
       "if the node needs that flag, move it into a --config file as insecure = true; then restart the node with --existing",
     );
   const { sources } = await combineStarts({ typed: { existing: true }, env: {}, file: null }, data, record);
-  const [stored, values] = [recordedPaths(data), valuesOf(sourcedSettings(sources))];
-  const { cert = null, key = null, ca = null, clusterKeyFile, auditLog } = { ...stored, ...values };
+  const inHome = (["cert", "key", "ca", "clusterKeyFile", "auditLog"] as const).find(
+    (name) => sources.typed[name] === undefined && sources.file?.values.get(name)?.usesHome === true,
+  );
+  if (inHome !== undefined)
+    throw refuse(
+      `${settingOf(inHome).key} in ${sources.file?.path} depends on the home directory, which differs in a service`,
+      "write the full path there, and repeat this command",
+    );
+  const values = valuesOf(await withRecordedSecurity(sources, data));
+  const { cert = null, key = null, ca = null, clusterKeyFile = null } = values;
   const config = typeof record.config === "string" ? resolve(data, record.config) : null;
-  const isOutside = (path: string | null | undefined): path is string =>
-    typeof path === "string" && !`${canonicalPath(path)}/`.startsWith(`${data}/`);
   const tls = completePaths({ cert, key, ca });
-  const inputs = [config, clusterKeyFile, tls.cert, tls.key, tls.ca].filter(isOutside);
+  const inputs = [config, clusterKeyFile, tls.cert, tls.key, tls.ca]
+    .filter((path) => path !== null)
+    .filter((path) => !isWithin(path, data) || !isWithin(canonicalPath(path), data));
   const lost = inputs.find((path) => isPipe(path) || !existsSync(path));
   if (lost !== undefined)
-    throw refuse(`the node reads ${lost}, which is not a file`, "restart the node with a file that stays in place");
-  const backups = [record.backup_to].filter((path) => path?.startsWith("/")).filter(isOutside);
-  const audit = [auditLog].filter(isOutside).filter((path) => !isPipe(path));
-  const writable = [...audit.map((path) => dirname(path)), ...backups];
-  const programFiles = runtime.self.filter((word) => word.startsWith("/"));
-  if (record.backup_to?.startsWith("s3:") === true)
-    warn("the service does not inherit variables; add those for S3 backups with: systemctl edit proa");
-  for (const path of writable.filter((each) => !existsSync(each)))
-    warn(`the service cannot create ${path}; create that directory for its user, and restart the service`);
-  for (const path of [data, ...programFiles, ...inputs].filter((each) => /^\/(?:tmp|run|dev\/shm)\//.test(each)))
-    warn(`${path} may not survive a reboot`);
-
-  // Editors and renewals replace files, which a mount of the file itself would not show.
-  const directories = inputs.flatMap((path) => [dirname(path), dirname(canonicalPath(path))]);
-  const [executable = "", script] = programFiles;
-  const readable = [executable, ...(script === undefined ? [] : [packageOf(script)]), ...directories];
-  return {
-    program: runtime.self,
-    data,
-    ...accountFor(data, { reads: [...readable, ...inputs], writes: [...writable, ...audit] }),
-    readable: [...new Set(readable)].filter((path) => hidden.test(`${path}/`) && !writable.includes(path)),
-    writable: [...new Set(writable)],
-    hasPrivilegedPort: record.has_privileged_port === true,
-    notifies: runtime.name !== "node",
-  };
+    throw refuse(
+      `the node reads ${lost}, which is not a file`,
+      `restart the node with a file that stays in place: ${restart}, and the flag for that file`,
+    );
+  return { record, values, inputs };
 }
 
-/** The name, ids and home directory of a user, by name or id; null if the system does not know the user. */
-export function findUser(user: string): { name: string; uid: number; gid: number; home: string } | null {
-  const { status, stdout } = spawnSync("getent", ["passwd", "--", user], { encoding: "utf8" });
-  if (status !== 0) return null;
-  const [name = "", , uid, gid, , home = ""] = stdout.split(":");
-  return { name, uid: Number(uid), gid: Number(gid), home };
+/** Editors and renewals replace files, which a mount of the file itself would not show. */
+function directoriesOf(file: string): readonly string[] {
+  return [...linkChain(file), canonicalPath(file)].map((path) => dirname(path));
 }
 
-/** The owner of the directory. The user proa replaces root, unless it could not use the node's other files. */
-function accountFor(
+/**
+ * The unit must not name a path on a share: systemd would fail or hang with the share, before the node runs. The unit
+ * opens the directory above the mount point instead, where the node also sees a share that is mounted later.
+ */
+function backupPaths(
+  address: string | undefined,
   data: string,
-  { reads, writes }: Readonly<Record<"reads" | "writes", readonly string[]>>,
-): Pick<ServicePlan, "user" | "group"> {
-  const { uid, gid } = statSync(data);
-  if (uid !== 0) {
-    const name = findUser(String(uid))?.name;
-    return name === undefined ? { user: String(uid), group: String(gid) } : { user: name, group: null };
-  }
-  const proa = findUser("proa");
-  const allows = (path: string, bits: number): boolean => {
-    const status = statSync(path, { throwIfNoEntry: false });
-    if (status === undefined) return true;
-    return ((status.mode >> (status.uid === proa?.uid ? 6 : status.gid === proa?.gid ? 3 : 0)) & bits) === bits;
-  };
-  const isReachable = (path: string): boolean =>
-    path === "/" || hidden.test(path) || (allows(dirname(path), 1) && isReachable(dirname(path)));
-  const denied =
-    [data, ...reads, ...writes].find((path) => !isReachable(path)) ??
-    reads.find((path) => !allows(path, 4)) ??
-    writes.find((path) => !allows(path, 2));
-  if (denied === undefined) return { user: "proa", group: null };
-  warn(`the service runs as root, because the user proa could not use ${denied}`);
-  return { user: "root", group: null };
+): Readonly<Record<"writable" | "readable" | "available", readonly string[]>> {
+  if (address?.startsWith("s3:") === true)
+    warn("the service does not inherit variables; add those for S3 backups with: systemctl edit proa");
+  if (address?.startsWith("/") !== true) return { writable: [], readable: [], available: [] };
+  const path = resolve(address);
+  const { directory, isComplete, linkDirectories } = localPartOf(path, data);
+  if (isComplete) return { writable: [isWithin(path, data) ? directory : path], readable: [], available: [path] };
+  const isAvailable = responds(path);
+  if (!isAvailable)
+    warn(`${path} is missing or does not respond; backups fail until the user of the service can write there`);
+  return { writable: [directory], readable: linkDirectories, available: isAvailable ? [path] : [] };
+}
+
+/** The configuration file may have changed since the node recorded its ports. */
+function hasPrivilegedPort({ record, values }: NextStart): boolean {
+  const { etcdPort, listen, listenClient, advertise, servers = [] } = values;
+  const addresses = [advertise, ...servers].flatMap((each) => [
+    listen?.port ?? each?.replicate.port,
+    listenClient?.port ?? each?.service.port,
+  ]);
+  return record.has_privileged_port === true || [etcdPort, ...addresses].some((port = 0) => port > 0 && port < 1024);
+}
+
+/** npm installs a command as a link, and the runtime finds the imported packages from the target of that link. */
+function packagesOf(script: string): readonly string[] {
+  const real = canonicalPath(script);
+  return real === script ? [packageOf(real)] : [dirname(script), packageOf(real)];
 }
 
 /** The directory with the script and the packages that it imports, or the script itself if it is a bundle. */

@@ -9,9 +9,12 @@ export interface ServicePlan {
   /** Names or numbers. Without a group, the service has the groups of its user. */
   readonly user: string;
   readonly group: string | null;
-  /** What the node needs outside its data directory. */
+  /** The paths besides `data` without which the node cannot start. */
+  readonly required: readonly string[];
+  /** What the sandbox must show outside the data directory. */
   readonly readable: readonly string[];
   readonly writable: readonly string[];
+  readonly usesRootHome: boolean;
   readonly hasPrivilegedPort: boolean;
   /** False on Node.js, which cannot notify systemd. */
   readonly notifies: boolean;
@@ -19,14 +22,20 @@ export interface ServicePlan {
 
 /** Throws USAGE for a path that a unit cannot express. */
 export function unitText(plan: ServicePlan): string {
-  const { data, user, group, readable, writable, hasPrivilegedPort, notifies } = plan;
+  const { data, user, group, required, readable, writable, usesRootHome, hasPrivilegedPort, notifies } = plan;
   const [program, ...args] = [...plan.program, "node", "start", "--existing", "--data", data];
   if (/["'\\]/.test(program))
     throw new ProaError("USAGE", `systemd cannot run ${program}: the path has a quote or a backslash`, {
       hint: "install proa in /usr/local/bin",
     });
-  const paths = [...new Set([data, program, ...readable, ...writable])];
-  const capability = hasPrivilegedPort ? "CAP_NET_BIND_SERVICE" : "";
+  const capabilities = [
+    ...(user === "root" ? ["CAP_DAC_OVERRIDE"] : []), // without it, root cannot open the files of other users
+    ...(hasPrivilegedPort ? ["CAP_NET_BIND_SERVICE"] : []),
+  ];
+  // A protection would conflict with a mount of the very directory that it protects.
+  const writesTo = (...directories: readonly string[]): boolean =>
+    directories.some((path) => [data, ...writable].includes(path));
+  const bound = writable.filter((path) => path !== "/");
   // A missing directory of the node's settings is left to the node, which explains it.
   const nodeLines = [
     `Type=${notifies ? "notify" : "exec"}`,
@@ -38,13 +47,13 @@ export function unitText(plan: ServicePlan): string {
     "# An invalid configuration is final, and so is proa node stop.",
     "RestartPreventExitStatus=2 143",
     "# The node sees only these parts of the home directories, and can write only to those in BindPaths.",
-    "ProtectHome=tmpfs",
+    `ProtectHome=${writesTo("/home", "/root", "/run/user") ? "no" : "tmpfs"}`,
     // The /root of ProtectHome has mode 0700, so another user could not reach the mounts in it.
-    ...(paths.some((path) => path.split("/")[1] === "root") ? ["TemporaryFileSystem=/root:ro"] : []),
-    `BindPaths=${[data, ...writable.map((path) => `-${path}`)].map(quote).join(" ")}`,
+    ...(usesRootHome && !writesTo("/root") ? ["TemporaryFileSystem=/root:ro"] : []),
+    `BindPaths=${[data, ...bound.map((path) => `-${path}`)].map(quote).join(" ")}`,
     ...(readable.length === 0 ? [] : [`BindReadOnlyPaths=${readable.map((path) => quote(`-${path}`)).join(" ")}`]),
-    `CapabilityBoundingSet=${capability}`,
-    ...(hasPrivilegedPort ? [`AmbientCapabilities=${capability}`] : []),
+    `CapabilityBoundingSet=${capabilities.join(" ")}`,
+    ...(hasPrivilegedPort ? ["AmbientCapabilities=CAP_NET_BIND_SERVICE"] : []),
   ];
   return `${firstUnitLine(data)}# That command replaces this file. Make changes with: systemctl edit proa
 
@@ -52,7 +61,7 @@ export function unitText(plan: ServicePlan): string {
 Description=proa, a replicated key-value store
 Wants=network-online.target
 After=network-online.target time-sync.target
-RequiresMountsFor=${paths.map(quote).join(" ")}
+RequiresMountsFor=${[data, ...required].map(quote).join(" ")}
 StartLimitIntervalSec=0
 
 [Service]
@@ -68,8 +77,8 @@ SuccessExitStatus=143
 LimitNOFILE=65536
 
 NoNewPrivileges=yes
-ProtectSystem=strict
-PrivateTmp=yes
+ProtectSystem=${writesTo("/") ? "full" : "strict"}
+PrivateTmp=${writesTo("/tmp", "/var/tmp") ? "no" : "yes"}
 PrivateDevices=yes
 ProtectClock=yes
 ProtectHostname=yes
@@ -90,6 +99,11 @@ ${user === "proa" ? "RemoveIPC=yes\n" : ""}
 [Install]
 WantedBy=multi-user.target
 `;
+}
+
+/** Whether the sandbox hides `path` unless the unit mounts it. */
+export function isHidden(path: string): boolean {
+  return /^\/(?:home|root|run\/user|tmp|var\/tmp)(?:\/|$)/.test(path);
 }
 
 /** One word of a unit file, as in systemd.syntax(7), in which `%` starts no specifier. */

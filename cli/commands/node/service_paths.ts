@@ -1,0 +1,85 @@
+/** Chooses paths for a unit that stay usable after an upgrade, and while a network share is down. */
+import { spawnSync } from "node:child_process";
+import { lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { Context } from "../../context.ts";
+import { canonicalPath, isSameFile } from "../../../src/lib/same_file.ts";
+import { orNull } from "../../../src/lib/system_errors.ts";
+
+/** The part of a path that systemd can always reach. */
+export interface LocalPart {
+  /** A real path. */
+  readonly directory: string;
+  /** False if the path continues with a mount point, or with a name that does not exist. */
+  readonly isComplete: boolean;
+  /** The directories that hold the symbolic links on the way. */
+  readonly linkDirectories: readonly string[];
+}
+
+/** The limit of Linux for one path. */
+const linksMax = 40;
+/** A share that takes longer to respond counts as down. Milliseconds. */
+const shareTimeoutMs = 5000;
+
+/** The command that runs proa, with the links that the user has called it through, because an upgrade may move them. */
+export function invokedProgram({ runtime, env }: Context): readonly string[] {
+  const [executable = "", ...args] = runtime.self;
+  const { PATH = "", PWD = "." } = env;
+  const workingDirectory = isSameFile(PWD, ".") ? PWD : "."; // a shell keeps the links in PWD
+  const name = process.argv0;
+  const invoked = (name.includes("/") ? ["."] : PATH.split(":"))
+    .map((directory) => resolve(workingDirectory, directory, name))
+    .filter((path) => !/^\/(?:proc|dev|run\/user)\//.test(path)) // these links end with the user's session
+    .find((path) => canonicalPath(path) === canonicalPath(executable));
+  return [invoked ?? executable, ...args];
+}
+
+/**
+ * Follows the absolute `path` while it stays on the file systems that `data` needs anyway. Touches no other file system,
+ * because a share may hang.
+ */
+export function localPartOf(path: string, data: string): LocalPart {
+  const otherMounts = mountPoints().filter((point) => !isWithin(data, point));
+  const linkDirectories: string[] = [];
+  const names = path.split("/");
+  let directory = "/";
+  for (let name = names.shift(); name !== undefined; name = names.shift()) {
+    const next = join(directory, name);
+    const status = otherMounts.includes(next) ? null : orNull(() => lstatSync(next));
+    if (status === null || linkDirectories.length > linksMax) return { directory, isComplete: false, linkDirectories };
+    if (status.isSymbolicLink()) {
+      const target = readlinkSync(next);
+      linkDirectories.push(directory);
+      names.unshift(...target.split("/"));
+      if (target.startsWith("/")) directory = "/";
+    } else directory = next;
+  }
+  return { directory, isComplete: true, linkDirectories };
+}
+
+/** Whether `path` exists and its file system responds. Another process asks, because only a signal ends a call that hangs. */
+export function responds(path: string): boolean {
+  const options = { stdio: "ignore", timeout: shareTimeoutMs, killSignal: "SIGKILL" } as const;
+  return spawnSync("stat", ["-f", path], options).status === 0;
+}
+
+/** Whether `path` is `directory` or below it. Compares the texts of two absolute paths. */
+export function isWithin(path: string, directory: string): boolean {
+  return directory === "/" || `${path}/`.startsWith(`${directory}/`);
+}
+
+/** Where file systems are mounted now, and where fstab and the administrator's mount units would mount them. */
+function mountPoints(): readonly string[] {
+  const find = (path: string, pattern: RegExp): readonly string[] =>
+    [...(orNull(() => readFileSync(path, "utf8")) ?? "").matchAll(pattern)].map(([, point = ""]) => point);
+  const inTables = ["/proc/self/mounts", "/etc/fstab"]
+    .flatMap((table) => find(table, /^[ \t]*[^#\s]\S*[ \t]+(\/\S*)/gm))
+    .map((point) =>
+      point.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCodePoint(Number.parseInt(octal, 8))),
+    );
+  const units = "/etc/systemd/system";
+  const inUnits = (orNull(() => readdirSync(units)) ?? [])
+    .filter((name) => name.endsWith(".mount"))
+    .flatMap((name) => find(join(units, name), /^Where *= *(\/.*?) *$/gm));
+  return [...inTables, ...inUnits].map((point) => resolve(point));
+}
