@@ -3,7 +3,7 @@ import { hasIniName } from "./detection.ts";
 import { readIni, type IniDocument, type IniEntry } from "./ini_pairs.ts";
 import { shortList } from "./pair.ts";
 import { readToml } from "./toml_pairs.ts";
-import type { FlatDocument } from "./tree.ts";
+import { badDocument, type FlatDocument } from "./tree.ts";
 import { utf8Text } from "../../src/lib/key_text.ts";
 import { unlessFailed } from "../../src/lib/errors.ts";
 
@@ -12,7 +12,7 @@ const tomlSyntax = /^[ \t]*\[\[|^[\w \t."-]+=[ \t]*(?:"""|'''|\[[ \t]*$)/m;
 /** An array of strings or an inline table, which INI files seldom have. */
 const tomlValue = /^(?:\[\s*["'{[]|\{\s*[\w.-]+\s*=)/;
 
-/** Reads valid TOML as TOML, unless the file is named as INI. A note says if the other format may be meant. Throws USAGE. */
+/** Reads valid TOML as TOML, unless the file is named as INI. Throws USAGE, also if a value depends on the choice. */
 export function readTomlOrIni(text: string, file: string): FlatDocument & { readonly form: "toml" | "ini" } {
   const ini = unlessFailed(() => readIni(text, file));
   if (ini !== null && hasIniName(file)) return { ...ini, form: "ini" };
@@ -26,8 +26,11 @@ export function readTomlOrIni(text: string, file: string): FlatDocument & { read
   }
   const lines = ini === null ? [] : rewrittenEntries(ini, toml).map(({ line }) => line);
   if (lines.length === 0) return { ...toml, form: "toml" };
-  const note = `the input was read as TOML, which rewrites the value of line ${shortList(lines)}; --from ini keeps it, and --from toml omits this note`;
-  return { ...toml, form: "toml", notes: [note] };
+  throw badDocument(
+    `its format is ambiguous, and INI and TOML give different values for line ${shortList(lines)}`,
+  ).with({
+    hint: "add --from ini to keep the values as written, or --from toml to convert numbers, dates and escapes",
+  });
 }
 
 /** The numbers, dates, lists and backslashes that TOML does not store as written. */
@@ -37,7 +40,7 @@ function rewrittenEntries(ini: IniDocument, toml: FlatDocument): readonly IniEnt
   return ini.entries.filter(({ key, value, isQuoted }) => {
     const stored = utf8Text(values.get(pathOf(key)) ?? new Uint8Array());
     if (isQuoted) return value.includes("\\") && stored !== value;
-    if (/^\[[-+\d]/.test(value)) return stored !== value.replace(/\s+|,(?=\s*\])/g, "");
+    if (/^\[\s*[-+\d][^"']*$/.test(value)) return stored !== value.replace(/\s+|,(?=\s*\])/g, "");
     return /^[-+\d]/.test(value) && stored !== value;
   });
 }

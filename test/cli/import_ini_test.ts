@@ -62,10 +62,9 @@ test("INI values are stored as written, with or without a file name", async () =
 
 test("other formats are not mistaken for INI", async () => {
   for (const [file, content, ...expected] of [
-    ["-", '[a]\nb.c = "x\\ty"\nn = 1.5', "toml", "a/b/c=x\ty", "a/n=1.5"],
-    ["-", '[a]\nn = 1_000\nl = ["x"]', "toml", "a/n=1000", 'a/l=["x"]'],
-    ["-", '[a]\npath = "A:\\tb"', "toml", "a/path=A:\tb"],
-    ["-", "[a]\nn = 1_000", "toml", "a/n=1000"],
+    ["-", '[a]\nb.c = "x\\\\y"\nn = 1.5', "toml", "a/b/c=x\\y", "a/n=1.5"],
+    ["-", '[a]\nn = [ 1, 2 ] # c\nl = ["x"]', "toml", "a/n=[1,2]", 'a/l=["x"]'],
+    ["-", '[a]\nl = [1, "x y"]', "toml", 'a/l=[1,"x y"]'],
     ["-", '{"revision":3,"count":2}', "json", "revision=3", "count=2"],
     ["-", "[[a]]\nn = 0x10", "toml", 'a=[{"n":16}]'],
     ["a.ini", "[[a]]\nn = 1", "toml", 'a=[{"n":1}]'],
@@ -108,22 +107,23 @@ test("notes name the lines that another dialect would read differently", async (
     expect(await notesOf(`[a]\n${lines}`)).toEqual(["a line was joined to the value above it: line 3"]);
   expect(await notesOf("[a]\nb = x\n\n  # c\n  y\n  z")).toEqual([expect.stringMatching(/: line 5, 6$/)]);
   expect(await notesOf('[a]\nb = "x\n# y"')).toContain("a line was joined to the value above it: line 3");
-  expect(await notesOf('[a]\nl = ["x"]\nv = 1.10')).toEqual([
-    "the input was read as TOML, which rewrites the value of line 3; --from ini keeps it, and --from toml omits this note",
-  ]);
 });
 
-test("valid TOML is INI only if its file name says so, and otherwise gets a note", async () => {
+test("input whose values differ as INI and TOML is rejected unless its name or --from gives the format", async () => {
   for (const [content = "", ...expected] of [
     ["[app]\nversion = 1.10\nphone = +4930123", "app/version=1.10", "app/phone=+4930123"],
     ['[a]\nname = "x"\nmask = 0x1F\nn = 1_000 # c', "a/name=x", "a/mask=0x1F", "a/n=1_000"],
     ['[a]\ndir = "C:\\temp\\new"', "a/dir=C:\\temp\\new"],
     ['[a]\ndir = "logs\\temp\\new"', "a/dir=logs\\temp\\new"],
+    ["[a]\nversions = [ 1.10, 1.20 ]", "a/versions=[ 1.10, 1.20 ]"],
+    ['[a]\nl = ["x"]\nv = 1.10', 'a/l=["x"]', "a/v=1.10"],
     ["[a]\nat = 2024-01-02 03:04:05", "a/at=2024-01-02 03:04:05"],
   ]) {
     expect(await importedFrom(content, null, { file: "a.ini" })).toEqual(["ini", ...expected]);
-    const { form, notes } = await sourceOf(chunksOf(content), null);
-    expect([form, notes]).toEqual(["toml", [expect.stringContaining("--from ini keeps it")]]);
+    expect(await importedFrom(content, "ini")).toEqual(["ini", ...expected]);
+    expect((await importedFrom(content, "toml"))[0]).toBe("toml");
+    for (const file of ["-", "/dev/fd/63", "app.conf"])
+      expect(await importedFrom(content, null, { file })).toContain("INI and TOML give different values");
   }
 });
 
