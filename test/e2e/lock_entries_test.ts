@@ -203,6 +203,32 @@ lockTest("a range delete keeps the entries of etcd, and names the locks of proa 
   expect(await sh("proa del jobs/campaign/-1388 -q; proa ls jobs/service/; proa ls jobs/campaign/")).toBe("");
 });
 
+lockTest(
+  "an export, a range delete and its undo cover services that are registered under a lease ID",
+  async (scene) => {
+    const { sh, call, entries } = scene;
+    const locks = await entries();
+    const services = [
+      [longId + 1n, "10.0.0.1:80"],
+      [longId + 2n, '{"Op":0,"Addr":"web"}'],
+      [longId + 3n, "https://web/"],
+      [0xab_cdefn, "web"], // with the leading zeros that etcdctl prints
+    ];
+    for (const [id, value] of services) {
+      await call("lease/grant", { ID: String(id), TTL: 600 });
+      const key = `jobs/web/${id.toString(16).padStart(16, "0")}`;
+      await call("kv/put", { key: btoa(key), value: btoa(value), lease: String(id) });
+    }
+    expect(await sh("proa kv export --prefix jobs/ a.json")).toContain("exported 5 keys");
+    expect(await sh("proa del --prefix jobs/ --dry-run")).toStartWith("would delete 5 keys");
+    const said = await sh("proa del --prefix jobs/");
+    expect(said).toContain("deleted 3 keys of registered services");
+    expect(await entries()).toEqual(locks);
+    const revision = Number(/ok rev=(\d+)/.exec(said)[1]);
+    expect(await sh(`proa kv revert --prefix jobs/ --rev ${revision - 1}`)).toStartWith("restored 5 keys");
+  },
+);
+
 lockTest("a repeated range delete is applied once, although the locks in the range change", async (scene) => {
   const { client, sh, call } = scene;
   for (const [at, isLockedFirst] of [true, false].entries()) {
@@ -232,7 +258,7 @@ lockTest("a large range is deleted in one revision around a long queue, without 
     expect(await client.get(key, { revision: revision - 1 })).not.toBe(null);
     expect(await client.get(key, { revision })).toBe(null);
   }
-  expect(traced.match(/GET \/v1\/kv/g)?.length).toBe(1);
+  expect(traced.match(/GET \/v1\/kv.*limit=10000/g)?.length).toBe(1);
 
   const ids = Array.from({ length: 130 }, (_, at) => 2 ** 40 + at);
   await Promise.all(ids.map((id) => client.lease.grant({ ttlMs: 600_000, id })));

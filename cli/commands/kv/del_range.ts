@@ -9,16 +9,17 @@ import { pages } from "./ls.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { callKeyRoute, nextKeyOf } from "../../../src/client/http/kv_requests.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
-import { lockApiOf, lockNameOf } from "../../../src/client/leases/lock_entries.ts";
+import { isLockEntry, lockApiOf, lockNameOf } from "../../../src/client/leases/lock_entries.ts";
 import { nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
-import { type KeyRange, leasesPageMax, txnOperationsMax } from "../../../src/wire/mod.ts";
+import { type KeyRange, keyText, leasesPageMax, txnOperationsMax } from "../../../src/wire/mod.ts";
 
 type Entry = Pick<KeyValue, "key" | "lease">;
 
 const action = "delete a range of keys";
 const pageKeys = 10_000;
+const valuePageKeys = 100;
 /** Reading one lease takes about as long as listing this many keys. */
 const leaseCostKeys = 100;
 
@@ -28,13 +29,17 @@ export async function deleteRange(range: KeyRange, requestId: string | undefined
     if (error instanceof ProaError && error.code === "FORBIDDEN") return null; // a delete needs no read permission
     throw error;
   });
-  const kept = entries?.filter((entry) => lockApiOf(entry) === "etcd") ?? [];
+  const ofEtcd = entries?.filter((entry) => lockApiOf(entry) === "etcd") ?? [];
+  const kept = await withoutServices(ofEtcd, context);
   const deletion = await deleteParts(await partsBetween(kept, range, context), { range, requestId }, context);
   if (entries === null) context.output.note("the range was not checked for locks, because this user may not read it");
   for (const { key, lease } of kept) {
     const hint = connectedText(["to end that lock: ", proa`lease revoke ${lease}`], context);
     warn(`kept ${escapeBytes(key)}, the entry of an etcd lock; ${hint}`);
   }
+  const services = ofEtcd.length - kept.length;
+  if (services > 0)
+    warn(`deleted ${services} keys of registered services; if one belonged to an etcd election, restart its candidate`);
   for (const name of entries?.map(({ key }) => lockNameOf(utf8Text(key) ?? "")) ?? [])
     if (name !== null) warn(`ended the lock ${escapeText(name)}`);
   return deletion;
@@ -45,14 +50,31 @@ export async function preview(target: KeyRange | Pick<Entry, "key">, ifRev: numb
   const range = "key" in target ? { start: target.key, end: successor(target.key) } : target;
   const keys: Uint8Array[] = [];
   for await (const { items } of pages({ range, keysOnly: true, consistency: "linearizable" }, context)) {
-    for (const kv of items) {
-      const entry = entryOf(kv, Number(kv["lease"]));
-      const isKept = range === target && lockApiOf(entry) === "etcd";
-      if (!isKept && (ifRev === undefined || kv["mod_revision"] === ifRev)) keys.push(entry.key);
-    }
+    const selected = items.filter((kv) => ifRev === undefined || kv["mod_revision"] === ifRev);
+    const entries = selected.map((kv) => entryOf(kv, Number(kv["lease"])));
+    const ofEtcd = entries.filter((entry) => range === target && lockApiOf(entry) === "etcd");
+    const kept = new Set(await withoutServices(ofEtcd, context));
+    for (const entry of entries) if (!kept.has(entry)) keys.push(entry.key);
   }
   const result = { dry_run: true, deleted: keys.length, keys: keys.map((key) => jsonBytes("key", key)) };
   context.output.result(result, () => `${[`would delete ${keys.length} keys`, ...keys.map(escapeBytes)].join("\n")}\n`);
+}
+
+/** Reads the values of sorted `entries`, and returns those of locks. The entries of one name are adjacent, and share a page. */
+async function withoutServices(entries: readonly Entry[], context: Context): Promise<readonly Entry[]> {
+  const values = new Map<string, Uint8Array | null>();
+  const locks: Entry[] = [];
+  for (const [at, entry] of entries.entries()) {
+    if (!values.has(keyText(entry.key))) {
+      const following = entries.slice(at, at + valuePageKeys);
+      const query = { start: entry.key, end: successor((following.at(-1) ?? entry).key), limit: following.length };
+      const { kvs } = await callKeyRoute(clientOf(context), "GET /v1/kv", { query }, action);
+      values.clear();
+      for (const kv of kvs) values.set(keyText(entryOf(kv, kv.lease).key), bytesOfJson("value", kv));
+    }
+    if (isLockEntry({ ...entry, value: values.get(keyText(entry.key)) ?? new Uint8Array() })) locks.push(entry);
+  }
+  return locks;
 }
 
 /** Listing a key takes longer than deleting it, so the listing stops once it is cheaper to read the leases. */

@@ -17,7 +17,7 @@ import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
-import { lockApiOf } from "../../../src/client/leases/lock_entries.ts";
+import { isLockEntry } from "../../../src/client/leases/lock_entries.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { versionJson } from "../../../src/client/watch/event_json.ts";
 
@@ -43,7 +43,7 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   let [locks, unleased] = [0, 0];
   async function* withoutLocks(): AsyncGenerator<KeyValue> {
     for await (const item of client.scan({ prefix }, { revision })) {
-      const isLock = lockApiOf(item) !== null; // an import of an entry would block its lock forever
+      const isLock = isLockEntry(item); // an import of an entry would block its lock forever
       if (isLock) locks++;
       else if (item.lease !== 0 && format !== "jsonl") unleased++;
       if (!isLock) yield item;

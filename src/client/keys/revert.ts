@@ -1,7 +1,7 @@
 /** Compares a range at two revisions, and undoes the differences with conditional writes. */
 import { isLargeValue, txnOperationsMax } from "../../wire/mod.ts";
 import type { Client } from "../client.ts";
-import { lockApiOf } from "../leases/lock_entries.ts";
+import { isLockEntry, lockApiOf } from "../leases/lock_entries.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import type { KeyStore } from "./key_store.ts";
 import type { KeyValue } from "./key_value.ts";
@@ -138,6 +138,7 @@ async function tryLarge(store: KeyStore, before: KeyValue, after: KeyValue | nul
 
 /** Deleting an entry would give its lock a second holder. Restoring an entry would block the lock without a holder. */
 function changesLock({ before, after }: Difference): boolean {
+  if (after === null) return before !== null && isLockEntry(before); // whatever a range delete removes can be restored
   return [before, after].some((version) => version !== null && lockApiOf(version) !== null);
 }
 

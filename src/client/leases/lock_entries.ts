@@ -50,18 +50,30 @@ export interface LockState {
 const utf8 = new TextDecoder();
 
 /**
- * The API through which a lock or election owns this key; null for an ordinary key. proa owns all of {@link lockPrefix}.
- * An entry of etcd is named `NAME/ID`, after its own lease in hexadecimal. `lease` is the stored ID, or the etcd ID
- * rounded to a number.
+ * The API through which a lock or election may own this key; null for an ordinary key. proa owns all of {@link lockPrefix}.
+ * An entry of etcd is named `NAME/ID`, after its own lease in hexadecimal without leading zeros. `lease` is the stored
+ * ID, or the etcd ID rounded to a number.
  */
 export function lockApiOf({ key, lease }: Pick<KeyValue, "key" | "lease">): "proa" | "etcd" | null {
   if (key[0] === 0x2f && utf8.decode(key.subarray(0, lockPrefix.length)) === lockPrefix) return "proa";
   if (lease === 0) return null;
   // A key such as worker/1 or item/16 can match a small lease ID by chance. The IDs that a server chooses are long.
-  const [, sign, digits] = /\/(?!\d{1,8}$)(-?)([\da-f]{2,16})$/.exec(utf8.decode(key.subarray(-18))) ?? [];
+  const [, sign, digits] = /\/(?!\d{1,8}$)(-?)([1-9a-f][\da-f]{1,15})$/.exec(utf8.decode(key.subarray(-18))) ?? [];
   if (digits === undefined) return null;
   const id = BigInt(`0x${digits}`) * (sign === "-" ? -1n : 1n);
   return Number(id) === lease || storedLeaseId(id).id === lease ? "etcd" : null;
+}
+
+/** JSON, a URL, a port or an IP address. */
+const serviceDescription = /^\s*[{[]|:\/\/|:\d|::|\d\.\d{1,3}\.\d{1,3}\.\d/;
+
+/**
+ * Like {@link lockApiOf}, but false for a service that an etcd client has registered under `NAME/ID`. Only the value tells
+ * the two apart: a lock has none, a candidate of an election usually has a name, and a service has an address.
+ */
+export function isLockEntry(item: Pick<KeyValue, "key" | "lease" | "value">): boolean {
+  const api = lockApiOf(item);
+  return api === "etcd" ? !serviceDescription.test(utf8.decode(item.value)) : api === "proa";
 }
 
 /** The locks that `keys` represent, sorted by name. Keys that are in no queue are ignored. */
