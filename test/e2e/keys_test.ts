@@ -369,3 +369,22 @@ test.skipIf(noTerminal !== null)(`proa shell runs commands from a terminal or a 
     expect(await sh("proa ls")).toBe("a\n");
   }),
 );
+
+test("each way to delete every key prints its undo, also in a quiet script and as JSON", () =>
+  onNode(async ({ client, sh }) => {
+    await client.put("keep", "1");
+    for (const line of [
+      "proa del --prefix '' -q",
+      "proa del --start '' --yes --json",
+      `echo 'then del-prefix ""' | proa kv txn -q`,
+      `echo '{"compare":[{"key":"keep","exists":false}],"else":[{"op":"del","start_b64":"AA=="}]}' | proa kv txn`,
+      "echo A=1 | proa kv import --prefix '' --delete -q",
+      "proa kv revert --prefix '' --rev 1 -q",
+    ]) {
+      const said = await sh(`${line} >/dev/null`);
+      expect(await client.get("keep"), said).toBeNull();
+      await sh((line.includes("--json") ? JSON.parse(said).warning : said).split("undo: ")[1] ?? "");
+      expect(await sh("proa ls --values"), line).toBe("keep\t1\n");
+    }
+    expect(await sh("proa del --prefix k -q")).toBe("");
+  }));

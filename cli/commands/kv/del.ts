@@ -8,7 +8,7 @@ import { type Hint, ProaError } from "../../../src/lib/errors.ts";
 import { keyOrRange } from "./range.ts";
 import { kvCommand } from "./hints.ts";
 import { prefixWithKeys } from "./lookup.ts";
-import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
+import { confirmEveryKey, coversEveryKey, isInteractive, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix, type WithPrefix } from "../../parser/key_prefix.ts";
 import { displayKey } from "../../../src/lib/key_text.ts";
@@ -24,7 +24,8 @@ export async function del(typed: RequestOf<"kv del">, context: Context): Promise
   if (request.dryRun) return (await import("./del_range.ts")).preview(target, request.ifRev, context);
   const isEverything = !isKey && target.start.length === 0 && target.end === null;
   if (isEverything && !request.yes) await confirmEveryKey("Delete every key", context);
-  const bytesBefore = isKey ? null : await spaceBytes(context);
+  const isUnrestricted = !isKey && coversEveryKey(target);
+  const bytesBefore = isUnrestricted || (!isKey && isInteractive(context)) ? await spaceBytes(context) : null;
   const { requestId, ifRev: expected } = request;
   const input = { query: target, expected, requestId };
   const deletion = isKey
@@ -41,11 +42,13 @@ export async function del(typed: RequestOf<"kv del">, context: Context): Promise
     );
   }
   const count = isKey && deletion.deleted === 1 ? "" : ` deleted=${deletion.deleted}`;
-  context.output.confirmation(deletion, `ok rev=${deletion.revision}${count}`);
   const { revision, deleted } = deletion;
-  if (isKey || deleted === 0) return;
-  printUndo(request, { from: revision - 1, until: revision }, context);
+  const printResult = (): void => context.output.confirmation(deletion, `ok rev=${revision}${count}`);
+  if (isKey || deleted === 0) return printResult();
+  if (isInteractive(context)) printResult();
+  printUndo(request, { from: revision - 1, until: revision, isUnrestricted }, context);
   if (bytesBefore !== null) await warnIfUndoExpires({ bytesBefore, deleted }, context);
+  if (!isInteractive(context)) printResult(); // last, because a closed stdout ends the command
 }
 
 async function nothingDeletedHint(key: Uint8Array | null, request: DelRequest, context: Context): Promise<Hint> {

@@ -208,7 +208,9 @@ async function synchronize(
     throw error instanceof ProaError ? withProgress(error, progress) : error;
   }
   report({ ...progress, skipped: pairs.length - progress.imported, deleted: plan.extra.length - kept.length }, context);
-  if (plan.changes.length > 0) printUndo({ prefix }, { from: plan.revision, until: progress.revision }, context);
+  const isUnrestricted = prefix === "" && plan.extra.length > 0;
+  if (plan.changes.length > 0)
+    printUndo({ prefix }, { from: plan.revision, until: progress.revision, isUnrestricted }, context);
   if (kept.length === 0) return;
   throw new ProaError(
     "PRECONDITION_FAILED",

@@ -4,6 +4,7 @@ import { type EtcdChange, EtcdSource } from "../../import/etcd_server.ts";
 import { warn } from "../../output/output.ts";
 import { libraryClient } from "../../client/library.ts";
 import { importSource, type ImportRequest, leasedVersions, overStored, runWithRetries } from "./import.ts";
+import { printUndo } from "./undo.ts";
 import { deleteOperation, putOperation, rangeOperation } from "../../../src/client/keys/operations.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { lockApiOf } from "../../../src/client/leases/lock_entries.ts";
@@ -44,6 +45,7 @@ export async function importFromEtcd(url: string, request: ImportRequest, contex
 /** Makes the local keys equal to those of `source`, including deleting keys left by an earlier import. */
 async function importAndDelete(source: EtcdSource, request: ImportRequest, context: Context): Promise<void> {
   using client = libraryClient(context);
+  const from = await client.revision();
   let deleted = 0;
   const pairs = async function* (): ReturnType<EtcdSource["pairs"]> {
     let { start } = source.bounds;
@@ -63,7 +65,10 @@ async function importAndDelete(source: EtcdSource, request: ImportRequest, conte
     deleted += await deleteExtraKeys(client, { start, end: source.bounds.end }, new Set());
   };
   await importSource({ form: source.form, titleLines: 0, pairs }, request, context);
-  if (deleted > 0) context.output.note(`deleted ${deleted} keys that ${source.address} does not have`);
+  if (deleted === 0) return;
+  context.output.note(`deleted ${deleted} keys that ${source.address} does not have`);
+  const { prefix = "" } = request;
+  printUndo({ prefix }, { from, until: await client.revision(), isUnrestricted: prefix === "" }, context);
 }
 
 /** Deletes the keys of `range` that are not among `kept`. Returns how many. */

@@ -90,7 +90,8 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
     { ...span, ...counts, skipped, revision },
     `restored ${counts.restored} keys, deleted ${counts.deleted} rev=${revision}`,
   );
-  if (isChanged) printUndo(request, { from: before, until: revision }, context);
+  if (isChanged)
+    printUndo(request, { from: before, until: revision, isUnrestricted: isEverything && counts.deleted > 0 }, context);
   if (skipped.length === 0) return;
   throw new ProaError("PRECONDITION_FAILED", `${skipped.length} keys were not reverted`, {
     hint: [...leaseHint, "to see the remaining differences: ", kvCommand("diff", request, ["--rev", span.from])],

@@ -6,8 +6,9 @@ import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { lineWords, type LineWords } from "../../input/line_words.ts";
 import { readText } from "../../input/text_file.ts";
 import type { RequestOf } from "../index.ts";
+import { coversEveryKey, printUndo } from "./undo.ts";
 import { repeatedName } from "../../input/json_names.ts";
-import { readJsonText } from "../../../src/lib/json.ts";
+import { isRecord, readJsonText } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -24,12 +25,23 @@ export async function txn({ file, must, requestId }: RequestOf<"kv txn">, contex
   const body = (text.trimStart().startsWith("{") ? jsonOf(text) : txnOfLines(text)) as Json<"txn">; // the node checks it
   const outcome = await callKeyRoute(clientOf(context), "POST /v1/txn", { body, requestId }, "run the transaction");
   context.output.result(outcome, () => outcomeText(outcome));
+  const { revision, results } = outcome;
+  const operations = (outcome.succeeded ? body.then : body.else) ?? [];
+  if (results.some((result, at) => result.op === "del" && result.deleted > 0 && selectsEveryKey(operations[at])))
+    printUndo({ prefix: "" }, { from: revision - 1, until: revision, isUnrestricted: true }, context);
   if (!must || outcome.succeeded) return;
   throw new ProaError("PRECONDITION_FAILED", "A comparison failed, so the transaction ran its else branch", {
     applied: "yes",
     hint: "omit --must to treat this as success",
-    revision: outcome.revision,
+    revision,
   });
+}
+
+function selectsEveryKey(operation: unknown): boolean {
+  if (!isRecord(operation)) return false;
+  const start = bytesOfJson("start", operation);
+  if (start !== null) return coversEveryKey({ start, end: bytesOfJson("end", operation) });
+  return bytesOfJson("prefix", operation)?.length === 0;
 }
 
 function jsonOf(text: string): unknown {

@@ -1,11 +1,25 @@
-/** Safeguards for bulk changes at a terminal: a confirmation prompt, and the command that undoes the change. */
-import { noteCommand } from "../../client/suggested_commands.ts";
+/** Safeguards for bulk changes: a confirmation prompt, and the command that undoes the change. */
+import { connectedText, noteCommand } from "../../client/suggested_commands.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
-import { stdoutIsTerminal } from "../../output/output.ts";
+import { stdoutIsTerminal, warn } from "../../output/output.ts";
 import { lookUp } from "./lookup.ts";
 import { kvCommand, type TypedKeys } from "./hints.ts";
 import { Admin } from "../../../src/client/admin.ts";
+import type { KeyRange } from "../../../src/wire/mod.ts";
+
+/** The changes after revision `from`, up to `until`. */
+interface Span {
+  readonly from: number;
+  readonly until: number;
+  /** Set if keys were deleted without a restriction to a range. */
+  readonly isUnrestricted: boolean;
+}
+
+/** A single zero byte is the first key, which etcd's users pass as the start. */
+export function coversEveryKey({ start, end }: KeyRange): boolean {
+  return end === null && start.length <= 1 && (start[0] ?? 0) === 0;
+}
 
 /** Asks at a terminal, and throws USAGE unless the reply is yes. Scripts are not asked. */
 export async function confirmEveryKey(action: string, context: Context): Promise<void> {
@@ -14,23 +28,28 @@ export async function confirmEveryKey(action: string, context: Context): Promise
   if (canAsk({ mode: "table" })) await requireConfirmation(`${action} of ${scope}?`);
 }
 
-/** Prints the command that undoes the changes after revision `from`, up to `until`. */
-export function printUndo(
-  keys: TypedKeys,
-  { from, until }: { readonly from: number; readonly until: number },
-  context: Context,
-): void {
-  if (stdoutIsTerminal())
-    noteCommand(["undo: ", kvCommand("revert", keys, ["--rev", from, "--until", until])], context);
+/**
+ * Prints the command that undoes a change. A script gets it only for an unrestricted delete, which an unset variable can
+ * cause, and then also with `--quiet`.
+ */
+export function printUndo(keys: TypedKeys, { from, until, isUnrestricted }: Span, context: Context): void {
+  const undo = ["undo: ", kvCommand("revert", keys, ["--rev", from, "--until", until])];
+  const space = context.globals.space ?? "default";
+  if (isInteractive(context)) noteCommand(undo, context);
+  else if (isUnrestricted) warn(`the delete covered every key of the space ${space}; ${connectedText(undo, context)}`);
+}
+
+/** Whether the undo command of every change is printed. */
+export function isInteractive({ output }: Context): boolean {
+  return stdoutIsTerminal() && !output.quiet && output.mode === "table";
 }
 
 /** The approximate size of a version in the history, in addition to its key and value. Bytes. */
 const versionOverheadBytes = 200;
 
-/** The size of the space's keys and values; null if it is unavailable, or if no undo command will be printed. */
-export async function spaceBytes(context: Context): Promise<number | null> {
-  const { globals, output } = context;
-  if (!stdoutIsTerminal() || globals.quiet || output.mode !== "table") return null;
+/** The size of the space's keys and values; null if it is unavailable. */
+export function spaceBytes(context: Context): Promise<number | null> {
+  const { globals } = context;
   return lookUp(async (client) => (await new Admin(() => client).space(globals.space ?? "default")).bytes, context);
 }
 
@@ -44,7 +63,5 @@ export async function warnIfUndoExpires(
     lookUp(async (client) => (await new Admin(() => client).settings()).history_bytes, context),
   ]);
   if (after === null || limit === null || bytesBefore - after + deleted * versionOverheadBytes <= limit) return;
-  context.output.note(
-    `proa: warning: the deleted data exceeds history_bytes (${limit}), so the undo command may already have expired`,
-  );
+  warn(`the deleted data exceeds history_bytes (${limit}), so the undo command may already have expired`);
 }
