@@ -1,8 +1,11 @@
 /** The KV service of etcd: one key, a range, or a transaction. */
 import { type ByteWriter, written } from "../../lib/byte_writer.ts";
+import { changeRecords, newestRecords } from "../../service/cluster/records.ts";
+import { groupZero } from "../../service/group.ts";
 import { compactHistory } from "../../service/keys/compaction.ts";
 import { mapInSlices } from "../../service/slices.ts";
 import {
+  featureLevels,
   readGetResponse,
   readRangeResponse,
   writeDelete,
@@ -181,11 +184,24 @@ export async function deleteKeys(
 async function compact(context: EtcdContext, revision: number): Promise<number> {
   const { store } = context;
   await ensureRoot(context);
-  if (revision <= 1) {
-    // A new store counts as compacted at revision 1, but etcd accepts this request until a later compaction.
-    if (revision < 0 || (await compactedRevision(store, "linearizable")) > 1) throw etcdError("compacted");
-  } else {
-    await compactHistory(callOf(context), revision);
-  }
+  if (revision > 1) await compactHistory(callOf(context), revision);
+  else if (!(await recordEmptyCompaction(context, revision))) throw etcdError("compacted");
   return newestRevision(store); // This node has then applied the compaction.
+}
+
+/**
+ * A new store counts as compacted at revision 1, but etcd accepts one compaction at 0 and one at 1. They drop nothing, so
+ * only a cluster record remembers them. Returns false if `revision` is compacted already.
+ */
+async function recordEmptyCompaction(context: EtcdContext, revision: number): Promise<boolean> {
+  const { node, group } = context.service;
+  if (revision < 0 || (await compactedRevision(context.store, "linearizable")) > 1) return false;
+  if (node.view(groupZero).level < featureLevels.records) return true;
+  const name = `etcd/compaction/${group}`;
+  const call = callOf(context);
+  for (;;) {
+    const record = (await newestRecords(call)).get(name);
+    if (record !== null && Number(record.value) >= revision) return false;
+    if (await changeRecords(call, [{ name, value: String(revision), ifRevision: record?.revision ?? 0 }])) return true;
+  }
 }

@@ -16,7 +16,7 @@ import {
 import { type EtcdClient, onEtcd, withEtcdCluster } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
-import { EmptyMessage, HeaderOnlyResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import { CompactionRequest, EmptyMessage, HeaderOnlyResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 
 const list = (client: EtcdClient) =>
   client.call("etcdserverpb.Cluster/MemberList", [MemberListRequest, MembersResponse], {});
@@ -100,4 +100,19 @@ test("a compaction does not change the hash response for its revision on any nod
       expect(await hashOf(client, 0)).toEqual({ ...before, compact_revision: revision });
       previous = revision;
     }
+  }));
+
+test("a new store is compacted once at revision 0 and once at revision 1, through any node", () =>
+  withEtcdCluster(async (_, { clients }) => {
+    const compact = (node: EtcdClient, revision: number) =>
+      node.call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], { revision }).then(
+        () => "ok",
+        (error) => error.message,
+      );
+    const compacted = "etcdserver: mvcc: required revision has been compacted";
+    for (const revision of [0, 1]) {
+      const outcomes = await Promise.all(clients.map((node) => compact(node, revision)));
+      expect(outcomes.sort()).toEqual([compacted, compacted, "ok"]);
+    }
+    expect(await compact(clients[0], 0)).toBe(compacted);
   }));
