@@ -1,12 +1,15 @@
 /** Lets a command that mirrors keys wait while an unrelated cluster serves its endpoints, as it does in an outage. */
 import type { Context } from "../context.ts";
-import { err } from "../output/output.ts";
+import { warn, warnings } from "../output/output.ts";
 import { isOtherCluster, otherClusterText } from "../../src/client/history_pin.ts";
 import { isTransient } from "../../src/client/watch/watch.ts";
 import { pause } from "../../src/lib/sleep.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 
 const retryMs = 1000;
+const warning =
+  `${otherClusterText}, so its keys are ignored; start the nodes on their data or on a restored backup, ` +
+  "or restart this command to use the new cluster";
 
 /**
  * Yields the states of the mirror that `open` starts, which must be pinned to one lineage. The command does not exit,
@@ -21,18 +24,13 @@ export async function* statesOfOwnCluster<State>(
   for (;;) {
     try {
       for await (const state of open()) {
-        if (isWaiting) output.note("proa: the original cluster is back");
+        if (isWaiting && warnings.printed.delete(warning)) output.note("proa: the original cluster is back");
         isWaiting = false;
         yield state;
       }
     } catch (error) {
       if (!isOtherCluster(error) && !(isWaiting && isTransient(error))) throw error;
-      if (!isWaiting) {
-        err(
-          `proa: warning: ${otherClusterText}; ignoring its keys\n` +
-            "hint: start the nodes on their data or on a restored backup; to use the new cluster, restart this command\n",
-        );
-      }
+      warn(warning);
       isWaiting = true;
     }
     await pause(systemClock, retryMs, { signal });
