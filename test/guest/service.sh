@@ -93,7 +93,7 @@ check_flags() {
 
 check_share() {
   local share
-  for share in /mnt/share /share /home/share; do
+  for share in /mnt/share /share "$home-share"; do
     mkdir "$share"
     echo "none $share nosuchfs nofail 0 0" >>/etc/fstab
     systemctl daemon-reload

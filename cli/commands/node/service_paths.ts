@@ -41,7 +41,7 @@ export function invokedProgram({ runtime, env }: Context): readonly string[] {
 export function localPartOf(path: string, data: string): LocalPart {
   const otherMounts = mountPoints().filter((point) => !isWithin(data, point));
   const linkDirectories: string[] = [];
-  const names = path.split("/");
+  let names = path.split("/");
   let directory = "/";
   for (let name = names.shift(); name !== undefined; name = names.shift()) {
     const next = join(directory, name);
@@ -50,7 +50,7 @@ export function localPartOf(path: string, data: string): LocalPart {
     if (status.isSymbolicLink()) {
       const target = readlinkSync(next);
       linkDirectories.push(directory);
-      names.unshift(...target.split("/"));
+      names = [...target.split("/"), ...names];
       if (target.startsWith("/")) directory = "/";
     } else directory = next;
   }
