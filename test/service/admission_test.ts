@@ -10,7 +10,10 @@ const servers = [
   { id: 2, replicate: "node-2.internal:4001", service: "kv.internal:80" },
 ];
 
-function verdict(place: { hostname: string; allowedHosts?: string[] }, headers: Record<string, string>): string {
+function verdict(
+  place: { hostname: string; allowedHosts?: string[]; ownUrls?: string[] },
+  headers: Record<string, string>,
+): string {
   const admission = new OriginCheck({ allowedHosts: [], ...place, servers: () => servers });
   try {
     admission.check(new Headers(headers));
@@ -35,6 +38,20 @@ test("a loopback node accepts only localhost, IP addresses and member names as H
   expect(verdict(loopback, {})).toBe("served");
   for (const hostname of ["localhost", "::1", "127.0.0.53"])
     expect(verdict({ hostname }, { host: "evil.example" })).toBe("FORBIDDEN");
+});
+
+test("the etcd port accepts its own origin, unless another site could control the name", () => {
+  const port = { ...network, ownUrls: ["https://etcd.internal:2379"] };
+  for (const host of ["10.0.0.1:2379", "[::1]:2379", "localhost:2379", "kv.internal:2379", "etcd.internal:2379"])
+    expect([host, verdict(port, { host, origin: `http://${host}` })]).toEqual([host, "served"]);
+  for (const [host, origin] of [
+    ["evil.example:2379", "http://evil.example:2379"],
+    ["10.0.0.1:2379", "http://10.0.0.2:2379"],
+    ["127.0.0.1:2379", "http://127.0.0.1:8080"],
+    ["10.0.0.1", "https://10.0.0.1"],
+    ["10.0.0.1:2379", "null"],
+  ] as const)
+    expect([origin, verdict(port, { host, origin })]).toEqual([origin, "FORBIDDEN"]);
 });
 
 test("a node on a network interface checks Host only if allowed hosts are configured", () => {

@@ -184,7 +184,12 @@ function serve(
   const { methods, traffic, messageBytesMax } = api;
   const gateway = serves === "metrics" ? null : api.gateway;
   const rpcOf = ({ url }: ServerRequest): Rpc | undefined => gateway?.rpcAt(new URL(url).pathname);
-  const originCheck = new OriginCheck({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
+  const originCheck = new OriginCheck({
+    hostname,
+    allowedHosts: options.allowedHosts,
+    servers: () => node.servers,
+    ownUrls: [options.address, ...(options.settings?.clientUrls ?? [])],
+  });
   const http2 = serveHttp2({
     methods: serves === "all" ? methods : new Map(),
     messageBytesMax,
@@ -194,7 +199,7 @@ function serve(
     admit: (call) =>
       rejectionOf(
         admit(service, call.client, () => {
-          originCheck.checkOrigin(call.metadata("origin"));
+          originCheck.checkOrigin(call.metadata("origin"), call.metadata(":authority"));
           if (tls !== null) checkClient(call.client, "/", tls);
         }),
       ),

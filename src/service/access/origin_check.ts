@@ -14,6 +14,8 @@ export interface OriginCheckOptions {
   readonly allowedHosts: readonly string[];
   /** The members as they are at the moment. */
   readonly servers: () => readonly Server[];
+  /** Set for a port that is not among the members' addresses, and that accepts its own origin: its advertised URLs. */
+  readonly ownUrls?: readonly string[];
 }
 
 /** Sent with every response, so that other sites can neither load it as an image or script, nor sniff its type. */
@@ -26,12 +28,14 @@ const securityHeaders = {
 export class OriginCheck {
   private readonly servers: () => readonly Server[];
   private readonly allowed: readonly Host[];
+  private readonly ownHosts: readonly Host[] | null;
   private readonly isLoopback: boolean;
   /** Caches the last `Host` that is always allowed, because a client sends the same value with every request. */
   private lastAllowedHost = "";
 
   /** Throws USAGE for an invalid host. */
-  constructor({ hostname, allowedHosts, servers }: OriginCheckOptions) {
+  constructor({ hostname, allowedHosts, servers, ownUrls }: OriginCheckOptions) {
+    this.ownHosts = ownUrls?.flatMap((url) => parseHost(url.replace(/^\w+:\/\/|\/$/g, "")) ?? []) ?? null;
     this.servers = servers;
     this.allowed = allowedHosts.map(parseAllowedHost);
     this.isLoopback = isLoopbackName(hostname);
@@ -41,12 +45,13 @@ export class OriginCheck {
   check(headers: ServerRequest["headers"]): void {
     const host = headers.get("host");
     if (host !== null && host !== "" && !this.isHostKnown(host)) throw forbidden("host", host);
-    this.checkOrigin(headers.get("origin"));
+    this.checkOrigin(headers.get("origin"), host);
   }
 
-  /** Checks only `Origin`, which only browsers send. */
-  checkOrigin(origin: string | null): void {
-    if (origin !== null && !this.isOriginKnown(origin)) throw forbidden("origin", origin);
+  /** Checks only `Origin`, which browsers and some WebSocket libraries send. */
+  checkOrigin(origin: string | null, host: string | null): void {
+    if (origin !== null && !this.isOriginKnown(origin) && !this.isOwnOrigin(origin, host))
+      throw forbidden("origin", origin);
   }
 
   /** The CORS headers that let only a page with a known `Origin` read the response. */
@@ -74,6 +79,26 @@ export class OriginCheck {
       return true;
     }
     if (this.allowed.some((allowed) => allowed.name === name && (allowed.port ?? port) === port)) return true;
+    return this.isMemberName(name);
+  }
+
+  /** After DNS rebinding the two headers agree as well, so the name must be one that no other site controls. */
+  private isOwnOrigin(origin: string, hostHeader: string | null): boolean {
+    const source = parseHost(/^https?:\/\/(.*)$/.exec(origin)?.[1] ?? "");
+    const target = parseHost(hostHeader ?? "");
+    if (this.ownHosts === null || source === null || target === null) return false;
+    const { name, port } = source;
+    // Without a port, the headers may stand for ports 443 and 80.
+    if (port === null || port !== target.port || !isSameHost(name, target.name)) return false;
+    return (
+      isAddress(name) ||
+      isLoopbackName(name) ||
+      this.isMemberName(name) ||
+      this.ownHosts.some((own) => own.name === name)
+    );
+  }
+
+  private isMemberName(name: string): boolean {
     return this.servers().some(({ service, replicate }) =>
       [service, replicate].some((at) => parseHost(at)?.name === name),
     );

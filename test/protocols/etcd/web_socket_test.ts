@@ -148,6 +148,14 @@ test("a WebSocket is refused for an unknown origin or path, and closed for a lar
     expect(await open.closed).toBe(1001);
   }));
 
+test("a WebSocket with the origin of the port itself is accepted", () =>
+  withEtcdNode(async (client) => {
+    const socket = await JsonSocket.open(`${client.url}/v3/watch`, [], { origin: client.url });
+    socket.send(watchOf("a"));
+    expect(await socket.next()).toMatchObject({ result: { created: true } });
+    socket.raw.close();
+  }));
+
 async function tokenOf(client: Parameters<typeof post>[0], name: string): Promise<string> {
   return String((await post(client, "auth/authenticate", { name, password: "secret" }))["token"]);
 }
