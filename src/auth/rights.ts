@@ -45,6 +45,11 @@ export class Rights {
     return this.mayWriteAll || this.writable.hasKey(bytes, start, end);
   }
 
+  /** A readable range that contains `key`, or else the next one. */
+  readableFrom(key: Uint8Array): KeyRange | null {
+    return this.readable.rangeFrom(key);
+  }
+
   /** A writable range that contains `key`, or else the next one. */
   writableFrom(key: Uint8Array): KeyRange | null {
     return this.writable.rangeFrom(key);

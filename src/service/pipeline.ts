@@ -7,11 +7,12 @@ import { Rights } from "../auth/rights.ts";
 import type { Rules } from "../auth/rules.ts";
 import { ProaError } from "../lib/errors.ts";
 import { reportInternalError } from "../net/http/failure_boundary.ts";
-import type { Clock, NodeService } from "../store/groups/mod.ts";
+import { type Clock, firstReadOnly, type LeaseIndex, type NodeService } from "../store/groups/mod.ts";
 import {
   hasRequestId,
   supportedLevel,
   CommandCursor,
+  decodeLease,
   readOnce,
   leaseError,
   readResult,
@@ -199,17 +200,16 @@ export class Pipeline {
 
   /** A read is authorized again if the policy changed meanwhile. The keys of a lease are known only from the result. */
   private filter(request: ServiceRequest, rules: Rules, outcome: ServiceOutcome & { kind: "done" }): ServiceOutcome {
-    const { access } = this.options;
-    const { caller = anonymousCaller, body, kind, label = kind } = request;
+    const { access, node } = this.options;
+    const { caller = anonymousCaller, group, body, kind, label = kind } = request;
     if (kind === "write") {
       const rights = this.rightsOf(request);
       if (rights.isRoot || !touchesLeases(body)) return outcome;
       const onDenial = (error: ProaError | null): void => auditDenial(access.audit, caller, label, error);
-      return { ...outcome, body: redactLeaseDenials(body, outcome.body, rights, onDenial) };
+      const leases = node.hosts(group) && node.view(group).role === "leader" ? node.leasesOf(group) : null;
+      return { ...outcome, body: redactLeaseDenials(body, outcome.body, { rights, leases }, onDenial) };
     }
-    const denial =
-      (access.rules === rules ? null : this.denialOf(request)) ??
-      access.authorizeResponse(caller, { queries: body, responses: outcome.body, space: this.spaceOf(request) });
+    const denial = access.rules === rules ? null : this.denialOf(request);
     return denial === null ? outcome : failed(denial);
   }
 
@@ -233,29 +233,41 @@ function report(error: unknown): void {
 
 /**
  * Only apply knows the keys of a lease, so it denies a lease command with a result that names one of them. Returns the
- * results without the keys that `rights` may not read, and calls `onDenial` for each denied command.
+ * results without the keys that `rights` may not read, and calls `onDenial` for each denied command. The leader passes its
+ * `leases` and picks the key itself, so that the denial does not show whether a hidden key sorts before that key.
  */
 function redactLeaseDenials(
   commands: Uint8Array,
   results: Uint8Array,
-  rights: Rights,
+  { rights, leases }: { readonly rights: Rights; readonly leases: LeaseIndex | null },
   onDenial: (error: ProaError | null) => void,
 ): Uint8Array {
   const reader = new ByteReader(results);
   const writer = new ByteWriter(results.length);
   for (const cursor = new CommandCursor(commands); reader.remaining > 0;) {
-    const isOnce = cursor.next() && cursor.kind === "once"; // a receipt has no command
+    const kind = cursor.next() ? cursor.kind : null; // a receipt has no command
     let result = readResult(reader);
     if (result.status === "forbidden" && result.body !== undefined) {
-      if (!rights.mayReadKey(result.body)) result = { ...result, body: new Uint8Array(0) };
+      const key =
+        leases === null || rights.mayReadAll
+          ? result.body
+          : kind === "lease"
+            ? keyToName(cursor, leases, rights)
+            : null;
+      result = { ...result, body: key !== null && rights.mayReadKey(key) ? key : new Uint8Array(0) };
       onDenial(leaseError("renew or revoke the lease", result));
-    } else if (isOnce && result.body !== undefined) {
+    } else if (kind === "once" && result.body !== undefined) {
       result = {
         ...result,
-        body: redactLeaseDenials(readOnce(cursor.body()).commands, result.body, rights, onDenial),
+        body: redactLeaseDenials(readOnce(cursor.body()).commands, result.body, { rights, leases }, onDenial),
       };
     }
     writeResult(writer, result);
   }
   return writer.peek();
+}
+
+function keyToName(cursor: CommandCursor, leases: LeaseIndex, rights: Rights): Uint8Array | null {
+  const command = decodeLease(cursor.body());
+  return "id" in command ? firstReadOnly(leases, command.id, rights) : null;
 }

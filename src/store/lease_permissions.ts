@@ -24,6 +24,43 @@ export function mayRenew(leases: LeaseIndex, id: number, rights: Rights): boolea
   return key !== null;
 }
 
+/** The first key of the lease that `rights` may read but not write. */
+export function firstReadOnly(leases: LeaseIndex, id: number, rights: Rights): Uint8Array | null {
+  let key = firstKey(leases, id, new Uint8Array(0));
+  while (key !== null && (!rights.mayReadKey(key) || rights.mayWriteKey(key))) {
+    const next = (rights.mayReadKey(key) ? rights.writableFrom(key)?.end : rights.readableFrom(key)?.start) ?? null;
+    key = next === null ? null : firstKey(leases, id, next);
+  }
+  return key;
+}
+
+/** Whether the lease has a key that `rights` may not read. */
+export function hasHiddenKey(leases: LeaseIndex, id: number, rights: Rights): boolean {
+  let key = firstKey(leases, id, new Uint8Array(0));
+  while (key !== null && rights.mayReadKey(key)) {
+    const end = rights.readableFrom(key)?.end ?? null;
+    key = end === null ? null : firstKey(leases, id, end);
+  }
+  return key !== null;
+}
+
+/** The number of keys of the lease that `rights` may read. Visits each of those keys. */
+export function countReadable(leases: LeaseIndex, id: number, rights: Rights): number {
+  let count = 0;
+  for (let key = firstKey(leases, id, new Uint8Array(0)); key !== null;) {
+    const range = rights.readableFrom(key);
+    if (range === null) break;
+    const end = range.end === null ? null : keyText(range.end);
+    leases.get(id)?.keys.visit(keyText(rights.mayReadKey(key) ? key : range.start), (text) => {
+      if (end !== null && text >= end) return false;
+      count++;
+      return true;
+    });
+    key = range.end === null ? null : firstKey(leases, id, range.end);
+  }
+  return count;
+}
+
 export function isAttached(leases: LeaseIndex, id: number, key: Uint8Array): boolean {
   const first = firstKey(leases, id, key);
   return first !== null && Buffer.compare(first, key) === 0;

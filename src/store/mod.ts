@@ -39,4 +39,11 @@ export type * from "./state_machine.ts";
 export * from "./store.ts";
 export { WorkBudget } from "./work.ts";
 export { mayScan } from "./scan_cost.ts";
-export { firstUnwritable, isAttached, mayRenew } from "./lease_permissions.ts";
+export {
+  countReadable,
+  firstReadOnly,
+  firstUnwritable,
+  hasHiddenKey,
+  isAttached,
+  mayRenew,
+} from "./lease_permissions.ts";

@@ -34,4 +34,4 @@ export type { GroupView, NodeMetrics, NodeService, OpenImage } from "./service.t
 export type { SpaceVoters } from "./space_reconciler.ts";
 export type { NodeStatus } from "./status.ts";
 export type { PolicyFloor } from "./store_machine.ts";
-export { firstUnwritable, isAttached, mayRenew, mayScan } from "../mod.ts";
+export { countReadable, firstReadOnly, firstUnwritable, hasHiddenKey, isAttached, mayRenew, mayScan } from "../mod.ts";

@@ -1,5 +1,6 @@
 /** What the reference expects of reads and commands, before a protocol gives the result its form. */
 import { type Change, versionsOf, unreadable } from "../../model/reference_history.ts";
+import { covers, type ReferencePolicy } from "../../model/reference_policy.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
 import type { Command } from "../../workload/commands.ts";
@@ -73,6 +74,17 @@ export function remainingOf({ session, startedAt }: Draws, lease: Lease, unitMs 
   return (actual) => (actual + 1) * unitMs >= least && actual * unitMs <= Math.min(most, lease.ttlMs + 1);
 }
 
+/** Accepts the number of a lease's keys that the client may read under a policy of this run. */
+export function keyCountOf({ session }: Draws, keys: readonly string[]): (actual: number) => boolean {
+  const { cluster, identity, space } = session;
+  const countUnder = (policy: ReferencePolicy): number => {
+    const name = identity.user ?? "";
+    if (policy.enabledAt === null || policy.isRoot(name)) return keys.length;
+    return keys.filter((key) => covers(policy.permissionsOf(name, space), "read", spanOf({ key }))).length;
+  };
+  return (actual) => cluster.ledger.policiesFrom(0).some((policy) => countUnder(policy) === actual);
+}
+
 /** The read of a lease with a page of its keys. `formOf` gets no lease if it has ended. */
 export function expectLease(
   { id, limit, start }: { readonly id: number; readonly limit: number | undefined; readonly start: string },
@@ -84,7 +96,7 @@ export function expectLease(
       limit,
     );
   return {
-    needs: (user, store) => keysIn(store).page.every((key) => user.may("read", { key })),
+    needs: (user, store) => store.keysOn(id).every((key) => user.may("read", { key })),
     expect: (store) => formOf(store.leases.get(id), keysIn(store), store),
   };
 }

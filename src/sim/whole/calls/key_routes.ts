@@ -19,6 +19,7 @@ import {
   expectRead,
   pageOf,
   remainingOf,
+  keyCountOf,
   expectLeases,
 } from "./expectations.ts";
 import { type RouteArguments, keyFields, keyParameters, routeCall } from "./http.ts";
@@ -309,5 +310,11 @@ function grantJson({ revision, lease }: CommandResponse): object {
 
 function leaseJson(draw: Draws, store: ReferenceStore, lease: Lease): object {
   const { id, ttlMs, bound } = lease;
-  return { id, ttl_ms: ttlMs, bound, key_count: store.keysOn(id).length, remaining_ms: remainingOf(draw, lease) };
+  return {
+    id,
+    ttl_ms: ttlMs,
+    bound,
+    key_count: keyCountOf(draw, store.keysOn(id)),
+    remaining_ms: remainingOf(draw, lease),
+  };
 }

@@ -22,6 +22,7 @@ import {
   expectRead,
   pageOf,
   remainingOf,
+  keyCountOf,
   expectLeases,
 } from "./expectations.ts";
 import { unreadable } from "../../model/reference_history.ts";
@@ -290,7 +291,7 @@ function writeResult(
 
 function leaseOf(draw: Draws, store: ReferenceStore, lease: Lease): unknown {
   const { id, ttlMs, bound } = lease;
-  return { id, ttlMs, bound, keyCount: store.keysOn(id).length, remainingMs: remainingOf(draw, lease) };
+  return { id, ttlMs, bound, keyCount: keyCountOf(draw, store.keysOn(id)), remainingMs: remainingOf(draw, lease) };
 }
 
 function conditionOf({ key, end, target, relation: is, operand }: Condition): TxnCondition {

@@ -1,0 +1,123 @@
+/**
+ * Removes from the responses to lease queries what a user may not know. The queries name no keys, so the leader checks
+ * each lease as a whole. A check of the requested page alone would reveal where a hidden key sorts, and so its name.
+ */
+import { Rights } from "../../auth/rights.ts";
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { countReadable, hasHiddenKey, type LeaseIndex, type NodeService } from "../../store/groups/mod.ts";
+import {
+  type LeaseView,
+  QueryCursor,
+  readLeaseResponse,
+  readLeasesResponse,
+  writeLeaseResponse,
+  writeLeasesResponse,
+} from "../../wire/mod.ts";
+import { responseTooLargeError } from "../errors.ts";
+import { spaceOf } from "../group.ts";
+import type { ServiceRequest } from "../request.ts";
+import type { Access } from "./access.ts";
+import { unreadableLease } from "./access_errors.ts";
+import { anonymousCaller } from "./caller.ts";
+
+/** The most keys and leases that are checked for one response. Clients split a batch of reads that has more. */
+const checksMax = 30_000;
+
+interface Dependencies {
+  readonly node: NodeService;
+  readonly access: Access;
+}
+
+/** A user who may read only some keys. */
+interface Viewer {
+  readonly leases: LeaseIndex;
+  readonly rights: Rights;
+  readonly deny: (id: number) => ProaError;
+}
+
+/** The responses of a read on this node as its caller may see them, or the error for the whole read. */
+export function visibleResponses(
+  dependencies: Dependencies,
+  request: ServiceRequest,
+  responses: Uint8Array,
+): Uint8Array | ProaError {
+  const viewer = authorizeLeases(dependencies, request);
+  if (viewer === null) return responses;
+  return viewer instanceof ProaError ? viewer : rewrite({ queries: request.body, responses }, viewer);
+}
+
+/** The error for a read whose responses are too large. A denial comes first, because hidden keys add to the size. */
+export function oversizedReadError(dependencies: Dependencies, request: ServiceRequest): ProaError {
+  const verdict = authorizeLeases(dependencies, request);
+  return verdict instanceof ProaError ? verdict : responseTooLargeError();
+}
+
+/** Null if the responses can hold nothing that is hidden from the caller. */
+function authorizeLeases(
+  { node, access }: Dependencies,
+  { group, body, caller = anonymousCaller }: ServiceRequest,
+): Viewer | ProaError | null {
+  const { rules } = access;
+  if (!rules.enabled || !readsLeases(body)) return null;
+  const space = spaceOf({ node, group });
+  const rights = access.rightsOf(caller, space);
+  if (!(rights instanceof Rights)) return rights;
+  if (rights.mayReadAll) return null;
+  const leases = node.leasesOf(group);
+  const deny = (id: number): ProaError => unreadableLease(caller.user ?? "", id, { rules, rights, space });
+  for (const id of listedLeases(body)) if (hasHiddenKey(leases, id, rights)) return deny(id);
+  return { leases, rights, deny };
+}
+
+function readsLeases(queries: Uint8Array): boolean {
+  for (const cursor = new QueryCursor(queries); cursor.next();) if (cursor.needsLeaseClock) return true;
+  return false;
+}
+
+/** The leases whose keys the queries request. */
+function listedLeases(queries: Uint8Array): ReadonlySet<number> {
+  const ids = new Set<number>();
+  for (const cursor = new QueryCursor(queries); cursor.next();) {
+    const query = cursor.needsLeaseClock ? cursor.decode() : null;
+    if (query?.kind === "lease" && query.limit !== 0) ids.add(query.id);
+  }
+  return ids;
+}
+
+function rewrite(
+  { queries, responses }: { readonly queries: Uint8Array; readonly responses: Uint8Array },
+  { leases, rights, deny }: Viewer,
+): Uint8Array | ProaError {
+  /** Null for a lease without hidden keys. */
+  const counts = new Map<number, number | null>();
+  const visible = (lease: LeaseView): LeaseView => {
+    const { id } = lease;
+    if (!counts.has(id)) counts.set(id, hasHiddenKey(leases, id, rights) ? countReadable(leases, id, rights) : null);
+    return { ...lease, keyCount: counts.get(id) ?? lease.keyCount };
+  };
+  const reader = new ByteReader(responses);
+  const writer = new ByteWriter(responses.length);
+  let checks = 0;
+  for (const cursor = new QueryCursor(queries); cursor.next();) {
+    if (!cursor.needsLeaseClock) {
+      const start = reader.position;
+      reader.skip(reader.u32());
+      writer.bytes(responses.subarray(start, reader.position));
+    } else if (cursor.decode().kind === "leases") {
+      const page = readLeasesResponse(reader);
+      checks += page.leases.length;
+      writeLeasesResponse(writer, { ...page, leases: page.leases.map(visible) });
+    } else {
+      const { revision, lease, keys, more } = readLeaseResponse(reader);
+      checks += keys.length;
+      // A read that took several slices may list a key that the lease no longer has.
+      if (lease !== null && keys.some((key) => !rights.mayReadKey(key))) return deny(lease.id);
+      // After an empty page, `more` would tell whether a hidden key follows the start.
+      writeLeaseResponse(writer, { revision, lease: lease && visible(lease), keys, more: more && keys.length > 0 });
+    }
+    if (checks > checksMax) return responseTooLargeError();
+  }
+  return writer.peek();
+}
