@@ -2,16 +2,19 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
+import { connect as connectHttp2 } from "node:http2";
 import { request } from "node:https";
 import { createServer } from "node:tls";
 import { dirname, join } from "node:path";
 import type { Json } from "../../src/api/types.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
+import { nullIfFailed } from "../../src/lib/errors.ts";
 import { connect } from "../../src/mod.ts";
 import { keyIdOf } from "../../src/net/tls/inspect.ts";
 import { nightlyTest, variants } from "../helpers/all_setups.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
+import { JsonSocket } from "../protocols/etcd/json_socket.ts";
 import { type LocalHost, pki, withHosts } from "./host.ts";
 
 interface Identity {
@@ -115,6 +118,57 @@ for (const hasUsers of variants([true], { nightly: [false] })) {
     120_000,
   );
 }
+
+test(
+  "a node that is cut off serves no request of the old CA on an etcd stream that was opened earlier",
+  withHosts(async (a, b) => {
+    const etcdPort = await freePort();
+    await startPair(a, b, `--allow-faults faults --etcd-port ${etcdPort}`);
+    const old = { ...identityOf(a), rejectUnauthorized: false };
+    await a.ok("proa cert rotate --overlap 1h");
+    const session = connectHttp2(`https://127.0.0.1:${etcdPort}`, old).on("error", () => undefined);
+    const path = "/etcdserverpb.Maintenance/Snapshot";
+    const snapshot = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
+    let snapshotBytes = 0;
+    snapshot.on("data", (chunk: Buffer) => (snapshotBytes += chunk.length));
+    await once(session, "remoteSettings");
+    const range = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/kv/range`, [], old);
+    expect((await send(old, `${b.service}/v1/kv/k`)).status).toBe(200); // the earlier calls have been admitted too
+    await setCutOff(b, true);
+    range.send({ key: "aw==", serializable: true });
+    await endOverlap(a);
+    await once(snapshot.end(Buffer.alloc(5)), "close");
+    session.destroy();
+    expect([snapshotBytes, await range.next()]).toMatchObject([0, { message: "etcdserver: no leader" }]);
+  }),
+  120_000,
+);
+
+test(
+  "the certificate of a removed node gets nothing on the connections that it opened earlier",
+  withHosts(async (a, b) => {
+    const etcdPort = await freePort();
+    await a.start(`proa node start --init --advertise ${a.at} --etcd-port ${etcdPort}`);
+    const command = `proa node start --join ${a.service} --advertise ${b.at} --learner`;
+    await b.start(`PROA_JOIN_TOKEN=${await a.token()} ${command}`, "administrator context saved");
+    await b.kill();
+    await a.ok("proa auth disable --yes");
+    const identity = { ...identityOf(b, "node"), rejectUnauthorized: false };
+    const watch = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/watch`, [], identity);
+    const renewals = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/lease/keepalive`, [], identity);
+    await using client = connect({ endpoints: [a.service], tls: { cert: join(b.home, pki, "node.crt") } });
+    const areServed = async (timeoutMs: number): Promise<readonly boolean[]> => {
+      watch.send({ create_request: { key: "aw==" } });
+      renewals.send({ ID: 1 });
+      const put = await client.put("other", "v", { timeoutMs }).catch(nullIfFailed);
+      return [put !== null, "result" in (await watch.next()), "result" in (await renewals.next())];
+    };
+    expect(await areServed(30_000)).toEqual([true, true, true]);
+    await a.ok("proa cluster remove 2");
+    expect(await areServed(1000)).toEqual([false, false, false]);
+  }),
+  120_000,
+);
 
 nightlyTest(
   "an etcd call that waits for a leader during an overlap extends its token",

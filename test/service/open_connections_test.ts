@@ -52,6 +52,7 @@ test("a client without a certificate loses access when users are disabled in a c
     trust: new CaTrust(
       () => cluster.node(1).records,
       () => ({ ownCa: "", memberCas: null }),
+      () => false,
     ),
   });
   const authorization = await rootToken(access);

@@ -1,8 +1,12 @@
-/** The checks that precede every call: the client's requirement of a leader, and the restrictions of a learner. */
+/**
+ * The checks that precede every call: the client's requirement of a leader, and the restrictions of a learner. On a
+ * stream, each request also needs credentials that a new call could use.
+ */
 import type { Clock } from "../../store/groups/mod.ts";
 import type { EtcdContext } from "./context.ts";
-import { type EtcdError, etcdError } from "./errors.ts";
+import { type EtcdError, etcdError, statusOfFailure } from "./errors.ts";
 import type { EtcdMembers } from "./members.ts";
+import { confirmCredentials } from "./permission.ts";
 import { openObserved, rejectedStream, type Rpc, type RpcCall, type StreamRpc, type UnaryRpc } from "./rpc.ts";
 
 /** As in etcd, an open stream that requires a leader survives this many election timeouts without a leader. */
@@ -29,7 +33,9 @@ export function leaderPatience(clock: Clock, electionTimeoutMs: number): LeaderP
 }
 
 export function withInterceptors(rpc: Rpc, members: EtcdMembers, patience: LeaderPatience): Rpc {
-  return rpc.kind === "unary" ? interceptUnary(rpc, members, patience) : interceptStream(rpc, members, patience);
+  return rpc.kind === "unary"
+    ? interceptUnary(rpc, members, patience)
+    : interceptStream(confirmingRequests(rpc), members, patience);
 }
 
 function interceptUnary(rpc: UnaryRpc, members: EtcdMembers, patience: LeaderPatience): UnaryRpc {
@@ -39,12 +45,13 @@ function interceptUnary(rpc: UnaryRpc, members: EtcdMembers, patience: LeaderPat
     ...rpc,
     handle(request, call) {
       const needsVoter = members.isLearner && !isAllowedOnLearner && request["serializable"] !== true;
-      const rejection = patience.accepts(rpc) && !needsVoter ? null : rejectionOf(call, call.context, needsVoter);
+      const rejection = rejectionOf(call, call.context, { rpc, patience, needsVoter });
       return rejection === null ? rpc.handle(request, call) : Promise.reject(rejection);
     },
     ...(fast !== undefined && {
       fast: (message, call, context) =>
-        rejectionOf(call, context, members.isLearner) === null && fast(message, call, context),
+        rejectionOf(call, context, { rpc, patience, needsVoter: members.isLearner }) === null &&
+        fast(message, call, context),
     }),
   };
 }
@@ -54,7 +61,7 @@ function interceptStream(rpc: StreamRpc, members: EtcdMembers, patience: LeaderP
     ...rpc,
     open(call, sink) {
       const needsVoter = members.isLearner && !learnerCalls.test(rpc.path);
-      const rejection = patience.accepts(rpc) && !needsVoter ? null : rejectionOf(call, call.context, needsVoter);
+      const rejection = rejectionOf(call, call.context, { rpc, patience, needsVoter });
       if (rejection === null)
         return requiresLeader(call) ? openRequiringLeader(rpc, patience, call, sink) : rpc.open(call, sink);
       sink.end(rejection);
@@ -63,9 +70,44 @@ function interceptStream(rpc: StreamRpc, members: EtcdMembers, patience: LeaderP
   };
 }
 
-function rejectionOf(call: Pick<RpcCall, "metadata">, context: EtcdContext, needsVoter: boolean): EtcdError | null {
+/** A client may send even the first request long after the port has admitted its stream. */
+function confirmingRequests(rpc: StreamRpc): StreamRpc {
+  if (rpc.purpose === "probe" || rpc.confirmsBatches === true) return rpc;
+  return {
+    ...rpc,
+    open(call, sink) {
+      let isOpen = true;
+      const receiver = openObserved(rpc, [call, sink], () => (isOpen = false));
+      const fail = (error: unknown): void => {
+        if (!isOpen) return;
+        receiver.cancelled();
+        sink.end(statusOfFailure(error, call.context.user));
+      };
+      return {
+        ...receiver,
+        message(request) {
+          const confirmation = confirmCredentials(call.context);
+          if (confirmation === null) return receiver.message(request);
+          sink.pause();
+          confirmation
+            .then(() => {
+              if (isOpen) receiver.message(request);
+              sink.resume();
+            })
+            .catch(fail);
+        },
+      };
+    },
+  };
+}
+
+function rejectionOf(
+  call: Pick<RpcCall, "metadata">,
+  context: EtcdContext,
+  { rpc, patience, needsVoter }: { readonly rpc: Rpc; readonly patience: LeaderPatience; readonly needsVoter: boolean },
+): EtcdError | null {
   if (needsVoter) return etcdError("notForLearner");
-  return requiresLeader(call) && !hasLeader(context) ? etcdError("noLeader") : null;
+  return requiresLeader(call) && !hasLeader(context) && !patience.accepts(rpc) ? etcdError("noLeader") : null;
 }
 
 function requiresLeader(call: Pick<RpcCall, "metadata">): boolean {

@@ -12,6 +12,7 @@ import { type EtcdError, etcdError, statusOfFailure } from "./errors.ts";
 import { httpStatusOf } from "./http_status.ts";
 import { JsonStream } from "./json_stream.ts";
 import { longPollResponse } from "./long_poll.ts";
+import { confirmCredentials } from "./permission.ts";
 import { JsonMessageError, parseMessage } from "./proto/json.ts";
 import { jsonTextInSlices } from "./proto/large_messages.ts";
 import { fieldsMaxOf } from "./request_size.ts";
@@ -87,6 +88,7 @@ export class JsonGateway {
       await this.receive(request),
       fieldsMaxOf(rpc.request, call.context.settings),
     );
+    if (rpc.purpose !== "probe") await confirmCredentials(call.context); // the message may come long after the headers
     const disconnect: { listener?: () => void } = {};
     const responseText = rpc
       .handle(message, { ...call, onGone: (listener) => (disconnect.listener = listener) })

@@ -10,7 +10,7 @@ import { readGrantedLease, writeLease, readResult } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { statusOfFailure } from "./errors.ts";
 import { leaseOf } from "./key_values.ts";
-import { keepAuthenticated } from "./permission.ts";
+import { confirmCredentials, keepAuthenticated } from "./permission.ts";
 import type { Id, MessageOf } from "./proto/schema.ts";
 import { sendEncoded, type Sink, type StreamReceiver } from "./rpc.ts";
 import { done } from "./commands.ts";
@@ -87,6 +87,7 @@ export class KeepAliveStream implements StreamReceiver<{ readonly ID: Id }> {
   /** Renews each lease once, however often it was requested, so that repeated requests do not add to an overload. */
   private async processBatch(requested: readonly Id[]): Promise<void> {
     const { context } = this;
+    await confirmCredentials(context);
     // Taken first, so that a lease is never reported alive at a revision after its revocation.
     const header = written(writeMessage, LeaseKeepAliveResponse, { header: headerOf(context) });
     const ttls = new Map<Id, number>();

@@ -79,12 +79,15 @@ export function leaseService(): readonly Rpc[] {
       LeaseLeasesResponse,
       async (_, { context }) => ({ header: headerOf(context), leases: await allLeases(context) }),
     ),
-    streaming(
-      ["/etcdserverpb.Lease/LeaseKeepAlive", "/v3/lease/keepalive"],
-      LeaseKeepAliveRequest,
-      LeaseKeepAliveResponse,
-      ({ context }, sink) => new KeepAliveStream(context, sink),
-    ),
+    {
+      ...streaming(
+        ["/etcdserverpb.Lease/LeaseKeepAlive", "/v3/lease/keepalive"],
+        LeaseKeepAliveRequest,
+        LeaseKeepAliveResponse,
+        ({ context }, sink) => new KeepAliveStream(context, sink),
+      ),
+      confirmsBatches: true,
+    },
   ];
 }
 

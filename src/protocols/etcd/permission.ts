@@ -3,6 +3,7 @@ import { asProaError, type ProaError } from "../../lib/errors.ts";
 import { authorize, type Check, ensureAllowed } from "../../service/call.ts";
 import type { ChangesQuery } from "../../wire/mod.ts";
 import { callOf, type EtcdContext } from "./context.ts";
+import { expiredToken } from "../../service/access/access_errors.ts";
 import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
 import { requestTimeoutMs } from "./store_access.ts";
 
@@ -17,19 +18,26 @@ export function ensureRoot(context: EtcdContext): Promise<void> {
  */
 export function keepAuthenticated({ user }: EtcdContext): void {
   const { identity } = user;
-  if (identity.kind === "user" && identity.expiresAt !== Infinity) user.identity = { ...identity, expiresAt: Infinity };
+  if (identity.kind !== "user" || identity.expiresAt === Infinity) return;
+  // The client could extend a sliding token anyway, so only a fixed expiry limits new watches.
+  const watchesUntil = identity.lifetime === undefined ? identity.expiresAt : Infinity;
+  user.identity = { ...identity, expiresAt: Infinity, watchesUntil };
 }
 
 /** Why the client may not create this watch; null if it may. A denial is audited. */
 export function authorizeWatch(context: EtcdContext, query: ChangesQuery): Promise<ProaError | null> {
-  const { access, space } = context.service;
-  const check: Check = (caller) => access.authorizeQuery(caller, query, space);
+  const { access, platform, space } = context.service;
+  const check: Check = (caller) => {
+    const { identity } = caller;
+    const hasExpired = identity.kind === "user" && (identity.watchesUntil ?? Infinity) <= platform.wallTime();
+    return hasExpired && access.rules.enabled ? expiredToken() : access.authorizeQuery(caller, query, space);
+  };
   return ensureAllowed(callOf(context, "etcd watch"), check).then(() => null, asProaError);
 }
 
-/** A new watch on an open stream reads the history, so during a rotation of the CA it waits like a new call. */
-export function confirmCredentials({ service, user: { credentials } }: EtcdContext): Promise<void> {
-  if (service.access.trust?.mayHaveEnded(credentials) !== true) return Promise.resolve();
+/** Holds a request on an open call at the same gate as a new call. Null if it need not wait. */
+export function confirmCredentials({ service, user: { credentials } }: EtcdContext): Promise<void> | null {
+  if (service.access.trust?.mayHaveEnded(credentials) !== true) return null;
   return new Promise((resolve, reject) => {
     holdUntilCaughtUp(
       service,

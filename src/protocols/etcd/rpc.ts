@@ -99,6 +99,8 @@ export interface StreamRpc {
   readonly request: MessageType<Fields>;
   readonly response: MessageType<Fields>;
   readonly purpose?: "probe";
+  /** Set if the stream calls `confirmCredentials` itself, because a round trip for each request would be too slow. */
+  readonly confirmsBatches?: boolean;
   readonly open: (
     call: Omit<RpcCall, "onGone">,
     sink: Sink<Record<string, unknown>>,

@@ -6,7 +6,7 @@ import { validateRange } from "../../wire/mod.ts";
 import { newestRevision } from "./commands.ts";
 import { type EtcdContext, headerOf, callOf } from "./context.ts";
 import { etcdError, statusOfFailure } from "./errors.ts";
-import { keepAuthenticated, authorizeWatch, confirmCredentials } from "./permission.ts";
+import { keepAuthenticated, authorizeWatch } from "./permission.ts";
 import { WatchRequest, WatchResponse, type WatchCreateRequest } from "./proto/kv_messages.ts";
 import type { Id, MessageOf } from "./proto/schema.ts";
 import { queryOf, RangeWatch, type WatchOwner } from "./range_watch.ts";
@@ -114,7 +114,6 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     if (this.isClosed) return;
     const { context } = this;
     const { create_request: create } = request;
-    if (create !== null) await confirmCredentials(context);
     const denial = create === null ? null : await authorizeWatch(context, queryOf(create));
     if (denial !== null) return this.reject(asGoError(statusOfFailure(denial, context.user)));
     if (create !== null) keepAuthenticated(context);

@@ -18,7 +18,14 @@ export class CertificatePolicy {
     private readonly node: () => Node,
     files: () => CaFiles,
   ) {
-    this.trust = new CaTrust(() => node().records, files);
+    this.trust = new CaTrust(
+      () => node().records,
+      files,
+      (certificate) => {
+        const member = parseMemberName(certificate);
+        return member !== null && this.isRevoked(member);
+      },
+    );
   }
 
   /** Why `certificate` is not accepted as member `id` on a peer connection; null if it is. */

@@ -43,6 +43,8 @@ export class CaTrust {
   constructor(
     private readonly records: () => NodeService["records"],
     readonly files: () => CaFiles,
+    /** Whether the certificate belongs to a member that was removed. */
+    private readonly isRevoked: (certificate: ClientCertificate) => boolean,
   ) {}
 
   statusOf(certificate: ClientCertificate): CertificateStatus {
@@ -54,14 +56,22 @@ export class CaTrust {
 
   /**
    * Whether the credentials end with a rotation that has begun. Only the leader can tell that it has not ended yet. Tokens
-   * end too, because their secret is on every disk that has the old CA key.
+   * end too, because their secret is on every disk that has the old CA key. Also true for a removed member.
    */
   mayHaveEnded({ certificate, authorization }: Credentials): boolean {
-    if (certificate !== undefined && this.statusOf(certificate) !== "current") return true;
+    if (certificate !== undefined && (this.statusOf(certificate) !== "current" || this.isRevoked(certificate)))
+      return true;
     if (isMemberCertificate(certificate)) return false; // a node has checked the client whose token it forwards
     const { authority, isRecordBehind } = this.state;
     const isRotating = isRecordBehind || authority?.previous !== undefined;
     return isRotating && authorization !== null && !hasPassword(authorization);
+  }
+
+  /** Why an open connection may start no request. The requests in flight of a removed member may still complete. */
+  admit(credentials: Credentials): ProaError | null {
+    const { certificate } = credentials;
+    if (certificate === undefined || !this.isRevoked(certificate)) return this.authorize(credentials);
+    return new ProaError("NO_LEADER", "Cannot serve this connection: its certificate belongs to a removed node");
   }
 
   /**

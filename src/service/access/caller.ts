@@ -33,6 +33,8 @@ export type Identity =
       readonly since: number | null;
       /** Wall-clock time in milliseconds. */
       readonly expiresAt: number;
+      /** On an etcd stream that outlives its token: the wall-clock time from which it may create no more watches. */
+      readonly watchesUntil?: number;
       /** Extends `expiresAt` for a token that stays valid while it is used. */
       readonly lifetime?: SlidingToken | undefined;
       /** Whether the identity comes from another node of this cluster, to which the client is connected. */

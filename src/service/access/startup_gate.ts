@@ -50,7 +50,7 @@ export function holdUntilCaughtUp(
   const end = (outcome: WaitOutcome): void => {
     if (!hasCaughtUp() || outcome === "overloaded" || outcome === "stopping")
       done(waitError(kind, outcome, { node, group: group() }, timeoutMs));
-    else done(isConfirmed() ? (trust?.authorize(credentials) ?? null) : unconfirmedRotationError(node.id));
+    else done(isConfirmed() ? (trust?.admit(credentials) ?? null) : unconfirmedRotationError(node.id));
   };
   if (!isReady()) return freshness.hold({ isReady, deadline: arrivedAt + nodeTimeoutMs(timeoutMs), bytes, done: end });
   end("ready");

@@ -116,6 +116,33 @@ async function hoursLater(hours: number, use: () => Promise<void>): Promise<void
   await use().finally(() => (Date.now = now));
 }
 
+test("a token with a fixed expiry creates no watch after it, but the earlier watches continue", () =>
+  withEtcdNode((client, { url }) =>
+    withUsers(client, async ({ ada }) => {
+      const body = JSON.stringify({ user: "ada", password: "ada", ttl: "1h" });
+      const { token } = (await (await fetch(`${url}/v1/auth/token`, { method: "POST", body })).json()) as {
+        token: string;
+      };
+      const expiring = await client.withMetadata({ token });
+      const streams = [ada, expiring].map((user) =>
+        user.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]),
+      );
+      const watchOnBoth = (key: string): Promise<string[]> => {
+        for (const stream of streams) stream.send({ create_request: { ...wholeWatch, key: bytes(key) } });
+        return Promise.all(streams.map(async (stream) => (await stream.next()).cancel_reason));
+      };
+      expect(await watchOnBoth("app/a")).toEqual(["", ""]);
+      await hoursLater(2, async () => {
+        expect(await watchOnBoth("app/b")).toEqual(["", expect.stringContaining("invalid auth token")]);
+        const again = await signIn(client, "ada", "ada");
+        await put(again, "app/a", "1");
+        again.close();
+        for (const stream of streams) expect((await stream.next()).events).toHaveLength(1);
+      });
+      expiring.close();
+    }),
+  ));
+
 test("users authenticate to get a token, and their roles determine their access", () =>
   onEtcd(async (client) => {
     expect(await ask(client, "AuthEnable")).toBe("root user does not exist");
