@@ -52,7 +52,9 @@ import { watchWithInitialState } from "./watch/initial_state.ts";
 import { type MirroredState, mirrorNewest } from "./watch/mirror.ts";
 import { type WaitCondition, waitFor, type WaitResult } from "./watch/wait_for.ts";
 import { SharedPolls } from "./watch/shared_polls.ts";
-import { untilAborted, watchRange, type WatchedRevision } from "./watch/watch.ts";
+import { stoppable } from "./watch/stoppable.ts";
+import { startOf, WatchStarts } from "./watch/watch_starts.ts";
+import { watchRange, type WatchedRevision } from "./watch/watch.ts";
 import {
   checkedLimit,
   checkedRevision,
@@ -104,6 +106,7 @@ export class Client {
   private readonly closing = new AbortController();
   private readonly router: EndpointRouter;
   private readonly polls: SharedPolls;
+  private readonly starts: WatchStarts;
   private readonly pipeline: CallPipeline;
   private readonly updater: Updater;
   private readonly root: View<string>;
@@ -138,13 +141,15 @@ export class Client {
     this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });
     this.polls = new SharedPolls(this.router, this.closing.signal);
     this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal);
+    this.starts = new WatchStarts(this, clock);
     this.pipeline = new CallPipeline({
+      gate: this.starts,
       router: this.router,
       clock,
       session: repeatUnknown ? randomHex(platform, 10) : null,
     });
     this.updater = new Updater(this, platform, this.timeoutMs, this.closing.signal);
-    this.root = new View({ store: this, updater: this.updater, clock }, "", textCodec);
+    this.root = new View({ store: this, updater: this.updater, clock, closing: this.closing.signal }, "", textCodec);
   }
 
   /** Writes a value. Resolves once a majority has it on disk and it is applied. */
@@ -260,8 +265,9 @@ export class Client {
 
   /**
    * Yields the changes of a key or a range by revision, exactly once and in order. The watch starts at `from`, or else
-   * after this call; with `initial`, the existing keys come first. It resumes after lost connections and leader
-   * changes. Throws the reason of `signal`, COMPACTED if needed changes were compacted or the cluster was restored, or
+   * at this call, before any later write of this client. With `initial`, the existing keys come first.
+   * The watch resumes after lost connections and leader changes.
+   * Throws the reason of `signal`, COMPACTED if needed changes were compacted or the cluster was restored, or
    * FUTURE_REVISION if the store never reached `from`. Leaving the loop cancels the watch.
    */
   watch(selection: WatchSelection, options: WatchOptions = {}): AsyncGenerator<WatchedRevision, void, void> {
@@ -269,27 +275,28 @@ export class Client {
     const range = rangeToWatch(selection);
     const { previous = false, only = null, progress = false } = options;
     const from = checkedRevision(options.from);
-    const stops = { signal: options.signal, closing: this.closing.signal };
-    const { signal } = stops;
-    const { router, polls, clock } = this;
-    const newest = (): Promise<number> => this.revision(new HistoryPin().add({ signal })); // of any history
+    const isInitial = options.initial === true;
+    if (isInitial && from !== null) throw invalidCall("Cannot watch: from and initial are mutually exclusive");
+    const { router, polls, clock, starts } = this;
+    const closing = this.closing.signal;
     const pin = HistoryPin.of(options) ?? new HistoryPin();
-    const changes = (begin: Promise<number>): AsyncGenerator<WatchedRevision, void, void> =>
-      watchRange({ ...range, previous, only, progress, begin, newest, pin, ...stops }, { router, polls, clock });
-    if (options.initial === true) {
-      if (from !== null) throw invalidCall("Cannot watch: from and initial are mutually exclusive");
+    return stoppable({ signal: options.signal, closing }, (signal) => {
+      const newest = (): Promise<number> => this.revision(new HistoryPin().add({ signal })); // of any history
+      const request = { ...range, previous, only, progress, newest, pin, signal, closing };
+      const changes = (after: Promise<number> | number): AsyncGenerator<WatchedRevision, void, void> =>
+        watchRange({ ...request, after }, { router, polls, clock });
+      if (from !== null) return changes(from - 1);
+      if (!isInitial) return changes(starts.open({ ...options, signal }, pin).revision);
+      const given = startOf(options);
+      const start = given === undefined ? starts.open({ signal }) : given;
+      const startRevision = (revision: number): number => start?.settle(revision, pin) ?? revision;
       const read = (page: KeyRange, revision: number | null): Promise<RangePage> => {
         const query = { ...page, limit: pageSize(pageKeysMax), keysOnly: false, revision };
         return this.run(rangeOperation(query, "linearizable"), pin.add({ signal }));
       };
       const state = only === "delete" ? emptyRange : range; // existing keys are reported as puts
-      const rest = (next: number): ReturnType<typeof changes> => changes(Promise.resolve(next));
-      return untilAborted(watchWithInitialState({ range: state, read, changes: rest, clock, ...stops }), signal);
-    }
-    const begin =
-      from === null ? this.revision(pin.add(options)).then((revision) => revision + 1) : Promise.resolve(from);
-    begin.catch(() => undefined); // the error is thrown when the first change is read
-    return untilAborted(changes(begin), signal);
+      return watchWithInitialState({ range: state, read, startRevision, changes, clock, signal, closing });
+    });
   }
 
   /**
@@ -302,12 +309,7 @@ export class Client {
     options: Pick<CallOptions, "signal"> = {},
   ): AsyncGenerator<MirroredState, void, void> {
     checkFields(options, shapes.observe, "mirror options");
-    return mirrorNewest(
-      { store: this, clock: this.clock },
-      selection,
-      options.signal,
-      HistoryPin.of(options) ?? new HistoryPin(),
-    );
+    return mirrorNewest({ store: this, clock: this.clock, closing: this.closing.signal }, selection, options);
   }
 
   /**
@@ -317,7 +319,8 @@ export class Client {
   async waitFor(condition: WaitCondition, options: CallOptions = {}): Promise<WaitResult> {
     checkFields(options, shapes.call, "waitFor options");
     const limits = { signal: options.signal, timeoutMs: checkedTimeout(options.timeoutMs ?? Infinity) };
-    return waitFor({ store: this, clock: this.clock, closing: this.closing.signal }, condition, limits);
+    const { clock, starts } = this;
+    return waitFor({ store: this, clock, starts, closing: this.closing.signal }, condition, limits);
   }
 
   /**

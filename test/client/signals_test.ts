@@ -89,6 +89,7 @@ const runnable = Object.entries(calls).filter(([name]) => !isNode || name !== "a
 const others = [
   "client.election client.prefix client.json client.close client.pinned client.revisionAt client.overHttp",
   "client.httpClient admin.call admin.send view.prefix view.json view.full view.entryOf kept.lost kept.ended kept.stop",
+  "view.statesOf",
 ].flatMap((line) => line.split(" "));
 
 async function keptLease(client: Client): Promise<KeptLease> {
@@ -166,6 +167,19 @@ test("an iterator that has received further items yields none after its signal i
         stop.abort(new Error("stop"));
         expect([name, await rejection(iterator.next())]).toEqual([name, stop.signal.reason]);
       }
+    }
+  }));
+
+test("an iterator that waits for a change ends as soon as it is stopped", () =>
+  inVirtualTime(async ({ client, world }) => {
+    for (const [name, iterate] of Object.entries(iterators)) {
+      const iterator = iterate(client, { signal: new AbortController().signal });
+      const loop = (async () => {
+        while ((await iterator.next()).done !== true);
+      })();
+      await world.sleep(500);
+      const ended = Promise.all([iterator.return(), loop]).then(() => "ended");
+      expect([name, await Promise.race([ended, world.sleep(1)])]).toEqual([name, "ended"]);
     }
   }));
 

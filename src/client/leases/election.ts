@@ -4,6 +4,7 @@ import type { CallOptions, ReadOptions } from "../calls.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { bytesOf, type KeyValue } from "../keys/key_value.ts";
 import { mirror } from "../watch/mirror.ts";
+import { stoppable, withDeferredError } from "../watch/stoppable.ts";
 import { lockKeyPrefix, type Lock, type LockOptions } from "./lock.ts";
 
 export interface Leader {
@@ -45,14 +46,20 @@ export class Election {
   }
 
   /** Yields the current leader, and then every change of leader. */
-  async *observe(options: Pick<CallOptions, "signal"> = {}): AsyncGenerator<Leader | null, void, void> {
-    checkFields(options, shapes.observe, "observe options");
-    let token: number | undefined = 0;
-    for await (const candidates of mirror(this.client, this.prefix, options.signal)) {
-      const leader = leaderOf(candidates);
-      if (leader?.token !== token) yield leader;
-      token = leader?.token;
-    }
+  observe(options: Pick<CallOptions, "signal"> = {}): AsyncGenerator<Leader | null, void, void> {
+    return withDeferredError(() => {
+      checkFields(options, shapes.observe, "observe options");
+      return stoppable({ signal: options.signal }, (signal) => leadersOf(mirror(this.client, this.prefix, signal)));
+    });
+  }
+}
+
+async function* leadersOf(states: AsyncIterable<readonly KeyValue[]>): AsyncGenerator<Leader | null, void, void> {
+  let token: number | undefined = 0;
+  for await (const candidates of states) {
+    const leader = leaderOf(candidates);
+    if (leader?.token !== token) yield leader;
+    token = leader?.token;
   }
 }
 

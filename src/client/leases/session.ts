@@ -17,6 +17,7 @@ import { txnOperation } from "../keys/txn.ts";
 import { outcomeError, UnknownOutcomeError } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { isTransient } from "../watch/watch.ts";
+import { withStart } from "../watch/watch_starts.ts";
 import { KeepAlive, type Loss } from "./keep_alive.ts";
 import { grantOperation, leaseQueryOperation, renewOperation, revokeOperation } from "./operations.ts";
 import { LeaseValidity } from "./validity.ts";
@@ -191,7 +192,7 @@ export class LeaseSession {
     const { client, clock } = this.sessions;
     while (!this.ended.aborted) {
       try {
-        const changes = client.watch({ key }, this.pin.add({ initial: true, signal: this.ended }));
+        const changes = client.watch({ key }, withStart(this.pin.add({ initial: true, signal: this.ended }), null));
         let item: KeyValue | null = null;
         for await (const { events, initial } of changes) {
           for (const { now } of events) item = now;

@@ -10,6 +10,7 @@ import {
   corruptResponseError,
   isShortTimeout,
   noAvailableNodeError,
+  transientCodes,
   withShortTimeout,
   unknownOutcome,
   unreachable,
@@ -33,7 +34,20 @@ export interface CallLimits {
   readonly pin?: HistoryPin | null;
 }
 
+/** Holds writes back before they are queued, and releases them in their order. Their timeouts and signals still apply. */
+export interface WriteGate {
+  readonly isHolding: boolean;
+  hold(write: HeldWrite): void;
+}
+
+export interface HeldWrite {
+  /** False once the call has failed. */
+  isWaiting(): boolean;
+  release(): void;
+}
+
 export interface CallPipelineOptions {
+  readonly gate: WriteGate;
   readonly router: EndpointRouter;
   readonly clock: ClientClock;
   /** The unique name in the ids of writes. Null: writes get no ids, and are not sent again if their outcome is unknown. */
@@ -59,6 +73,8 @@ export class CallPipeline {
   private inFlightBytes = 0;
   /** The size in bytes of a recent response to one query. Reads in flight are limited by their response size. */
   private responseBytes = 0;
+  /** The rejection of the latest write attempt, if any. It explains the timeout of a write that never reached a frame. */
+  private writeRejection: ProaError | null = null;
   private closed = false;
 
   constructor(options: CallPipelineOptions) {
@@ -93,9 +109,18 @@ export class CallPipeline {
       };
       call.expiry.calls.push(call);
       call.expiry.openCount++;
-      this.queue.push(call);
-      this.deferFlush();
+      if (this.options.gate.isHolding && operation.kind === "write") this.hold(call);
+      else this.enqueue(call);
     });
+  }
+
+  private hold(call: Call): void {
+    this.options.gate.hold({ isWaiting: () => call.phase !== "ended", release: () => this.enqueue(call) });
+  }
+
+  private enqueue(call: Call): void {
+    this.queue.push(call);
+    this.deferFlush();
   }
 
   private expiryAfter(timeoutMs: number): Expiry {
@@ -198,6 +223,7 @@ export class CallPipeline {
   }
 
   private onOutcome(frame: Frame, endpoint: string, outcome: RpcOutcome): void {
+    if (frame.kind !== "read") this.writeRejection = null;
     if (outcome.kind === "done") return this.complete(frame, endpoint, outcome.response);
     const { router } = this.options;
     const decision = frame.attempts.after(frame.kind, endpoint, failureOf(outcome));
@@ -288,6 +314,7 @@ export class CallPipeline {
 
   /** Sends the frame again after a pause. */
   private retry(frame: Frame, rejection: ProaError): void {
+    if (frame.kind !== "read" && transientCodes.has(rejection.code)) this.writeRejection = rejection;
     for (const call of frame.calls) {
       if (call.phase === "sent" && !frame.attempts.isUncertain) call.phase = "waiting";
       call.rejection = rejection;
@@ -308,7 +335,8 @@ export class CallPipeline {
   private expire(call: Call): void {
     if (this.mayHaveBeenSent(call)) return this.fail(call, interruptedWrite(call, "no response in time"));
     const { discovery } = this.options.router;
-    const error = call.rejection ?? noAvailableNodeError(call.operation.operationName, discovery);
+    const rejection = call.frame === null && call.operation.kind === "write" ? this.writeRejection : call.rejection;
+    const error = rejection ?? noAvailableNodeError(call.operation.operationName, discovery);
     const isSilence = error.code === "UNREACHABLE" && (call.phase === "sent" || discovery.mayStillRespond);
     this.fail(call, isSilence && isShortTimeout(call.expiry.timeoutMs) ? withShortTimeout(error) : error);
   }

@@ -4,7 +4,8 @@ import type { CallOptions, ConditionFailed, DeleteResult, ReadOptions, WriteResu
 import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf, type KeyStamps, type KeyValue } from "../keys/key_value.ts";
 import type { Updater } from "../keys/update.ts";
-import { mirrorEvents } from "../watch/mirror.ts";
+import { mirrorEvents, type MirrorSteps } from "../watch/mirror.ts";
+import { stoppable, withDeferredError } from "../watch/stoppable.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { VersionedMap } from "./versioned_map.ts";
 import { jsonCodec, ValidationError, type Codec, type Schema } from "./codec.ts";
@@ -35,7 +36,12 @@ export interface FollowOptions {
 export class View<Output, Input = Output> {
   /** Programs call `client.prefix` or `client.json`. */
   constructor(
-    private readonly client: { readonly store: KeyStore; readonly updater: Updater; readonly clock: ClientClock },
+    private readonly client: {
+      readonly store: KeyStore;
+      readonly updater: Updater;
+      readonly clock: ClientClock;
+      readonly closing: AbortSignal;
+    },
     private readonly base: string,
     private readonly codec: Codec<Output, Input>,
   ) {}
@@ -108,14 +114,27 @@ export class View<Output, Input = Output> {
    * Yields all values now and after every change, and reloads them after a compaction or a restore. Each map is a copy of
    * the state at one revision; for a large prefix that changes often, see {@link FollowOptions.shared}.
    */
-  async *follow(options: FollowOptions = {}): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
-    checkFields(options, shapes.follow, "follow options");
-    const { store, clock } = this.client;
+  follow(options: FollowOptions = {}): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
+    return withDeferredError(() => {
+      checkFields(options, shapes.follow, "follow options");
+      const { store, closing } = this.client;
+      return stoppable({ signal: options.signal, closing }, (signal) =>
+        this.statesOf(mirrorEvents(store, { prefix: this.base }, signal), options, signal),
+      );
+    });
+  }
+
+  private async *statesOf(
+    steps: MirrorSteps,
+    options: FollowOptions,
+    signal: AbortSignal,
+  ): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
+    const { clock, closing } = this.client;
     const empty = (): VersionedMap<Output> | Map<string, Output> =>
       options.shared === true ? new VersionedMap() : new Map();
     let values = empty();
     const errors = new Map<string, ValidationError>();
-    for await (const step of mirrorEvents(store, { prefix: this.base }, options.signal)) {
+    for await (const step of steps) {
       if (step === "reload") {
         values = empty();
         errors.clear();
@@ -134,7 +153,8 @@ export class View<Output, Input = Output> {
           errors.set(key, error);
         }
       }
-      throwIfAborted(options.signal, "watch");
+      throwIfAborted(signal, "watch");
+      throwIfAborted(closing, "watch");
       if (step.initial === true) continue;
       const [error] = errors.values();
       if (error === undefined) yield values instanceof Map ? new Map(values) : values.state();

@@ -4,6 +4,8 @@ import type { RangePage } from "../keys/operations.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { backoffMs } from "../retry.ts";
 import { isTransient, type WatchedRevision } from "./watch.ts";
+import { isOtherHistory } from "../history_pin.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { pagesOf } from "../../lib/pages.ts";
 import { pause } from "../../lib/sleep.ts";
 
@@ -11,8 +13,10 @@ export interface StateRequest {
   readonly range: KeyRange;
   /** Reads a page at a revision, or at the current revision for null. Rejects with a `ProaError`. */
   readonly read: (range: KeyRange, revision: number | null) => Promise<RangePage>;
-  /** The changes from a revision on. */
-  readonly changes: (from: number) => AsyncGenerator<WatchedRevision, void, void>;
+  /** Converts the revision of the first read to the revision at which the watch was called. */
+  readonly startRevision: (revision: number) => number;
+  /** The changes after a revision. */
+  readonly changes: (after: number) => AsyncGenerator<WatchedRevision, void, void>;
   readonly signal: AbortSignal | undefined;
   readonly closing: AbortSignal;
   readonly clock: ClientClock;
@@ -20,9 +24,9 @@ export interface StateRequest {
 
 /** Fails like a watch, and also with COMPACTED if the revision is compacted before all pages are read. */
 export async function* watchWithInitialState(request: StateRequest): AsyncGenerator<WatchedRevision, void, void> {
-  const { range, read, changes } = request;
+  const { range, changes } = request;
   const pages = pagesOf({ start: range.start }, ({ start, revision }) =>
-    revision === null ? read(range, null) : readWithRetry({ start, end: range.end }, revision, request),
+    revision === null ? readFirstPage(request) : readWithRetry({ start, end: range.end }, revision, request),
   );
   let revision = 0;
   for await (const page of pages) {
@@ -31,7 +35,20 @@ export async function* watchWithInitialState(request: StateRequest): AsyncGenera
     if (events.length > 0) yield { revision, events, initial: true };
   }
   yield { revision, events: [] };
-  yield* changes(revision + 1);
+  yield* changes(revision);
+}
+
+/** Reads the current state first, which is usually still the state at the call, and replaces it after a compaction. */
+async function readFirstPage(request: StateRequest): Promise<RangePage> {
+  const current = await request.read(request.range, null);
+  const revision = request.startRevision(current.revision);
+  if (revision === current.revision) return current;
+  try {
+    return { ...(await readWithRetry(request.range, revision, request)), revision };
+  } catch (error) {
+    if (error instanceof ProaError && error.code === "COMPACTED" && !isOtherHistory(error)) return current;
+    throw error;
+  }
 }
 
 /** Retries until a node responds, like a running watch. */

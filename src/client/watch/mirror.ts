@@ -5,9 +5,10 @@ import type { KeyStore } from "../keys/key_store.ts";
 import { percentEncode } from "../../lib/key_text.ts";
 import type { Bytes, KeyValue } from "../keys/key_value.ts";
 import { isTransient, type WatchedRevision } from "./watch.ts";
+import { stoppable } from "./stoppable.ts";
 import { anySignal } from "../../lib/signals.ts";
 import { mark } from "../../lib/simulation.ts";
-import type { WatchSelection } from "../calls.ts";
+import type { CallOptions, WatchSelection } from "../calls.ts";
 import type { ClientClock } from "../rpc/router.ts";
 
 /** All selected keys at one revision, in no particular order. An unchanged key keeps its object from state to state. */
@@ -16,9 +17,12 @@ export interface MirroredState {
   readonly items: readonly KeyValue[];
 }
 
+export type MirrorSteps = AsyncGenerator<WatchedRevision | "reload", void, void>;
+
 export interface MirrorDependencies {
   readonly store: KeyStore;
   readonly clock: ClientClock;
+  readonly closing: AbortSignal;
 }
 
 /**
@@ -26,16 +30,27 @@ export interface MirrorDependencies {
  * if the history was compacted or the cluster was restored. Only the first load fails if the cluster is unreachable.
  * Throws DATA_FOREIGN in a cluster of another lineage.
  */
-export async function* mirrorEvents(
-  store: KeyStore,
+export function mirrorEvents(
+  store: Pick<KeyStore, "watch">,
   selection: WatchSelection,
   signal: AbortSignal | undefined,
   pin = new HistoryPin(),
-): AsyncGenerator<WatchedRevision | "reload", void, void> {
+): MirrorSteps {
+  const watch = (): AsyncIterable<WatchedRevision> => {
+    pin.id = null; // each load may find another history
+    return store.watch(selection, pin.add({ initial: true, signal }));
+  };
+  return withReloads(watch(), watch, signal); // the first watch begins now, not at the first step
+}
+
+async function* withReloads(
+  first: AsyncIterable<WatchedRevision>,
+  watch: () => AsyncIterable<WatchedRevision>,
+  signal: AbortSignal | undefined,
+): MirrorSteps {
   for (let isReload = false; ; isReload = true) {
     try {
-      pin.id = null; // each load may find another history
-      yield* store.watch(selection, pin.add({ initial: true, signal }));
+      yield* isReload ? watch() : first;
     } catch (error) {
       if (!(error instanceof ProaError) || signal?.aborted === true) throw error;
       const isOutage = isReload && isTransient(error) && error.code !== "STOPPING"; // STOPPING: the client was closed
@@ -47,26 +62,38 @@ export async function* mirrorEvents(
 }
 
 /** Yields all keys under `prefix`, now and after each revision that changes one. For a small number of keys. */
-export async function* mirror(
+export function mirror(
   store: KeyStore,
   prefix: Bytes,
   signal: AbortSignal | undefined,
   pin = new HistoryPin(),
 ): AsyncGenerator<readonly KeyValue[], void, void> {
+  return statesOf(mirrorEvents(store, { prefix }, signal, pin));
+}
+
+async function* statesOf(steps: MirrorSteps): AsyncGenerator<readonly KeyValue[], void, void> {
   const items = new Map<string, KeyValue>();
-  for await (const step of mirrorEvents(store, { prefix }, signal, pin))
-    if (apply(step, items) !== null) yield [...items.values()];
+  for await (const step of steps) if (apply(step, items) !== null) yield [...items.values()];
 }
 
 /** Like {@link mirror}, but keeps reading while the consumer works, and then yields only the newest state. */
-export async function* mirrorNewest(
+export function mirrorNewest(
+  dependencies: MirrorDependencies,
+  selection: WatchSelection,
+  options: Pick<CallOptions, "signal">,
+): AsyncGenerator<MirroredState, void, void> {
+  return stoppable({ signal: options.signal, closing: dependencies.closing }, (ended) => {
+    const { signal } = anySignal(ended, options.signal); // the caller's signal also stops the reads between steps
+    return newestStates(dependencies, selection, signal, HistoryPin.of(options) ?? new HistoryPin());
+  });
+}
+
+async function* newestStates(
   { store, clock }: MirrorDependencies,
   selection: WatchSelection,
-  callerSignal: AbortSignal | undefined,
+  signal: AbortSignal,
   pin: HistoryPin,
 ): AsyncGenerator<MirroredState, void, void> {
-  const left = new AbortController();
-  const { signal } = anySignal(left.signal, callerSignal);
   const items = new Map<string, KeyValue>();
   /** `revision` is null while the consumer has seen `items`, or while they are incomplete. */
   const unseen = { revision: null as number | null, failure: null as { error: unknown } | null, wake: (): void => {} };
@@ -80,17 +107,13 @@ export async function* mirrorNewest(
     unseen.failure = { error };
     unseen.wake();
   });
-  try {
-    for (;;) {
-      await new Promise<void>((resolve) => clock.defer(resolve)); // lets the reader apply the rest of a response
-      const { revision, failure } = unseen;
-      unseen.revision = null;
-      if (failure !== null) throw failure.error;
-      if (revision !== null) yield { revision, items: [...items.values()] };
-      else await new Promise<void>((resolve) => (unseen.wake = resolve));
-    }
-  } finally {
-    left.abort();
+  for (;;) {
+    await new Promise<void>((resolve) => clock.defer(resolve)); // lets the reader apply the rest of a response
+    const { revision, failure } = unseen;
+    unseen.revision = null;
+    if (failure !== null) throw failure.error;
+    if (revision !== null) yield { revision, items: [...items.values()] };
+    else await new Promise<void>((resolve) => (unseen.wake = resolve));
   }
 }
 

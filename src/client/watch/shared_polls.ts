@@ -57,7 +57,7 @@ export class SharedPolls {
   ) {}
 
   /** Polls one node. Rejects with the reason of the watch's signal or of `closing`, or if every node rejects this client. */
-  poll(request: PollRequest, watch: Selection & { readonly signal: AbortSignal | undefined }): Promise<PollResult> {
+  poll(request: PollRequest, watch: Selection & { readonly signal: AbortSignal }): Promise<PollResult> {
     const { signal } = watch;
     throwIfAborted(signal, "watch");
     throwIfAborted(this.closing, "watch");
@@ -66,7 +66,6 @@ export class SharedPolls {
     const isEqual = found?.request.from.skip === from.skip && found.request.timeoutMs === timeoutMs;
     if (isEqual) found.members++;
     const poll = isEqual ? found : this.start(request, written(writeChanges, { ...watch, from }));
-    if (signal === undefined) return poll.result;
     return new Promise((resolve, reject) => {
       const stopListening = onAbort(signal, () => {
         if (--poll.members === 0) poll.remove();

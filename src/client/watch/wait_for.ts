@@ -12,6 +12,7 @@ import { invalidCall, NotAppliedError } from "../outcomes.ts";
 import { backoffMs } from "../retry.ts";
 import { mirrorEvents, type MirrorDependencies } from "./mirror.ts";
 import { isTransient } from "./watch.ts";
+import { type WatchStart, type WatchStarts, withStart } from "./watch_starts.ts";
 
 /** Names either a key or a prefix. Without further fields, the condition is that a key exists there. */
 export interface WaitCondition {
@@ -32,9 +33,13 @@ export interface WaitResult {
   readonly item: KeyValue | null;
 }
 
+interface WaitDependencies extends MirrorDependencies {
+  readonly starts: WatchStarts;
+}
+
 /** Implements `client.waitFor`. */
 export async function waitFor(
-  { store, clock, closing }: MirrorDependencies & { readonly closing: AbortSignal },
+  { store, clock, closing, starts }: WaitDependencies,
   condition: WaitCondition,
   { timeoutMs, signal: callerSignal }: CallOptions & { readonly timeoutMs: number },
 ): Promise<WaitResult> {
@@ -42,15 +47,19 @@ export async function waitFor(
   const { key, prefix = "" } = condition;
   let seen = "the timeout expired before the first response";
   const pin = new HistoryPin();
-  const timeout = new AbortController();
-  const { signal, unlink } = anySignal(timeout.signal, closing, callerSignal);
-  const expire = (): void => timeout.abort(new NotAppliedError("WAIT_TIMEOUT", message, { tried: [seen] }));
+  const ended = new AbortController();
+  const { signal } = anySignal(ended.signal, closing, callerSignal);
+  const expire = (): void => ended.abort(new NotAppliedError("WAIT_TIMEOUT", message, { tried: [seen] }));
   const cancel = timeoutMs === Infinity ? null : clock.at(clock.now() + timeoutMs, expire);
+  // The start outlasts failed reads, so the wait also sees the writes that succeed first after an outage.
+  let start: WatchStart | null = starts.open({ signal });
+  const watch: typeof store.watch = (selection, options = {}) => store.watch(selection, withStart(options, start));
   try {
     for (let failures = 1; ; failures++) {
       let [count, item] = [0, null as KeyValue | null];
       try {
-        for await (const step of mirrorEvents(store, key === undefined ? { prefix } : { key }, signal, pin)) {
+        for await (const step of mirrorEvents({ watch }, key === undefined ? { prefix } : { key }, signal, pin)) {
+          start = null;
           if (step === "reload") break;
           for (const { now } of step.events) {
             if (now === null) count--;
@@ -70,7 +79,7 @@ export async function waitFor(
     }
   } finally {
     cancel?.();
-    unlink();
+    ended.abort();
   }
 }
 

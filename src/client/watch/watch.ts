@@ -16,7 +16,7 @@ import type { ClientClock, EndpointRouter } from "../rpc/router.ts";
 import type { HistoryPin } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 import { TimeBudget } from "../../lib/time_budget.ts";
-import { pause, throwIfAborted } from "../../lib/sleep.ts";
+import { pause } from "../../lib/sleep.ts";
 import { selectionKeyOf, type SharedPolls } from "./shared_polls.ts";
 
 /** One key that was changed. */
@@ -44,17 +44,15 @@ export interface WatchedRevision {
 
 export interface WatchRequest extends Pick<ChangesQuery, "start" | "end" | "previous" | "only"> {
   readonly progress: boolean;
-  /** The start revision. */
-  readonly begin: Promise<number>;
+  /** The revision before the first one to deliver. */
+  readonly after: Promise<number> | number;
   /** Reads the store's revision linearizably. Rejects with a `ProaError`. */
   readonly newest: () => Promise<number>;
-  readonly signal: AbortSignal | undefined;
+  readonly signal: AbortSignal;
   /** Aborted when the client is closed. */
   readonly closing: AbortSignal;
   readonly pin: HistoryPin;
 }
-
-type Steps = AsyncGenerator<WatchedRevision, void, void>;
 
 interface WatchDependencies {
   readonly router: EndpointRouter;
@@ -77,7 +75,7 @@ export async function* watchRange(
   dependencies: WatchDependencies,
 ): AsyncGenerator<WatchedRevision, void, void> {
   const selection = selectionKeyOf(request);
-  let position: ChangesPosition = { revision: Math.max(2, await request.begin), skip: 0 }; // revision 1 is the empty store
+  let position: ChangesPosition = { revision: Math.max(2, (await request.after) + 1), skip: 0 }; // revision 1 is the empty store
   let reported = position.revision - 1;
   let pending: { readonly revision: number; readonly events: WatchEvent[] } | null = null;
   for (let isFirst = true; ; isFirst = false) {
@@ -111,17 +109,6 @@ export async function* watchRange(
     reported = next.revision - 1;
     yield { revision: reported, events: [] };
   }
-}
-
-/** Ends a watch at the first step after `signal` is aborted, even if the watch has received further changes. */
-export function untilAborted(steps: Steps, signal: AbortSignal | undefined): Steps {
-  async function* checked(): Steps {
-    for await (const step of steps) {
-      throwIfAborted(signal, "watch");
-      yield step;
-    }
-  }
-  return signal === undefined ? steps : checked(); // each generator costs promises for every revision
 }
 
 /**
