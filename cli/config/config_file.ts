@@ -16,8 +16,6 @@ import { tomlProblemOf } from "../../src/runtime/library_errors.ts";
 export interface FileValue {
   readonly text: string;
   readonly line: number;
-  /** Whether the file gives a path relative to the home directory. */
-  readonly usesHome?: boolean;
 }
 
 export interface LocatedConfigIssue extends ConfigIssue {
@@ -28,6 +26,8 @@ export interface LocatedConfigIssue extends ConfigIssue {
 export interface ConfigFile {
   readonly path: string;
   readonly values: ReadonlyMap<NodeSettingName, FileValue>;
+  /** The paths that the file gives relative to the home directory. */
+  readonly inHome?: ReadonlySet<NodeSettingName>;
 }
 
 /** The result of checking a file: its values, or all its errors. */
@@ -48,6 +48,7 @@ export function readConfig(path: string): ConfigResult {
   const lines = linesOfKeys(text);
   const issues = validateConfig(document).map((issue) => ({ ...issue, line: lineOf(lines, issue.key) }));
   if (issues.length > 0) return { ok: false, mistakes: issues.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0)) };
+  const inHome = new Set<NodeSettingName>();
   const base = isPipe(path) ? "." : dirname(path);
   const values = new Map<NodeSettingName, FileValue>();
   for (const name of settingNames) {
@@ -56,14 +57,10 @@ export function readConfig(path: string): ConfigResult {
     if (key === undefined) continue;
     const valueText = textOf(valueAt(document, key.split(".")));
     const line = lineOf(lines, key) ?? 0;
-    const expanded = shape === "path" ? homePath(valueText) : valueText;
-    values.set(name, {
-      text: shape === "path" ? resolve(base, expanded) : expanded,
-      line,
-      usesHome: expanded !== valueText,
-    });
+    if (shape === "path" && homePath(valueText) !== valueText) inHome.add(name);
+    values.set(name, { text: shape === "path" ? resolve(base, homePath(valueText)) : valueText, line });
   }
-  return { ok: true, file: { path, values } };
+  return { ok: true, file: { path, values, inHome } };
 }
 
 /** The file from `--config`, else from PROA_CONFIG; null if neither is set. Throws USAGE with all errors. */

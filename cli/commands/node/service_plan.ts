@@ -81,7 +81,7 @@ async function nextStartOf(data: string): Promise<NextStart> {
     );
   const { sources } = await combineStarts({ typed: { existing: true }, env: {}, file: null }, data, record);
   const inHome = (["cert", "key", "ca", "clusterKeyFile", "auditLog"] as const).find(
-    (name) => sources.typed[name] === undefined && sources.file?.values.get(name)?.usesHome === true,
+    (name) => sources.typed[name] === undefined && sources.file?.inHome?.has(name) === true,
   );
   if (inHome !== undefined)
     throw refuse(
