@@ -1,7 +1,7 @@
 /** Running work follows a restore or recovery of its own cluster, and no other cluster at the same address. */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
-import { rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
@@ -131,4 +131,38 @@ test("proa run ignores a new cluster and its restore, and follows a restore and 
     await replace(cluster, "foreign");
     await until(() => warnings() === 2);
     expect(run.stdout).toBe("first\nsaved\nrecovered\n");
+  }, 1));
+
+test("a new cluster removes no written file, whether the watch keeps running or is started again", () =>
+  withCluster(async (cluster) => {
+    using client = clientOf(cluster);
+    const at = (name) => join(cluster.directory, name);
+    const watch = (name) => ["kv", "watch", "--prefix", "app/", "--write", at(name)];
+    const filesIn = (name) =>
+      readdirSync(at(name))
+        .filter((file) => !file.startsWith("."))
+        .sort()
+        .join();
+    await client.put("app/a", "1");
+    await save(cluster, "own");
+    await client.put("app/b", "1");
+    await using running = startCommand(cluster, ...watch("running"));
+    for (const name of ["restarted", "moved"]) await succeed(cluster, ...watch(name), "--count", "1");
+    await until(() => existsSync(at("running/b")));
+
+    await replace(cluster);
+    await using restarted = startCommand(cluster, ...watch("restarted"));
+    await until(() => running.stderr.includes("another cluster") && restarted.stdout !== "");
+    expect([filesIn("running"), filesIn("restarted")]).toEqual(["a,b", "a,b"]);
+    expect(restarted.stderr).toContain("another cluster");
+    await replace(cluster, "own");
+    await until(() => filesIn("running") === "a" && filesIn("restarted") === "a");
+
+    await replace(cluster);
+    await client.put("app/c", "1");
+    await succeed(cluster, ...watch("moved"), "--count", "1");
+    expect(filesIn("moved")).toBe("a,b,c");
+    await client.delete("app/c");
+    expect((await succeed(cluster, ...watch("moved"), "--count", "1")).stderr).toBe("");
+    expect(filesIn("moved")).toBe("a,b");
   }, 1));

@@ -37,9 +37,11 @@ interface FileRecord {
   readonly reload: boolean;
   /** The paths under the root that belong to keys. Those of directories end with a slash. */
   readonly files: readonly string[];
+  /** The lineage of the cluster that had those keys. Compatibility (0.4.0): records and nodes name none. */
+  readonly lineage: string | null;
 }
 
-const emptyRecord: FileRecord = { reload: false, files: [] };
+const emptyRecord: FileRecord = { reload: false, files: [], lineage: null };
 
 export class WrittenFiles {
   private record: FileRecord;
@@ -68,9 +70,20 @@ export class WrittenFiles {
     return this.record.reload;
   }
 
-  /** Makes the files equal to `items`, or throws and leaves them as they were. */
-  update(items: readonly KeyValue[]): { readonly written: number; readonly removed: number } {
+  get lineage(): string | null {
+    return this.record.lineage;
+  }
+
+  /** Makes the files equal to `items` from the lineage `source`, or throws and leaves them as they were. */
+  update(items: readonly KeyValue[], source: string | null): { readonly written: number; readonly removed: number } {
     const { root, known, destination } = this;
+    const lineage = source ?? this.lineage;
+    if (lineage !== (this.lineage ?? lineage)) {
+      // A key that another cluster lacks was never deleted.
+      warn(`the files in ${root} were written from another cluster, so those without a key in this cluster are kept`);
+      if (items.length === 0) return { written: 0, removed: 0 }; // the original cluster may return
+      this.record = { ...this.record, files: [] };
+    }
     this.makeRoot();
     if (!fs.existsSync(this.recordPath)) this.saved = emptyRecord;
     const plan = wrapWriteErrors(destination.path, () => this.plan(items));
@@ -81,13 +94,13 @@ export class WrittenFiles {
     const names = new Set(files.flatMap((name) => [name, ...parentsOf(name)]));
     known.track([...withAncestors(destination.path), ...[...names].map((name) => pathOf(root, name))]);
     Rollback.run((rollback) => {
-      this.save({ reload, files: [...new Set([...this.record.files, ...files])] }, rollback);
+      this.save({ reload, files: [...new Set([...this.record.files, ...files])], lineage }, rollback);
       rollback.barrier();
       this.apply(plan, rollback);
     });
     known.onWritten(plan.writes.values());
     this.finishRemovals(plan);
-    this.settle({ reload, files });
+    this.settle({ reload, files, lineage });
     return { written, removed };
   }
 
@@ -220,11 +233,12 @@ function readRecord(path: string): FileRecord {
   if (!isRecord(saved) || saved["version"] !== 1 || !Array.isArray(saved["files"]))
     throw new ProaError("USAGE", `Cannot read the list of written files in ${path}`, { hint: "delete it" });
   const files = saved["files"].map(String).filter((name) => whyNotAPath(name.replace(/\/$/, "")) === null);
-  return { reload: saved["reload"] === true, files };
+  const lineage = typeof saved["lineage"] === "string" ? saved["lineage"] : null;
+  return { reload: saved["reload"] === true, files, lineage };
 }
 
-function textOf({ reload, files }: FileRecord): string {
-  return jsonLine({ version: 1, reload, files });
+function textOf({ reload, files, lineage }: FileRecord): string {
+  return jsonLine({ version: 1, reload, files, ...(files.length > 0 && lineage !== null && { lineage }) });
 }
 
 /** `a`, `a/b` and `a/b/c` for `a/b/c`. */

@@ -24,6 +24,10 @@ interface WriteRequest {
   readonly signal: AbortSignal;
 }
 
+interface State extends MirroredState {
+  readonly lineage: string | null;
+}
+
 export async function keepFilesCurrent(client: Client, request: WriteRequest, context: Context): Promise<void> {
   const { path, selection, handler, signal } = request;
   const prefix = "key" in selection ? null : (selection.start ?? null);
@@ -34,16 +38,20 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
     reloads: handler !== null,
   });
   const pin = new HistoryPin();
-  const open = (): AsyncIterable<MirroredState> => client.mirror(selection, pin.add({ signal }));
+  // A watch that has started on an empty, unrelated cluster later returns to the cluster that wrote its files.
+  async function* open(): AsyncGenerator<State, void, void> {
+    pin.lineage &&= files.lineage ?? pin.lineage;
+    for await (const state of client.mirror(selection, pin.add({ signal }))) yield { ...state, lineage: pin.lineage };
+  }
   // Without a command there is no reload to save, so every state is written at once.
   const pacer = new ChangePacer(systemClock, { delayMs: 0, gapMs: handler === null ? 0 : burstGapMs });
   const keys = await follow(statesOfOwnCluster(open, context, signal), pacer);
   let batches = 0;
-  let applied: MirroredState | undefined;
+  let applied: State | undefined;
   const writeNewest = (): number => {
     keys.failed.throwIfAborted();
-    const { revision, items } = keys.newest;
-    const { written, removed } = files.update(items);
+    const { revision, items, lineage } = keys.newest;
+    const { written, removed } = files.update(items, lineage);
     if ("key" in selection && items.length === 0)
       warn(`the key does not exist at revision ${revision}, so ${path} is unchanged`);
     else if (keys.newest !== applied && (written + removed > 0 || batches === 0)) {
@@ -69,13 +77,13 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
 }
 
 interface FollowedKeys {
-  readonly newest: MirroredState;
+  readonly newest: State;
   /** Aborted with the error that has ended the watch. */
   readonly failed: AbortSignal;
 }
 
 /** Resolves with the first state, and reads later states in the background until the client is closed. */
-async function follow(states: AsyncGenerator<MirroredState, void, void>, pacer: ChangePacer): Promise<FollowedKeys> {
+async function follow(states: AsyncGenerator<State, void, void>, pacer: ChangePacer): Promise<FollowedKeys> {
   const first = await states.next();
   assert(first.done !== true, "the mirror ended without an error");
   const failure = new AbortController();
