@@ -5,13 +5,17 @@
 import type { Timers } from "../../src/lib/deadlines.ts";
 import { pause, unlessAborted } from "../../src/lib/sleep.ts";
 
-/** Changes that are closer than this form a burst. A shell loop on a busy machine starts its next command sooner. */
+/** Changes that are closer than this form a burst. */
 export const burstGapMs = 500;
 /** The longest wait of a change doubles with each reload of a burst, within these limits. */
 const waitMsMin = 1000;
 const waitMsMax = 5000;
-/** After this time without changes, the longest wait is the minimum again. */
+/** This time without changes ends a series. */
 const idleMs = 2000;
+/** A longer series is a burst even if it is slow, as a shell loop on a busy machine is. Its gap grows with its intervals. */
+const seriesChangesMin = 6;
+const gapIntervals = 3;
+const gapGrowthMax = 4;
 
 export interface Pace {
   /** The least time from a change to its reload. */
@@ -24,6 +28,7 @@ export class ChangePacer {
   /** When the oldest change arrived that has not been applied. */
   private pendingSince: number | null = null;
   private changedAt = -Infinity;
+  private series = { startedAt: 0, changes: 0 };
   private isBurst = false;
   private waitMs = waitMsMin;
   private wake = (): void => undefined;
@@ -35,8 +40,12 @@ export class ChangePacer {
 
   onChange(): void {
     const now = this.clock.now();
-    if (now - this.changedAt >= idleMs) this.waitMs = waitMsMin;
-    this.isBurst = now - this.changedAt < this.pace.gapMs;
+    if (now - this.changedAt >= idleMs) {
+      this.series = { startedAt: now, changes: 0 };
+      this.waitMs = waitMsMin;
+    }
+    this.isBurst = now - this.changedAt < this.gapMs();
+    this.series.changes++;
     this.changedAt = now;
     this.pendingSince ??= now;
     this.wake();
@@ -53,8 +62,15 @@ export class ChangePacer {
   }
 
   private remainingMs(since: number): number {
-    const { delayMs, gapMs } = this.pace;
-    const burstDueAt = this.isBurst ? Math.min(this.changedAt + gapMs, since + this.waitMs) : since;
-    return Math.max(since + delayMs, burstDueAt) - this.clock.now();
+    const burstDueAt = this.isBurst ? Math.min(this.changedAt + this.gapMs(), since + this.waitMs) : since;
+    return Math.max(since + this.pace.delayMs, burstDueAt) - this.clock.now();
+  }
+
+  private gapMs(): number {
+    const { gapMs } = this.pace;
+    const { startedAt, changes } = this.series;
+    if (changes < seriesChangesMin) return gapMs;
+    const meanIntervalMs = (this.changedAt - startedAt) / (changes - 1);
+    return Math.min(Math.max(gapMs, gapIntervals * meanIntervalMs), gapGrowthMax * gapMs);
   }
 }

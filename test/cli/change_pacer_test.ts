@@ -43,6 +43,11 @@ test("a steady stream reloads at growing but bounded intervals, and the next one
   ]);
 });
 
+test("a slow series becomes a burst, but a change soon after a fast burst is single", async () => {
+  expect(await reloads(every(600, 20))).toEqual([...every(600, 6), 4600, 6800, 11_200, 13_200]);
+  expect(await reloads([...every(1, 300), 1000])).toEqual([0, 799, 1000]);
+});
+
 test("a long delay is not extended, and without a gap every change is due", async () => {
   expect(await reloads(every(100, 150), { delayMs: 10_000 })).toEqual([10_000, 20_100]);
   expect(await reloads(every(1, 3), { gapMs: 0 })).toEqual([0, 1, 2]);

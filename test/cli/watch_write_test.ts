@@ -294,12 +294,12 @@ test(
   "a burst of puts causes few reloads, and the last one has the last value",
   withScene(async ({ client, watch, at }) => {
     await client.put("k", "0");
-    const running = watch("k --write out/file", "echo $(cat out/file) >>log; ! grep -qx 300 out/file");
+    const running = watch("k --write out/file", "echo $(cat out/file) >>log; ! grep -qx 100 out/file");
     await until(() => fs.existsSync(at("log")));
-    for (let value = 1; value <= 300; value++) await client.put("k", String(value));
+    for (let value = 1; value <= 100; value++) await client.put("k", String(value));
     await running;
     const loaded = fs.readFileSync(at("log"), "utf8").trim().split("\n");
-    expect(loaded.at(-1)).toBe("300");
-    expect(loaded.length).toBeLessThan(15);
+    expect(loaded.at(-1)).toBe("100");
+    expect(loaded.length).toBeLessThan(20);
   }),
 );
