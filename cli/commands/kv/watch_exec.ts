@@ -67,6 +67,10 @@ export class EventHandler {
     return this.supervisor.stopped;
   }
 
+  get mayRetry(): boolean {
+    return this.request.retries > 0;
+  }
+
   /** Ends the process if a stop signal was received. */
   exitIfStopped(): void {
     this.supervisor.exitIfStopped(this.lastEnding);

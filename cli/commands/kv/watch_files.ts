@@ -31,6 +31,8 @@ interface Destination {
   readonly space: string;
   /** Whether a change must be followed by a reload. */
   readonly reloads: boolean;
+  /** Whether a second batch may follow, which needs the access of files that were deleted since the first. */
+  readonly isRepeated: boolean;
 }
 
 interface FileRecord {
@@ -92,7 +94,8 @@ export class WrittenFiles {
     const removed = [...plan.stale].filter((name) => !name.endsWith("/")).length;
     const reload = this.needsReload || (destination.reloads && written + removed > 0);
     const names = new Set(files.flatMap((name) => [name, ...parentsOf(name)]));
-    known.track([...withAncestors(destination.path), ...[...names].map((name) => pathOf(root, name))]);
+    if (destination.isRepeated)
+      known.track([...withAncestors(destination.path), ...[...names].map((name) => pathOf(root, name))]);
     Rollback.run((rollback) => {
       this.save({ reload, files: [...new Set([...this.record.files, ...files])], lineage }, rollback);
       rollback.barrier();

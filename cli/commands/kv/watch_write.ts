@@ -36,6 +36,7 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
     prefix,
     space: context.globals.space ?? "default",
     reloads: handler !== null,
+    isRepeated: request.count > 1 || handler?.mayRetry === true,
   });
   const pin = new HistoryPin();
   // A watch that has started on an empty, unrelated cluster later returns to the cluster that wrote its files.
