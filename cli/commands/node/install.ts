@@ -94,7 +94,7 @@ function checkHost(data: string, context: Context): void {
 }
 
 function writeUnit(text: string): void {
-  replaceFile(unitPath, text, { mode: 0o644, isEnforced: true });
+  replaceFile(unitPath, text, { mode: 0o644, isEnforced: !existsSync(unitPath) });
   run(["systemctl", "enable", "--quiet", "proa"]); // also reloads the units
 }
 
