@@ -20,6 +20,7 @@ import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
 import { forShell, quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
 import { readDocument, type DocumentOptions } from "./documents.ts";
+import { quotable } from "../../src/lib/secrets.ts";
 
 type Chunks = AsyncGenerator<Uint8Array, void, void>;
 
@@ -132,7 +133,7 @@ function noKeyColumnError(
   from: ImportFormat | null,
   { keyColumn = "key" }: ColumnNames,
 ): ProaError {
-  const shown = first.slice(0, 200);
+  const shown = quotable(first.slice(0, 200));
   const [key = "", value] = likelyCells(shown, separatorsOf(from));
   const suggestion =
     value === undefined
@@ -148,7 +149,7 @@ function unknownFormatError({ first, line }: FirstLine): ProaError {
     "specify the format with --from, or the columns of a table with --key-column and --value-column; ",
     ...addHeaderHint,
   ];
-  return badLine(line, `it is not a JSON object, a table header or NAME=VALUE: ${shown}`, hint);
+  return badLine(line, `it is not a JSON object, a table header or NAME=VALUE: ${quotable(shown)}`, hint);
 }
 
 /** Returns enough of the start of `chunks` to detect the format, and the complete input. */

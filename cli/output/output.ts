@@ -7,6 +7,7 @@ import { escapeControls } from "./escape.ts";
 import { escapeJsonControls } from "../../src/lib/json_controls.ts";
 import { writeFully } from "../process/descriptors.ts";
 import { errorCode, orNull } from "../../src/lib/system_errors.ts";
+import { hideSecrets } from "../../src/lib/secrets.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 export type OutputMode = "table" | "json" | "jsonl";
@@ -51,7 +52,8 @@ function printable(text: string): string {
 export const warnings = { printed: new Set<string>(), asJson: (): boolean => false };
 
 /** Warns once about a value that may not mean what the user intended, even with `--quiet`. */
-export function warn(warning: string): void {
+export function warn(text: string): void {
+  const warning = hideSecrets(text);
   if (!warnings.printed.has(warning)) err(warnings.asJson() ? jsonLine({ warning }) : `proa: warning: ${warning}\n`);
   warnings.printed.add(warning);
 }
@@ -102,12 +104,12 @@ export class Output {
 
   /** Prints a note on stderr, except with `--quiet` or JSON output. */
   note(text: string): void {
-    if (this.mode === "table" && !this.quiet) err(`${text}\n`);
+    if (this.mode === "table" && !this.quiet) err(`${hideSecrets(text)}\n`);
   }
 
   /** Prints on stderr with `--verbose` only. */
   trace(text: string): void {
-    if (this.verbose) err(`proa: ${text}\n`);
+    if (this.verbose) err(`proa: ${hideSecrets(text)}\n`);
   }
 
   /** `text` with terminal colour codes, if colours are enabled. */

@@ -3,7 +3,8 @@
  * depend on the parser. The type of a command's input is inferred from its specs.
  */
 import { assert } from "../../src/lib/assert.ts";
-import type { ErrorCode, ProaError } from "../../src/lib/errors.ts";
+import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
+import { secretInValue } from "../../src/lib/secrets.ts";
 
 /** The declaration of one command. cli/commands/implementations.ts names the function that runs it. */
 export interface Command<
@@ -95,7 +96,9 @@ export function parseOrThrow<T>(text: string, parse: Parse<T>, errorOf: (reason:
   try {
     return parse(text);
   } catch (error) {
-    throw error instanceof InvalidValueError ? errorOf(error.message) : error;
+    if (!(error instanceof InvalidValueError)) throw error;
+    const failure = errorOf(error.message);
+    throw failure instanceof ProaError ? failure.with({ secret: secretInValue(text) }) : failure;
   }
 }
 

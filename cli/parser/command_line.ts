@@ -16,6 +16,7 @@ import { warn } from "../output/output.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
 import { similarWords } from "../../src/lib/suggestion.ts";
+import { hideSecrets, quotable, secretInValue, secretMark } from "../../src/lib/secrets.ts";
 
 /** What a command line asks for. */
 export type Invocation =
@@ -272,12 +273,27 @@ function mistakeOf({ code, parser }: ParserExit, argv: readonly string[]): Mista
     const names = word.startsWith("--") ? ["help", ...known.map((option) => option.name())] : [];
     const similar = similarWords(word.slice(2), names).map((name) => `--${name}`);
     const switchName = names.map((name) => `--${name}`).find((name) => word.startsWith(`${name}=`));
-    return { kind: "option", text: `unknown option '${word}'`, word, similar, switchName };
+    return {
+      kind: "option",
+      text: `unknown option '${switchName === undefined ? withoutValue(word) : word}'`,
+      word,
+      similar,
+      switchName,
+    };
   }
   const word = args[expected.length] ?? "";
-  if (commands.length === 0) return { kind: "other", text: `unexpected argument '${word}'` };
+  // An extra word after the name of a user is most likely a password.
+  const mayBePassword =
+    parent?.name() === "user" || parent?.name() === "auth" || argv[argv.indexOf(word) - 2] === "--user";
+  const shown = mayBePassword ? secretMark : quotable(word);
+  if (commands.length === 0) return { kind: "other", text: `unexpected argument '${shown}'` };
   const names = code === "commander.unknownCommand" ? commands.map((command) => command.name()) : [];
-  return { kind: "command", text: `unknown command '${word}'`, word, similar: similarWords(word, names) };
+  return { kind: "command", text: `unknown command '${quotable(word)}'`, word, similar: similarWords(word, names) };
+}
+
+/** The value of an unknown option may be a password, as in `--pasword=x` or `-px`. */
+function withoutValue(option: string): string {
+  return hideSecrets(option).replace(/(?<=[=:]|^-p(?!refix)).+/s, "…");
 }
 
 function syntaxError(text: string, hint: string): ProaError {
@@ -359,6 +375,7 @@ function readValue<T>(
     const values = shown.map((text) => JSON.stringify(text)).join(", ");
     throw new ProaError("USAGE", `Cannot use ${source.label} ${values}: ${error.message}`, {
       hint: `see ${helpCommand(source.path)}`,
+      secret: secretInValue(values),
     });
   }
 }

@@ -5,6 +5,7 @@ import { choice, duration, serviceList, spaceName, switchText, text } from "./va
 import type { Environment, Globals } from "../context.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { unsetCommand } from "../../src/lib/shell_quote.ts";
+import { secretInValue } from "../../src/lib/secrets.ts";
 
 /** The global flags. All but `--json`, `--version` and `--help` have an environment variable. */
 export const globalOptions = {
@@ -97,6 +98,7 @@ export function readVariable<T>(variable: string, value: string, read: (text: st
     if (value !== value.trim()) return readVariable(variable, value.trim(), read);
     throw new ProaError("USAGE", `Cannot use ${variable}=${value}: ${error.message}`, {
       hint: `correct it, or run: ${unsetCommand(variable)}`,
+      secret: secretInValue(value),
     });
   }
 }

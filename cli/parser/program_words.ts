@@ -2,6 +2,7 @@
  * Checks the words after a program that no `--` precedes. The parser reads proa's options anywhere on the line, so it
  * would take `-n 4` from the job in `proa lock deploy ./job -n 4`.
  */
+import { hideSecretArguments } from "../../src/lib/secrets.ts";
 import { type Command, kebabCase, type OptionSpecs } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
@@ -116,9 +117,9 @@ function spellings({ before, after }: ProgramLine, accepts: (argv: readonly stri
   const moved = after.filter(({ kind }) => kind === "short" || kind === "long");
   const kept = after.filter(({ kind }) => kind === "operand" || kind === "unknown");
   const lineOf = (own: readonly Token[], program: readonly Token[]): readonly string[] => [
-    ...withoutSecrets(own.flatMap(withoutPassword)),
+    ...hideSecretArguments(own.flatMap(withoutPassword)),
     "--",
-    ...withoutSecrets(wordsOf(program)),
+    ...hideSecretArguments(wordsOf(program)),
   ];
   const textOf = (line: readonly string[]): string => `proa ${line.map(quoteExactly).join(" ")}`;
   const forProgram = lineOf(before, after);
@@ -136,19 +137,4 @@ function spellings({ before, after }: ProgramLine, accepts: (argv: readonly stri
 /** proa asks for the password of a user who is named without one. */
 function withoutPassword({ name, words }: Token): readonly string[] {
   return name === "--user" ? words.map((word) => word.replace(/:.*/s, "")) : words;
-}
-
-/** The usual ways to pass a secret to a program. The first group precedes the secret, and NUL separates words. */
-const secretPatterns = [
-  /(\0-[\w-]*(?:pass(?:word|wd|phrase)?|secret|token|api-?key)\0)(?!-)[^\0]+/gi,
-  /((?:pass(?:word|wd|phrase)?|secret|token|(?:api|access|secret)[-_]?key)(?:=|: ))[^\0]+/gi,
-  /((?:\0-u\0?|--user[\0= ]|PROA_USER=)(?!\d+:\d)[^\0:]+:)[^\0]+/g,
-  /(:\/\/[^\0/:@]*:)[^\0/]+(?=@)/g,
-  /(Authorization: *|\bBearer |\bproa1-)[^\0]+/gi,
-  /(^[^\0]*(?:mysql|mariadb).*?\0-p)[^\0]+/gs,
-];
-
-/** A hint often ends up in a log or in the mail of cron. */
-function withoutSecrets(words: readonly string[]): readonly string[] {
-  return secretPatterns.reduce((line, pattern) => line.replace(pattern, "$1***"), words.join("\0")).split("\0");
 }

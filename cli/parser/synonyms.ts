@@ -1,5 +1,6 @@
 /** Words of etcdctl, redis-cli, kubectl, consul and shells whose meaning here is a guess. They are only suggested. */
 import { inGroup, mapWords, oneWordSynonyms } from "./aliases.ts";
+import { hideSecretArguments } from "../../src/lib/secrets.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 import { nearest } from "../../src/lib/suggestion.ts";
 
@@ -154,7 +155,7 @@ export function equivalentCommand(
 }
 
 function equivalent(line: readonly string[]): string {
-  return `the equivalent command is: proa ${quoteLine(line)}`;
+  return `the equivalent command is: proa ${quoteLine(hideSecretArguments(line))}`;
 }
 
 /** Turns a pattern such as `app/*` into the prefix for `command`. Never widens a command that changes keys. */
@@ -177,7 +178,7 @@ export function correctedCommand(
 ): string | null {
   const words = meant.startsWith("-") ? [meant + (/=.*/s.exec(typed)?.[0] ?? "")] : meant.split(" ");
   const line = replaceWords(argv, [typed], words);
-  return argv.includes(typed) && accepts(line) ? `proa ${quoteLine(line)}` : null;
+  return argv.includes(typed) && accepts(line) ? `proa ${quoteLine(hideSecretArguments(line))}` : null;
 }
 
 /** Replaces the first of `words` in `argv` with `replacement` and drops the others. Options between them stay. */

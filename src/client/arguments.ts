@@ -4,6 +4,7 @@ import { readClientEndpoint } from "../api/endpoints.ts";
 import { isSpaceName, spaceNameError } from "../lib/space_name.ts";
 import type { PutCommand } from "../wire/mod.ts";
 import { invalidCall } from "./outcomes.ts";
+import { quotable } from "../lib/secrets.ts";
 
 /** A `typeof` name, "array", "signal", a list of allowed strings, or "checked" for a value that its consumer checks. */
 type FieldType =
@@ -170,7 +171,8 @@ export function endpointOf(text: string): string {
   const result = readClientEndpoint(text);
   if (result.ok) return result.endpoint;
   const detail = result.reason === null ? "" : `: ${result.reason}`;
-  throw invalidCall(`Cannot connect: the endpoint ${JSON.stringify(text)} is not host:port${detail}`);
+  const shown = JSON.stringify(quotable(text));
+  throw invalidCall(`Cannot connect: the endpoint ${shown} is not host:port${detail}`);
 }
 
 /** The one field of `names` that `value` has. Throws INVALID_REQUEST if it has none or several. */

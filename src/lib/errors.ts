@@ -5,6 +5,7 @@
 import { alarmCauses } from "./alarms.ts";
 import { isRecord } from "./json.ts";
 import { releasedHintParts, releasedReason } from "./released_texts.ts";
+import { withoutSecrets } from "./secrets.ts";
 import { andThen, localShell, quoteLine, type Shell } from "./shell_quote.ts";
 
 /** Corrupt data. Corrupt network messages are dropped and counted; corruption on the node's own disk is fatal. */
@@ -217,6 +218,8 @@ export interface ErrorDetail {
   /** Marks a permanent failure whose code normally has exit status 3. The exit status becomes 2. */
   readonly final?: boolean;
   readonly cause?: unknown;
+  /** Text that the error must not repeat. Secrets with a known form are removed without this. */
+  readonly secret?: string | undefined;
 }
 
 /** The two parts of the message "Cannot <action>: <problem>", for callers that replace one of them. */
@@ -246,7 +249,9 @@ export class ProaError extends Error {
   readonly requestId: string | undefined;
   readonly passing: boolean;
 
-  constructor(code: ErrorCode, message: string | Cannot, detail: ErrorDetail = {}) {
+  constructor(code: ErrorCode, text: string | Cannot, given: ErrorDetail = {}) {
+    const message = withoutSecrets(text, given.secret);
+    const detail = withoutSecrets(given, given.secret);
     const { action, problem } = typeof message === "string" ? { action: undefined, problem: message } : message;
     super(
       action === undefined ? problem : `Cannot ${action}: ${problem}`,

@@ -41,7 +41,9 @@ export function readJsonText(text: string): JsonParseResult {
     return { ok: true, value: JSON.parse(text) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    return { ok: false, cause: "syntax", reason: `it is not JSON: ${error.message}` };
+    // The runtimes quote a part of the text, which may be a secret.
+    const problem = error.message.replace(/,? ?(?:\.\.\.)?".*"(?:\.\.\.)?/s, "").trim();
+    return { ok: false, cause: "syntax", reason: `it is not JSON: ${problem}` };
   }
 }
 

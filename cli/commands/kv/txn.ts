@@ -14,6 +14,7 @@ import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { linesOf } from "../../../src/lib/text_encoding.ts";
 import type { Json } from "../../../src/api/types.ts";
+import { quotable } from "../../../src/lib/secrets.ts";
 
 /** The largest request body that a node accepts. */
 const bodyBytesMax = 6 * 1024 * 1024;
@@ -68,7 +69,10 @@ export function txnOfLines(text: string): Fields {
       const first = typed.toLowerCase();
       if (first === "if") lists.compare.push(comparisonOf(words));
       else if (first === "then" || first === "else") lists[first].push(operationOf(words));
-      else throw new FieldError(`it begins with ${JSON.stringify(typed)}, not if, then or else${etcdSyntaxHint(line)}`);
+      else
+        throw new FieldError(
+          `it begins with ${JSON.stringify(quotable(typed))}, not if, then or else${etcdSyntaxHint(line)}`,
+        );
     } catch (error) {
       if (!(error instanceof FieldError)) throw error;
       throw usage(`line ${at + 1}: ${error.message}`);

@@ -2,6 +2,7 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { readOnce } from "../../lib/pipes.ts";
 import { ProaError } from "../../lib/errors.ts";
+import { secretInPath } from "../../lib/secrets.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
 import { ClusterKey, secretBytesMin } from "./cluster_key.ts";
@@ -37,6 +38,7 @@ export function readClusterKey(path: string): ClusterKey {
 
 /** A restart remembers the path of a pipe, but not the key that came through it. */
 function missingKeyHint(path: string): string {
+  if (secretInPath(path) !== undefined) return "specify a file that holds the key, and not the key itself";
   if (/^\/(?:dev|proc)\//.test(path)) return "a pipe holds the key only once: pass --cluster-key-file again";
   return `all nodes need the same key; for a new cluster, make one with: openssl rand -hex 32 > ${quoteWord(path)}`;
 }
@@ -69,6 +71,7 @@ function contentOf(path: string): Uint8Array {
     throw new ProaError("USAGE", `Cannot read the cluster key in ${path}: ${readFailure(error)}`, {
       hint: missingKeyHint(path),
       cause: error,
+      secret: secretInPath(path),
     });
   } finally {
     if (descriptor !== null) closeSync(descriptor);

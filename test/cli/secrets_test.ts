@@ -1,0 +1,65 @@
+/** No message of a command or of the library repeats a secret that was passed in the wrong place. */
+import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { inspect } from "node:util";
+import { connect, startNode } from "../../src/mod.ts";
+import { newPrivateKey } from "../../src/net/tls/keys.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { run } from "../helpers/run.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+
+const key = newPrivateKey();
+const clusterKey = "fedcba9876543210".repeat(4);
+const password = "hunter2";
+const fragments = [
+  key.split("\n")[2]?.slice(0, 16) ?? "",
+  btoa(key).slice(140, 156),
+  clusterKey.slice(0, 16),
+  password,
+];
+
+function leaks(text: string): boolean {
+  return fragments.some((fragment) => text.includes(fragment));
+}
+
+test("the error of a command repeats no misplaced secret", () =>
+  inTempDirectory(async (directory) => {
+    writeFileSync(join(directory, "cluster.key"), clusterKey);
+    const leaking: string[] = [];
+    for (const args of [
+      ["get", "a", `--key=${key}`],
+      ["get", "a", "--json", "--cert", btoa(key)],
+      ["get", "a", "-e", `ada:${password}@127.0.0.1:1`],
+      ["get", "a", `--usr=ada:${password}`],
+      ["gte", "a", "--user", `ada:my ${password}`],
+      ["node", "start", "--tokn", clusterKey],
+      ["user", "add", "ada", password],
+      ["lock", "a", "--user", `ada:${password}`, "true", "-n", "4"],
+      ["context", "import", JSON.stringify({ key, password })],
+      ["kv", "txn", "-f", "cluster.key"],
+      ["node", "start", "--cluster-key-file", clusterKey],
+      ["node", "start", "--join", "127.0.0.1:1", "--token-file", clusterKey],
+    ]) {
+      const { status, stdout, stderr } = await run(proaBinary(), args, { cwd: directory, env: { HOME: directory } });
+      expect([2, 8]).toContain(status);
+      if (leaks(stdout + stderr)) leaking.push(stdout + stderr);
+    }
+    expect(leaking).toEqual([]);
+  }));
+
+test("an error of the library has no misplaced secret in its message, stack, cause or properties", () =>
+  inTempDirectory(async (data) => {
+    const get = async (options: Parameters<typeof connect>[0]): Promise<unknown> => {
+      await using client = connect({ endpoints: ["https://127.0.0.1:1"], timeoutMs: 500, ...options });
+      return await client.get("a");
+    };
+    const results = await Promise.allSettled([
+      get({ tls: { cert: key } }),
+      get({ endpoints: [`https://ada:${password}@127.0.0.1:1`] }),
+      get({ endpoints: [`ada:${password}@127.0.0.1:1`] }),
+      startNode({ data, id: 1, servers: "1,127.0.0.1:1,127.0.0.1:2", clusterKeyFile: clusterKey }),
+    ]);
+    expect(results.filter(({ status }) => status !== "rejected")).toEqual([]);
+    expect(results.map((result) => inspect(result, { depth: 10, showHidden: true })).filter(leaks)).toEqual([]);
+  }));
