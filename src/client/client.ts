@@ -412,10 +412,12 @@ export class Client {
   close(options: { readonly release?: boolean | undefined }): Promise<void>;
   close(options?: { readonly release?: boolean | undefined }): Promise<void> | void {
     if (options?.release === true) return this.sessions.releaseAll().finally(() => this.close());
-    this.closing.abort(new NotAppliedError("STOPPING", "Cannot watch: the client was closed"));
-    this.sessions.close();
-    this.pipeline.close();
-    this.router.close();
+    if (!this.sessions.isReportingClose) {
+      this.closing.abort(new NotAppliedError("STOPPING", "Cannot watch: the client was closed"));
+      this.sessions.close();
+      this.pipeline.close();
+      this.router.close();
+    }
     if (options !== undefined) return Promise.resolve();
   }
 

@@ -116,8 +116,8 @@ export class KeepAlive {
     validity.confirm(sentAt);
     if (!this.check()) return; // the response was delayed while this process was suspended
     this.watchForLoss();
-    this.options.onRenewed();
     this.renewAt(validity.renewAt);
+    this.options.onRenewed(); // last, because it may stop the renewals
   }
 }
 

@@ -110,7 +110,12 @@ export class ClientLeases {
     );
     if (signal?.aborted === true) session.stop();
     session.onRenewed = () => onRenewed?.(session.lease);
-    session.onRenewed();
+    try {
+      if (!session.ended.aborted) session.onRenewed();
+    } catch (error) {
+      session.stop(); // the program gets no handle with which it could stop the renewals
+      throw error;
+    }
     return new KeptLease(session);
   }
 }

@@ -134,6 +134,9 @@ export class Registration {
     const isKnown = error?.code === this.failure?.code && error?.reason === this.failure?.reason;
     if (isKnown || this.releasing.signal.aborted) return;
     this.failure = error;
-    queueMicrotask(() => this.request.onChange?.(error)); // an exception of the program must not end the registration
+    // An exception of the program must not end the registration.
+    queueMicrotask(() => {
+      if (!this.releasing.signal.aborted) this.sessions.notify(() => this.request.onChange?.(error));
+    });
   }
 }

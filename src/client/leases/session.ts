@@ -59,6 +59,14 @@ export class LeaseSessions {
   readonly open = new Set<LeaseSession>();
   readonly clock: ClientClock;
   private readonly stopping = new AbortController();
+  private releasingAll: Promise<void> | null = null;
+  /** Whether the client can no longer send requests. */
+  isClosed = false;
+  /**
+   * Whether the running code is a callback that reacts to the closing of the client. Such a callback usually cleans up as
+   * after any loss. Its own release or close must neither fail nor interrupt the releases of the client.
+   */
+  isReportingClose = false;
 
   /** `timeoutMs` is the default timeout of the client. `level` returns the cluster's feature level, or a lower one. */
   constructor(
@@ -86,6 +94,7 @@ export class LeaseSessions {
     terms: SessionTerms,
     options: CallOptions,
   ): Promise<LeaseSession> {
+    if (this.closing.aborted) throw outcomeError(closedError(operation.operationName));
     const sentAt = this.clock.now();
     const pin = HistoryPin.of(options) ?? new HistoryPin();
     const lease = await this.client.run(operation, pin.add(options));
@@ -94,19 +103,36 @@ export class LeaseSessions {
   }
 
   /** Releases every session. Rejects with the first failure, after all releases have ended. */
-  async releaseAll(): Promise<void> {
-    this.stopping.abort();
+  releaseAll(): Promise<void> {
+    if (this.isClosed) return Promise.resolve();
+    if (this.releasingAll !== null) return this.releasingAll;
     const sessions = [...this.open];
-    for (const session of sessions) session.lose({ problem: "the client was closed" }); // its owner may still be working
-    const releases = sessions.map((session) => session.release());
-    await Promise.allSettled(releases);
-    await Promise.all(releases);
+    this.releasingAll = Promise.resolve().then(async () => {
+      const releases = sessions.map((session) => session.release());
+      await Promise.allSettled(releases);
+      await Promise.all(releases);
+    });
+    this.stopping.abort();
+    // The owner of a session may still be working.
+    for (const session of sessions) this.notify(() => session.lose({ problem: "the client was closed" }));
+    return this.releasingAll;
   }
 
   /** Ends every session without a request. */
   close(): void {
+    this.isClosed = true;
     this.stopping.abort();
-    for (const session of [...this.open]) session.onClientClosed();
+    for (const session of [...this.open]) this.notify(() => session.onClientClosed());
+  }
+
+  /** Runs code that calls back the program. See {@link isReportingClose}. */
+  notify(callback: () => void): void {
+    this.isReportingClose = this.closing.aborted;
+    try {
+      callback();
+    } finally {
+      this.isReportingClose = false;
+    }
   }
 }
 
@@ -228,7 +254,9 @@ export class LeaseSession {
   /** Revokes the lease once, within a time that suits its TTL. */
   release(): Promise<void> {
     const usualMs = Math.min(this.lease.ttlMs / 3, this.sessions.timeoutMs);
-    return (this.releasing ??= this.revoke({ timeoutMs: Math.max(releaseMsMin, this.lost.aborted ? 0 : usualMs) }));
+    this.releasing ??= this.remove({ timeoutMs: Math.max(releaseMsMin, this.lost.aborted ? 0 : usualMs) });
+    this.endRenewals();
+    return this.releasing;
   }
 
   /** Releases the session of a call that has failed. If that fails too, the lease expires. */
@@ -237,10 +265,22 @@ export class LeaseSession {
   }
 
   /** Ends the session, and removes its lease and its key. Also succeeds if they are gone. */
-  async revoke(options: CallOptions): Promise<void> {
+  revoke(options: CallOptions): Promise<void> {
+    const removal = this.remove(options);
+    this.endRenewals();
+    return removal;
+  }
+
+  /** Call it after the removal has begun, because a listener of {@link ended} may release or close again. */
+  private endRenewals(): void {
     this.cancelTimer?.();
     this.keepAlive.stop();
-    this.end.abort();
+    this.end.abort(this.lost.reason);
+  }
+
+  private async remove(options: CallOptions): Promise<void> {
+    if (this.sessions.isClosed && this.sessions.isReportingClose) return; // the lease expires, as `close` promises
+    this.sessions.open.add(this); // a close with release also waits for the release of a lost session
     try {
       const deleted = await this.revokeLease(this.pin.add(options));
       if (deleted !== 1 || this.lost.aborted) await this.deleteDetachedKey(this.pin.add(options));
