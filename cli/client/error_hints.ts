@@ -73,6 +73,7 @@ async function withCertificateCause(error: ProaError, { globals, env }: Context)
     code: isOutage && areAllRefused ? "TLS_FAILED" : code,
     message,
     reason: "certificate_refused",
+    subject: refusal.subject,
     hint,
   });
 }
@@ -97,9 +98,9 @@ async function hintForCause(
   const { code, reason, attempts } = error;
   const { globals, env } = context;
   if (reason === "tls_required") return tlsRequiredHint(context);
-  if (reason === "certificate_refused" && error.subject !== undefined) return null; // not a node's certificate
+  // A subject marks a fault that new credentials cannot fix, such as a host name that the server's certificate lacks.
   if (reason === "certificate_refused" || (code === "TLS_FAILED" && reason !== "unreadable_file"))
-    return renewalHint(context);
+    return error.subject === undefined ? renewalHint(context) : null;
   const [only, other] = attempts;
   if (other === undefined && only?.cause === "connection_refused" && only.endpoint.endsWith(":443")) {
     const port = `https:// defaults to port 443, but a node to port 5001: use --endpoints https://${only.endpoint.slice(0, -4)}:5001`;

@@ -73,6 +73,20 @@ test(
 );
 
 test(
+  "a wrong host name is not blamed on an imported context",
+  withHosts(async (a, laptop) => {
+    await a.start(`proa node start --init --advertise ${a.at} --listen-client 0.0.0.0`);
+    await a.ok("proa wait ready && proa context export root.json");
+    await laptop.ok(`proa context import ${a.home}/root.json`);
+    const endpoint = a.service.replace("127.0.0.1", "https://127.0.0.9");
+    for (const line of ["get k", "kv watch k", "cluster status", "doctor", "wait leader --timeout 2s"]) {
+      const { hint } = await errorOf(laptop, `proa --context proa -e ${endpoint} ${line}`);
+      expect([line, hint]).toEqual([line, expect.stringContaining("--tls-san 127.0.0.9")]);
+    }
+  }),
+);
+
+test(
   "probe reports denied puts as a denial, and not as downtime",
   withHosts(async (a) => {
     await a.start(`proa node start --id 1 --servers 1,${a.at} --data n1`);

@@ -44,6 +44,7 @@ function checkValidity(certificate: X509Certificate, path: string): void {
   if (invalidity === null) return;
   const { name, isCa } = certificateDetails(certificate);
   throw tlsError(`Cannot use ${path}: the certificate of ${name} ${invalidity.reason}`, {
+    subject: invalidity.hint === undefined ? undefined : path, // a newer certificate would not be valid yet either
     hint: invalidity.hint ?? `issue a new certificate: proa cert ${isCa ? "ca" : "node, or proa cert client"}`,
   });
 }

@@ -55,6 +55,7 @@ export async function certificateOf(
 
 function plaintextServerError(endpoint: string): ProaError {
   return tlsError(`Cannot connect to ${endpoint} with TLS: the server uses another protocol`, {
+    subject: endpoint,
     hint:
       "a node without a certificate speaks plain HTTP: omit --ca and --cert, PROA_CA and PROA_CERT, or start " +
       "it with --cert",
@@ -105,16 +106,25 @@ function isNonTlsError(error: Error): boolean {
   return /WRONG_VERSION|PROTOCOL|HANDSHAKE_FAILURE/.test(errorCode(error) ?? "");
 }
 
+/** The server is the subject of the error if no other CA would make its certificate acceptable. */
 function verificationError(
   { host, certificate, identityError, isTrusted }: PresentedCertificate,
   { endpoint, ca, path }: { readonly endpoint: string; readonly ca: string | null; readonly path: string | null },
 ): ProaError | null {
   const { name, issuer, alternativeNames } = certificateDetails(certificate);
-  const trustError = (reason: string, hint: string): ProaError =>
-    tlsError(`Cannot trust ${endpoint}: the certificate of ${name} ${reason}`, { reason: "certificate_refused", hint });
+  const trustError = (reason: string, hint: string, subject?: string): ProaError =>
+    tlsError(`Cannot trust ${endpoint}: the certificate of ${name} ${reason}`, {
+      reason: "certificate_refused",
+      subject,
+      hint,
+    });
   const invalidity = invalidityOf(certificate);
   if (invalidity !== null)
-    return trustError(invalidity.reason, invalidity.hint ?? "issue a new certificate for this node: proa cert node");
+    return trustError(
+      invalidity.reason,
+      invalidity.hint ?? "issue a new certificate for this node: proa cert node",
+      endpoint,
+    );
   if (ca === null && !isTrusted)
     return trustError(
       `was signed by ${issuer}, which this machine does not trust`,
@@ -130,6 +140,7 @@ function verificationError(
       isMemberName(name)
         ? `connect by a name in the certificate, or restart that node with --tls-san ${host}`
         : `connect by a name in the certificate, or issue one for this host: proa cert node ${host}`,
+      endpoint,
     );
   }
   return null;
