@@ -295,7 +295,11 @@ export async function runOverHttp<T>(
     stopped.throwIfAborted();
     return await work(stopped);
   } catch (error) {
-    if (stopped.aborted && !(error instanceof ProaError && error.applied === "unknown")) {
+    if (stopped.aborted && error instanceof ProaError && error.applied === "unknown") {
+      const why = call.signal?.aborted === true ? "it was aborted" : "the client was closed";
+      throw outcomeError(error.with({ tried: [why] }));
+    }
+    if (stopped.aborted) {
       throwIfAborted(call.signal);
       throw outcomeError(closedError(call.operationName));
     }

@@ -25,8 +25,9 @@ export interface ConnectOptions {
    */
   readonly repeatUnknown?: boolean;
   /**
-   * Called with an error when the client has been without a usable node for 3 seconds, and with null when it has found
-   * one again. A client notices both only while a call, a watch or a renewal is in flight.
+   * Called with an error when the client has been without a usable node for 3 seconds, also before its first connection,
+   * and again if the cause changes. Called with null when the client has then found a node. A client notices these
+   * changes only while a call, a watch or a renewal is in flight, and reports nothing after it is closed.
    */
   readonly onConnectionChange?: ((error: ProaError | null) => void) | undefined;
 }

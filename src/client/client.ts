@@ -104,7 +104,7 @@ export class Client {
   private readonly clock: ClientClock;
   private readonly sessions: LeaseSessions;
   private readonly closing = new AbortController();
-  private readonly router: EndpointRouter;
+  protected readonly router: EndpointRouter;
   private readonly polls: SharedPolls;
   private readonly starts: WatchStarts;
   private readonly pipeline: CallPipeline;
@@ -122,8 +122,6 @@ export class Client {
     if (addresses.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
-    this.sessions = new LeaseSessions(this, platform, this.timeoutMs, () => this.router.level);
-    this.lease = new ClientLeases(this.sessions);
     const { credentials } = options;
     const authorization = credentials === undefined ? undefined : authorizationOf(credentials);
     const security = securityFor(endpoints, options.tls);
@@ -139,6 +137,8 @@ export class Client {
     };
     this.httpOptions = target;
     this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });
+    this.sessions = new LeaseSessions(this, platform, this.timeoutMs, this.router);
+    this.lease = new ClientLeases(this.sessions);
     this.polls = new SharedPolls(this.router, this.closing.signal);
     this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal);
     this.starts = new WatchStarts(this, clock);
@@ -148,7 +148,7 @@ export class Client {
       clock,
       session: repeatUnknown ? randomHex(platform, 10) : null,
     });
-    this.updater = new Updater(this, platform, this.timeoutMs, this.closing.signal);
+    this.updater = new Updater(this, platform, this.timeoutMs, this.closing.signal, this.router);
     this.root = new View({ store: this, updater: this.updater, clock, closing: this.closing.signal }, "", textCodec);
   }
 
@@ -319,8 +319,8 @@ export class Client {
   async waitFor(condition: WaitCondition, options: CallOptions = {}): Promise<WaitResult> {
     checkFields(options, shapes.call, "waitFor options");
     const limits = { signal: options.signal, timeoutMs: checkedTimeout(options.timeoutMs ?? Infinity) };
-    const { clock, starts } = this;
-    return waitFor({ store: this, clock, starts, closing: this.closing.signal }, condition, limits);
+    const { clock, starts, router } = this;
+    return waitFor({ store: this, clock, starts, router, closing: this.closing.signal }, condition, limits);
   }
 
   /**

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import "../../src/client/backup_download.ts"; // loading it on demand would take real time
 import { getOperation } from "../../src/client/keys/operations.ts";
-import type { Client, KeptLease } from "../../src/connect.ts";
+import { type Client, connect, type KeptLease } from "../../src/connect.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 
@@ -135,6 +135,40 @@ for (const delayMs of [1, 3000]) {
       expect((await Promise.all(errors)).flat()).toEqual([]);
     }));
 }
+
+for (const state of ["cold", "warm"]) {
+  test(`every call that is in flight when a ${state} client is closed names that cause`, () =>
+    inVirtualTime({ nodes: 1 }, async ({ client: warm, cluster, leader, world }) => {
+      const { signal } = new AbortController();
+      const kept = await keptLease(warm);
+      const pending = [];
+      for (const [name, call] of runnable) {
+        const client = name === "kept.revoke" ? warm : connect({ endpoints: [leader.endpoint] });
+        if (state === "warm") await client.revision();
+        pending.push({ name, call, client });
+      }
+      cluster.pause(leader.id);
+      const errors = pending.map(async ({ name, call, client }) => {
+        void world.sleep(50).then(() => client.close());
+        const { code, message, tried } = await rejection(call(client, { signal }, kept));
+        const cause = code === "OUTCOME_UNKNOWN" ? tried.at(-1) : code === "STOPPING" && message;
+        return `${cause}`.endsWith("the client was closed") ? [] : [`${name}: ${code} ${message}`];
+      });
+      expect((await Promise.all(errors)).flat()).toEqual([]);
+    }));
+}
+
+test("an administrative write that was sent before the client was closed names that cause", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, cluster }) => {
+    const own = cluster.handlersOf(1);
+    const fetch: typeof own.fetch = (request, upgrade) => {
+      if (request.method === "POST") client.close();
+      return own.fetch(request, upgrade);
+    };
+    await cluster.setHandlers(1, { ...own, fetch });
+    const { code, tried } = await rejection(client.admin.addRole({ name: "r" }));
+    expect([code, tried]).toEqual(["OUTCOME_UNKNOWN", ["the client was closed"]]);
+  }));
 
 test("a waiter that cannot leave its queue still ends when its signal is aborted", () =>
   inVirtualTime(async ({ client, cluster, world }) => {

@@ -5,6 +5,7 @@ import { checkFields, isCondition, shapes } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { conflictPauseMs } from "../retry.ts";
+import type { ConnectionState } from "../rpc/router.ts";
 import type { KeyStore } from "./key_store.ts";
 import { percentEncode, displayKey, utf8Text } from "../../lib/key_text.ts";
 import type { KeyValue } from "./key_value.ts";
@@ -39,6 +40,7 @@ export class Updater {
     private readonly platform: Platform,
     private readonly timeoutMs: number,
     private readonly closing: AbortSignal,
+    private readonly router: ConnectionState,
   ) {}
 
   /** Repeats `change` until its write meets no conflict. The key keeps its lease. */
@@ -87,6 +89,8 @@ export class Updater {
     const limits = (): CallOptions => {
       const timeoutMs = deadline - this.platform.clock.now();
       if (timeoutMs > 0) return { timeoutMs, signal };
+      const outage = this.router.outageError(`update ${displayKey(key)}`);
+      if (outage !== null) throw outage;
       throw new NotAppliedError(
         "OVERLOADED",
         `Cannot update ${displayKey(key)}: timed out before a write without conflict`,

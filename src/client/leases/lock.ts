@@ -103,7 +103,7 @@ export class Lock {
  */
 export async function acquireLock(name: string, options: LockOptions, sessions: LeaseSessions): Promise<Lock> {
   const { clock, closing } = sessions;
-  const limit = new WaitLimit(options, clock);
+  const limit = new WaitLimit(options, sessions);
   const wait = async (entry: QueueEntry): Promise<Turn> => ((await entry.join()) ? entry.waitForTurn() : "lost");
   let pin = new HistoryPin();
   for (let hasWaited = false; ; hasWaited = true) {
@@ -117,7 +117,7 @@ export async function acquireLock(name: string, options: LockOptions, sessions: 
       if (!hasWaited || !isPassing(error) || closing.aborted) throw error;
       const delayMs = Math.min(retryDelayMs(error), limit.deadline - clock.now());
       await pause(clock, delayMs, { signal: limit.signal, closing }).catch(() => undefined);
-      if (limit.signal?.aborted === true || clock.now() >= limit.deadline) throw limit.reasonFor(error);
+      if (limit.signal?.aborted === true || clock.now() >= limit.deadline) throw limit.reasonFor(error, `lock ${name}`);
     }
   }
 }
@@ -125,7 +125,7 @@ export async function acquireLock(name: string, options: LockOptions, sessions: 
 /** Acquires the lock `name` if that needs no wait, and otherwise returns null. Rejects as {@link acquireLock} does. */
 export async function tryLock(name: string, options: LockOptions, sessions: LeaseSessions): Promise<Lock | null> {
   const { timeoutMs = sessions.timeoutMs, signal } = options;
-  const limit = new WaitLimit({ timeoutMs, signal }, sessions.clock);
+  const limit = new WaitLimit({ timeoutMs, signal }, sessions);
   for (let pin = new HistoryPin(); ; pin = pin.successor()) {
     const lock = await attempt({ name, options, limit, sessions, pin }, (entry) => entry.tryTurn());
     if (lock !== "lost") return lock === "taken" ? null : lock;
@@ -166,7 +166,7 @@ async function attempt(
   } catch (error) {
     await session?.abandon();
     if (isOtherHistory(error) || (error instanceof ProaError && error.code === "LEASE_NOT_FOUND")) return "lost";
-    throw limit.reasonFor(error);
+    throw limit.reasonFor(error, `lock ${name}`);
   }
 }
 

@@ -71,7 +71,7 @@ export class QueueEntry {
       const { queue, revision } = await this.queue({ ...limit.call, keysOnly: true });
       if (queue.length >= holders) return "taken";
       // Compatibility (0.1.0): its clusters cannot compare a range, and a lock must not raise their feature level.
-      if (this.sessions.level() < featureLevels.ranges) break;
+      if (this.sessions.router.level < featureLevels.ranges) break;
       const operation = txnOperation({
         if: [{ every: { prefix }, createRevision: revision + 1, is: "<" }],
         then: [{ put: key, value, lease: session.lease.id }],
@@ -159,6 +159,8 @@ export class QueueEntry {
     const { name, prefix, holders, limit } = this.request;
     const lookup = readLockKeys(this.sessions.client, prefix, { timeoutMs: holderLookupMs, signal: limit.signal });
     const [keys] = await Promise.all([lookup.catch(() => []), this.session.abandon()]);
+    const outage = keys.length === 0 ? this.sessions.router.outageError(`lock ${name}`) : null;
+    if (outage !== null) return new NotAppliedError("WAIT_TIMEOUT", outage.message, outage.detail);
     const earlier = this.predecessorsIn(keys);
     const by = earlier.length === 0 ? "" : ` by ${describeHolders(lockOf(name, earlier, holders))}`;
     const isCutShort = by === "" && isShortTimeout(limit.timeoutMs);

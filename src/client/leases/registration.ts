@@ -40,15 +40,16 @@ export async function register(
   const [key, value] = [new Uint8Array(bytesOf(entry.key)), new Uint8Array(bytesOf(entry.value, "value"))];
   const terms = { code: "LEASE_LOST", action: `keep ${displayKey(key)} registered` } as const;
   const grant = (limits: CallOptions): Promise<LeaseSession> => sessions.grant(ttlMs, terms, limits);
-  const limit = new WaitLimit({ timeoutMs, signal }, sessions.clock);
+  const limit = new WaitLimit({ timeoutMs, signal }, sessions);
   let session: LeaseSession | null = null;
   try {
     session = await grant(limit.call);
     await sessions.client.put(key, value, session.pin.add({ ...limit.call, lease: session.lease.id }));
+    if (sessions.closing.aborted) session.check();
     return new Registration({ key, value, grant, onChange }, session, sessions);
   } catch (error) {
     await session?.abandon();
-    throw limit.reasonFor(error);
+    throw limit.reasonFor(error, `register ${displayKey(key)}`);
   }
 }
 

@@ -15,7 +15,7 @@ import type { RangePage } from "../keys/operations.ts";
 import type { Selection } from "../keys/selection.ts";
 import { txnOperation } from "../keys/txn.ts";
 import { outcomeError, UnknownOutcomeError } from "../outcomes.ts";
-import type { ClientClock } from "../rpc/router.ts";
+import type { ClientClock, ConnectionState } from "../rpc/router.ts";
 import { isTransient } from "../watch/watch.ts";
 import { withStart } from "../watch/watch_starts.ts";
 import { KeepAlive, type Loss } from "./keep_alive.ts";
@@ -68,12 +68,12 @@ export class LeaseSessions {
    */
   isReportingClose = false;
 
-  /** `timeoutMs` is the default timeout of the client. `level` returns the cluster's feature level, or a lower one. */
+  /** `timeoutMs` is the default timeout of the client. */
   constructor(
     readonly client: SessionClient,
     readonly platform: Platform,
     readonly timeoutMs: number,
-    readonly level: () => number,
+    readonly router: ConnectionState,
   ) {
     this.clock = platform.clock;
   }
@@ -295,12 +295,13 @@ export class LeaseSession {
   }
 
   private onLost(loss: Loss): void {
-    const { clock, open } = this.sessions;
+    const { clock, open, router, closing } = this.sessions;
     if (loss.isCertain === true) this.validity.endEarly(clock.now());
     // A detached key never expires, and the program may not release a lock that it has lost.
     if (loss.reason === "key_detached") this.cancelTimer = clock.at(this.validity.expiresAt, () => void this.abandon());
     else open.delete(this);
-    const error = this.errorOf(loss);
+    const outage = loss.isCertain === true || closing.aborted ? null : router.outageError("renew the lease");
+    const error = this.errorOf({ ...loss, cause: loss.cause ?? outage ?? undefined });
     this.loss.abort(error);
     this.end.abort(error);
   }

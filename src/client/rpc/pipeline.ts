@@ -334,9 +334,14 @@ export class CallPipeline {
 
   private expire(call: Call): void {
     if (this.mayHaveBeenSent(call)) return this.fail(call, interruptedWrite(call, "no response in time"));
-    const { discovery } = this.options.router;
+    const { router } = this.options;
+    const { discovery } = router;
+    const { operationName } = call.operation;
     const rejection = call.frame === null && call.operation.kind === "write" ? this.writeRejection : call.rejection;
-    const error = rejection ?? noAvailableNodeError(call.operation.operationName, discovery);
+    // The search that followed the loss of one node knows the state of the others.
+    const isNodeGone = rejection?.code === "UNREACHABLE" || rejection?.code === "STOPPING";
+    const outage = isNodeGone || call.frame === null ? router.outageError(operationName) : null;
+    const error = outage ?? rejection ?? noAvailableNodeError(operationName, discovery);
     const isSilence = error.code === "UNREACHABLE" && (call.phase === "sent" || discovery.mayStillRespond);
     this.fail(call, isSilence && isShortTimeout(call.expiry.timeoutMs) ? withShortTimeout(error) : error);
   }

@@ -2,7 +2,7 @@
  * Chooses the RPC connection of a client: to the leader if it is reachable, otherwise to a node that knows a leader. Each
  * round of discovery asks all known endpoints for their status in parallel.
  */
-import { ProaError, asProaError } from "../../lib/errors.ts";
+import { type ErrorCode, ProaError, asProaError } from "../../lib/errors.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
 import { Discovery } from "../discovery.ts";
 import { nodeTimeoutMsMax } from "../retry.ts";
@@ -35,6 +35,9 @@ export interface EndpointRouterOptions {
   readonly closing: AbortSignal;
   readonly onConnectionChange?: ((error: ProaError | null) => void) | undefined;
 }
+
+/** What a client knows about its connection. */
+export type ConnectionState = Pick<EndpointRouter, "level" | "outageError">;
 
 /** Where a request goes. */
 export interface Route {
@@ -92,8 +95,10 @@ export class EndpointRouter {
   /** The connections of the current search's status requests. */
   private readonly probes = new Set<RpcConnection>();
   private lastAppliedIndex = 0;
-  /** Null before the first route. `since` is the start of the first failed round after the last route, or Infinity. */
-  private outage: { since: number; isReported: boolean } | null = null;
+  /** The cause of the latest failed round, and since when it has lasted. Null if no round failed since the last route. */
+  private outage: { readonly code: ErrorCode; readonly since: number } | null = null;
+  /** The code in the latest report; null if the client counts as connected. */
+  private reportedCode: ErrorCode | null = null;
   private closed = false;
 
   constructor(options: EndpointRouterOptions) {
@@ -116,6 +121,11 @@ export class EndpointRouter {
   /** The endpoint of the current route, if there is one. */
   get endpoint(): string | undefined {
     return this.current?.endpoint;
+  }
+
+  /** Why the client has no usable node; null unless a search has failed since its last route. */
+  outageError(action: string): ProaError | null {
+    return this.outage === null ? null : outcomeError(noAvailableNodeError(action, this.discovery));
   }
 
   /** The applied index in the latest response of any node. */
@@ -164,7 +174,7 @@ export class EndpointRouter {
       round: async (attemptMs) => {
         const startedAt = this.options.clock.now();
         const best = await this.survey(Math.min(attemptMs, roundTimeoutMs.longest)).catch(asProaError);
-        if (best === null) this.onRoundFailed(startedAt);
+        if (best === null || best instanceof ProaError) this.onRoundFailed(startedAt, best);
         return best;
       },
       remainingMs: () => (this.current === null && this.hasWaiters() ? Infinity : 0),
@@ -178,16 +188,26 @@ export class EndpointRouter {
     this.release();
   }
 
-  private onRoundFailed(startedAt: number): void {
-    const { outage } = this;
-    if (outage === null || outage.isReported || this.current !== null || this.closed) return;
-    outage.since = Math.min(outage.since, startedAt);
-    outage.isReported = this.options.clock.now() - outage.since >= outageMsMin;
-    if (outage.isReported) this.report(outcomeError(noAvailableNodeError("reach the cluster", this.discovery)));
+  private onRoundFailed(startedAt: number, rejection: ProaError | null): void {
+    if (this.current !== null || this.closed) return;
+    const error = rejection ?? noAvailableNodeError("reach the cluster", this.discovery);
+    const { code } = error;
+    const isReported = this.reportedCode !== null;
+    const now = this.options.clock.now();
+    // A new cause must last too, because a cluster that restarts has no leader for a moment. A rejection is final.
+    const since = isReported && code !== this.outage?.code ? now : (this.outage?.since ?? startedAt);
+    this.outage = { code, since };
+    if (now - since >= outageMsMin || (isReported && rejection !== null)) this.report(outcomeError(error));
   }
 
   private report(error: ProaError | null): void {
-    queueMicrotask(() => this.options.onConnectionChange?.(error)); // an exception of the program must not end the search
+    const code = error?.code ?? null;
+    if (code === this.reportedCode) return;
+    this.reportedCode = code;
+    // An exception of the program must not end the search.
+    queueMicrotask(() => {
+      if (!this.closed) this.options.onConnectionChange?.(error);
+    });
   }
 
   /** Keeps the probe's connection for requests, which saves a handshake, unless a connection is open already. */
@@ -200,8 +220,8 @@ export class EndpointRouter {
       this.connections.set(found.endpoint, connection);
     }
     this.current = { ...found, connection };
-    if (this.outage?.isReported === true) this.report(null);
-    this.outage = { since: Infinity, isReported: false };
+    this.report(null);
+    this.outage = null;
     this.lastAppliedIndex = found.report.applied_index;
     this.discovery.measure(found.elapsedMs, { isNewRoute: true });
   }

@@ -10,6 +10,7 @@ import { HistoryPin } from "../history_pin.ts";
 import { type Bytes, bytesOf, type KeyValue } from "../keys/key_value.ts";
 import { invalidCall, NotAppliedError } from "../outcomes.ts";
 import { backoffMs } from "../retry.ts";
+import type { ConnectionState } from "../rpc/router.ts";
 import { mirrorEvents, type MirrorDependencies } from "./mirror.ts";
 import { isTransient } from "./watch.ts";
 import { type WatchStart, type WatchStarts, withStart } from "./watch_starts.ts";
@@ -35,11 +36,12 @@ export interface WaitResult {
 
 interface WaitDependencies extends MirrorDependencies {
   readonly starts: WatchStarts;
+  readonly router: ConnectionState;
 }
 
 /** Implements `client.waitFor`. */
 export async function waitFor(
-  { store, clock, closing, starts }: WaitDependencies,
+  { store, clock, closing, starts, router }: WaitDependencies,
   condition: WaitCondition,
   { timeoutMs, signal: callerSignal }: CallOptions & { readonly timeoutMs: number },
 ): Promise<WaitResult> {
@@ -49,7 +51,12 @@ export async function waitFor(
   const pin = new HistoryPin();
   const ended = new AbortController();
   const { signal } = anySignal(ended.signal, closing, callerSignal);
-  const expire = (): void => ended.abort(new NotAppliedError("WAIT_TIMEOUT", message, { tried: [seen] }));
+  const expire = (): void => {
+    const outage = router.outageError("wait");
+    const hasState = start === null;
+    const tried = outage === null ? [seen] : [...(hasState ? [seen] : []), describeFailure(outage)];
+    ended.abort(new NotAppliedError("WAIT_TIMEOUT", message, { ...outage?.detail, tried }));
+  };
   const cancel = timeoutMs === Infinity ? null : clock.at(clock.now() + timeoutMs, expire);
   // The start outlasts failed reads, so the wait also sees the writes that succeed first after an outage.
   let start: WatchStart | null = starts.open({ signal });
@@ -73,7 +80,7 @@ export async function waitFor(
         }
       } catch (error) {
         if (!(error instanceof ProaError) || !isTransient(error)) throw error;
-        seen = [error.problem, ...error.tried].join("; "); // a running watch outlasts an outage, but a read does not
+        seen = describeFailure(error); // a running watch outlasts an outage, but a read does not
       }
       await pause(clock, backoffMs(failures), { signal });
     }
@@ -81,6 +88,10 @@ export async function waitFor(
     cancel?.();
     ended.abort();
   }
+}
+
+function describeFailure({ problem, tried }: ProaError): string {
+  return [problem, ...tried].join("; ");
 }
 
 /** The words that follow "waiting for". Throws INVALID_REQUEST if the condition is malformed. */
