@@ -10,6 +10,11 @@ function mutant(name: string, edit: Edit, scenario: Scenario): Mutant {
 
 export const waitMutants: readonly Mutant[] = [
   mutant(
+    "a write overtakes the start of a watch",
+    { file: "src/client/watch/watch_starts.ts", find: "this.starts.size > 0", replace: "false" },
+    { file: "test/client/watch_start_test.ts", title: "a watch sees every kind of write" },
+  ),
+  mutant(
     "an update counts as a new key",
     { file: waitFor, find: "now.version === 1", replace: "true" },
     { file: "test/client/wait_for_test.ts", title: "a state that lasts one revision" },
