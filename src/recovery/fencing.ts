@@ -1,7 +1,8 @@
 /**
  * Keeps a restored or recovered cluster from issuing the revisions, lease ids and terms that its predecessor issued after
- * the saved state. Clients may still hold those.
+ * the saved state. Clients may still hold those. The lineage tells them that the cluster continues their own.
  */
+import { lineageChange } from "../service/cluster/lineage.ts";
 import type { Store } from "../store/mod.ts";
 import { defaultRevisionBump, featureLevels, type Space } from "../wire/mod.ts";
 import type { Survivor } from "./survivor.ts";
@@ -72,4 +73,12 @@ function fencingNotes(stores: readonly Store[], revisionBump: number): readonly 
         ]
       : []),
   ];
+}
+
+/** Gives a restored store that has no lineage the one that the cluster `clusterId` reported. Returns whether it did. */
+export function inheritLineage(store: Store, clusterId: string): boolean {
+  const records = [lineageChange(clusterId)];
+  if (store.level < featureLevels.records || typeof store.records.after(records) === "string") return false;
+  store.amend({ records });
+  return true;
 }

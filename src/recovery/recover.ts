@@ -18,12 +18,11 @@ import {
   codecFile,
   type OfflineSegments,
 } from "../storage/mod.ts";
-import { inheritLineage } from "../service/cluster/lineage.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
-import { fencedGroups } from "./fencing.ts";
+import { fencedGroups, inheritLineage } from "./fencing.ts";
 import { defaultRevisionBump } from "../wire/mod.ts";
 import { scratchDirectory } from "./scratch_directory.ts";
 import { quoteAlways } from "../lib/shell_quote.ts";

@@ -17,11 +17,10 @@ import { type Store, ValueCache, type ValueStorage } from "../store/mod.ts";
 import { defaultRevisionBump, defaultSpace, featureLevels, supportedLevel, type Space } from "../wire/mod.ts";
 import { missingSpaces, withBackup, type BackupContents, contentsOf, readDirectory } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
-import { inheritLineage } from "../service/cluster/lineage.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import type { BackupSource } from "./plain_file.ts";
 import { ProaError } from "../lib/errors.ts";
-import { fencedGroups, type SavedState } from "./fencing.ts";
+import { fencedGroups, inheritLineage, type SavedState } from "./fencing.ts";
 import { stateOf } from "./survivor.ts";
 import { scratchDirectory } from "./scratch_directory.ts";
 

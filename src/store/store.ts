@@ -358,9 +358,9 @@ export class Store implements KeyValueStore {
   }
 
   /** Changes the cluster records and the access policy. Only for a store that has no log yet. */
-  amend(changes: { readonly records: readonly RecordChange[]; readonly rules: readonly RulesChange[] }): void {
+  amend(changes: { readonly records: readonly RecordChange[]; readonly rules?: readonly RulesChange[] }): void {
     const records = this.state.records.after(changes.records);
-    const rules = this.state.rules.after(changes.rules);
+    const rules = changes.rules === undefined ? this.state.rules : this.state.rules.after(changes.rules);
     assert(typeof records !== "string", "the records of a restored store rejected a change");
     assert(rules instanceof Rules, "the policy of a restored store rejected a change");
     this.state.records = records;

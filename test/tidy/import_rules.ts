@@ -98,9 +98,9 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "a node must be able to start in the directory",
   },
   {
-    from: /^src\/recovery\/restored_ca\.ts$/,
-    to: /^src\/service\/join\/join_records\.ts$/,
-    because: "the records of the CA",
+    from: /^src\/recovery\/(restored_ca|fencing)\.ts$/,
+    to: /^src\/service\/(join\/join_records|cluster\/lineage)\.ts$/,
+    because: "the records of the CA and the lineage",
   },
   {
     from: /^src\/recovery\//,

@@ -5,7 +5,6 @@
  * The lineage is a cluster record, so it reaches new members and backups. Nodes only report it; clients compare it.
  */
 import type { NodeService } from "../../store/groups/mod.ts";
-import type { Store } from "../../store/mod.ts";
 import { featureLevels, type RecordChange } from "../../wire/mod.ts";
 import { groupZero } from "../group.ts";
 
@@ -24,12 +23,4 @@ export function lineageField(node: NodeService): { readonly lineage?: string | n
   if (level > 0 || revision > 1) return {};
   const isBehind = node.catchUpOf(groupZero) !== "current" || appliedIndex < node.status(groupZero).last_index;
   return isBehind ? { lineage: null } : {};
-}
-
-/** Gives a restored store without the record the lineage that the cluster `clusterId` reported. Returns whether it did. */
-export function inheritLineage(store: Store, clusterId: string): boolean {
-  const records = [lineageChange(clusterId)];
-  if (store.level < featureLevels.records || typeof store.records.after(records) === "string") return false;
-  store.amend({ records, rules: [] });
-  return true;
 }
