@@ -53,8 +53,8 @@ const sources: Record<string, Source> = {
     const states: AsyncGenerator<unknown, void> = client
       .json()
       .follow({ onInvalid: () => callback(() => states.return()) });
-    await Promise.all([client.put("k", "{"), client.put("k", "["), client.delete("k")]);
     await states.next();
+    await Promise.all([client.put("k", "{"), client.put("k", "["), client.delete("k")]);
     await states.next().catch((error) => expectStopped(Promise.reject(error)));
   },
   "the loop of a watch": async (client, callback) => {

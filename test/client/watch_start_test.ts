@@ -39,7 +39,10 @@ function later<T>(steps: AsyncIterable<T>, valueOf: (step: T) => string | undefi
 const forms = {
   watch: (client, key) => later(client.watch({ key }), ({ events }) => events[0]?.now?.text),
   initial: (client, key) => later(client.watch({ key }, { initial: true }), ({ events }) => events[0]?.now?.text),
-  follow: (client, key) => later(client.prefix(key).follow(), (values) => values.get("")),
+  follow: (client, key) => {
+    const value = later(client.prefix(key).follow(), (values) => values.get(""))();
+    return () => value;
+  },
   waitFor: (client, key) => {
     const result = client.waitFor({ key });
     return async () => (await result).item?.text;
@@ -112,15 +115,28 @@ test("a watch sees every kind of write, and none from before the call", () =>
     }
   }));
 
-test("an observer sees a leader that resigns before the first iteration, and a mirror starts with the newest state", () =>
-  inVirtualTime(async ({ client }) => {
-    const election = client.election("e");
-    const firstLeader = later(election.observe(), (leader) => leader?.value);
-    const states = client.mirror({});
+test("a running observer sees a leader that resigns at once", () =>
+  inVirtualTime(async (scene) => {
+    const election = scene.client.election("e");
+    const setDelay = await delayReads(scene, 500);
+    const firstLeader = later(election.observe(), (leader) => leader?.value)();
+    await scene.world.sleep(100);
+    setDelay(0);
     await (await election.campaign("first")).release();
     await election.campaign("second");
-    expect(await firstLeader()).toBe("first");
-    expect((await states.next()).value?.items.map(({ text }) => text)).toEqual(["second"]);
+    expect(await firstLeader).toBe("first");
+  }));
+
+test("the first state of a mirror, a view and an observer includes all writes before the first iteration", () =>
+  inVirtualTime(async ({ client }) => {
+    const states = client.mirror({ key: "k" });
+    const maps = client.prefix("k").follow();
+    const leaders = client.election("e").observe();
+    await client.put("k", "v");
+    await client.election("e").campaign("v");
+    expect((await states.next()).value?.items[0]?.text).toBe("v");
+    expect((await maps.next()).value?.get("")).toBe("v");
+    expect((await leaders.next()).value?.value).toBe("v");
   }));
 
 test("writes between watches keep their order, and raise no feature level", () =>
@@ -166,7 +182,7 @@ test("a watch that is denied does not fail a write", () =>
 test("a wait or an unread watch that was called during a long outage sees the first write after it", () =>
   inVirtualTime(async (scene) => {
     const { cluster, world } = scene;
-    for (const key of ["waitFor", "initial", "follow"] as const) {
+    for (const key of ["waitFor", "initial"] as const) {
       using client = connectTo(scene, { timeoutMs: 500 });
       await cluster.loseLeader(...cluster.ids);
       const firstValue = forms[key](client, key);

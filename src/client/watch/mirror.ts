@@ -30,27 +30,16 @@ export interface MirrorDependencies {
  * if the history was compacted or the cluster was restored. Only the first load fails if the cluster is unreachable.
  * Throws DATA_FOREIGN in a cluster of another lineage.
  */
-export function mirrorEvents(
+export async function* mirrorEvents(
   store: Pick<KeyStore, "watch">,
   selection: WatchSelection,
   signal: AbortSignal | undefined,
   pin = new HistoryPin(),
 ): MirrorSteps {
-  const watch = (): AsyncIterable<WatchedRevision> => {
-    pin.id = null; // each load may find another history
-    return store.watch(selection, pin.add({ initial: true, signal }));
-  };
-  return withReloads(watch(), watch, signal); // the first watch begins now, not at the first step
-}
-
-async function* withReloads(
-  first: AsyncIterable<WatchedRevision>,
-  watch: () => AsyncIterable<WatchedRevision>,
-  signal: AbortSignal | undefined,
-): MirrorSteps {
   for (let isReload = false; ; isReload = true) {
     try {
-      yield* isReload ? watch() : first;
+      pin.id = null; // each load may find another history
+      yield* store.watch(selection, pin.add({ initial: true, signal }));
     } catch (error) {
       if (!(error instanceof ProaError) || signal?.aborted === true) throw error;
       const isOutage = isReload && isTransient(error) && error.code !== "STOPPING"; // STOPPING: the client was closed
@@ -62,18 +51,15 @@ async function* withReloads(
 }
 
 /** Yields all keys under `prefix`, now and after each revision that changes one. For a small number of keys. */
-export function mirror(
+export async function* mirror(
   store: KeyStore,
   prefix: Bytes,
   signal: AbortSignal | undefined,
   pin = new HistoryPin(),
 ): AsyncGenerator<readonly KeyValue[], void, void> {
-  return statesOf(mirrorEvents(store, { prefix }, signal, pin));
-}
-
-async function* statesOf(steps: MirrorSteps): AsyncGenerator<readonly KeyValue[], void, void> {
   const items = new Map<string, KeyValue>();
-  for await (const step of steps) if (apply(step, items) !== null) yield [...items.values()];
+  for await (const step of mirrorEvents(store, { prefix }, signal, pin))
+    if (apply(step, items) !== null) yield [...items.values()];
 }
 
 /** Like {@link mirror}, but keeps reading while the consumer works, and then yields only the newest state. */

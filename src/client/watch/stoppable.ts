@@ -1,4 +1,4 @@
-/** The iterators of watches. Unlike plain generators, they begin at their call, and stop even while `next` is pending. */
+/** The iterators of watches. Unlike plain generators, they may begin at their call, and stop even while `next` is pending. */
 import { onAbort } from "../../lib/signals.ts";
 import { throwIfAborted } from "../../lib/sleep.ts";
 
