@@ -197,7 +197,7 @@ export type Hint = HintPart | readonly HintPart[];
 /** Additional fields of an error. */
 export interface ErrorDetail {
   readonly reason?: ErrorReason | undefined;
-  /** The node id, the path, or the server outside the cluster that `reason` refers to. */
+  /** The node id, the path, or the server that `reason` refers to. */
   readonly subject?: number | string | undefined;
   readonly hint?: Hint | undefined;
   readonly permission?: Permission | undefined;
