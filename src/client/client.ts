@@ -280,7 +280,7 @@ export class Client {
     const { router, polls, clock, starts } = this;
     const closing = this.closing.signal;
     const pin = HistoryPin.of(options) ?? new HistoryPin();
-    return stoppable({ signal: options.signal, closing }, (signal) => {
+    return stoppable({ signal: options.signal, closing, clock }, (signal) => {
       const newest = (): Promise<number> => this.revision(new HistoryPin().add({ signal })); // of any history
       const request = { ...range, previous, only, progress, newest, pin, signal, closing };
       const changes = (after: Promise<number> | number): AsyncGenerator<WatchedRevision, void, void> =>
