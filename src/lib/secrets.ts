@@ -30,12 +30,22 @@ const patterns: readonly RegExp[] = [
   /(--user[= ](?!\d+:)[\w.@-]{1,256}:)(?!password\b|\*{3})[^\s'"\\]+/gi,
 ];
 
-/** `text` without the secrets that have a known form, and without the text `secret`. */
+/** Every match of a pattern needs one of these. Most errors have none, such as that of a missing key, and stay cheap. */
+const markers = /PRIVATE KEY|LS0t|MI[GI]|MHcC|MC4C|ewog|eyJ|AGE-SECRET|proa1-|AAA|"password|"token|@|--user/i;
+
+/** A message may quote megabytes of a request, and searching those would stall the node. Characters. */
+const searchedLengthMax = 32 * 1024;
+
+/** `text` without the secrets that have a known form, and without the text `secret`. It may truncate a very long text. */
 export function hideSecrets(text: string, secret?: string): string {
-  const hideForms = (whole: string): string =>
-    patterns.reduce((result, pattern) => result.replace(pattern, `$1${secretMark}`), whole);
   // `secret` comes last, because it may be the part by which a longer secret is recognized.
   return secret === undefined ? hideForms(text) : hideForms(text).replaceAll(hideForms(secret), secretMark);
+}
+
+function hideForms(text: string): string {
+  if (!markers.test(text)) return text;
+  const head = text.length > searchedLengthMax ? `${text.slice(0, searchedLengthMax)}…` : text;
+  return patterns.reduce((result, pattern) => result.replace(pattern, `$1${secretMark}`), head);
 }
 
 /** The cause of an error may be any object of the application. */

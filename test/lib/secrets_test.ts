@@ -68,3 +68,9 @@ test("log lines and JSON syntax errors repeat no secret", () => {
     });
   expect(lines.join()).not.toContain("cdcd");
 });
+
+test("a text that is too long to search is truncated, and shows no secret", () => {
+  const text = hideSecrets(`${joinToken} ${"a:b,".repeat(1e6)} ${joinToken}`);
+  expect(text.length).toBeLessThan(40_000);
+  expect(text).not.toContain("cdcd");
+});
