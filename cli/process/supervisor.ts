@@ -282,7 +282,7 @@ export class Supervisor {
     const list = names.length === 0 ? "" : `: ${names.join(", ")}`;
     const text = `waiting for the program's children${list}; start a process with setsid if it should outlive the job`;
     // After a stop, the only JSON on stderr is the error that caused the stop.
-    if (output.mode !== "table" && !output.quiet && this.killAt === null) warn(text);
+    if ((output.mode !== "table" || output.quiet) && this.killAt === null) warn(text);
     else output.note(`proa: ${text}`);
   }
 }

@@ -138,7 +138,7 @@ test(
 test(
   "a lock that waits for a child names that process and setsid, but not its arguments",
   onCluster(async (cluster) => {
-    for (const flags of [[], ["--json"]]) {
+    for (const flags of [[], ["--json"], ["--quiet"]]) {
       using holder = start(cluster, ["lock", "server", ...flags], "sleep 600 & echo $!");
       const [, child] = await holder.printed(/^(\d+)\n/);
       await holder.printed(new RegExp(`: sleep \\(pid ${child}\\);.*setsid`));
