@@ -142,8 +142,8 @@ export class Snapshotter {
     const { store, machine } = this.ports;
     const { index, term } = recorded;
     const name = this.nameOf(recorded);
-    store.removeAllBut(this.group, index === 0 ? [] : [name]);
     const reader = index === 0 ? null : store.open(name);
+    store.removeAllBut(this.group, index === 0 ? [] : [name]); // without the recorded snapshot, a rescue needs the others
     // Files that a crash left go as early as possible, because loading a plain snapshot needs their space.
     const isCheckpoint = reader !== null && machine.files?.isCheckpoint(reader) === true;
     if (!isCheckpoint) machine.files?.supersede()(compacted.index);
