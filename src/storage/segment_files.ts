@@ -130,7 +130,8 @@ export class SegmentFiles implements SegmentDisk {
       };
       // Network file systems may return fewer bytes than the file has.
       const readFrom = (filled: number): void => {
-        const file = this.closed ? null : this.unlessLost(name, () => this.open(name));
+        // A client's read must not stop a node whose file has changed its owner. The doctor names that cause.
+        const file = this.closed ? null : this.unlessLost(name, () => orNull(() => this.open(name), "EACCES"));
         if (file === null) return void setImmediate(end, null);
         file.users++;
         read(file.descriptor, bytes, filled, length - filled, offset + filled, (error, count) => {
