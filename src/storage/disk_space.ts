@@ -1,15 +1,33 @@
 /** Free space of a data directory, and the reserve file that lets a node start and delete keys on a full disk. */
 import { randomBytes } from "node:crypto";
-import { rmSync, statfsSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, statfsSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { namesIn } from "./files.ts";
+import { namesIn, sizeOf } from "./files.ts";
 import { databaseFile } from "./sqlite_database.ts";
-import { type FileSystemSize, fileSystemSize } from "../lib/file_system_size.ts";
+import { type FileSystemSize, fileSystemSize, inodesOf } from "../lib/file_system_size.ts";
 import { orNull } from "../lib/system_errors.ts";
+import { ProaError } from "../lib/errors.ts";
+import { sizeText } from "../lib/size.ts";
+import { readWal } from "./wal_scan.ts";
+import { presentPathOf } from "./sqlite_abandon.ts";
 
 /** Room for a full write-ahead log and its checkpoint, plus the share that is kept for the next start. */
 const reserveBytesMax = 10 * 1024 * 1024;
 const startupFraction = 1 / 5;
+
+/** What a start and the first election write. Bytes. */
+const startBytes = 32 * 1024;
+/** A start needs these entries, and one more inode for the temporary name of each file that it replaces. */
+const startNames = ["lock", databaseFile, `${databaseFile}-wal`, "identity.json", "security.json", "snapshots"];
+
+/** The subdirectories may be links to other file systems, or mount points. */
+export const dataFolders = ["", "snapshots", "segments"] as const;
+
+/** The file system of a folder. Bytes. */
+export interface Volume extends FileSystemSize {
+  /** Omitted or null without a limit. */
+  readonly inodes?: FileSystemSize | null;
+}
 
 export class DiskSpace {
   private readonly reserve: string;
@@ -18,10 +36,64 @@ export class DiskSpace {
     this.reserve = join(directory, `${databaseFile}-reserve`);
   }
 
-  /** Bytes of the file system; null if it does not report them. */
-  measure(): FileSystemSize | null {
-    const space = orNull(() => fileSystemSize(statfsSync(this.directory)));
-    return space?.size === 0 ? null : space;
+  /** Null if the file system does not report its size. A missing folder will be created in the data directory. */
+  measure(folder: (typeof dataFolders)[number] = ""): Volume | null {
+    const stats = orNull(() => statfsSync(join(this.directory, folder)));
+    if (stats === null) return folder === "" ? null : this.measure();
+    return stats.blocks === 0 ? null : { ...fileSystemSize(stats), inodes: inodesOf(stats) };
+  }
+
+  /** Each file system once, with the first folder on it. */
+  volumes(): readonly (Volume & { readonly path: string })[] {
+    const devices = new Set<number | null>([null]);
+    return dataFolders.flatMap((folder) => {
+      const path = join(this.directory, folder);
+      const device = orNull(() => statSync(path).dev);
+      const volume = devices.has(device) ? null : this.measure(folder);
+      devices.add(device);
+      return volume === null ? [] : { ...volume, path };
+    });
+  }
+
+  /**
+   * Throws DISK_FAILED if the user `uid` cannot start a node even with the reserve. A node starts while its other file
+   * systems are full, and raises an alarm.
+   */
+  checkRoomToStart(uid: number | undefined): void {
+    const { directory, reserve } = this;
+    const stats = orNull(() => statfsSync(directory));
+    if (stats === null || stats.blocks === 0) return;
+    const full = (reason: string, hint: string): ProaError =>
+      new ProaError("DISK_FAILED", `Cannot write to ${directory}: ${reason}`, {
+        hint: `${hint}, then restart the node; everything it acknowledged is on disk`,
+      });
+    const inodes = inodesOf(stats)?.available ?? Infinity;
+    if (inodes + Number(existsSync(reserve)) < this.startInodes())
+      throw full(
+        `the disk is full, with ${inodes} of the ${this.startInodes()} free inodes that a start needs`,
+        "delete other files on that file system",
+      );
+    const { available } = fileSystemSize(stats, uid === 0 ? stats.bfree : stats.bavail); // root may use reserved blocks
+    const needed = this.startBytes(available) - sizeOf(reserve);
+    if (available < needed)
+      throw full(
+        `the disk is full, with ${sizeText(available)} of the ${sizeText(needed)} that a start needs`,
+        "free space",
+      );
+  }
+
+  private startInodes(): number {
+    return 1 + startNames.filter((name) => !existsSync(join(this.directory, name))).length;
+  }
+
+  /** A start copies the write-ahead log into the database, and then reuses the space of that log. */
+  private startBytes(available: number): number {
+    const database = join(this.directory, databaseFile);
+    const walBytes = sizeOf(`${database}-wal`);
+    const pages = available > walBytes + startBytes ? [] : readWal(`${database}-wal`).committedPages();
+    const end = pages.reduce((max, { position, bytes }) => Math.max(max, position + bytes.length), 0);
+    const growth = Math.min(walBytes, Math.max(0, end - sizeOf(presentPathOf(database))));
+    return growth + Math.max(0, startBytes - walBytes);
   }
 
   /** Bytes in the log, in complete snapshots, and in snapshots that are being written. */
@@ -35,9 +107,11 @@ export class DiskSpace {
     return { log, snapshots: total(".snapshot"), partialSnapshots: total(".tmp") };
   }
 
-  /** Deletes the reserve if the disk has less free space than the reserve holds. */
+  /** Deletes the reserve if the disk has less free space than the reserve holds, or if a start needs its inode. */
   releaseReserveIfFull(): void {
-    if ((this.measure()?.available ?? Infinity) < sizeOf(this.reserve)) rmSync(this.reserve, { force: true });
+    const { available = Infinity, inodes } = this.measure() ?? {};
+    if (available < sizeOf(this.reserve) || (inodes?.available ?? Infinity) < this.startInodes())
+      rmSync(this.reserve, { force: true });
   }
 
   /** The same for a running node. It keeps a part for its next start, because another program may take what is freed. */
@@ -59,8 +133,4 @@ export class DiskSpace {
   private reserveBytes(): number {
     return Math.min(reserveBytesMax, Math.floor((this.measure()?.size ?? 0) / 8));
   }
-}
-
-function sizeOf(path: string): number {
-  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }

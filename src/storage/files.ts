@@ -72,6 +72,11 @@ export function readTextFile(path: string): string | null {
   return existsSync(path) ? readFileSync(path, "utf8") : null;
 }
 
+/** Bytes; 0 if there is no such file. */
+export function sizeOf(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+}
+
 /** Sets mode 0600, if the file exists, belongs to this user, and is on a file system that has modes. */
 export function makePrivate(path: string): void {
   orNull(() => chmodSync(path, 0o600));

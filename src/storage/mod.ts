@@ -54,7 +54,7 @@ export {
 export { openSnapshotFiles } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
 
-export { DiskSpace } from "./disk_space.ts";
+export { dataFolders, DiskSpace, type Volume } from "./disk_space.ts";
 export { type Quarantine, readQuarantine, writeQuarantine } from "./quarantine.ts";
 export { ReplicaRepair } from "./replica_repair.ts";
 export * from "./etcd_directory.ts";

@@ -22,14 +22,19 @@ export function keepWalOnExit(database: SqliteDatabase, path: string): void {
   openDatabases.set(database, path);
 }
 
+/** Undoes {@link keepWalOnExit}. */
+export function forgetDatabase(database: SqliteDatabase): void {
+  openDatabases.delete(database);
+  if (openDatabases.size === 0) process.off("exit", closeAllWithoutCheckpoint);
+}
+
 /** Closes a database that was passed to {@link keepWalOnExit}. If the file cannot be renamed, it stays open. */
 export function closeDatabase(database: SqliteDatabase, { checkpoint }: { readonly checkpoint: boolean }): void {
   const path = openDatabases.get(database);
   if (path === undefined) return;
   try {
     if (!checkpoint) renameSync(path, `${path}-closing`);
-    openDatabases.delete(database);
-    if (openDatabases.size === 0) process.off("exit", closeAllWithoutCheckpoint);
+    forgetDatabase(database);
     database.close();
     finishClose(path);
   } catch (error) {
@@ -39,5 +44,10 @@ export function closeDatabase(database: SqliteDatabase, { checkpoint }: { readon
 
 /** Restores the name of the database, also after a crash in {@link closeDatabase}. */
 export function finishClose(path: string): void {
-  if (existsSync(`${path}-closing`) && !existsSync(path)) renameSync(`${path}-closing`, path);
+  if (presentPathOf(path) !== path) renameSync(`${path}-closing`, path);
+}
+
+/** Where the database is until {@link finishClose}. */
+export function presentPathOf(path: string): string {
+  return existsSync(`${path}-closing`) && !existsSync(path) ? `${path}-closing` : path;
 }

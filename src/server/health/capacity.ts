@@ -3,8 +3,9 @@ import type { Alarm, AlarmCause } from "../../lib/alarms.ts";
 import type { Node, NodeHealth } from "../../store/groups/mod.ts";
 import type { StoreMemory, ValueCache } from "../../store/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
-import type { DiskSpace } from "../../storage/mod.ts";
+import { dataFolders, type DiskSpace, type Volume } from "../../storage/mod.ts";
 import { sizeText } from "../../lib/size.ts";
+import { marginBytesOf, marginInodesOf } from "../../lib/file_system_size.ts";
 
 export interface Resources {
   readonly disk: Pick<DiskSpace, "measure" | "usage" | "ensureReserve" | "shrinkReserveIfFull">;
@@ -17,8 +18,8 @@ export interface Resources {
 }
 
 const mebibyte = 1024 * 1024;
-/** Free disk space for writes that are in flight when the alarm is raised, and for deletes afterwards. */
-const marginBytesMax = 128 * mebibyte;
+/** A group may create a snapshot, a segment of payloads and a segment of values at any time. */
+const inodesPerGroup = 3;
 /** Memory for the runtime, connections and buffers under load. */
 const overheadBytesMax = 256 * mebibyte;
 /** Resident memory for each byte of the store, with allocation sizes and uncollected garbage. */
@@ -117,8 +118,11 @@ export class Capacity {
   }
 
   hasRoomForSnapshot(group: GroupId): boolean {
-    const available = this.resources.disk.measure()?.available ?? Infinity;
-    return available > this.sum(checkpointCost, [group, ...this.node.snapshottingGroups]) + mebibyte;
+    const { disk } = this.resources;
+    const groups = [group, ...this.node.snapshottingGroups];
+    const dirtyBytes = this.sum(({ dirty }) => dirty, groups);
+    if (dirtyBytes > 0 && bytesForNewFiles(disk.measure("segments")) <= dirtyBytes + mebibyte) return false;
+    return bytesForNewFiles(disk.measure("snapshots")) > this.sum(checkpointCost, groups) + mebibyte;
   }
 
   /** The threshold of the disk alarm, and room for the log and one more snapshot to grow. */
@@ -145,13 +149,38 @@ export class Capacity {
     for (const group of node.hostedGroups) node.storeOf(group).files?.reclaimer.hurry(worthBytes);
   }
 
-  /** The node needs room for a snapshot from the leader next to its own files. */
+  /** Each file system that the node writes to must pass both checks. */
   private checkDisk(): Alarm | null {
     const { disk, cache } = this.resources;
-    const space = disk.measure();
-    if (space === null) return null;
-    this.marginBytes = Math.min(marginBytesMax, space.size / 3);
-    cache.spareDiskBytes = space.available - this.sum(checkpointCost) - logRoomBytes;
+    const volumes = dataFolders.flatMap((folder) => {
+      const volume = disk.measure(folder);
+      return volume === null ? [] : { ...volume, folder };
+    });
+    // Two measurements of one file system differ slightly, and the alarm should then name no folder.
+    const spareBytesOf = (volume: (typeof volumes)[number]): number =>
+      volume.available - marginBytesOf(volume) - (volume.folder === "" ? mebibyte : 0);
+    const [fullest] = volumes.toSorted((a, b) => spareBytesOf(a) - spareBytesOf(b));
+    if (fullest === undefined) return null;
+    const segments = volumes.find(({ folder }) => folder === "segments") ?? null;
+    cache.spareDiskBytes = bytesForNewFiles(segments) - this.sum(checkpointCost) - logRoomBytes;
+    const placeOf = ({ folder }: typeof fullest): string => (folder === "" ? "" : ` for its ${folder}`);
+    let alarm = this.checkBytes(fullest, placeOf(fullest));
+    for (const volume of volumes) alarm ??= this.checkInodes(volume, placeOf(volume));
+    return alarm;
+  }
+
+  private checkInodes({ inodes }: Volume, place: string): Alarm | null {
+    if (!inodes) return null;
+    const needed = marginInodesOf(inodes) + inodesPerGroup * (this.node.hostedGroups.length - 1);
+    if (inodes.available >= needed + (this.diskAlarm === null ? 0 : needed / 8)) return null;
+    this.spareBytes = Math.min(this.spareBytes, 0); // reclaiming space deletes segments
+    return this.alarm("disk_low", `is low on inodes${place}: ${inodes.available} free, ${needed} needed`);
+  }
+
+  /** The node needs room for a snapshot from the leader next to its own files. */
+  private checkBytes(space: Volume, place: string): Alarm | null {
+    const { disk } = this.resources;
+    this.marginBytes = marginBytesOf(space);
     const needed = this.sum(imageBytes) + this.marginBytes;
     this.spareBytes = space.available - needed;
     const spareBytesMin = this.diskAlarm === null ? 0 : this.marginBytes / 8;
@@ -167,7 +196,7 @@ export class Capacity {
     disk.shrinkReserveIfFull();
     return this.alarm(
       "disk_low",
-      `is low on disk space: ${sizeText(space.available)} free, ${sizeText(needed)} needed`,
+      `is low on disk space${place}: ${sizeText(space.available)} free, ${sizeText(needed)} needed`,
     );
   }
 
@@ -228,6 +257,10 @@ export class Capacity {
     const { id: node } = this.node;
     return { kind: cause === "disk_low" ? "NOSPACE" : "NOMEMORY", node, message: `node ${node} ${text}`, cause };
   }
+}
+
+function bytesForNewFiles(volume: Volume | null): number {
+  return (volume?.inodes?.available ?? Infinity) < inodesPerGroup ? 0 : (volume?.available ?? Infinity);
 }
 
 /** The memory that the cache cannot give back. */

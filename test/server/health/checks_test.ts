@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { HashCheck } from "../../../src/server/health/hash_check.ts";
 import { Incarnations } from "../../../src/server/health/incarnations.ts";
 import { decodeReport, encodeReport, type Incarnation } from "../../../src/server/health/report.ts";
-import { fileSystemSize } from "../../../src/lib/file_system_size.ts";
+import { fileSystemSize, inodesOf } from "../../../src/lib/file_system_size.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { readQuarantine } from "../../../src/storage/mod.ts";
@@ -141,3 +141,9 @@ test("quarantine.json of version 0.2.0 is read, and a corrupt file still quarant
     writeFileSync(path, "{");
     expect(readQuarantine(directory, 2)?.alarm.kind).toBe("CORRUPT");
   }));
+
+test("a file system that does not count its inodes has no limit", () => {
+  expect(inodesOf({ files: 0, ffree: 0 })).toBeNull();
+  for (const ffree of [-1, 2 ** 64]) expect(inodesOf({ files: 10, ffree })).toBeNull();
+  expect(inodesOf({ files: 10, ffree: 0 })).toEqual({ available: 0, size: 10 });
+});
