@@ -271,6 +271,20 @@ export const machine = z.object({
   certificates: z
     .array(z.object({ kind: z.enum(["node", "authority"]), name: text, from: text.optional(), until: text }))
     .describe("the certificates in use"),
+  files: z
+    .object({
+      problems: z.array(z.object({ message: text, hint: text.nullable() })),
+      file_systems: z.array(
+        z.object({
+          path: text,
+          available_bytes: number,
+          size_bytes: number,
+          inodes: z.object({ available: number, size: number }).nullable(),
+        }),
+      ),
+    })
+    .optional()
+    .describe("with files=true: the unusable files of the node, and each file system that it writes to"),
   sync_ms: z.number().nullable().describe("with sync=true: the latency of a small disk write, capped at 1500"),
 });
 

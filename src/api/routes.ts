@@ -330,7 +330,10 @@ export const apiRoutes = {
     summary: "Get diagnostics about the node's host and settings",
     needs: "user",
     early: "founding",
-    query: { sync: flag("measures the disk, which writes a small file beside the log") },
+    query: {
+      sync: flag("measures the disk, which writes a small file beside the log"),
+      files: flag("checks the files that the next start needs"),
+    },
     response: "machine",
   },
   "GET /v1/openapi.json": {

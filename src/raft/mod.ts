@@ -57,6 +57,7 @@ export * from "./ready.ts";
 export {
   isJoint,
   membersOf,
+  votersOf,
   newMembership,
   noMembership,
   sameIds,
@@ -69,3 +70,4 @@ export type { RaftState } from "./state.ts";
 export { checkState, checkStep, summarizeState, type StateSummary } from "./invariants.ts";
 export { majority } from "./quorum.ts";
 export { expectsHealthyLeader, isRepairable, isSnapshotWanted } from "./repair.ts";
+export { MembershipHistory } from "./membership_history.ts";

@@ -6,7 +6,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { descriptorsMax } from "../net/http/descriptors.ts";
 import type { Runtime } from "./runtime.ts";
-import { fileSystemSize } from "../lib/file_system_size.ts";
+import { type FileSystemSize, fileSystemSize } from "../lib/file_system_size.ts";
 import { orNull } from "../lib/system_errors.ts";
 
 export interface ProcessStats {
@@ -35,6 +35,17 @@ export interface DataStats {
   readonly fileSystem: string | null;
 }
 
+/** The field `files` of `GET /v1/machine`. */
+export interface FileReport {
+  readonly problems: { readonly message: string; readonly hint: string | null }[];
+  readonly file_systems: {
+    readonly path: string;
+    readonly available_bytes: number;
+    readonly size_bytes: number;
+    readonly inodes: FileSystemSize | null;
+  }[];
+}
+
 export interface HostStatistics {
   /** Identifies the running kernel, and so is shared by all its processes and containers; null if unavailable. */
   readonly id: string | null;
@@ -44,6 +55,8 @@ export interface HostStatistics {
   data(): Promise<DataStats>;
   /** The data disk's latency for a small durable write, in milliseconds. Concurrent callers share one result. */
   syncTime(): Promise<number>;
+  /** Applies the checks of a start to the data directory. */
+  checkFiles?(): Promise<FileReport>;
 }
 
 export function machineOf(

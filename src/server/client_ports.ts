@@ -1,6 +1,6 @@
 /** Opens the ports that clients connect to: the service port and the etcd port. */
-import { existsSync, lstatSync, rmSync } from "node:fs";
-import { resolve } from "node:path";
+import { accessSync, closeSync, constants, existsSync, lstatSync, openSync, rmSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { AuditLog } from "../auth/audit_log.ts";
 import type { Logger } from "../lib/logger.ts";
 import { errorCode, wrapWriteErrors } from "../lib/system_errors.ts";
@@ -8,7 +8,7 @@ import { formatHostPort } from "../api/server_list.ts";
 import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../store/groups/mod.ts";
-import { machineOf } from "../runtime/host_statistics.ts";
+import { type FileReport, machineOf } from "../runtime/host_statistics.ts";
 import { serviceLimitsFor } from "../service/limits.ts";
 import { snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
@@ -33,12 +33,28 @@ import { ProaError } from "../lib/errors.ts";
 interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
   readonly node: Node;
   readonly faultInjection: FaultInjection | null;
+  readonly checkFiles: () => Promise<FileReport>;
 }
+
+/** Throws the errors of {@link openClientPorts} for unusable files. Creates none. */
+export async function checkClientFiles({ data, auditLog, etcdMember }: NodeSettings, logger: Logger): Promise<void> {
+  const tls = etcdMember?.clientTls ?? null;
+  if (tls !== null) new (await import("../net/tls/node_tls.ts")).NodeTls(tls, logger, () => false);
+  if (auditLog === undefined || !existsSync(data)) return; // the start may create the log's directory
+  const path = resolve(auditLog);
+  const check = (): void => {
+    if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) closeSync(openSync(path, "a"));
+    accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
+  };
+  wrapWriteErrors(`the audit log ${path}`, check, auditHint);
+}
+
+const auditHint = "create its directory, or specify another file with --audit-log";
 
 /** Opens the service port and, if one is configured, the etcd port. Returns the service port. */
 export async function openClientPorts(
   settings: NodeSettings,
-  { node, secure, faultInjection, self, bound, sharedPort, followMember, running }: ClientPortParts,
+  { node, secure, faultInjection, self, bound, sharedPort, followMember, running, checkFiles }: ClientPortParts,
   { runtime, logger }: NodeEnvironment,
 ): ReturnType<typeof createService> {
   const { data, id } = settings;
@@ -70,7 +86,7 @@ export async function openClientPorts(
     followMember,
     audit,
     page: settings.noUi === true ? null : async (request) => (await import("../ui/serve.ts")).servePage(request),
-    machine: machineOf(runtime, { directory: data, snapshots: snapshotsDirectory }),
+    machine: { ...machineOf(runtime, { directory: data, snapshots: snapshotsDirectory }), checkFiles },
     tls: secure?.service ?? null,
     start: {
       replicate: formatHostPort(bound.replicate),
@@ -119,8 +135,7 @@ export async function openClientPorts(
 function auditOf({ id, auditLog, auditWrites = false }: NodeSettings, logger: Logger): AuditLog | null {
   if (auditLog === undefined) return null;
   const audit = { path: resolve(auditLog), writes: auditWrites };
-  const hint = "create its directory, or specify another file with --audit-log";
-  return wrapWriteErrors(`the audit log ${audit.path}`, () => new AuditLog({ ...audit, node: id, logger }), hint);
+  return wrapWriteErrors(`the audit log ${audit.path}`, () => new AuditLog({ ...audit, node: id, logger }), auditHint);
 }
 
 const etcdProtocols = ["h2", "http/1.1"];

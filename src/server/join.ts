@@ -48,7 +48,7 @@ export async function joinCluster(settings: NodeSettings): Promise<NodeSettings>
     const found = await findEtcdMember(settings);
     return found === null ? settings : joined(found.status, found.id);
   }
-  const stored = readStateJson(joiningPath(data), joinMembers.pick({ cluster: true, cluster_id: true, servers: true }));
+  const stored = readJoinedServers(data);
   const interrupted = stored !== null && stored.cluster_id === known?.clusterId ? joined(stored) : settings;
   if (endpoints.length === 0) return interrupted;
   let status: Status;
@@ -69,6 +69,11 @@ export async function joinCluster(settings: NodeSettings): Promise<NodeSettings>
     );
   }
   return joined(status);
+}
+
+/** The members that an unfinished join has stored; null without one. Throws DATA_CORRUPT. */
+export function readJoinedServers(data: string): Pick<Status, "cluster" | "cluster_id" | "servers"> | null {
+  return readStateJson(joiningPath(data), joinMembers.pick({ cluster: true, cluster_id: true, servers: true }));
 }
 
 function rejectUsedId({ id, data }: NodeSettings, { voters, outgoing, retired }: Status["members"]): void {

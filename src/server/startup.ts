@@ -1,19 +1,23 @@
 /**
- * The startup sequence of every node: check the directory, enforce its recorded security, found or join, open the storage
- * and the transport, attach the state machine, and listen. `proa node start`, `proa etcd`, `startNode` and `startReplica`
- * only build its options.
+ * The startup sequence of every node: enforce the recorded security, found or join, check the directory and the ports, open
+ * the storage and the transport, attach the state machine, and listen. The checks come before the first change of a file.
+ * `proa node start`, `proa etcd`, `startNode` and `startReplica` only build its options.
  */
 import { join } from "node:path";
 import { existsSync } from "node:fs";
 import { createHash } from "node:crypto";
 import type { Addresses, NodeEnvironment, NodeSettings, StartOptions } from "./settings.ts";
 import type { CertificatePolicy } from "./managed/certificate_policy.ts";
-import type { ReplicaConfig } from "../driver/mod.ts";
+import { AddressBook, type ReplicaConfig } from "../driver/mod.ts";
 import {
   GroupCommitStorage,
   hasIdentity,
   type Identity,
-  openDataDirectory,
+  accessObstacles,
+  type ContentRules,
+  HeldDirectory,
+  rejectObstacles,
+  type StoredLog,
   readIdentityOrExplain,
   rejectEtcdData,
   rejectIncompleteRecovery,
@@ -36,6 +40,7 @@ import type { PeerApi } from "../service/routing/peer_api.ts";
 import {
   type GroupId,
   membersOf,
+  type Membership,
   type Message,
   type MessageKind,
   newMembership,
@@ -57,11 +62,18 @@ import { isWildcard } from "../lib/hosts.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { SharedPeerPort } from "./shared_peer_port.ts";
 import { readNodeFile } from "../host/node_file.ts";
+import { membershipsOf } from "./checks/content_rules.ts";
+import { checkPorts } from "./checks/ports.ts";
 
 /** What differs between a node of the store and a replica of `proa/raft`. */
 export interface Application<T> {
   /** Completes the settings before the directory is opened. */
   provision(settings: NodeSettings): Promise<NodeSettings> | NodeSettings;
+  readonly rules: ContentRules;
+  /** Throws to refuse the start. Must not change a file. */
+  check(settings: NodeSettings, planned: PlannedStart): Promise<void> | void;
+  /** Runs under the lock of the directory when all checks have passed, before TLS is set up. */
+  prepare?(): Promise<void>;
   /** The page size of a new log. */
   readonly pageBytes?: number;
   /** For a cluster that has its own CA. */
@@ -70,7 +82,20 @@ export interface Application<T> {
   attach(settings: NodeSettings, parts: NodeParts): Promise<AttachedApplication<T>> | AttachedApplication<T>;
 }
 
+/** What is known of a start before the state machine is loaded. */
+export interface PlannedStart {
+  /** Null for a new directory. */
+  readonly log: StoredLog | null;
+  readonly membership: Membership;
+  /** The advertised addresses. */
+  readonly self: ServerAddress;
+  readonly bound: Addresses;
+  /** Whether the peer port accepts any sender. */
+  readonly isOpen: boolean;
+}
+
 export interface NodeParts {
+  readonly identity: Identity;
   readonly config: ReplicaConfig;
   readonly storage: GroupCommitStorage;
   readonly snapshots: SnapshotStore;
@@ -125,6 +150,7 @@ async function start<T>(
 ): Promise<StartedServer<T>> {
   const { runtime, logger } = environment;
   const { data } = options;
+  rejectObstacles(accessObstacles({ directory: data }));
   rejectIncompleteRecovery(data);
   if (!hasIdentity(data) || options.etcdMember !== undefined) rejectEtcdData(data);
   if (!hasIdentity(data) && existsSync(join(data, "node.json")) && readNodeFile(data) === null)
@@ -140,20 +166,27 @@ async function start<T>(
 
   const { id, cluster, clusterKey: key, etcdMember } = settings;
   const expected = { clusterId: clusterIdOf(settings), cluster, nodeId: id };
-  const {
-    identity,
-    storage: log,
-    snapshots,
-  } = openDataDirectory({
+  const held = new HeldDirectory({
     runtime,
     directory: data,
     expected,
     allowsOtherFiles: etcdMember !== undefined,
     pageBytes: application.pageBytes,
+    rules: application.rules,
+    progress: progressLog({ logger, now: () => performance.now() }, "verifying log", "entries"),
   });
-  log.onVerified = progressLog({ logger, now: () => performance.now() }, "verifying log", "entries");
+  running.defer(() => held.close());
+  const planned = await planStart(held, settings, logger);
+  const { self, isOpen } = planned;
+  const bound = { ...planned.bound };
+  await application.check(settings, planned);
+  for (const { host } of [bound.replicate, bound.service]) await waitForName(host, logger);
+  await checkPorts(settings, bound, runtime);
+
+  const { identity, storage: log, snapshots } = held.open();
   const storage = new GroupCommitStorage(log, data);
   running.defer(() => storage.close());
+  await application.prepare?.();
 
   let member: Member | null = null;
   const peers = (): readonly Server[] => member?.servers.filter((server) => server.id !== id) ?? [];
@@ -184,20 +217,18 @@ async function start<T>(
         });
   running.defer(() => transport.close());
 
-  // On TCP, certificates also authenticate peers.
-  const hasCredentials =
-    key !== null || (secure !== null && settings.transport === "tcp" && settings.tls?.isUnverified !== true);
-  let isOpen = false;
   const config = driverConfigOf(settings, identity, () => isOpen);
-  const attached = await application.attach(settings, { config, storage, snapshots, transport, secure, running });
+  const attached = await application.attach(settings, {
+    identity,
+    config,
+    storage,
+    snapshots,
+    transport,
+    secure,
+    running,
+  });
   ({ member } = attached);
-  const self = settleAddresses(member, settings);
-  const bound = {
-    replicate: listenAt(self.replicate, settings.listen),
-    service: listenAt(self.service, settings.listenService),
-  };
-  isOpen = !hasCredentials && !isLoopback(bound.replicate.host);
-  if (peers().length > 0) secure?.tls.credentials.read(); // peers raise the requirements
+  settleAddresses(member, settings, planned);
   await warnOfCertificateHost(settings, self, logger);
   await environment.beforeListening?.(member);
   await attached.beforeListening?.(self);
@@ -219,7 +250,6 @@ async function start<T>(
     transport,
     logger,
   });
-  for (const { host } of [bound.replicate, bound.service]) await waitForName(host, logger);
   await transport.listen();
   if (transport instanceof TcpTransport) bound.replicate = { ...bound.replicate, port: transport.port }; // for port 0
   const resolved = { ...bound, replicate: await withLoopbackResolved(bound.replicate) };
@@ -261,26 +291,60 @@ function driverConfigOf(
   identity: Identity,
   acceptsUnauthenticatedPeers: () => boolean,
 ): ReplicaConfig {
-  const { id, cluster, limits, version, joined, observers } = settings;
+  const { id, cluster, limits, version } = settings;
   const servers = serversOf(settings);
-  const voters = servers.map((server) => server.id).filter((server) => !observers.includes(server));
   return {
     ...{ id, cluster, version, servers, limits, acceptsUnauthenticatedPeers },
     clusterId: identity.clusterId,
     directoryNumber: identity.directoryNumber,
     pid: process.pid,
-    bootstrap:
-      joined === null && voters.length > 0 ? newMembership({ voters, learners: observers, servers }) : noMembership,
+    bootstrap: firstMembershipOf(settings),
     transportKind: settings.transport,
     clusterKey: settings.clusterKey?.fingerprint ?? null,
   };
 }
 
-/** Checks the server list against the log, and returns the addresses that this node keeps until it stops. */
-function settleAddresses(member: Member, settings: NodeSettings): ServerAddress {
-  const { id, data, servers, joined, etcdMember } = settings;
-  const { current, changedIndex } = member.stateOf(0)?.log.memberships ?? { current: noMembership, changedIndex: 0 };
-  const [members, listed] = [membersOf(current), servers.map((server) => server.id)];
+function firstMembershipOf(settings: NodeSettings): Membership {
+  const { joined, observers } = settings;
+  const servers = serversOf(settings);
+  const voters = servers.map((server) => server.id).filter((server) => !observers.includes(server));
+  return joined === null && voters.length > 0 ? newMembership({ voters, learners: observers, servers }) : noMembership;
+}
+
+/** Throws if the addresses or the certificates do not suit the members in the log. */
+async function planStart(
+  { log, groups }: HeldDirectory,
+  settings: NodeSettings,
+  logger: Logger,
+): Promise<PlannedStart> {
+  const { id, data, tls, transport, clusterKey } = settings;
+  const stored = groups.get(0);
+  const { current: membership, changedIndex } =
+    stored === undefined ? { current: firstMembershipOf(settings), changedIndex: 0 } : membershipsOf(stored);
+  const servers = new AddressBook(serversOf(settings)).of(membership);
+  const hasPeers = (): boolean => [...servers, ...(settings.joined ?? [])].some((server) => server.id !== id);
+  // A managed node has yet to renew its certificate.
+  if (tls !== null && managedMember(data) === null)
+    (await import("./secure_node.ts")).secureNode(tls, logger, { hasPeers });
+  checkServerList(settings, membership, changedIndex);
+  const self = ownAddressOf(servers, settings);
+  const bound = {
+    replicate: listenAt(self.replicate, settings.listen),
+    service: listenAt(self.service, settings.listenService),
+  };
+  // On TCP, certificates also authenticate peers.
+  const hasCredentials = clusterKey !== null || (tls !== null && transport === "tcp" && tls.isUnverified !== true);
+  const isOpen = !hasCredentials && !isLoopback(bound.replicate.host);
+  return { log: stored === undefined ? null : log, membership, self, bound, isOpen };
+}
+
+function checkServerList(
+  { id, data, servers, joined }: NodeSettings,
+  membership: Membership,
+  changedIndex: number,
+): void {
+  const members = membersOf(membership);
+  const listed = servers.map((server) => server.id);
   // A list that differs from the initial members is probably a typo. After a change, the list only supplies addresses.
   if (
     joined === null &&
@@ -295,18 +359,28 @@ function settleAddresses(member: Member, settings: NodeSettings): ServerAddress 
       { hint: "list exactly those nodes; only their addresses may change" },
     );
   }
-  if (!members.includes(id))
-    for (const server of joined ?? []) if (!listed.includes(server.id)) member.relocate(server);
-  if (!isManaged(settings)) keepJoinedServers(settings, members.includes(id));
-  let self = selfOf(member, settings);
+}
+
+/** The addresses that this node keeps until it stops. */
+function ownAddressOf(servers: readonly Server[], settings: NodeSettings): ServerAddress {
+  const { id, etcdMember } = settings;
+  const self = selfOf({ servers }, settings);
   const [replicate] = etcdMember?.peerAddresses ?? [];
   if (
     replicate !== undefined &&
     !etcdMember?.peerAddresses.map(formatHostPort).includes(formatHostPort(self.replicate))
   )
-    self = { id, replicate, service: { host: replicate.host, port: self.service.port } };
-  member.relocate(addressesOf(self));
+    return { id, replicate, service: { host: replicate.host, port: self.service.port } };
   return self;
+}
+
+function settleAddresses(member: Member, settings: NodeSettings, { membership, self }: PlannedStart): void {
+  const { id, servers, joined } = settings;
+  const isMember = membersOf(membership).includes(id);
+  const listed = servers.map((server) => server.id);
+  if (!isMember) for (const server of joined ?? []) if (!listed.includes(server.id)) member.relocate(server);
+  if (!isManaged(settings)) keepJoinedServers(settings, isMember);
+  member.relocate(addressesOf(self));
 }
 
 /** Peers only see a failed handshake, so the node itself names the cause. */

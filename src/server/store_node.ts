@@ -14,6 +14,7 @@ import { etcdAddressOf } from "./addresses.ts";
 import {
   defaultSegmentLimits,
   DiskSpace,
+  encodeIdentity,
   lockOutEtcd,
   pageSizes,
   readQuarantine,
@@ -23,7 +24,7 @@ import {
   SegmentStore,
   writeQuarantine,
 } from "../storage/mod.ts";
-import { openClientPorts } from "./client_ports.ts";
+import { checkClientFiles, openClientPorts } from "./client_ports.ts";
 import { removeNodeFile, writeNodeFile } from "../host/node_file.ts";
 import { rootResetTask } from "./root_reset.ts";
 import { startTask } from "./background_task.ts";
@@ -39,6 +40,9 @@ import { threadPoolSize } from "../runtime/thread_pool.ts";
 import { ProaError } from "../lib/errors.ts";
 import { sleep } from "../lib/sleep.ts";
 import type { Disposals } from "../lib/disposals.ts";
+import { mentionsUsers, readCommitted, storeRules } from "./checks/store_rules.ts";
+import { authorityIn } from "../service/join/join_records.ts";
+import type { FileReport } from "../runtime/host_statistics.ts";
 
 export interface StoreNode {
   readonly node: Node;
@@ -56,6 +60,16 @@ export async function startStoreNode(
     return await startServer(options, environment, {
       pageBytes: pageSizes.small, // large payloads go to segments
       provision: (settings) => managed.provision(settings),
+      rules: storeRules,
+      async check(settings, planned) {
+        await managed.check(settings, planned);
+        const { log, isOpen } = planned;
+        const mayExposeUsers = isOpen && settings.insecure !== true && settings.managed?.init !== true;
+        if (mayExposeUsers && log !== null && mentionsUsers(log) && readCommitted(log, hasUsersWithoutCa) === true)
+          throw openPeerPortError(settings.id);
+        await checkClientFiles(settings, environment.logger);
+      },
+      prepare: () => managed.renewCertificates(options.data),
       get certificatePolicy() {
         return managed.certificatePolicy;
       },
@@ -69,7 +83,7 @@ export async function startStoreNode(
 
 async function attachStore(
   settings: NodeSettings,
-  { config, storage, snapshots, transport: network, secure, running }: NodeParts,
+  { identity, config, storage, snapshots, transport: network, secure, running }: NodeParts,
   managed: ManagedNode,
   environment: NodeEnvironment,
 ): Promise<AttachedApplication<StoreNode>> {
@@ -130,7 +144,13 @@ async function attachStore(
       if (settings.etcdMember !== undefined) lockOutEtcd(data);
     },
     async listen(ports) {
-      const service = await openClientPorts(settings, { ...ports, node, secure, faultInjection, running }, environment);
+      const checkFiles = async (): Promise<FileReport> => {
+        const { checkRunningDirectory } = await import("./checks/running_files.ts");
+        const owner = encodeIdentity(identity);
+        return checkRunningDirectory({ directory: data, owner, node, storage, snapshots, segments });
+      };
+      const parts = { ...ports, node, secure, faultInjection, running, checkFiles };
+      const service = await openClientPorts(settings, parts, environment);
       const { context } = service;
       peers.resolve(context.router.http);
       faultInjection?.control.reload(); // apply faults that were set before the port was open
@@ -202,11 +222,7 @@ async function rejectOpenPeerPort(node: NodeService, running: Disposals): Promis
   if (!node.status(0).accepts_strangers) return;
   const isReplaying = (): boolean => node.view(0).appliedIndex < node.status(0).commit_index;
   const check = (): void => {
-    if (!node.rules(0).enabled) return;
-    throw new ProaError("USAGE", `The cluster has users, but the peer port of node ${node.id} accepts any sender`, {
-      reason: "open_peer_port",
-      hint: "protect the port with --cluster-key-file or --cert, or accept the risk with --insecure",
-    });
+    if (node.rules(0).enabled) throw openPeerPortError(node.id);
   };
   for (const deadline = performance.now() + replayTimeoutMs; isReplaying() && performance.now() < deadline;)
     await sleep(10);
@@ -215,4 +231,16 @@ async function rejectOpenPeerPort(node: NodeService, running: Disposals): Promis
     if (node.view(0).ready && !isReplaying()) check();
   }, 1000);
   running.defer(() => clearInterval(timer));
+}
+
+/** A node whose data has a CA, as after a restore, secures its port with that CA. */
+function hasUsersWithoutCa({ rules, records }: Store): boolean {
+  return rules.enabled && authorityIn(records) === null;
+}
+
+function openPeerPortError(id: number): ProaError {
+  return new ProaError("USAGE", `The cluster has users, but the peer port of node ${id} accepts any sender`, {
+    reason: "open_peer_port",
+    hint: "protect the port with --cluster-key-file or --cert, or accept the risk with --insecure",
+  });
 }

@@ -10,9 +10,9 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { syncDirectory } from "../lib/atomic_file.ts";
 import { ProaError, unlessFailed } from "../lib/errors.ts";
-import { lockFile, type DirectoryLocation } from "./directory_lock.ts";
+import { lockFile, lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
 import { rejectEtcdDirectory } from "./etcd_directory.ts";
-import { createDirectory, wrapFileErrors, namesIn, closingOnError, closingAfter } from "./files.ts";
+import { createDirectory, wrapFileErrors, namesIn, closingOnError, closingAfter, sizeOf } from "./files.ts";
 import {
   decodeIdentity,
   encodeIdentity,
@@ -24,12 +24,13 @@ import {
   type Identity,
   type Owner,
 } from "./identity.ts";
-import { openSnapshotFiles } from "./snapshot_files.ts";
+import { openSnapshotFiles, snapshotsDirectory } from "./snapshot_files.ts";
 import type { SnapshotStore } from "./snapshots.ts";
 import { openSqliteStorage, type SqliteStorage } from "./sqlite.ts";
-import { type DatabaseLocation, databaseFile } from "./sqlite_database.ts";
+import { type DatabaseLocation, databaseFile, UnchangedDatabase, wrapDatabaseErrors } from "./sqlite_database.ts";
 import { DiskSpace } from "./disk_space.ts";
 import { finishClose } from "./sqlite_abandon.ts";
+import { sql } from "./sqlite_statements.ts";
 
 export interface DataDirectory {
   readonly identity: Identity;
@@ -38,26 +39,25 @@ export interface DataDirectory {
   readonly snapshots: SnapshotStore;
 }
 
-/** The subdirectory of a data directory that holds the snapshots. */
-export const snapshotsDirectory = "snapshots";
+export interface DirectoryOptions extends DatabaseLocation {
+  readonly expected: Owner;
+  readonly allowsOtherFiles?: boolean;
+}
 
 /**
  * Opens the directory, creating it for `expected` if it is empty or missing. The stored cluster id wins over the expected
  * one. Throws a `ProaError`: DATA_LOCKED, DATA_FOREIGN, DATA_CORRUPT, LOCAL_RESOURCE or DISK_FAILED.
  */
 export function openDataDirectory(
-  options: DatabaseLocation & { readonly expected: Owner; readonly allowsOtherFiles?: boolean },
+  options: DirectoryOptions,
+  openStorage: (location: DatabaseLocation) => SqliteStorage = openSqliteStorage,
 ): DataDirectory {
-  const { directory, expected, allowsOtherFiles = false } = options;
+  const { directory, expected } = options;
   return wrapFileErrors(`open ${directory}`, () => {
-    finishClose(join(directory, databaseFile));
-    readIdentityOrExplain(options);
-    // A foreign directory is never modified.
-    const isNew = inspect(directory, expected) === null && !existsSync(join(directory, databaseFile));
-    if (isNew && !allowsOtherFiles) rejectUnrelatedFiles(directory);
+    checkIdentity(options);
     createDirectory(directory);
     new DiskSpace(directory).releaseReserveIfFull();
-    const storage = openSqliteStorage(options);
+    const storage = openStorage(options);
     return closingOnError(storage, () => {
       const identity = resolveIdentity(storage, directory, expected);
       const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
@@ -67,18 +67,40 @@ export function openDataDirectory(
   });
 }
 
+/** Throws unless the directory is new or belongs to the expected node. Needs no lock. */
+export function checkIdentity(options: DirectoryOptions): void {
+  const { directory, expected, allowsOtherFiles = false } = options;
+  finishClose(join(directory, databaseFile));
+  readIdentityOrExplain(options);
+  // A foreign directory is never modified.
+  const isNew = inspect(directory, expected) === null && !existsSync(join(directory, databaseFile));
+  if (isNew && !allowsOtherFiles) rejectUnrelatedFiles(directory);
+}
+
 /** Like `readIdentity`, but the error for a corrupt file includes the copy that `raft.db` holds, and `nextStep`. */
 export function readIdentityOrExplain(location: DirectoryLocation, nextStep = "start the node again"): Identity | null {
   try {
     return readIdentity(location.directory);
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "DATA_CORRUPT") throw error;
-    if (!existsSync(join(location.directory, databaseFile))) throw error;
+    if (sizeOf(join(location.directory, databaseFile)) === 0) throw error;
     // If the copy is unreadable too, the first of the two errors is reported.
-    const copy = unlessFailed(() => closingAfter(openSqliteStorage(location), ({ owner }) => owner));
+    const copy = unlessFailed(() => storedOwner(location));
     if (copy === null) throw error;
     const path = join(location.directory, identityFile);
     throw error.with({ hint: `${databaseFile} has a copy: put this line into ${path}, and ${nextStep}: ${copy}` });
+  }
+}
+
+function storedOwner(location: DirectoryLocation): string | null {
+  const lock = lockUsedDirectory(location);
+  try {
+    const row = closingAfter(new UnchangedDatabase(location), ({ connection }) =>
+      wrapDatabaseErrors(`read ${location.directory}`, () => connection.prepare(sql.selectMeta).get("owner")),
+    );
+    return row === null ? null : String(row["value"]);
+  } finally {
+    lock?.release();
   }
 }
 
@@ -87,7 +109,7 @@ function inspect(directory: string, expected: Owner): Identity | null {
   const found = readIdentity(directory);
   if (found === null) return null;
   rejectForeignDirectory(directory, found, expected);
-  if (!existsSync(join(directory, databaseFile))) throw missingStoreError(directory);
+  if (sizeOf(join(directory, databaseFile)) === 0) throw missingStoreError(directory);
   return found;
 }
 
@@ -122,11 +144,22 @@ function isProaFile(name: string): boolean {
 /** Determines the identity of the directory. The caller holds the lock. */
 function resolveIdentity(storage: SqliteStorage, directory: string, expected: Owner): Identity {
   const found = inspect(directory, expected);
+  checkOwner(storage, directory, found);
   if (found === null) return createIdentity(storage, directory, expected);
-  if (storage.owner === null) throw missingStoreError(directory);
-  if (found.directoryNumber === 0) return assignDirectoryNumber(storage, directory, found);
-  if (storage.owner === encodeIdentity(found)) return found;
-  throw foreignStoreError(storage, directory);
+  return found.directoryNumber === 0 ? assignDirectoryNumber(storage, directory, found) : found;
+}
+
+type StoreOwner = Pick<SqliteStorage, "owner" | "hasGroups">;
+
+/** Throws unless the store belongs to the identity `found`, or both are new. */
+export function checkOwner(storage: StoreOwner, directory: string, found: Identity | null): void {
+  if (found === null) return rejectLostIdentity(storage, directory);
+  const { owner } = storage;
+  if (owner === null) throw missingStoreError(directory);
+  // A crash may have interrupted the assignment of a number.
+  const compared =
+    found.directoryNumber === 0 ? encodeIdentity({ ...decodeIdentity(directory, owner), directoryNumber: 0 }) : owner;
+  if (compared !== encodeIdentity(found)) throw foreignStoreError(storage, directory);
 }
 
 /**
@@ -137,19 +170,17 @@ function assignDirectoryNumber(storage: SqliteStorage, directory: string, found:
   if (storage.owner === encodeIdentity(found))
     storage.claim(encodeIdentity({ ...found, directoryNumber: newDirectoryNumber() }));
   const identity = decodeIdentity(directory, storage.owner ?? "");
-  if (encodeIdentity({ ...identity, directoryNumber: 0 }) !== encodeIdentity(found))
-    throw foreignStoreError(storage, directory);
   writeIdentity(directory, identity);
   return identity;
 }
 
-function foreignStoreError(storage: SqliteStorage, directory: string): ProaError {
+function foreignStoreError(storage: StoreOwner, directory: string): ProaError {
   return new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} belongs to another node`, {
     hint: `it was written for ${storage.owner}: put every file back where it was`,
   });
 }
 
-function createIdentity(storage: SqliteStorage, directory: string, owner: Owner): Identity {
+function rejectLostIdentity(storage: StoreOwner, directory: string): void {
   if (!storage.hasGroups && namesIn(join(directory, snapshotsDirectory)).some((name) => name.includes(".snapshot"))) {
     throw new ProaError(
       "DATA_CORRUPT",
@@ -168,6 +199,9 @@ function createIdentity(storage: SqliteStorage, directory: string, owner: Owner)
       },
     );
   }
+}
+
+function createIdentity(storage: SqliteStorage, directory: string, owner: Owner): Identity {
   const identity = { ...owner, directoryNumber: newDirectoryNumber() };
   storage.claim(encodeIdentity(identity));
   writeIdentity(directory, identity);

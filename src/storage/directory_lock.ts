@@ -33,8 +33,10 @@ const heldLocks = new Set<SqliteDatabase>();
  * one.
  */
 export function lockDirectory(location: DirectoryLocation): DirectoryLock {
-  const lock = tryLockDirectory(location);
-  if (lock !== null) return lock;
+  return tryLockDirectory(location) ?? rejectLocked(location);
+}
+
+function rejectLocked(location: DirectoryLocation): never {
   throw new ProaError("DATA_LOCKED", `Cannot open ${location.directory}: another process holds it`, {
     hint:
       "choose another directory, or stop the node that runs on it: proa node stop " +
@@ -58,9 +60,9 @@ export function tryLockDirectory(location: DirectoryLocation): DirectoryLock | n
   return lock;
 }
 
-/** Like {@link lockDirectory}, but returns null if no node has used the directory, to avoid creating the lock file. */
+/** Like {@link lockDirectory}, but changes nothing, and so returns null if there is no lock file. */
 export function lockUsedDirectory(location: DirectoryLocation): DirectoryLock | null {
-  return existsSync(join(location.directory, lockFile)) ? lockDirectory(location) : null;
+  return existsSync(join(location.directory, lockFile)) ? (tryLock(location) ?? rejectLocked(location)) : null;
 }
 
 /** Whether a process holds the lock. Takes the lock briefly if it is free. Creates no files. */

@@ -86,6 +86,11 @@ export class GroupCommitStorage implements Storage {
     this.store.enableSegments();
   }
 
+  /** See {@link SqliteStorage.reverify}. */
+  reverify(group: GroupId): Generator<void, void> {
+    return this.store.reverify(group);
+  }
+
   /** See {@link SqliteStorage.shrink}. */
   shrink(copyBytesMax: number): void {
     this.flush();

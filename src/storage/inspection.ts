@@ -8,7 +8,13 @@ import { closeSync, existsSync, openSync, rmSync, writeFileSync, writeSync } fro
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import type { Entry, EntryId, GroupId, Index } from "../raft/mod.ts";
-import { SqliteError, type SqliteDatabase, type SqliteRow, type SqliteParameter } from "../runtime/runtime.ts";
+import {
+  SqliteError,
+  type SqliteDatabase,
+  type SqliteRow,
+  type SqliteParameter,
+  type SqliteStatement,
+} from "../runtime/runtime.ts";
 import { decodeNote, readCommitFile, newestCommitted } from "./commit_note.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
 import { chunksOfFile, openRandomAccessFile, wrapFileErrors, closingAfter } from "./files.ts";
@@ -17,10 +23,13 @@ import { payloadRangeOf, resolveEntry } from "./segmented_log.ts";
 import type { SegmentStore } from "./segments.ts";
 import { decodeDroppedGroups, droppedGroupsKey } from "./dropped_log_cleaner.ts";
 import { decodeEntry, decodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
-import { databaseFile, upgradeTables } from "./sqlite_database.ts";
+import { checkFormat, databaseFile, hasTables, upgradeTables } from "./sqlite_database.ts";
 import { readWal } from "./wal_scan.ts";
 import { wrapTemporaryFileErrors } from "../lib/system_errors.ts";
-import { sql } from "./sqlite_statements.ts";
+import { prepareAll, sql } from "./sqlite_statements.ts";
+import type { Progress } from "../lib/progress_log.ts";
+import { presentPathOf } from "./sqlite_abandon.ts";
+import { SqliteEntries, type VerifiedLog } from "./sqlite_entries.ts";
 
 /** One index of the log: the entry, or the reason why there is no valid entry. */
 export type InspectedEntry =
@@ -45,7 +54,7 @@ const withoutWal = { position: 18, bytes: Uint8Array.of(1, 1) };
 /** Runs `callback` on a copy of the log in `directory`. Throws a `ProaError`: NOT_FOUND, DATA_LOCKED, DATA_CORRUPT or LOCAL_RESOURCE. */
 export function inspectDirectory<T>(location: InspectionOptions, callback: (log: StoredLog) => T): T {
   const { runtime, directory, scratch } = location;
-  if (!existsSync(join(directory, databaseFile))) {
+  if (!existsSync(presentPathOf(join(directory, databaseFile)))) {
     throw new ProaError("NOT_FOUND", `Cannot read the log in ${directory}: there is no ${databaseFile}`, {
       hint: "specify the --data directory of a node",
     });
@@ -88,7 +97,7 @@ function copyLog({ runtime, directory, isLocked = false }: InspectionOptions, co
   const lock = isLocked ? null : lockUsedDirectory({ runtime, directory });
   try {
     const path = join(directory, databaseFile);
-    closingAfter(openRandomAccessFile(path), (original) => {
+    closingAfter(openRandomAccessFile(presentPathOf(path)), (original) => {
       for (const chunk of chunksOfFile(original)) writeFileSync(copy, chunk);
     });
     const wal = readWal(`${path}-wal`);
@@ -103,6 +112,9 @@ function copyLog({ runtime, directory, isLocked = false }: InspectionOptions, co
 
 /** The contents of a database that may be corrupt. */
 export class StoredLog {
+  private verifier: SqliteEntries | null = null;
+  private readonly statements = new Map<string, SqliteStatement>();
+
   constructor(
     private readonly database: SqliteDatabase,
     readonly directory: string,
@@ -110,6 +122,42 @@ export class StoredLog {
     readonly corruptFrame: number | null,
     readonly segments: SegmentStore,
   ) {}
+
+  /** False if a crash has interrupted the creation of the database. */
+  get hasTables(): boolean {
+    return hasTables(this.database);
+  }
+
+  /** Throws DATA_FOREIGN for the database of another program or a newer version. */
+  checkFormat(): void {
+    checkFormat(this.database, this.directory);
+  }
+
+  /** The groups that a start loads. */
+  get loadedGroups(): readonly GroupId[] {
+    const groups = this.rows(sql.selectGroups).map((row) => Number(row["group_id"]));
+    return groups.includes(0) || this.end(0, sql.lastEntry) === null ? groups : [0, ...groups];
+  }
+
+  get hasGroups(): boolean {
+    return this.loadedGroups.length > 0;
+  }
+
+  /** Reads the log of a group as a start does. Throws at the first problem. */
+  verify(group: GroupId, progress?: Progress): VerifiedLog {
+    const row = this.state(group);
+    if (row === null) throw new CorruptError("missing", { location: `state of group ${group}` });
+    this.first(sql.firstEntry, ...rowKeyRange(group)); // the store looks for compacted entries
+    this.verifier ??= new SqliteEntries(prepareAll(this.database));
+    return this.verifier.verify(row, progress);
+  }
+
+  /** The first entry with commands; null if there is none, or if it is corrupt. */
+  firstCommands(group: GroupId): Entry | null {
+    const index = this.end(group, "SELECT idx FROM entries WHERE place BETWEEN ? AND ? AND kind = 'commands' LIMIT 1");
+    const [found] = index === null ? [] : this.entries(group, { from: index, to: index });
+    return found?.entry ?? null;
+  }
 
   /** The problems that SQLite's own integrity check finds; empty if there are none. */
   integrityErrors(): readonly string[] {
@@ -217,12 +265,18 @@ export class StoredLog {
     }
   }
 
+  private prepared(query: string): SqliteStatement {
+    const statement = this.statements.get(query) ?? this.database.prepare(query);
+    this.statements.set(query, statement);
+    return statement;
+  }
+
   private first(query: string, ...parameters: readonly SqliteParameter[]): SqliteRow | null {
-    return this.database.prepare(query).get(...parameters);
+    return this.prepared(query).get(...parameters);
   }
 
   private rows(query: string, ...parameters: readonly SqliteParameter[]): readonly SqliteRow[] {
-    return this.database.prepare(query).all(...parameters);
+    return this.prepared(query).all(...parameters);
   }
 }
 

@@ -1,19 +1,19 @@
 /**
- * Checks a data directory against every rule that a starting node relies on (rules P3, P11 and P12). Changes nothing,
- * and continues after finding a problem.
+ * Applies the rules of start_check.ts to a copy of a log, and also reads the entries and values that a start leaves for
+ * later (rules P3, P11 and P12). Changes nothing, and continues after finding a problem.
  */
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import type { Entry, GroupId, Index, Membership, Term } from "../raft/mod.ts";
-import { encodeIdentity, identityFile, readIdentity } from "./identity.ts";
+import type { Entry, GroupId, Index, Term } from "../raft/mod.ts";
+import { identityFile, readIdentity } from "./identity.ts";
 import { inspectDirectory, type InspectionOptions, type StoredLog } from "./inspection.ts";
 import { closingAfter } from "./files.ts";
 import type { Segments } from "./segments.ts";
-import type { SnapshotReader } from "./snapshots.ts";
+import { snapshotName, type SnapshotReader } from "./snapshots.ts";
 import { databaseFile } from "./sqlite_database.ts";
-import { openSnapshotFiles } from "./snapshot_files.ts";
-import { snapshotsDirectory } from "./data_directory.ts";
+import { storedSnapshots } from "./snapshot_files.ts";
+import { checkOwner } from "./data_directory.ts";
+import type { CheckedDirectory } from "./permissions.ts";
+import { checkStoredLog, type ContentRules, type Obstacle, obstaclesOf } from "./start_check.ts";
 
 /** The intact data of one group. */
 export interface CheckedGroup {
@@ -29,8 +29,10 @@ export interface CheckedGroup {
 export interface LogReport {
   readonly groups: readonly CheckedGroup[];
   readonly snapshots: number;
-  /** One line per problem; empty if a node can start on the directory. */
+  /** One line per problem; empty if the data is intact. */
   readonly problems: readonly string[];
+  /** The errors with which a start would be refused. */
+  readonly obstacles: readonly Obstacle[];
   /** Whether all problems are corrupt values, which leave the log intact. */
   readonly hasOnlyCorruptValues: boolean;
 }
@@ -45,38 +47,48 @@ const issuesMax = 100;
  * `checkValues` returns the problems of the values that a snapshot refers to. Throws like {@link inspectDirectory}.
  */
 export function checkDirectory(
-  location: InspectionOptions,
+  location: InspectionOptions & CheckedDirectory & { readonly rules: ContentRules },
   validatePayload: (entry: Entry) => string | null,
   checkValues: ValueCheck = () => [],
 ): LogReport {
   const { directory } = location;
   const issues: string[] = [];
   let corruptValues = 0;
-  const { groups, snapshots } = inspectDirectory(location, (log) => {
+  const { groups, obstacles } = inspectDirectory(location, (log) => {
+    const { ofDatabase, ofFiles } = checkStoredLog(log, location, location.rules);
     const frame = log.corruptFrame;
     if (frame !== null)
       issues.push(`${databaseFile}-wal: frame ${frame} is corrupt, and the acknowledged data after it was not checked`);
     for (const issue of [...log.integrityErrors(), ...identityIssues(directory, log)]) issues.push(issue);
-    return {
-      groups: log.groups.map((group) => checkGroup(log, group, issues, validatePayload)),
-      snapshots: checkSnapshots(log, issues, (snapshot, segments) => {
-        const problems = checkValues(snapshot, segments);
-        corruptValues += problems.length;
-        return problems;
-      }),
+    const report = (errors: readonly Obstacle[]): void => {
+      for (const { message } of errors) if (!issues.includes(message)) issues.push(message);
     };
+    const checked = log.groups.map((group) => checkGroup(log, group, issues, validatePayload));
+    if (issues.length === 0) report(ofDatabase);
+    report(ofFiles);
+    for (const group of log.groups) {
+      const failures = obstaclesOf(() => {
+        const problems = checkSnapshot(log, group, checkValues);
+        corruptValues += problems.length;
+        for (const problem of problems) issues.push(`group ${group}: ${problem}`);
+      });
+      report(failures);
+    }
+    return { groups: checked, obstacles: [...ofDatabase, ...ofFiles] };
   });
+  const snapshots = storedSnapshots(directory).list().length;
   const hasOnlyCorruptValues = corruptValues === issues.length;
   const more = issues.length - issuesMax;
   if (more > 0) issues.splice(issuesMax, more, `and ${more} more`);
-  return { groups, snapshots, problems: issues, hasOnlyCorruptValues };
+  return { groups, snapshots, problems: issues, obstacles, hasOnlyCorruptValues };
 }
 
 function identityIssues(directory: string, log: StoredLog): readonly string[] {
   try {
     const identity = readIdentity(directory);
+    if (obstaclesOf(() => checkOwner(log, directory, identity)).length === 0) return [];
     if (identity === null) return [`${identityFile} is missing`];
-    return log.owner === encodeIdentity(identity) ? [] : [`${databaseFile} was written for ${log.owner ?? "nobody"}`];
+    return [`${databaseFile} was written for ${log.owner ?? "nobody"}`];
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     return [error.message];
@@ -117,9 +129,6 @@ function stateOf(log: StoredLog, group: GroupId, report: (issue: string) => void
   try {
     const state = log.state(group);
     if (state === null) report("its state is missing: term, vote and members");
-    else if (state.hardState.vote !== null && !mayVoteFor(state.membership, state.hardState.vote)) {
-      report(`it voted for node ${state.hardState.vote}, which is not a known member`);
-    }
     return state;
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
@@ -128,29 +137,12 @@ function stateOf(log: StoredLog, group: GroupId, report: (issue: string) => void
   }
 }
 
-/** A node without members is still joining, and members may have changed since the vote. */
-function mayVoteFor({ voters, outgoing, learners, retired }: Membership, id: number): boolean {
-  return voters.length === 0 || [voters, outgoing, learners, retired].some((ids) => ids.includes(id));
-}
-
-/** Verifies the snapshots and returns their number. The segments of a snapshot that was superseded may be gone. */
-function checkSnapshots(log: StoredLog, issues: string[], checkValues: ValueCheck): number {
-  const path = join(log.directory, snapshotsDirectory);
-  if (!existsSync(path)) return 0;
-  const store = openSnapshotFiles(path);
-  const names = store.list();
-  for (const name of names) {
-    try {
-      store.verify(name);
-      closingAfter(store.open(name), (snapshot) => {
-        const { group, index } = snapshot.meta;
-        if (!log.groups.includes(group) || stateOf(log, group, () => undefined)?.snapshot.index !== index) return;
-        for (const issue of checkValues(snapshot, log.segments.of(group))) issues.push(`group ${group}: ${issue}`);
-      });
-    } catch (error) {
-      if (!(error instanceof CorruptError)) throw error;
-      if (existsSync(join(path, name))) issues.push(error.message); // a running node may have removed it
-    }
-  }
-  return names.length;
+/** Verifies the recorded snapshot, and returns the problems of its values. A start deletes all other snapshots. */
+function checkSnapshot(log: StoredLog, group: GroupId, checkValues: ValueCheck): readonly string[] {
+  const snapshot = stateOf(log, group, () => undefined)?.snapshot;
+  if (snapshot === undefined || snapshot.index === 0) return [];
+  const store = storedSnapshots(log.directory);
+  const name = snapshotName({ group, ...snapshot });
+  store.verify(name);
+  return closingAfter(store.open(name), (reader) => checkValues(reader, log.segments.of(group)));
 }

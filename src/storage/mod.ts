@@ -4,7 +4,8 @@ export {
   checkNewDirectory,
   openDataDirectory,
   readIdentityOrExplain,
-  snapshotsDirectory,
+  checkOwner,
+  missingStoreError,
   type DataDirectory,
 } from "./data_directory.ts";
 export {
@@ -20,13 +21,13 @@ export {
 } from "./directory_lock.ts";
 export { decodeIdentity, encodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";
-export { checkDirectory } from "./log_check.ts";
+export { checkDirectory, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
 export * from "./files.ts";
 export { MemorySegments } from "./memory_segments.ts";
 export { DiscardedSegments, OfflineSegments } from "./offline_segments.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
-export { pageSizes } from "./sqlite_database.ts";
+export { checkWal, databaseFile, pageSizes } from "./sqlite_database.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
 export { unusedPath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";
 export {
@@ -51,7 +52,7 @@ export {
   type Segments,
   SegmentStore,
 } from "./segments.ts";
-export { openSnapshotFiles } from "./snapshot_files.ts";
+export { openSnapshotFiles, snapshotsDirectory } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
 
 export { dataFolders, DiskSpace, type Volume } from "./disk_space.ts";
@@ -60,3 +61,7 @@ export { ReplicaRepair } from "./replica_repair.ts";
 export * from "./etcd_directory.ts";
 export * from "./state_files.ts";
 export * from "./incomplete_recovery.ts";
+export * from "./permissions.ts";
+export { HeldDirectory } from "./held_directory.ts";
+export type { VerifiedLog } from "./sqlite_entries.ts";
+export * from "./start_check.ts";

@@ -272,6 +272,16 @@ export class Segments {
     return this.holds.size > 0;
   }
 
+  /** The segments that are not obsolete. */
+  all(): readonly Readonly<Segment>[] {
+    return [...this.files.values()];
+  }
+
+  /** Whether everything that was appended to the segment is in its file. */
+  isSynced(file: Readonly<Segment>): boolean {
+    return !this.unsynced.has(file);
+  }
+
   /** The segments that neither the log nor a writer uses. Their live bytes can only decrease. */
   settled(): readonly Readonly<Segment>[] {
     return [...this.files.values()].filter((file) => file.lastIndex <= this.compactedIndex && !this.isOpen(file));

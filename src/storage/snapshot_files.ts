@@ -27,6 +27,14 @@ const unsyncedBytesMax = 1024 * 1024;
 /** A writer that syncs in the background waits when it is this far ahead of the disk. Bytes. */
 const backlogBytesMax = 8 * unsyncedBytesMax;
 
+/** The subdirectory of a data directory that holds the snapshots. */
+export const snapshotsDirectory = "snapshots";
+
+/** Reads the snapshots of the data directory `data`. Creates nothing. */
+export function storedSnapshots(data: string): Pick<SnapshotStore, "open" | "verify" | "list"> {
+  return new SnapshotFiles(join(data, snapshotsDirectory));
+}
+
 /** Opens the snapshots in `directory`, creating it if necessary. The store must be the only writer. */
 export function openSnapshotFiles(directory: string): SnapshotStore {
   wrapFileErrors(`open ${directory}`, () => createDirectory(directory));

@@ -4,17 +4,23 @@
  */
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
-import type { Progress } from "../lib/progress_log.ts";
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
 import { SqliteError, type SqliteDatabase } from "../runtime/runtime.ts";
 import { CommitFile, decodeNote, encodeNote, readCommitFile } from "./commit_note.ts";
 import { lockDirectory, type DirectoryLock } from "./directory_lock.ts";
 import { DroppedLogCleaner } from "./dropped_log_cleaner.ts";
-import { checkLog, releasePayloads, loadedState, newGroupState } from "./log_reading.ts";
+import { loadedState, newGroupState } from "./log_reading.ts";
 import { decodeGroup, encodeEntry, encodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
-import { type DatabaseLocation, databaseFile, diskError, formatWithSegments, openDatabase } from "./sqlite_database.ts";
+import {
+  type DatabaseLocation,
+  databaseFile,
+  diskError,
+  formatWithSegments,
+  openDatabase,
+  wrapDatabaseErrors,
+} from "./sqlite_database.ts";
 import { payloadRangeOf } from "./segmented_log.ts";
-import { SqliteEntries } from "./sqlite_entries.ts";
+import { SqliteEntries, type VerifiedLog } from "./sqlite_entries.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalGauge } from "./wal_gauge.ts";
 import { assertBootstrap, changesDisk, positionAfter, type Position } from "./write_rules.ts";
@@ -29,6 +35,9 @@ import { closingOnError } from "./files.ts";
  */
 const deletesPerAppend = 2;
 const extraDeletesPerWrite = 2;
+
+/** About a millisecond of work. */
+const reverifyStep = { entries: 256, bytes: 1024 * 1024 };
 
 /** Values of `PRAGMA synchronous`. Below `full`, the caller syncs the file. */
 type SyncLevel = "full" | "normal" | "off";
@@ -63,8 +72,6 @@ export function openSqliteStorage(location: DatabaseLocation): SqliteStorage {
 export class SqliteStorage implements Storage {
   onPersisted: (group: GroupId, seq: number) => void = () => undefined;
   onSynced: (elapsedMs: number) => void = () => undefined;
-  /** Reports how many entries of a group have been verified while the group is loaded. */
-  onVerified: Progress = () => undefined;
 
   /** Whether the directory may have segments. */
   hasSegments: boolean;
@@ -86,11 +93,12 @@ export class SqliteStorage implements Storage {
   /** The first error. It is thrown again at every later use. */
   private failure: { readonly error: unknown } | null = null;
 
-  /** Owns the lock and the connection. */
+  /** Owns the lock and the connection. `verified` has the logs that were read through that connection. */
   constructor(
     private readonly lock: DirectoryLock,
     private readonly database: SqliteDatabase,
     private readonly directory: string,
+    private readonly verified = new Map<GroupId, VerifiedLog>(),
   ) {
     this.path = join(directory, databaseFile);
     this.statements = prepareAll(database);
@@ -175,7 +183,9 @@ export class SqliteStorage implements Storage {
       boot: restored.boot,
       membership: row.membership,
       position,
-      firstRow: this.use("read", () => this.indexOf("firstEntry", group)) ?? row.compacted.index + 1,
+      firstRow:
+        this.use("read", () => indexIn(this.statements.firstEntry.get(...rowKeyRange(group)))) ??
+        row.compacted.index + 1,
       lastIndexMin: row.lastIndexMin,
       needsRowUpdate: false,
     };
@@ -191,6 +201,22 @@ export class SqliteStorage implements Storage {
   reader(group: GroupId): LogReader {
     const loaded = this.loadedGroup(group);
     return { entries: (range) => this.use("read", () => this.readRange(loaded, range)) };
+  }
+
+  /** Reads the log of a group from disk again, in steps between which it may change. A failure leaves the store usable. */
+  *reverify(group: GroupId): Generator<void, void> {
+    for (let next = 0; !this.closed; yield) {
+      const position = this.groups.get(group)?.position;
+      if (position === undefined) return;
+      const span = { from: Math.max(next, position.compacted.index + 1), to: position.last.index };
+      if (span.from > span.to) return;
+      const to = Math.min(span.to, span.from + reverifyStep.entries);
+      next = wrapDatabaseErrors(`read ${this.path}`, () => {
+        this.database.exec("PRAGMA shrink_memory"); // empties SQLite's cache
+        return span.from + this.entries.first(group, { ...span, to }, reverifyStep.bytes).length;
+      });
+      if (next > span.to) return;
+    }
   }
 
   persist(writes: readonly Persist[]): void {
@@ -311,29 +337,11 @@ export class SqliteStorage implements Storage {
   private recover(group: GroupId, bootstrap: Membership) {
     const stored = this.statements.selectGroup.get(group);
     const row = stored === null ? { ...newGroupState(group, bootstrap), lastIndexMin: 0 } : decodeGroup(group, stored);
-    const { compacted } = row;
-    const last = this.lastEntry(group);
-    const lastIndex = Math.max(row.lastIndexMin, compacted.index, last instanceof SqliteError ? 0 : last);
-    const entries = this.entries.all(group, { from: compacted.index + 1, to: lastIndex }, this.onVerified);
-    const log = checkLog(row, releasePayloads(entries)); // names the first entry that cannot be read
-    if (last instanceof SqliteError) throw last;
+    const log = this.verified.get(group) ?? this.entries.verify(row);
+    this.verified.delete(group);
     const note = this.statements.selectNote.get(rowKeyOf(group, log.last.index))?.["committed"];
     const notes = [decodeNote(this.notesOwner, note), readCommitFile(this.directory, this.notesOwner, group)];
     return { row, ...loadedState({ ...row, boot: row.boot + 1 }, log, notes) };
-  }
-
-  /** The last stored index: 0 if there is no entry, or the error if it cannot be read. */
-  private lastEntry(group: GroupId): Index | SqliteError {
-    try {
-      return this.indexOf("lastEntry", group) ?? 0;
-    } catch (error) {
-      if (error instanceof SqliteError && error.code === "SQLITE_CORRUPT") return error;
-      throw error;
-    }
-  }
-
-  private indexOf(end: "firstEntry" | "lastEntry", group: GroupId): Index | null {
-    return indexIn(this.statements[end].get(...rowKeyRange(group)));
   }
 
   private readRange(

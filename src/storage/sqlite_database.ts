@@ -5,7 +5,9 @@ import { SqliteError, type SqliteDatabase, type SqliteValue } from "../runtime/r
 import type { DirectoryLocation } from "./directory_lock.ts";
 import { rowKeySql } from "./rows.ts";
 import { readWal } from "./wal_scan.ts";
-import { makePrivate } from "./files.ts";
+import { closingOnError, makePrivate } from "./files.ts";
+import { existsSync } from "node:fs";
+import { closeDatabase, forgetDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
 
 export const databaseFile = "raft.db";
 
@@ -78,30 +80,84 @@ const schema = `
   ${entriesTable}
   INSERT INTO meta VALUES ('format', '${format}');`;
 
-/** Opens the database of a directory whose lock is held, creating its tables if there are none. */
-export function openDatabase({ runtime, directory, pageBytes = pageSizes.large }: DatabaseLocation): SqliteDatabase {
+/** Opens the database of a directory whose lock is held, creating its tables if there are none. Owns `database`. */
+export function openDatabase(location: DatabaseLocation, database = connect(location)): SqliteDatabase {
+  const { directory, pageBytes = pageSizes.large } = location;
   const path = join(directory, databaseFile);
-  const corruptFrame = readWal(`${path}-wal`).corruptFrame();
-  if (corruptFrame !== null) {
-    throw new ProaError(
-      "DATA_CORRUPT",
-      `Cannot open ${directory}: frame ${corruptFrame} of ${databaseFile}-wal is corrupt`,
-      {
-        hint: corruptHint,
-      },
-    );
-  }
-  let database: SqliteDatabase | null = null;
   try {
-    database = runtime.openSqlite(path);
     for (const file of [path, `${path}-wal`]) makePrivate(file); // SQLite gives new files the mode of the database
     database.exec(`PRAGMA page_size = ${pageBytes}`); // has no effect on an existing database
     configure(database, directory);
     prepareTables(database, directory);
     return database;
   } catch (error) {
-    database?.close();
+    database.close();
     throw diskError(`open ${directory}`, error);
+  }
+}
+
+function connect({ runtime, directory }: DirectoryLocation): SqliteDatabase {
+  checkWal(directory);
+  return wrapDatabaseErrors(`open ${directory}`, () => runtime.openSqlite(join(directory, databaseFile)));
+}
+
+/** Throws DATA_CORRUPT if SQLite would discard acknowledged writes. */
+export function checkWal(directory: string): void {
+  const frame = readWal(join(directory, `${databaseFile}-wal`)).corruptFrame();
+  if (frame !== null) throw corruptFrameError(directory, frame);
+}
+
+export function corruptFrameError(directory: string, frame: number): ProaError {
+  const message = `Cannot open ${directory}: frame ${frame} of ${databaseFile}-wal is corrupt`;
+  return new ProaError("DATA_CORRUPT", message, { hint: corruptHint });
+}
+
+/**
+ * Reads a database in place and leaves its files as they were, without the disk space of a copy. An old schema is
+ * migrated only in memory. The file must not be empty, because SQLite would delete its write-ahead log.
+ */
+export class UnchangedDatabase {
+  readonly connection: SqliteDatabase;
+  private readonly hadWal: boolean;
+  private isTaken = false;
+
+  constructor(location: DirectoryLocation) {
+    const path = join(location.directory, databaseFile);
+    this.hadWal = existsSync(`${path}-wal`);
+    this.connection = connect(location);
+    keepWalOnExit(this.connection, path);
+    const begin = (): void => {
+      // In exclusive mode, SQLite creates no shared-memory file.
+      for (const statement of ["PRAGMA locking_mode = exclusive", "PRAGMA cache_spill = off", "BEGIN"])
+        this.connection.exec(statement);
+      if (isProaDatabase(this.connection)) upgradeTables(this.connection);
+    };
+    closingOnError(this, () => wrapDatabaseErrors(`open ${location.directory}`, begin));
+  }
+
+  /** Hands the connection over for {@link openDatabase}. */
+  take(): SqliteDatabase {
+    this.connection.exec("ROLLBACK");
+    this.connection.exec("PRAGMA cache_spill = on");
+    forgetDatabase(this.connection);
+    this.isTaken = true;
+    return this.connection;
+  }
+
+  close(): void {
+    if (this.isTaken) return;
+    if (this.hadWal) closeDatabase(this.connection, { checkpoint: false });
+    // Removes the empty log that SQLite has created. Also closes a file that cannot be renamed, as on Windows.
+    closeDatabase(this.connection, { checkpoint: true });
+  }
+}
+
+/** Runs `work`, and converts its errors with {@link diskError}. */
+export function wrapDatabaseErrors<T>(action: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw diskError(action, error);
   }
 }
 
@@ -164,13 +220,13 @@ export function upgradeTables(database: SqliteDatabase): void {
 
 function migrateToRowKeys(database: SqliteDatabase): void {
   database.exec(`
-    BEGIN IMMEDIATE;
+    SAVEPOINT migration;
     ALTER TABLE entries RENAME TO entries_with_index;
     ${entriesTable}
     INSERT INTO entries SELECT ${rowKeySql}, *, NULL FROM entries_with_index NOT INDEXED;
     DROP TABLE entries_with_index;
     UPDATE meta SET value = '${format}' WHERE name = 'format';
-    COMMIT;`);
+    RELEASE migration;`);
 }
 
 /**
@@ -188,14 +244,22 @@ function formatOf(database: SqliteDatabase): SqliteValue | undefined {
 
 /** Creates all tables in one transaction, so a file has either the whole schema or no tables. */
 function prepareTables(database: SqliteDatabase, directory: string): void {
-  const tables = database.prepare("SELECT count(*) AS count FROM sqlite_schema").get()?.["count"];
-  if (tables === 0) {
-    database.exec(`BEGIN IMMEDIATE; ${schema} COMMIT;`);
-    return;
-  }
-  const isProaDatabase = database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'meta'").get() !== null;
-  if (isProaDatabase) upgradeTables(database);
-  const found = isProaDatabase ? formatOf(database) : undefined;
+  if (!hasTables(database)) return database.exec(`BEGIN IMMEDIATE; ${schema} COMMIT;`);
+  if (isProaDatabase(database)) upgradeTables(database);
+  checkFormat(database, directory);
+}
+
+export function hasTables(database: SqliteDatabase): boolean {
+  return database.prepare("SELECT count(*) AS count FROM sqlite_schema").get()?.["count"] !== 0;
+}
+
+function isProaDatabase(database: SqliteDatabase): boolean {
+  return database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'meta'").get() !== null;
+}
+
+/** Throws DATA_FOREIGN unless the tables have the current schema. */
+export function checkFormat(database: SqliteDatabase, directory: string): void {
+  const found = isProaDatabase(database) ? formatOf(database) : undefined;
   if (found === String(format) || found === String(formatWithSegments)) return;
   const reason =
     found === undefined

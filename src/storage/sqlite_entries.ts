@@ -3,9 +3,14 @@ import { assert } from "../lib/assert.ts";
 import type { Progress } from "../lib/progress_log.ts";
 import type { Entry, GroupId, Index, Term } from "../raft/mod.ts";
 import { SqliteError } from "../runtime/runtime.ts";
-import { corruptEntryError, takeEntries } from "./log_reading.ts";
-import { decodeEntry, indexIn, rowKeyOf } from "./rows.ts";
+import { checkLog, corruptEntryError, releasePayloads, takeEntries } from "./log_reading.ts";
+import { decodeEntry, type GroupRow, indexIn, rowKeyOf, rowKeyRange } from "./rows.ts";
 import type { Statements } from "./sqlite_statements.ts";
+
+/** A group whose state and entries are intact. */
+export interface VerifiedLog extends ReturnType<typeof checkLog> {
+  readonly row: GroupRow;
+}
 
 /** Both ends are included. */
 interface Span {
@@ -19,6 +24,27 @@ const batchEntriesMax = 256;
 
 export class SqliteEntries {
   constructor(private readonly statements: Statements) {}
+
+  /** Verifies the whole log of a group, one entry at a time. */
+  verify(row: GroupRow, progress?: Progress): VerifiedLog {
+    const { group, compacted } = row;
+    const last = this.lastIndex(group);
+    const lastIndex = Math.max(row.lastIndexMin, compacted.index, last instanceof SqliteError ? 0 : last);
+    const entries = this.all(group, { from: compacted.index + 1, to: lastIndex }, progress);
+    const log = checkLog(row, releasePayloads(entries)); // names the first entry that cannot be read
+    if (last instanceof SqliteError) throw last;
+    return { ...log, row };
+  }
+
+  /** The last stored index: 0 if there is no entry, or the error if it cannot be read. */
+  private lastIndex(group: GroupId): Index | SqliteError {
+    try {
+      return indexIn(this.statements.lastEntry.get(...rowKeyRange(group))) ?? 0;
+    } catch (error) {
+      if (error instanceof SqliteError && error.code === "SQLITE_CORRUPT") return error;
+      throw error;
+    }
+  }
 
   /** The first entries of `span` that fit into `bytesMax`, but at least one. Reads no payload beyond them. */
   first(group: GroupId, span: Span, bytesMax: number): readonly Entry[] {

@@ -47,3 +47,4 @@ export {
   isAttached,
   mayRenew,
 } from "./lease_permissions.ts";
+export { imageHeader, imageHeaderBytes } from "./images/mod.ts";

@@ -9,4 +9,4 @@ export * from "./udp/limits.ts";
 export * from "./udp/transport.ts";
 export * from "./keys/key_file.ts";
 
-export type { HttpHandover } from "./tcp/acceptor.ts";
+export { type HttpHandover, listenError } from "./tcp/acceptor.ts";

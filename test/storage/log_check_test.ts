@@ -1,6 +1,6 @@
 /** Rules P3, P11 and P12 offline: the check of a data directory reports every error and modifies nothing. */
 import { describe, expect, test } from "bun:test";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../../src/lib/errors.ts";
@@ -12,6 +12,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { testIdentity } from "./identities.ts";
 import { frameBytes, copyDirectory, flipBit, openStorage, runSql, walName } from "./sqlite_world.ts";
 import { entriesOf, entryOf, group, threeVoters, Writer } from "./writes.ts";
+import { storeOrReplicaRules as rules } from "../../src/server/checks/store_rules.ts";
 
 const runtime = { openSqlite };
 
@@ -31,7 +32,7 @@ function problemsOf(
   directory: string,
   payloadProblem: (entry: Entry) => string | null = () => null,
 ): readonly string[] {
-  return checkDirectory({ runtime, directory, scratch: tmpdir() }, payloadProblem).problems;
+  return checkDirectory({ runtime, directory, scratch: tmpdir(), rules }, payloadProblem).problems;
 }
 
 function bytesIn(directory: string): Readonly<Record<string, string>> {
@@ -44,10 +45,22 @@ describe("data directory check", () => {
     inTempDirectory((root) => {
       const directory = written(root);
       const before = bytesIn(directory);
-      const report = checkDirectory({ runtime, directory, scratch: tmpdir() }, () => null);
+      const report = checkDirectory({ runtime, directory, scratch: tmpdir(), rules }, () => null);
       expect(report).toMatchObject({ problems: [], snapshots: 0 });
       expect(report.groups).toMatchObject([{ group, term: 2, vote: 3, firstIndex: 1, lastIndex: 40, entries: 40 }]);
       expect(bytesIn(directory)).toEqual(before);
+    }));
+
+  test("accepts a vote for a node that the stored configuration lacks, and a crash during a close", () =>
+    inTempDirectory((root) => {
+      const directory = written(root);
+      const storage = openStorage(directory);
+      storage.load(group, threeVoters);
+      new Writer(storage).write({ hardState: { term: 3, vote: 4 } });
+      storage.close();
+      expect(problemsOf(directory)).toEqual([]);
+      renameSync(join(directory, "raft.db"), join(directory, "raft.db-closing"));
+      expect(problemsOf(directory)).toEqual([]);
     }));
 
   const damages: readonly (readonly [what: string, sql: string, problems: readonly string[]])[] = [

@@ -40,6 +40,7 @@ export async function examine(context: Context): Promise<Examination> {
   const replicas = [...located.endpointOf].filter(([report]) => isReplica(report) && !report.removed);
   return {
     ...collected,
+    machines: await withFileReports(collected.machines, located, client, context.deadline),
     replicaHashes: await hashReplicas(
       client,
       new Map(replicas.map(([{ node_id }, at]) => [node_id, at])),
@@ -52,6 +53,23 @@ export async function examine(context: Context): Promise<Examination> {
         ? context.globals.endpoints === null && collected.reports.length === 0
         : endpoints.every((endpoint) => demo.endpoints.includes(endpoint)),
   };
+}
+
+/** A separate request, because reading files would distort the other measurements. Compatibility (0.4.0): nodes ignore or reject it. */
+async function withFileReports(
+  machines: Examination["machines"],
+  { endpointOf }: LocatedSurvey,
+  client: HttpClient,
+  deadline: number,
+): Promise<Examination["machines"]> {
+  const timeoutMs = Math.min(reportTimeoutMs, Math.floor(deadline - performance.now()) - marginMs);
+  const entries = [...machines].map(async ([id, machine]) => {
+    const [, endpoint] = [...endpointOf].find(([{ node_id }]) => node_id === id) ?? [];
+    if (endpoint === undefined || machine.start === null || timeoutMs < 1) return [id, machine] as const;
+    const report = await client.tryCall(endpoint, "GET /v1/machine", { query: { files: true } }, timeoutMs);
+    return [id, report?.node_id === id ? { ...machine, files: report.files } : machine] as const;
+  });
+  return new Map(await Promise.all(entries));
 }
 
 /** The client certificate of a connection. */

@@ -33,7 +33,8 @@ const verify = command({
   connects: false,
   summary: "Verify a node's data directory without changing it",
   description:
-    "Checks checksums, gaps, terms, the stored term and vote, identity, snapshots and the write-ahead log. Lists " +
+    "Applies the checks of a start: the log, snapshots, segments, identity, settings, certificates, permissions and free " +
+    "space. Also reads every stored value. Run by root, it checks the permissions of the directory's owner. Lists " +
     "all problems, and exits with 7 if there are any. Exits with 9 if the node is running.",
   args: { directory },
   examples: [

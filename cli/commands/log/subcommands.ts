@@ -1,13 +1,12 @@
-/** `proa log show` and `proa log verify`. Both continue after corrupt entries. */
+/** `proa log show`, which continues after corrupt entries. */
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { jsonLine, out } from "../../output/output.ts";
-import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
+import { CorruptError } from "../../../src/lib/errors.ts";
 import type { Entry, GroupId, Index, Membership } from "../../../src/raft/mod.ts";
-import { checkDirectory, inspectDirectory, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
+import { inspectDirectory, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
 import { decodeMembership, defaultSpace } from "../../../src/wire/mod.ts";
-import { recoveryHint } from "../node/corrupt_data.ts";
-import { groupOfSpace, valueProblemsOf } from "../../../src/recovery/survivor.ts";
+import { groupOfSpace } from "../../../src/recovery/survivor.ts";
 import { commandsIn } from "./entry_text.ts";
 import type { RequestOf } from "../index.ts";
 import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
@@ -32,46 +31,6 @@ export function showLog(request: RequestOf<"log show">, { runtime, output, globa
       out(output.mode === "jsonl" ? jsonLine(jsonOf(inspected)) : lineOf(last, cellsOf(inspected)));
     if (to < end) output.note(`${end - to} more entries, to ${end}: continue with --from ${to + 1}`);
   });
-}
-
-/** Prints the problems of a data directory, if any. */
-export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runtime, output }: Context): void {
-  const directory = resolve(typed);
-  const { groups, snapshots, problems, hasOnlyCorruptValues } = checkDirectory(
-    { runtime, directory, scratch: scratchDirectory() },
-    payloadErrorOf,
-    valueProblemsOf,
-  );
-  const fields = groups.map((checked) => ({
-    group: checked.group,
-    term: checked.term,
-    vote: checked.vote,
-    first_index: checked.firstIndex,
-    last_index: checked.lastIndex,
-    entries: checked.entries,
-    bytes: checked.bytes,
-  }));
-  output.result({ directory, ok: problems.length === 0, groups: fields, snapshots, problems }, () => {
-    const lines = groups.map(
-      ({ group, firstIndex, lastIndex, entries, bytes, term }) =>
-        `group ${group}: ${entries} valid entries, ${firstIndex}..${lastIndex}, ${bytes} bytes, term ${term ?? "unknown"}`,
-    );
-    if (snapshots > 0) lines.push(`snapshots: ${snapshots}`);
-    for (const problem of problems) lines.push(`problem: ${problem}`);
-    return lines.map((line) => `${line}\n`).join("");
-  });
-  if (problems.length === 0) return output.note("ok");
-  throw new ProaError(
-    "CHECK_FAILED",
-    `Verification of ${directory} failed: ${problems[0] ?? ""}${moreSuffix(problems.length - 1)}`,
-    {
-      hint: recoveryHint(directory, { isRepairable: hasOnlyCorruptValues }),
-    },
-  );
-}
-
-function moreSuffix(count: number): string {
-  return count === 0 ? "" : `, and ${count} more`;
 }
 
 function stateFields(log: StoredLog, group: GroupId): Record<string, unknown> {
@@ -109,7 +68,7 @@ function contentOf(entry: Entry): Record<string, unknown> {
 }
 
 /** Why an entry's payload is invalid, or null. */
-function payloadErrorOf(entry: Entry): string | null {
+export function payloadErrorOf(entry: Entry): string | null {
   const { problem } = contentOf(entry);
   return typeof problem === "string" ? problem : null;
 }

@@ -1,19 +1,15 @@
 /** Resolves the settings of `proa node start`, and then loads the server. */
-import { accessSync, constants, statSync } from "node:fs";
-import { join } from "node:path";
 import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts";
 import { combineStarts, lastStartOf } from "../../config/remembered.ts";
 import { needsSmallMemory, startDirectoryOf } from "../../config/start_settings.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
-import { hasIdentity, readIdentityOrExplain } from "../../../src/storage/mod.ts";
+import { accessObstacles, rejectObstacles, hasIdentity, readIdentityOrExplain } from "../../../src/storage/mod.ts";
 import { connectToParent } from "../../process/detached.ts";
 import type { FlagOnlyOptions } from "./run.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import { hasCode } from "../../../src/lib/system_errors.ts";
 import { dependsOnPipes } from "../../../src/lib/pipes.ts";
 
 interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, FlagOnlyOptions {
@@ -30,7 +26,7 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   const given = { typed: options, env: context.env, file: await configFile(options, context) };
   const own = valuesOf(sourcedSettings(given));
   const data = startDirectoryOf(given);
-  if (data !== null) checkFileOwnership(data);
+  if (data !== null) rejectObstacles(accessObstacles({ directory: data })); // before its settings are read
   // `proa etcd` takes only the flags that it is given, as etcd does.
   const last = data === null || options.etcd !== undefined ? null : lastStartOf(data, given);
   const { sources, ...memo } = await combineStarts(given, data ?? "", last);
@@ -74,38 +70,4 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
 async function configFile(options: StartRequest, { env }: Context): Promise<ConfigFile | null> {
   if ((options.config ?? env["PROA_CONFIG"] ?? "") === "") return null;
   return (await import("../../config/config_file.ts")).configFileOf(options, env);
-}
-
-const dataFileNames = [
-  "",
-  "identity.json",
-  "security.json",
-  "lock",
-  "raft.db",
-  "raft.db-wal",
-  "raft.db-committed",
-  "snapshots",
-  "segments",
-  "pki",
-];
-
-/** Throws LOCAL_RESOURCE with the command that fixes the ownership. Other problems are reported when the files are opened. */
-function checkFileOwnership(data: string): void {
-  const uid = process.getuid?.();
-  for (const path of dataFileNames.map((name) => join(data, name))) {
-    let owner = uid;
-    try {
-      owner = statSync(path).uid;
-      accessSync(path, constants.R_OK | (path.endsWith(".json") ? 0 : constants.W_OK));
-    } catch (error) {
-      if (!hasCode(error, "EACCES") || uid === undefined || owner === uid) continue;
-      throw new ProaError(
-        "LOCAL_RESOURCE",
-        `Cannot use ${path}: its owner is uid ${owner}, and the node runs as uid ${uid}`,
-        {
-          hint: `run as root: chown -R ${uid} ${quoteWord(data)}`,
-        },
-      );
-    }
-  }
 }

@@ -1,10 +1,11 @@
-/** Slow disks, low disk space, and too few file descriptors. */
+/** Unusable files, slow disks, low disk space, and too few file descriptors. */
 import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
 import { andThen, forShell, quoteLine } from "../../lib/shell_quote.ts";
 import { sizeText } from "../../lib/size.ts";
 import { nodesText } from "../../lib/phrases.ts";
+import { marginInodesOf } from "../../lib/file_system_size.ts";
 
 /** What a node needs besides room for its log and snapshots to grow, and for its values in a received snapshot. Bytes. */
 const headroomBytesMin = 256 * 1024 * 1024;
@@ -20,11 +21,12 @@ type NodeMachine = readonly [id: number, machine: MachineReport];
 export function resourceFindings(examination: Examination): readonly Finding[] {
   const machines = [...examination.machines];
   return [
+    ...machines.flatMap((each) => groupByMachine(examination, [each])).flatMap(fileFindings),
     ...groupByMachine(examination, machines.filter(isSlow)).map((group) => slowDiskFinding(examination, group)),
     ...groupByMachine(
       examination,
-      machines.filter((each) => isFull(examination, each)),
-    ).map(fullDiskFinding),
+      machines.filter((each) => shortagesOf(examination, each).length > 0),
+    ).flatMap((group) => fullDiskFindings(examination, group)),
     ...groupByMachine(examination, machines.filter(lacksDescriptors)).map((group) =>
       descriptorsFinding(examination, group),
     ),
@@ -54,6 +56,15 @@ function groupByMachine({ here }: Examination, machines: readonly NodeMachine[])
   });
 }
 
+function fileFindings({ nodes, here, machine, text }: MachineGroup): readonly Finding[] {
+  const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
+  const repair = `proa backup save FILE while the node still runs; with other voters, then proa node repair --data ${directory}`;
+  return (machine.files?.problems ?? []).map((problem) => {
+    const message = `${text} cannot use a file that it needs: ${problem.message}`;
+    return { severity: "warning", check: "files", nodes, here, message, command: problem.hint ?? repair };
+  });
+}
+
 function isSlow([, { sync_ms: syncMs }]: NodeMachine): boolean {
   return syncMs !== null && syncMs > syncMsMax;
 }
@@ -67,24 +78,38 @@ function slowDiskFinding(examination: Examination, { nodes, here, text }: Machin
   return { severity: "warning", check: "fsync", nodes, here, message, command };
 }
 
-function isFull({ reports }: Examination, [id, { disk }]: NodeMachine): boolean {
-  if (disk === null) return false;
-  const { available_bytes: available, size_bytes: size } = disk;
+/** A file system that is nearly out of bytes or inodes. */
+interface Shortage {
+  readonly path: string;
+  readonly free: string;
+  readonly ofInodes: boolean;
+}
+
+function shortagesOf({ reports }: Examination, [id, { disk, files, start }]: NodeMachine): readonly Shortage[] {
+  if (disk === null) return [];
   const { storage } = reports.find(({ node_id }) => node_id === id) ?? {};
   const valueBytes = storage === undefined ? 0 : storage.segment_bytes - storage.garbage_bytes;
   const needed = headroomBytesMin + 2 * (disk.log_bytes + disk.snapshots_bytes) + valueBytes;
-  return available < needed || (available < freeShareMin * size && available < freeBytesSufficient);
+  const fileSystems = files?.file_systems ?? [{ ...disk, path: start?.directory ?? "DIRECTORY", inodes: null }];
+  return fileSystems.flatMap(({ path, available_bytes: available, size_bytes: size, inodes }): readonly Shortage[] => {
+    if (inodes !== null && inodes.available < 2 * marginInodesOf(inodes))
+      return [{ path, free: `${inodes.available} of ${inodes.size} inodes`, ofInodes: true }];
+    const isFull = available < needed || (available < freeShareMin * size && available < freeBytesSufficient);
+    return isFull ? [{ path, free: `${sizeText(available)} of ${sizeText(size)}`, ofInodes: false }] : [];
+  });
 }
 
-function fullDiskFinding({ nodes, here, machine, text }: MachineGroup): Finding {
-  const { available_bytes: availableBytes = 0, size_bytes: sizeBytes = 0 } = machine.disk ?? {};
-  const message = `the disk of ${text} has ${sizeText(availableBytes)} of ${sizeText(sizeBytes)} free: writes are rejected when it is nearly full`;
-  const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
-  const command = forShell({
-    posix: `du -xh --max-depth=3 "$(stat -c %m ${directory})" | sort -h | tail`,
-    windows: `free space on the disk of ${directory}`,
+function fullDiskFindings(examination: Examination, { nodes, here, machine, text }: MachineGroup): readonly Finding[] {
+  return shortagesOf(examination, [nodes[0] ?? 0, machine]).map(({ path, free, ofInodes }) => {
+    const isSubdirectory = path !== (machine.start?.directory ?? path);
+    const message = `the disk of ${text} has ${free} free${isSubdirectory ? ` for ${path}` : ""}: writes are rejected when it is nearly full`;
+    const directory = quoteLine([isSubdirectory ? `${path}/` : path]); // the slash follows a link
+    const command = forShell({
+      posix: `du -xh ${ofInodes ? "--inodes " : ""}--max-depth=3 "$(stat -c %m ${directory})" | sort -h | tail`,
+      windows: `free space on the disk of ${directory}`,
+    });
+    return { severity: "warning", check: "disk_space", nodes, here, message, command };
   });
-  return { severity: "warning", check: "disk_space", nodes, here, message, command };
 }
 
 function lacksDescriptors([, { descriptors }]: NodeMachine): boolean {

@@ -23,10 +23,11 @@ import { waitUntilLeading, initializeCluster } from "./initialize.ts";
 import { membersOf } from "../../raft/mod.ts";
 import { addressesOf } from "../../api/server_list.ts";
 import type { NodeSecurity } from "../secure_node.ts";
-import type { NodeParts } from "../startup.ts";
+import type { NodeParts, PlannedStart } from "../startup.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { isSameFile } from "../../lib/same_file.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { readCommitted } from "../checks/store_rules.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
 export class StartAgain extends Error {}
@@ -59,14 +60,11 @@ export class ManagedNode {
     }
     const stored = managedMember(data);
     if (stored === null) return given;
+    (await import("../checks/pki_files.ts")).checkPkiAccess({ directory: data });
     const settings = memberSettings(stored, given, pki);
     const member = { ...stored, self: addressesOf(selfOf({ servers: [] }, settings)) };
     if (managed?.init === false) rejectForeignToken(pki, managed);
     const maintenance = new PkiMaintenance(pki, member, stored.self, settings, environment.logger);
-    await whileLocked(data, environment, () => maintenance.renewCertificates()).catch((error: unknown) => {
-      // On a full disk the present certificate may still be valid. The renewal task tries again.
-      if (!(error instanceof ProaError && error.code === "DISK_FAILED" && pki.has("node.crt"))) throw error;
-    });
     this.state = { member, maintenance };
     this.certificatePolicy = new CertificatePolicy(
       member.clusterId,
@@ -79,16 +77,37 @@ export class ManagedNode {
     return settings;
   }
 
+  /** Throws if the flags or the certificates do not suit the data. Changes nothing. */
+  async check({ id, data, managed, tls, insecure }: NodeSettings, { log, membership }: PlannedStart): Promise<void> {
+    const isAlone = membersOf(membership).join() === String(id);
+    if (this.state !== null) {
+      (await import("../checks/pki_files.ts")).checkPki({ directory: data });
+      if ((log?.bounds(0).last ?? 0) === 0) rejectEarlyMove(this.state.member);
+      if (managed?.newCa !== true || isAlone) return;
+      throw new ProaError("USAGE", "Cannot use --new-ca: the cluster has more than one member", {
+        hint: "start the nodes without it, and run proa cert rotate",
+      });
+    }
+    if (log === null || managed === undefined) return;
+    const lacksCa = (): boolean => readCommitted(log, ({ records }) => authorityIn(records) === null) === true;
+    if (managed.init && !isAlone && lacksCa()) throw severalMembersError();
+    if (managed.init) new PkiDirectory(data).rejectForeignFiles();
+    else if (managed.token && (tls !== null || insecure === true || lacksCa())) throw foreignDataError(data);
+  }
+
+  /** Requires the lock of the data directory. */
+  async renewCertificates(data: string): Promise<void> {
+    await this.state?.maintenance.renewCertificates().catch((error: unknown) => {
+      // On a full disk the present certificate may still be valid. The renewal task tries again.
+      const isDiskFull = error instanceof ProaError && error.code === "DISK_FAILED";
+      if (!isDiskFull || !new PkiDirectory(data).has("node.crt")) throw error;
+    });
+  }
+
   async beforeListening(node: Node, settings: NodeSettings, secure: NodeSecurity | null): Promise<void> {
     const { data, managed, tls, insecure } = settings;
     this.node = node;
     if (this.state !== null) {
-      rejectEarlyMove(node, this.state.member);
-      if (managed?.newCa === true && !isSoleMember(node)) {
-        throw new ProaError("USAGE", "Cannot use --new-ca: the cluster has more than one member", {
-          hint: "start the nodes without it, and run proa cert rotate",
-        });
-      }
       if (!isSoleMember(node)) return;
       this.token = await initializeIfNeeded(node, new PkiDirectory(data), managed);
       if (this.token === null) return;
@@ -98,11 +117,7 @@ export class ManagedNode {
     }
     const isRestored = authorityIn(node.records) !== null && tls === null && insecure !== true;
     if (managed?.init === true || isRestored) await createPki(node, settings, this.environment.logger);
-    if (!managed?.token) return;
-    const hint = "join with an empty --data directory";
-    throw new ProaError("DATA_FOREIGN", `Cannot join with a token: ${data} holds the data of another cluster`, {
-      hint,
-    });
+    if (managed?.token) throw foreignDataError(data);
   }
 
   /** Returns the background tasks of the node. */
@@ -137,11 +152,7 @@ export class ManagedNode {
 async function createPki(node: Node, settings: NodeSettings, logger: Logger): Promise<never> {
   if (isSoleMember(node)) await waitUntilLeading(node);
   const stored = authorityIn(node.records);
-  if (stored === null && !isSoleMember(node)) {
-    throw new ProaError("USAGE", "Cannot create a CA: the cluster has more than one member", {
-      hint: "restore a backup to one node and use --init there, or configure TLS by hand: see proa help cert",
-    });
-  }
+  if (stored === null && !isSoleMember(node)) throw severalMembersError();
   const { cluster, cluster_id: clusterId } = node.status(0);
   const { cert, key } = stored ?? (await (await import("../../net/tls/issue.ts")).newAuthority(cluster));
   const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], wantsPromotion: false };
@@ -151,6 +162,19 @@ async function createPki(node: Node, settings: NodeSettings, logger: Logger): Pr
     logger.log("warn", "this node trusts the CA in its restored data", { fingerprint: fingerprintOf(cert), hint });
   }
   throw new StartAgain();
+}
+
+function foreignDataError(data: string): ProaError {
+  const hint = "join with an empty --data directory";
+  return new ProaError("DATA_FOREIGN", `Cannot join with a token: ${data} holds the data of another cluster`, {
+    hint,
+  });
+}
+
+function severalMembersError(): ProaError {
+  return new ProaError("USAGE", "Cannot create a CA: the cluster has more than one member", {
+    hint: "restore a backup to one node and use --init there, or configure TLS by hand: see proa help cert",
+  });
 }
 
 function memberSettings(
@@ -231,9 +255,9 @@ function isSoleMember(node: Node): boolean {
 }
 
 /** A node that has received no entries cannot sign the request that would store its new address. */
-function rejectEarlyMove(node: Node, { self, seeds }: MemberFile): void {
+function rejectEarlyMove({ self, seeds }: MemberFile): void {
   const known = seeds.find(({ id }) => id === self.id);
-  if (known === undefined || isSameAddress(known, self) || node.status(0).last_index > 0) return;
+  if (known === undefined || isSameAddress(known, self)) return;
   const reason = `node ${self.id} has not finished joining at ${known.replicate}`;
   throw new ProaError("USAGE", `Cannot advertise ${self.replicate}: ${reason}`, {
     hint: `run proa cluster remove ${self.id}, then join again with an empty data directory`,

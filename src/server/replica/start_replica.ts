@@ -20,10 +20,11 @@ import { startOptionsOf } from "../library_options.ts";
 import { readEndpoint } from "../../api/endpoints.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
 import { StateAccess } from "./state_access.ts";
-import { ValueEncoding } from "./value_encoding.ts";
+import { readCodecRecord, ValueEncoding } from "./value_encoding.ts";
 import { PeerHttp } from "../../service/routing/peer_http.ts";
 import { catchErrors, throwUncaught } from "../../net/http/failure_boundary.ts";
 import { containedClock } from "../node_boundary.ts";
+import { replicaRules } from "../checks/content_rules.ts";
 
 const optionNames = [
   "id",
@@ -67,6 +68,10 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
         "DATA_FOREIGN",
         `Cannot join ${start.join?.join() ?? ""}: it belongs to another cluster, named ${settings.cluster}`,
       );
+    },
+    rules: replicaRules,
+    check({ data }) {
+      if (options.exactValues === undefined) readCodecRecord(data);
     },
     attach: (settings, parts) => attachMachine(options, settings, parts, environment),
   });

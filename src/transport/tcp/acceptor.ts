@@ -354,7 +354,7 @@ function isHttp([first = 0]: Uint8Array): boolean {
 }
 
 /** The error when `address` could not be bound. */
-function listenError(cause: Error, { host, port }: TcpAddress): ProaError {
+export function listenError(cause: Error, { host, port }: TcpAddress): ProaError {
   const code = errorCode(cause) ?? cause.message;
   if (code === "EADDRINUSE") return portBusyError(`${host}:${port}`, port, cause);
   return new ProaError("LOCAL_RESOURCE", `Cannot listen on ${host}:${port}: ${code}`, {

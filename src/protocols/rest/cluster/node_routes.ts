@@ -71,6 +71,7 @@ async function describeMachine(
     withTimeout(measuresSync ? syncTime() : undefined, syncMsMax),
   ]);
   const syncMs = measuresSync && sync === null ? syncMsMax : (sync?.ms ?? null); // a lower bound
+  const files = query.files === true ? await machine?.checkFiles?.() : undefined;
   const limit = Math.floor(node.health.memoryLimitBytes ?? context.limits.memoryLimitBytes);
   return {
     node_id: node.id,
@@ -94,6 +95,7 @@ async function describeMachine(
       from: from.toISOString(),
       until: until.toISOString(),
     })),
+    ...(files && { files }),
     sync_ms: syncMs === null ? null : Math.round(syncMs * 100) / 100,
   };
 }

@@ -1,0 +1,88 @@
+/** `proa log verify`: applies the checks of a start to a stopped node's directory, and also reads every value. */
+import { resolve } from "node:path";
+import type { Context } from "../../context.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { shortageOf } from "../../../src/lib/file_system_size.ts";
+import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
+import { valueProblemsOf } from "../../../src/recovery/survivor.ts";
+import { stateFileObstacles } from "../../../src/server/checks/state_files.ts";
+import { storeOrReplicaRules } from "../../../src/server/checks/store_rules.ts";
+import {
+  accessObstacles,
+  checkDirectory,
+  type CheckedDirectory,
+  DiskSpace,
+  type LogReport,
+  nodeUserOf,
+  obstaclesOf,
+  readQuarantine,
+  uidOf,
+  wrapFileErrors,
+} from "../../../src/storage/mod.ts";
+import type { RequestOf } from "../index.ts";
+import { recoveryHint } from "../node/corrupt_data.ts";
+import { payloadErrorOf } from "./subcommands.ts";
+
+/** Prints the problems of a data directory, if any. */
+export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runtime, output }: Context): void {
+  const directory = resolve(typed);
+  const report = wrapFileErrors(`read ${directory}`, () =>
+    reportOf({ directory, user: nodeUserOf(directory) }, runtime),
+  );
+  const { groups, snapshots, problems, obstacles } = report;
+  const [obstacle] = obstacles;
+  const fields = groups.map((checked) => ({
+    group: checked.group,
+    term: checked.term,
+    vote: checked.vote,
+    first_index: checked.firstIndex,
+    last_index: checked.lastIndex,
+    entries: checked.entries,
+    bytes: checked.bytes,
+  }));
+  const verdict = { ok: problems.length === 0, refuses_start: obstacle !== undefined };
+  output.result({ directory, ...verdict, groups: fields, snapshots, problems }, () => {
+    const lines = groups.map(
+      ({ group, firstIndex, lastIndex, entries, bytes, term }) =>
+        `group ${group}: ${entries} valid entries, ${firstIndex}..${lastIndex}, ${bytes} bytes, term ${term ?? "unknown"}`,
+    );
+    if (snapshots > 0) lines.push(`snapshots: ${snapshots}`);
+    for (const problem of problems) lines.push(`problem: ${problem}`);
+    return lines.map((line) => `${line}\n`).join("");
+  });
+  for (const volume of new DiskSpace(directory).volumes()) {
+    const shortage = shortageOf(volume);
+    if (shortage !== null) output.note(`the file system of ${volume.path} has ${shortage}: the node will reject puts`);
+  }
+  if (problems.length === 0) return output.note("ok");
+  const more = problems.length === 1 ? "" : `, and ${problems.length - 1} more`;
+  const ownHint = obstacle instanceof ProaError && problems.includes(obstacle.message) ? obstacle.hint : undefined;
+  throw new ProaError("CHECK_FAILED", `Verification of ${directory} failed: ${problems[0] ?? ""}${more}`, {
+    hint: ownHint ?? recoveryHint(directory, { isRepairable: report.hasOnlyCorruptValues }),
+  });
+}
+
+function reportOf(checked: CheckedDirectory, runtime: Context["runtime"]): LogReport {
+  const { directory } = checked;
+  const denied = accessObstacles(checked);
+  let report: LogReport;
+  try {
+    const location = { ...checked, runtime, scratch: scratchDirectory(), rules: storeOrReplicaRules };
+    report = wrapFileErrors(`read ${directory}`, () => checkDirectory(location, payloadErrorOf, valueProblemsOf));
+  } catch (error) {
+    // A denial names the owner and the fix.
+    throw error instanceof ProaError && error.code === "LOCAL_RESOURCE" ? (denied[0] ?? error) : error;
+  }
+  const others = [
+    ...denied,
+    ...stateFileObstacles(checked),
+    ...obstaclesOf(() => new DiskSpace(directory).checkRoomToStart(uidOf(checked))),
+  ];
+  const alarm = readQuarantine(directory, 0)?.alarm;
+  const quarantine = alarm === undefined ? [] : [`the node is out of service until it is repaired: ${alarm.message}`];
+  return {
+    ...report,
+    obstacles: [...others, ...report.obstacles],
+    problems: [...new Set([...others.map(({ message }) => message), ...report.problems, ...quarantine])],
+  };
+}

@@ -1,0 +1,55 @@
+/** Tries the ports of a node before its start changes the data directory. */
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { HostPort } from "../../api/server_list.ts";
+import { Disposals } from "../../lib/disposals.ts";
+import { portError } from "../../lib/listen_errors.ts";
+import type { Runtime } from "../../runtime/runtime.ts";
+import { listenError } from "../../transport/mod.ts";
+import type { Addresses, NodeSettings } from "../settings.ts";
+
+/** Throws PORT_BUSY or LOCAL_RESOURCE. All ports are held at once, so that a port that is given twice is found. */
+export function checkPorts(settings: NodeSettings, { replicate, service }: Addresses, runtime: Runtime): Promise<void> {
+  return Disposals.during(async (held) => {
+    if (settings.transport === "udp") {
+      await closedUdpPortsFreed(); // this process may have just stopped a node
+      const socket = await runtime.openUdp({
+        hostname: replicate.host,
+        port: replicate.port,
+        receive: () => undefined,
+      });
+      held.defer(closedUdpPortsFreed);
+      held.defer(() => socket.close());
+    } else {
+      await hold(replicate, held).catch((error: Error) => {
+        throw listenError(error, replicate);
+      });
+    }
+    for (const { host, port } of clientAddresses(settings, service)) {
+      await hold({ host, port }, held).catch((error: unknown) => {
+        const known = portError(error, { hostname: host, port });
+        if (known !== error) throw known; // otherwise the real listener decides
+      });
+    }
+  });
+}
+
+/** Deno frees a port when its event loop has cancelled the pending receive. The first turn may be partly over. */
+async function closedUdpPortsFreed(): Promise<void> {
+  await nextTurn();
+  await nextTurn();
+}
+
+function clientAddresses({ etcdMember, etcdPort }: NodeSettings, service: HostPort): readonly HostPort[] {
+  if (etcdMember === undefined) return etcdPort === undefined ? [service] : [service, { ...service, port: etcdPort }];
+  const listeners = etcdMember.listeners.filter(({ path }) => path === undefined);
+  return etcdMember.wantsServicePort ? [service, ...listeners] : listeners;
+}
+
+async function hold({ host, port }: HostPort, held: Disposals): Promise<void> {
+  if (port === 0) return;
+  const server = createServer((socket) => socket.destroy());
+  await once(server.listen({ host, port, exclusive: true }), "listening");
+  held.defer(() => new Promise((resolve) => server.close(() => resolve())));
+}

@@ -1,0 +1,112 @@
+/** Applies the checks of a start to the directory of a running node, for the doctor. Never opens the locked files. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { CorruptError, ProaError } from "../../lib/errors.ts";
+import type { GroupId } from "../../raft/mod.ts";
+import type { FileReport } from "../../runtime/host_statistics.ts";
+import {
+  accessObstacles,
+  checkOwner,
+  checkWal,
+  databaseFile,
+  DiskSpace,
+  type GroupCommitStorage,
+  missingStoreError,
+  type Obstacle,
+  obstaclesOf,
+  openRecordedSnapshot,
+  readIdentity,
+  rejectObstacles,
+  segmentAccessError,
+  segmentsDirectory,
+  type SegmentStore,
+  sizeOf,
+  snapshotName,
+  type SnapshotStore,
+  wrapFileErrors,
+} from "../../storage/mod.ts";
+import type { Node } from "../../store/groups/mod.ts";
+import { stateFileObstacles } from "./state_files.ts";
+
+export interface RunningDirectory {
+  readonly directory: string;
+  /** The encoded identity with which the node has started. */
+  readonly owner: string;
+  readonly node: Node;
+  readonly storage: GroupCommitStorage;
+  readonly snapshots: SnapshotStore;
+  readonly segments: SegmentStore;
+}
+
+/** The doctor waits for the report, so contents that take longer to read are skipped. Milliseconds. */
+const readingMsMax = 800;
+const stepBytes = 1024 * 1024;
+const problemsMax = 10;
+
+export async function checkRunningDirectory(running: RunningDirectory): Promise<FileReport> {
+  const deadline = performance.now() + readingMsMax;
+  const { directory, node, storage } = running;
+  const obstacles: Obstacle[] = [...accessObstacles(running)];
+  const passes = (check: () => unknown): boolean => {
+    const found = obstaclesOf(() => wrapFileErrors(`read ${directory}`, check));
+    for (const obstacle of found) obstacles.push(obstacle);
+    return found.length === 0;
+  };
+  const isAccessible = obstacles.length === 0;
+  if (isAccessible && passes(() => checkDatabase(running)))
+    for (const obstacle of stateFileObstacles(running)) obstacles.push(obstacle);
+  for (const group of isAccessible ? node.hostedGroups : []) {
+    if (node.hosts(group)) passes(() => checkSegments(running, group));
+    for (const steps of [readSnapshot(running, group), storage.reverify(group)]) {
+      let isDone = false;
+      while (passes(() => (isDone = steps.next().done === true)) && !isDone && performance.now() < deadline)
+        await nextTurn();
+      steps.return();
+    }
+    await nextTurn();
+  }
+  const distinct = new Map(obstacles.map((error) => [error.message, error]));
+  return {
+    problems: [...distinct.values()].slice(0, problemsMax).map((error) => ({
+      message: error.message,
+      hint: error instanceof ProaError ? (error.hint ?? null) : null,
+    })),
+    file_systems: new DiskSpace(directory).volumes().map(({ path, available, size, inodes }) => ({
+      path,
+      available_bytes: available,
+      size_bytes: size,
+      inodes: inodes ?? null,
+    })),
+  };
+}
+
+function checkDatabase({ directory, owner }: RunningDirectory): void {
+  const path = join(directory, databaseFile);
+  if (sizeOf(path) === 0) throw missingStoreError(directory);
+  if (!existsSync(`${path}-wal`)) throw new CorruptError("missing", { location: `${databaseFile}-wal` });
+  checkWal(directory);
+  checkOwner({ owner, hasGroups: true }, directory, readIdentity(directory));
+}
+
+function checkSegments(running: RunningDirectory, group: GroupId): void {
+  const segments = running.segments.of(group);
+  for (const file of segments.all()) {
+    const name = segments.nameOf(file.number);
+    rejectObstacles([segmentAccessError(running, name)]);
+    if (segments.isSynced(file) && sizeOf(join(running.directory, segmentsDirectory, name)) < file.bytes)
+      throw new CorruptError("missing or truncated", { location: `segment ${name}` });
+  }
+}
+
+/** Reads through the node's own store, which keeps a snapshot readable when the next one replaces it. */
+function* readSnapshot(running: RunningDirectory, group: GroupId): Generator<void, void> {
+  const snapshot = running.node.hosts(group) ? running.node.inspect(group).snapshot : null;
+  if (snapshot === null) return;
+  const reader = openRecordedSnapshot(running, snapshotName({ ...snapshot, group }), running.snapshots);
+  try {
+    for (let offset = 0; offset < reader.bytes; offset += reader.read({ offset, bytesMax: stepBytes }).length) yield;
+  } finally {
+    reader.close();
+  }
+}

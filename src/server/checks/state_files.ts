@@ -1,0 +1,59 @@
+/** Checks the settings and certificates that a restart reads, with the readers of the start. Changes nothing. */
+import { existsSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { silentLogger } from "../../lib/logger.ts";
+import { NodeTls } from "../../net/tls/node_tls.ts";
+import {
+  accessError,
+  type CheckedDirectory,
+  isEtcdMemberDirectory,
+  type Obstacle,
+  obstaclesOf,
+  rejectIncompleteRecovery,
+  rejectObstacles,
+} from "../../storage/mod.ts";
+import { readClusterKey } from "../../transport/mod.ts";
+import { readJoinedServers } from "../join.ts";
+import { managedMember } from "../managed/pki_directory.ts";
+import { checkRecordedSecurity, inheritedSecurity } from "../recorded_security.ts";
+import { readCodecRecord } from "../replica/value_encoding.ts";
+import { readStartRecord } from "../start_record.ts";
+import { checkPki } from "./pki_files.ts";
+import { orNull } from "../../lib/system_errors.ts";
+import { completePaths } from "../../net/tls/files.ts";
+
+/** Why a restart with the settings of the last start would be refused. The same error may occur twice. */
+export function stateFileObstacles(checked: CheckedDirectory): readonly Obstacle[] {
+  const { directory } = checked;
+  const checks = [
+    rejectIncompleteRecovery,
+    checkRecordedSecurity,
+    readStartRecord,
+    readCodecRecord,
+    () => (managedMember(directory) === null ? readJoinedServers(directory) : checkPki(checked)),
+    () => checkRecordedFiles(checked),
+  ];
+  return checks.flatMap((check) => obstaclesOf(() => check(directory)));
+}
+
+function checkRecordedFiles(checked: CheckedDirectory): void {
+  const { directory } = checked;
+  const { cert, key = null, ca = null, clusterKeyFile, auditLog } = inheritedSecurity({ data: directory, servers: [] });
+  if (isOnThisHost(auditLog)) rejectObstacles([accessError(checked, auditLog, "append")]);
+  if (isOnThisHost(clusterKeyFile)) {
+    rejectObstacles([accessError(checked, clusterKeyFile, "read")]);
+    readClusterKey(clusterKeyFile);
+  }
+  // `proa etcd` inherits no certificate, and a managed node issues its own.
+  if (!isOnThisHost(cert) || isEtcdMemberDirectory(directory) || managedMember(directory) !== null) return;
+  const paths = Object.values(completePaths({ cert, key, ca })).filter((path) => path !== null);
+  if (!paths.every(isOnThisHost)) return;
+  rejectObstacles(paths.flatMap((path) => accessError(checked, path, "read") ?? []));
+  new NodeTls({ cert, key, ca, mode: "required", clientCertificates: "optional" }, silentLogger, () => false);
+}
+
+/** The directory may be a copy from another host or a container. A pipe or a descriptor cannot be read again. */
+function isOnThisHost(path: string | undefined): path is string {
+  if (path === undefined || /^\/(dev\/(fd\/|std)|proc\/)/.test(path)) return false;
+  return orNull(() => statSync(path).isFile()) ?? existsSync(dirname(path));
+}

@@ -1,0 +1,220 @@
+/**
+ * The rules that decide whether a node can start on a data directory. The start, `proa log verify` and the doctor share
+ * them. They only read. Corrupt values are no obstacle, because a running node repairs or reports them.
+ */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { CorruptError, ProaError } from "../lib/errors.ts";
+import type { Progress } from "../lib/progress_log.ts";
+import { quoteWord } from "../lib/shell_quote.ts";
+import { errorCode, orNull } from "../lib/system_errors.ts";
+import type { Entry, GroupId, NodeId } from "../raft/mod.ts";
+import { commitFile, readCommitFile } from "./commit_note.ts";
+import { checkOwner } from "./data_directory.ts";
+import { lockFile } from "./directory_lock.ts";
+import { accessError, type CheckedDirectory, type FileUse, uidOf } from "./permissions.ts";
+import { closingAfter, namesIn, sizeOf } from "./files.ts";
+import { identityFile, readIdentity } from "./identity.ts";
+import type { StoredLog } from "./inspection.ts";
+import { quarantineFile } from "./quarantine.ts";
+import { segmentsDirectory } from "./segment_files.ts";
+import { payloadRangeOf, resolveEntry } from "./segmented_log.ts";
+import type { Segments } from "./segments.ts";
+import { snapshotsDirectory, storedSnapshots } from "./snapshot_files.ts";
+import { parseSnapshotName, snapshotName, type SnapshotReader } from "./snapshots.ts";
+import { corruptFrameError, databaseFile, wrapDatabaseErrors } from "./sqlite_database.ts";
+import type { VerifiedLog } from "./sqlite_entries.ts";
+import { codecFile, securityFile } from "./state_files.ts";
+import { release } from "../lib/release.ts";
+
+/** The error of a refused start. */
+export type Obstacle = ProaError | CorruptError;
+
+/** The checks that need to decode entries and snapshots. */
+export interface ContentRules {
+  /** Whether the node is the only voter in the newest configuration of the log. */
+  isSoleVoter(log: VerifiedLog, id: NodeId): boolean;
+  /** Throws if the first commands of a log belong to another kind of state machine. */
+  checkCommands(entry: Entry): void;
+  /** Throws unless the state machine knows the format of the snapshot. */
+  checkSnapshot(snapshot: SnapshotReader): void;
+  /** The numbers of the segments that a snapshot refers to. May be slow. */
+  segmentsOf(snapshot: SnapshotReader, segments: Segments): Iterable<number>;
+}
+
+export interface LogVerdict {
+  /** Problems of the database. `proa log verify` lists these in more detail. */
+  readonly ofDatabase: readonly Obstacle[];
+  /** Problems of the files that the database refers to. */
+  readonly ofFiles: readonly Obstacle[];
+  readonly groups: ReadonlyMap<GroupId, VerifiedLog>;
+}
+
+const fileUses: Readonly<Record<string, FileUse>> = {
+  "": "folder",
+  [identityFile]: "read",
+  [securityFile]: "read",
+  [codecFile]: "read",
+  [quarantineFile]: "read",
+  "joining.json": "read",
+  "node.json.tmp": "write",
+  [lockFile]: "write",
+  [databaseFile]: "write",
+  [`${databaseFile}-wal`]: "write",
+  [snapshotsDirectory]: "folder",
+  [segmentsDirectory]: "folder",
+};
+
+/** A node can run while these are read-only, so only another owner counts as a mistake. */
+const optionalUses: Readonly<Record<string, FileUse>> = { [commitFile]: "write", pki: "folder" };
+
+/** Checks the access to the files with fixed names. Needs no lock. */
+export function accessObstacles(checked: CheckedDirectory): readonly ProaError[] {
+  const pathOf = (name: string): string => join(checked.directory, name);
+  const uid = uidOf(checked) ?? 0;
+  const isForeign = (name: string): boolean => uid !== 0 && orNull(() => statSync(pathOf(name)).uid !== uid) === true;
+  const uses = [...Object.entries(fileUses), ...Object.entries(optionalUses).filter(([name]) => isForeign(name))];
+  return uses.flatMap(([name, use]) => {
+    const error = accessError(checked, pathOf(name), use);
+    return error === null || (name in optionalUses && errorCode(error.cause) === "EROFS") ? [] : error;
+  });
+}
+
+/** Verifies the log of every group, and the files that it refers to. */
+export function checkStoredLog(
+  log: StoredLog,
+  checked: CheckedDirectory,
+  rules: ContentRules,
+  progress?: Progress,
+): LogVerdict {
+  const { directory, corruptFrame } = log;
+  const ofDatabase: Obstacle[] = corruptFrame === null ? [] : [corruptFrameError(directory, corruptFrame)];
+  const groups = new Map<GroupId, VerifiedLog>();
+  const read = (work: () => void): void => {
+    for (const obstacle of obstaclesOf(() => wrapDatabaseErrors(`read ${join(directory, databaseFile)}`, work)))
+      ofDatabase.push(obstacle);
+  };
+  let id: NodeId = 0;
+  read(() => {
+    const identity = readIdentity(directory);
+    id = identity?.nodeId ?? 0;
+    if (log.hasTables) log.checkFormat();
+    checkOwner(log.hasTables ? log : { owner: null, hasGroups: false }, directory, identity);
+  });
+  read(() => {
+    for (const group of log.hasTables ? log.loadedGroups : [])
+      read(() => groups.set(group, log.verify(group, progress)));
+  });
+  const files = new GroupFiles(log, checked, rules);
+  const ofFiles = [...groups.values()].flatMap((verified) => obstaclesOf(() => files.check(verified, id)));
+  return { ofDatabase, ofFiles, groups };
+}
+
+/** The error that `check` throws, if any. A bug propagates. */
+export function obstaclesOf(check: () => unknown): readonly Obstacle[] {
+  try {
+    check();
+    return [];
+  } catch (error) {
+    if (error instanceof ProaError || error instanceof CorruptError) return [error];
+    throw error;
+  }
+}
+
+/** Throws the first of `obstacles`. */
+export function rejectObstacles([first]: readonly (Obstacle | null)[]): void {
+  if (first) throw first;
+}
+
+/** Opens a snapshot that the log has recorded. Throws an {@link Obstacle}. */
+export function openRecordedSnapshot(
+  checked: CheckedDirectory,
+  name: string,
+  store = storedSnapshots(checked.directory),
+): SnapshotReader {
+  rejectObstacles([accessError(checked, join(checked.directory, snapshotsDirectory, name), "read")]);
+  return store.open(name);
+}
+
+/** The snapshots and segments of all groups. Files that no group refers to are left over from a crash, and do not count. */
+class GroupFiles {
+  private readonly snapshotNames: Map<GroupId | undefined, string[]>;
+  private readonly hasWal: boolean;
+
+  constructor(
+    private readonly log: StoredLog,
+    private readonly checked: CheckedDirectory,
+    private readonly rules: ContentRules,
+  ) {
+    const names = orNull(() => namesIn(join(log.directory, snapshotsDirectory))) ?? [];
+    this.snapshotNames = Map.groupBy(names, (name) => parseSnapshotName(name)?.group);
+    this.hasWal = sizeOf(join(log.directory, `${databaseFile}-wal`)) > 0;
+  }
+
+  check(verified: VerifiedLog, id: NodeId): void {
+    const { log, rules } = this;
+    const { group, snapshot } = verified.row;
+    this.withSnapshot(verified, (reader) => {
+      reader.readAll(() => undefined);
+      rules.checkSnapshot(reader);
+    });
+    this.checkSegmentAccess(verified);
+    const commands = group === 0 && snapshot.index === 0 ? log.firstCommands(group) : null;
+    if (commands !== null) rules.checkCommands(commands);
+    if (!rules.isSoleVoter(verified, id)) return; // the leader sends what is missing
+    this.rejectOutdatedLog(verified);
+    const segments = log.segments.of(group);
+    for (const stored of verified.references.filter(({ index }) => index > snapshot.index)) {
+      const entry = resolveEntry(stored, segments);
+      if (entry === null) throw new CorruptError(`cannot apply entry ${stored.index}: ${segments.corruption}`);
+      release(entry.payload);
+    }
+  }
+
+  private withSnapshot<T>({ row: { group, snapshot } }: VerifiedLog, work: (reader: SnapshotReader) => T): T | null {
+    if (snapshot.index === 0) return null;
+    return closingAfter(openRecordedSnapshot(this.checked, snapshotName({ group, ...snapshot })), work);
+  }
+
+  private checkSegmentAccess(verified: VerifiedLog): void {
+    const segments = this.log.segments.of(verified.row.group);
+    const errorsOf = (numbers: Iterable<number>): readonly ProaError[] =>
+      [...numbers].flatMap((number) => segmentAccessError(this.checked, segments.nameOf(number)) ?? []);
+    if (errorsOf(segments.all().map(({ number }) => number)).length === 0) return;
+    rejectObstacles(errorsOf(verified.references.flatMap((entry) => payloadRangeOf(entry)?.segment ?? [])));
+    rejectObstacles(errorsOf(this.withSnapshot(verified, (reader) => this.rules.segmentsOf(reader, segments)) ?? []));
+  }
+
+  /**
+   * A sole voter commits only durable entries and receives no snapshot, so no crash leaves another file ahead of its log.
+   * A start would lose acknowledged writes, and delete the files that still hold them.
+   */
+  private rejectOutdatedLog({ row: { group, snapshot }, last }: VerifiedLog): void {
+    const { directory, owner } = this.log;
+    const isAhead = (name: string): boolean =>
+      (parseSnapshotName(name)?.index ?? 0) > last.index &&
+      obstaclesOf(() => storedSnapshots(directory).verify(name)).length === 0;
+    const onlySnapshot = snapshot.index === 0 ? this.snapshotNames.get(group)?.find(isAhead) : undefined;
+    // In a copy of a running node, the note may be slightly newer than the write-ahead log.
+    const lacksWal = !this.hasWal && (readCommitFile(directory, owner, group)?.index ?? 0) > last.index;
+    const newer = [
+      ...(onlySnapshot === undefined ? [] : [join(snapshotsDirectory, onlySnapshot)]),
+      ...(lacksWal ? [commitFile] : []),
+    ].join(" and ");
+    if (newer === "") return;
+    throw new ProaError(
+      "DATA_CORRUPT",
+      `Cannot use the data in ${directory}: the log of group ${group} ends at entry ${last.index}, and is older than ${newer}`,
+      {
+        hint:
+          `put the current ${databaseFile} and ${databaseFile}-wal back. If they are lost, run proa backup save rescued.snapshot ` +
+          `--data ${quoteWord(directory)} and restore that file. To discard the newer writes instead, move ${newer} elsewhere`,
+      },
+    );
+  }
+}
+
+/** A node never writes to a segment of an earlier run. */
+export function segmentAccessError(checked: CheckedDirectory, name: string): ProaError | null {
+  return accessError(checked, join(checked.directory, segmentsDirectory, name), "read");
+}

@@ -1,0 +1,167 @@
+/** A refused start changes no byte, and the start, `log verify` and the doctor agree about a data directory. */
+import { expect, test } from "bun:test";
+import { createServer } from "node:net";
+import { once } from "node:events";
+import { variants } from "../helpers/all_setups.ts";
+import { freePort } from "../helpers/free_port.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { type Scene, withScene } from "./directory_scene.ts";
+
+const noRoot = missing(["setpriv", "unshare", "mount"], { root: true });
+const rootTest = (title: string, body: (scene: Scene) => Promise<void>): void =>
+  test.skipIf(noRoot !== null)(`${title}${leftOut(noRoot)}`, withScene(body), 900_000);
+
+/** Shell commands that damage the file `$f` in the data directory. */
+const damages = {
+  missing: "rm -r $f",
+  empty: ": > $f",
+  truncated: "truncate -s $(($(stat -c %s $f) / 2)) $f",
+  flipped: "printf '\\1\\2\\3\\4' | dd of=$f bs=1 seek=$(($(stat -c %s $f) / 2)) conv=notrunc",
+  foreign: "chown root:root $f",
+  unreadable: "chmod 0 $f",
+  unwritable: "chmod a-w $f",
+  stale: "rm raft.db*; cp -a ../$f/raft.db* .",
+  dangling: "rm -r $f; ln -s ../unmounted $f",
+  leftover: "echo junk > $f; chmod 600 $f",
+} as const;
+
+/** `degraded` starts although `log verify` finds corrupt values. Without a verdict, only the agreement is checked. */
+type Row = readonly [file: string, damage: keyof typeof damages, verdict?: "refused" | "intact" | "degraded"];
+
+function everyDamageOf(...files: readonly string[]): readonly Row[] {
+  const kinds = ["missing", "empty", "truncated", "flipped", "foreign", "unreadable"] as const;
+  return files.flatMap((file) => kinds.map((kind) => [file, kind] as const));
+}
+
+async function expectAgreement(scene: Scene, rows: readonly Row[]): Promise<void> {
+  for (const [file, damage, expected] of rows) {
+    await scene.reset(`for f in ${file}; do ${damages[damage]}; done`);
+    const before = await scene.fingerprint();
+    const verdict = await scene.verdict();
+    const refusal = await scene.refusal();
+    const row = `${file} ${damage}: ${refusal}`;
+    expect([row, verdict]).toEqual([row, expected ?? verdict]);
+    expect([row, refusal !== null]).toEqual([row, verdict === "refused"]);
+    if (refusal !== null) expect([row, await scene.fingerprint()]).toEqual([row, before]);
+    await scene.host.kill();
+  }
+}
+
+rootTest("the start and log verify agree about damaged files, and the hints of a refusal work", async (scene) => {
+  const { host } = scene;
+  await scene.fill();
+  const rows: readonly Row[] = [
+    ["raft.db-wal", "missing", "refused"],
+    ["identity.json", "truncated", "refused"],
+    ["snapshots/1-*", "flipped", "refused"],
+    ["segments", "missing", "refused"],
+    ["snapshots/0-1-1.snapshot segments/0-99.segment", "leftover", "intact"],
+  ];
+  const nightly: readonly Row[] = [
+    ...everyDamageOf("raft.db", "raft.db-wal", "raft.db-committed", "lock", "identity.json", "security.json"),
+    ...everyDamageOf("node.json", "snapshots/0-*", "snapshots/1-*", "segments/0-1.*", "segments/1-*"),
+    ...[".", "snapshots", "segments"].flatMap((folder) =>
+      (["foreign", "unreadable", "unwritable"] as const).map((damage) => [folder, damage, "refused"] as const),
+    ),
+    ["segments", "dangling", "refused"],
+    ["segments/0-1.*", "missing", "degraded"],
+    ["segments/* snapshots/* identity.json", "unwritable", "intact"],
+    ["repair.incomplete", "leftover", "refused"],
+  ];
+  await expectAgreement(scene, variants(rows, { nightly }));
+
+  await expectAgreement(scene, [["segments/1-1.segment", "foreign", "refused"]]);
+  await host.ok(/run as root: (.*)/.exec(host.log)?.[1] ?? "false");
+  expect(await scene.refusal()).toBeNull();
+  await host.ok("chown root data/segments/0-1.segment; truncate -s 100 data/snapshots/1-*");
+  await host.fails("proa get first0", 9, "0-1.segment");
+  const { stdout } = await host.run("proa doctor");
+  expect(stdout).toMatch(/0-1\.segment: its owner is uid 0, .* → run as root: chown -R 65534/);
+  expect(stdout).toMatch(/cannot use a file that it needs: snapshot 1-/);
+  await host.kill();
+
+  for (const copy of variants(["early"], { nightly: ["blank"] })) {
+    await expectAgreement(scene, [[copy, "stale", "refused"]]);
+    await host.ok(/run (proa backup save .*) and restore/.exec(host.log)?.[1] ?? "false");
+    await host.ok(`rm -r data; proa backup restore rescued.snapshot ${scene.flags}; chown -R 65534 data`);
+    expect(await scene.refusal()).toBeNull();
+    expect(await host.ok("proa get second0")).toHaveLength(100_000);
+    await host.kill();
+  }
+});
+
+rootTest("a start that its flags or ports prevent changes nothing", async (scene) => {
+  const { host } = scene;
+  const port = await freePort();
+  const squatter = createServer().listen(port, "127.0.0.1").unref();
+  await once(squatter, "listening");
+  expect(await scene.refusal(`${scene.flags} --etcd-port ${port}`)).toContain("the port is in use");
+  await host.ok("test ! -e data");
+  expect(await scene.refusal()).toBeNull();
+  await host.ok("echo a-long-password | proa user add root && proa auth enable");
+  await host.ok("PROA_USER=root PROA_PASSWORD=a-long-password proa put a 1");
+  await host.kill();
+  const before = await scene.fingerprint();
+  const rows = variants(
+    [
+      [`--id 1 --servers 1,127.0.0.1:${port},${host.service}`, "the port is in use"],
+      [`--id 1 --servers '1,${host.at};2,127.0.0.1:${port}'`, "the server list names"],
+      ["--listen 0.0.0.0", "accepts any sender"],
+      ["--cert data/identity.json", "identity.json"],
+    ],
+    {
+      nightly: [
+        [`--listen-client 127.0.0.1:${port}`, "the port is in use"],
+        [`--id 2 --servers 2,${host.at}`, "it belongs to node 1"],
+        ["--audit-log absent/audit.log", "the audit log"],
+        ["--mtu 1400", "mtu"],
+      ],
+    },
+  );
+  for (const [flags, message] of rows) {
+    expect(await scene.refusal(`--data data ${flags}`)).toContain(message);
+    expect([flags, await scene.fingerprint()]).toEqual([flags, before]);
+  }
+  squatter.close();
+});
+
+rootTest("the start and log verify agree about the certificates of a managed node", async (scene) => {
+  scene.flags = `--data data --init --advertise ${scene.host.at}`;
+  await scene.host.start(scene.startCommand());
+  await scene.keep();
+  scene.flags += " --tls-san renewed.example"; // every start would write a certificate
+  const files = ["ca.crt", "ca.key", "ca.history", "node.crt", "node.key", "root.crt", "root.key", "member.json"];
+  const nightly = everyDamageOf(...files.map((name) => `pki/${name}`));
+  await expectAgreement(scene, variants([["pki/root.key", "truncated", "refused"]], { nightly }));
+});
+
+for (const [folder, filler, alarm, finding] of variants(
+  [["segments", "seq 999 | xargs touch", "low on inodes for its segments", "0 of 200 inodes free for"]],
+  { nightly: [["snapshots", "cat /dev/zero > 1", "low on disk space for its snapshots", "0 B of 16"]] },
+)) {
+  rootTest(`a node starts with an alarm if it is ${alarm}`, async (scene) => {
+    const { host } = scene;
+    expect(await scene.refusal()).toBeNull();
+    await host.kill();
+    await host.ok(`mkdir volume; rm -rf data/${folder}; ln -s ../volume data/${folder}`);
+    const fill = `mount -t tmpfs -o size=16m,nr_inodes=200 none volume; (cd volume; ${filler}) 2>/dev/null`;
+    await host.start(`unshare -m sh -c '${fill}; proa log verify data; exec "$@"' sh ${scene.startCommand()}`);
+    expect(host.log).toContain("the node will reject puts");
+    expect((await host.run("proa put a 1")).stderr).toContain(alarm);
+    expect((await host.run("proa doctor")).stdout).toContain(finding);
+  });
+}
+
+rootTest("the start and log verify refuse a file system without bytes or inodes", async (scene) => {
+  const { host } = scene;
+  expect(await scene.refusal()).toBeNull();
+  await host.ok("proa node stop --data data; rm -f data/raft.db-reserve; mv data kept; mkdir data");
+  for (const filler of variants(["seq 99 | xargs touch"], { nightly: ["cat /dev/zero > 1"] })) {
+    const { stdout, stderr } = await host.run(`unshare -m sh -c '
+      mount -t tmpfs -o size=1m,nr_inodes=30 none data; cp -a kept/. data; (cd data; ${filler}) 2>/dev/null
+      before=$(cksum data/*.*); proa log verify data >/dev/null; echo $?; ${scene.startCommand()}; echo $?
+      test "$before" = "$(cksum data/*.*)" && echo unchanged'`);
+    expect(stdout).toBe("7\n9\nunchanged\n");
+    expect(stderr.match(/that a start needs/g)).toHaveLength(2);
+  }
+});
