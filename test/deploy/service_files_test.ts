@@ -41,11 +41,12 @@ test("the unit of proa node install differs from the file in deploy only where i
   const shipped = directives(readFileSync(join(deploy, "systemd", "proa.service"), "utf8"));
   const onlyIn = (own: string[], other: string[]): string =>
     own.flatMap((line) => (other.includes(line) ? [] : line.split("=", 1))).join(" ");
-  const both = "Environment RestartPreventExitStatus ProtectHome";
-  expect(onlyIn(written, shipped)).toBe(`Description RequiresMountsFor ExecStart ${both} BindPaths`);
+  expect(onlyIn(written, shipped)).toBe(
+    "Description RequiresMountsFor ExecStart Environment RestartPreventExitStatus ProtectHome BindPaths UMask",
+  );
   expect(onlyIn(shipped, written)).toBe(
     "Description ExecStartPre ExecStart ExecStartPost EnvironmentFile Group StateDirectory StateDirectoryMode LogsDirectory " +
-      `LogsDirectoryMode ${both}`,
+      "LogsDirectoryMode Environment UMask RestartPreventExitStatus ProtectHome",
   );
 });
 

@@ -2,12 +2,14 @@
 # Runs the systemd unit, the image and the Compose file in a Debian guest under QEMU's software emulation.
 # Usage: run.sh [service] [systemd] [compose]. Needs root, and Debian's qemu-system-x86, mmdebstrap and e2fsprogs.
 # The part service builds a release for this machine, unless RELEASE names one. The other parts need dist/proa.
+# SUITE=bullseye runs the part service on the oldest supported systemd. MIRROR names a Debian mirror for the guest.
 # The guest has no network interface, and its disk is discarded afterwards.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-suite=trixie
+suite=${SUITE:-trixie}
 packages=systemd-sysv,udev,dbus,linux-image-cloud-amd64,docker.io,docker-cli,docker-compose,apparmor,iptables,skopeo,sudo,jq,openssl
+[ "$suite" = trixie ] || packages=systemd-sysv,udev,dbus,linux-image-cloud-amd64,sudo
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/proa-guest-$suite-$(cksum <<<"$packages" | cut -d' ' -f1)
 minutes_max=60
 
@@ -64,7 +66,7 @@ boot() {
 build_guest() {
   [ "$(id -u)" = 0 ] || fail "installing the guest needs root"
   local root=$scratch/root
-  mmdebstrap --quiet --variant=apt --include="$packages" "$suite" "$root"
+  mmdebstrap --quiet --variant=apt --include="$packages" "$suite" "$root" ${MIRROR:+"$MIRROR"}
   cat >"$root/etc/systemd/system/checks.service" <<'UNIT'
 [Unit]
 After=multi-user.target dev-vdb.device dev-ttyS1.device

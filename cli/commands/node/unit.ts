@@ -68,7 +68,8 @@ StartLimitIntervalSec=0
 ${nodeLines.join("\n")}
 
 ExecReload=/bin/sh -c 'kill -HUP $MAINPID'
-UMask=0077
+# systemd 247 also applies the mask to the parents that it creates for BindPaths, which the user must pass through.
+UMask=0066
 TimeoutStartSec=infinity
 TimeoutStopSec=30
 Restart=always
