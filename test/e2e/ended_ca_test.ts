@@ -132,14 +132,26 @@ test(
     let snapshotBytes = 0;
     snapshot.on("data", (chunk: Buffer) => (snapshotBytes += chunk.length));
     await once(session, "remoteSettings");
+    const watch = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/watch`, [], old);
+    const renewals = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/lease/keepalive`, [], old);
+    for (const id of ["1", "2"]) {
+      watch.send({ create_request: { key: "aw==", watch_id: id } });
+      renewals.send({ ID: id });
+    }
+    for (const id of ["1", "2"]) {
+      expect(await watch.next()).toMatchObject({ result: { watch_id: id } });
+      expect(await renewals.next()).toMatchObject({ result: { ID: id } });
+    }
     const range = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/kv/range`, [], old);
     expect((await send(old, `${b.service}/v1/kv/k`)).status).toBe(200); // the earlier calls have been admitted too
     await setCutOff(b, true);
     range.send({ key: "aw==", serializable: true });
     await endOverlap(a);
+    watch.send({ progress_request: {} });
     await once(snapshot.end(Buffer.alloc(5)), "close");
     session.destroy();
     expect([snapshotBytes, await range.next()]).toMatchObject([0, { message: "etcdserver: no leader" }]);
+    expect(await watch.next()).toMatchObject({ error: { message: "etcdserver: no leader" } });
   }),
   120_000,
 );
