@@ -182,6 +182,36 @@ test(
   120_000,
 );
 
+test(
+  "deleting a CA from the operator's own CA file closes the connections of that CA only",
+  withHosts(async (a) => {
+    await a.ok("proa cert ca && proa cert client old && proa cert ca --renew");
+    await a.ok("proa cert node 127.0.0.1 --name node && proa cert client new");
+    const etcdPort = await freePort();
+    await a.start(`proa node start --data data --id 1 --servers 1,${a.at} --cert tls/node.crt --etcd-port ${etcdPort}`);
+    const read = (file: string): Buffer => readFileSync(join(a.home, "tls", file));
+    const identity = (name: string) => ({
+      cert: read(`${name}.crt`),
+      key: read(`${name}.key`),
+      rejectUnauthorized: false,
+    });
+    const open = (name: string) => JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/watch`, [], identity(name));
+    const watch = (socket: JsonSocket): Promise<string> => {
+      socket.send({ create_request: { key: "aw==" } });
+      return Promise.race([once(socket.raw, "message").then(() => "served"), socket.closed.then(() => "closed")]);
+    };
+    const sockets = [await open("old"), await open("new")];
+    expect(await Promise.all(sockets.map(watch))).toEqual(["served", "served"]);
+    await a.ok("sed '/END CERTIFICATE/q' tls/ca.crt > first && mv first tls/ca.crt");
+    await until(
+      "the file is reloaded",
+      async () => (await send(identity("old"), `${a.service}/v1/kv/k`)).status === 401,
+    );
+    expect(await Promise.all(sockets.map(watch))).toEqual(["closed", "served"]);
+  }),
+  120_000,
+);
+
 nightlyTest(
   "an etcd call that waits for a leader during an overlap extends its token",
   withHosts(async (a, b) => {

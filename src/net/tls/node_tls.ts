@@ -55,6 +55,7 @@ export class NodeTls {
     };
     this.credentials = new WatchedFiles(paths, read, logger);
     this.connections = new OpenConnections(this.credentials);
+    this.credentials.onReload = ({ ca }) => this.connections.closeWithdrawn(ca);
   }
 
   listener(protocols?: readonly string[]): Listen {

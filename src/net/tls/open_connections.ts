@@ -3,7 +3,9 @@ import type { Socket } from "node:net";
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { TlsCredentials } from "./credentials.ts";
 import { certificateDetails, parseCertificate, parseCertificates } from "./inspect.ts";
-import { hasSigned } from "./checks.ts";
+import { chainLeadsTo, hasSigned } from "./checks.ts";
+import { clientOf } from "./client_certificate.ts";
+import { splitPem } from "./pem.ts";
 import { isMemberName } from "./member_certificate.ts";
 
 export class OpenConnections {
@@ -20,6 +22,25 @@ export class OpenConnections {
       if (this.sockets.has(raw)) this.sockets.set(raw, secure);
       secure.once("close", () => this.sockets.delete(raw));
     };
+  }
+
+  /**
+   * Closes the connections that depend on a CA which was deleted from the file. If the file has a new CA instead, they stay
+   * open, because the other ends may not have their new certificates yet.
+   */
+  closeWithdrawn(previousCas: string): void {
+    const before = splitPem(previousCas);
+    const kept = splitPem(this.credentials.current().ca);
+    const deleted = before.filter((ca) => !kept.includes(ca));
+    if (deleted.length === 0 || kept.some((ca) => !before.includes(ca))) return;
+    for (const [raw, secure] of this.sockets) {
+      if (secure === null || secure.destroyed) continue;
+      const chain = clientOf(secure).certificate?.chain ?? [];
+      const isIssuer = (ca: string): boolean => chainLeadsTo(chain, ca);
+      if (!deleted.some(isIssuer) || kept.some(isIssuer)) continue;
+      secure.destroy();
+      raw.destroy();
+    }
   }
 
   /**

@@ -11,6 +11,8 @@ import { formatInstant } from "../../lib/moment.ts";
 const checkIntervalMs = 500;
 
 export class WatchedFiles implements TlsCredentials {
+  /** Called after changed files have replaced `previous`. */
+  onReload: (previous: TlsMaterial) => void = () => undefined;
   private material: TlsMaterial;
   /** The size, time and identity of the files from which `material`, or the last rejected change, was read. */
   private lastFingerprint: string;
@@ -36,10 +38,12 @@ export class WatchedFiles implements TlsCredentials {
     if (state === this.lastFingerprint) return this.material;
     this.lastFingerprint = state;
     const { logger, paths } = this;
+    const previous = this.material;
     try {
       this.material = this.read();
       const { until } = certificateDetails(parseCertificate(this.material.cert, ""));
       logger.log("info", "certificates reloaded", { file: paths.cert, expires: formatInstant(until) });
+      this.onReload(previous);
     } catch (error) {
       if (!(error instanceof ProaError)) reportInternalError("certificate", error);
       else logger.log("warn", "new certificates cannot be used yet, keeping the old ones", { reason: error.message });
