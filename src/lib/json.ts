@@ -1,4 +1,5 @@
 /** Parses untrusted JSON from a server, a request or a file. */
+import { withoutExcerpt } from "./secrets.ts";
 import { decodeText } from "./text_encoding.ts";
 
 /** The maximum nesting of arrays and objects. Deeper nesting overflows the stack of recursive code. */
@@ -41,9 +42,7 @@ export function readJsonText(text: string): JsonParseResult {
     return { ok: true, value: JSON.parse(text) };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    // The runtimes quote a part of the text, which may be a secret.
-    const problem = error.message.replace(/,? ?(?:\.\.\.)?".*"(?:\.\.\.)?/s, "").trim();
-    return { ok: false, cause: "syntax", reason: `it is not JSON: ${problem}` };
+    return { ok: false, cause: "syntax", reason: `it is not JSON: ${withoutExcerpt(error.message)}` };
   }
 }
 

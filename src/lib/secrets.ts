@@ -94,6 +94,11 @@ export function secretInValue(text: string): string | undefined {
   return password ?? /[0-9a-f]{32,}/i.exec(text)?.[0] ?? text.match(/[A-Za-z0-9+/]{32,}=*/g)?.find(isBase64);
 }
 
+/** The text of a syntax error without its quotation of the input, which may be a secret. */
+export function withoutExcerpt(text: string): string {
+  return text.replace(/,? ?(?:\.\.\.)?".*"(?:\.\.\.)?/s, "").trim();
+}
+
 /** A rejected value as a message may quote it. */
 export function quotable(value: string): string {
   const text = hideSecrets(value);

@@ -51,7 +51,7 @@ test("keeps key names, addresses, fingerprints, examples and ordinary paths", ()
     "it has no line that begins with AGE-SECRET-KEY-",
   ])
     expect(hideSecrets(text)).toBe(text);
-  expect(secretInPath("/Users/Ada/Documents/Work/secrets/clusterkey")).toBeUndefined();
+  expect(secretInPath("/Volumes/Data/Documents/Work/secrets/clusterkey")).toBeUndefined();
 });
 
 test("an error keeps a cause without secrets, even a cyclic one", () => {
