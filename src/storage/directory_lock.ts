@@ -38,9 +38,7 @@ export function lockDirectory(location: DirectoryLocation): DirectoryLock {
 
 function rejectLocked(location: DirectoryLocation): never {
   throw new ProaError("DATA_LOCKED", `Cannot open ${location.directory}: another process holds it`, {
-    hint:
-      "choose another directory, or stop the node that runs on it: proa node stop " +
-      `--data ${quoteWord(location.directory)}`,
+    hint: `a node probably runs there already; to stop it: proa node stop --data ${quoteWord(location.directory)}`,
   });
 }
 

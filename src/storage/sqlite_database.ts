@@ -266,6 +266,6 @@ export function checkFormat(database: SqliteDatabase, directory: string): void {
       ? "was not written by proa"
       : `has format ${String(found)}, but this proa supports only ${formatWithSegments}`;
   throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} ${reason}`, {
-    hint: "start it with the version of proa that wrote it, or choose another directory",
+    hint: "start it with the version of proa that wrote it",
   });
 }

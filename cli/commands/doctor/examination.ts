@@ -5,6 +5,7 @@ import { attemptsOf, leaderOf, type Survey } from "../../../src/api/cluster_view
 import { endpointsOf } from "../../client/endpoints.ts";
 import { withPortDiagnosis } from "../../client/replicate_ports.ts";
 import { type LocatedSurvey, survey } from "../../client/survey.ts";
+import { stoppedNodeHint } from "../../client/stopped_node.ts";
 import type { Context } from "../../context.ts";
 import type { RouteInput } from "../../../src/api/types.ts";
 import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
@@ -50,7 +51,7 @@ export async function examine(context: Context): Promise<Examination> {
     ownCertificate: await ownCertificateOf({ security: processSecurity(), endpoints }, context),
     isDemo:
       demo === null
-        ? context.globals.endpoints === null && collected.reports.length === 0
+        ? context.globals.endpoints === null && collected.reports.length === 0 && stoppedNodeHint(context.env) === null
         : endpoints.every((endpoint) => demo.endpoints.includes(endpoint)),
   };
 }

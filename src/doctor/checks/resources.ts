@@ -2,7 +2,7 @@
 import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
-import { andThen, forShell, quoteLine } from "../../lib/shell_quote.ts";
+import { forShell, quoteLine } from "../../lib/shell_quote.ts";
 import { sizeText } from "../../lib/size.ts";
 import { nodesText } from "../../lib/phrases.ts";
 import { marginInodesOf } from "../../lib/file_system_size.ts";
@@ -72,9 +72,7 @@ function isSlow([, { sync_ms: syncMs }]: NodeMachine): boolean {
 function slowDiskFinding(examination: Examination, { nodes, here, text }: MachineGroup): Finding {
   const times = nodes.map((id) => examination.machines.get(id)?.sync_ms ?? 0);
   const message = `the disk of ${text} is slow: ${Math.round(Math.max(...times))} ms per fsync, and every write waits for one`;
-  const directory = quoteLine([examination.machines.get(nodes[0] ?? 0)?.start?.directory ?? "DIRECTORY"]);
-  const move = forShell({ posix: `mv ${directory}`, windows: "move the directory to" });
-  const command = `proa node stop --data ${directory}${andThen}${move} FASTER_DISK, then start it there`;
+  const command = restartCommandWith(examination, nodes[0] ?? 0, { moveTo: "DIRECTORY_ON_A_FASTER_DISK" });
   return { severity: "warning", check: "fsync", nodes, here, message, command };
 }
 
