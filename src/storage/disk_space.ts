@@ -15,8 +15,8 @@ import { presentPathOf } from "./sqlite_abandon.ts";
 const reserveBytesMax = 10 * 1024 * 1024;
 const startupFraction = 1 / 5;
 
-/** What a start and the first election write. Bytes. */
-const startBytes = 32 * 1024;
+/** The least with which a node starts and wins an election. Bytes. */
+const startBytes = 16 * 1024;
 /** A start needs these entries, and one more inode for the temporary name of each file that it replaces. */
 const startNames = ["lock", databaseFile, `${databaseFile}-wal`, "identity.json", "security.json", "snapshots"];
 
