@@ -56,7 +56,7 @@ export function accountFor(files: NodeFiles): Account {
   const log = auditLog === null ? [] : [existsSync(auditLog) && !takesLog ? auditLog : dirname(auditLog)];
   const unwritable = denied(outputs, "w");
   const obstacle =
-    denied([data, executable], "x") ?? denied(inputs, "r") ?? denied(log, "w") ?? (uid === 0 ? unwritable : undefined);
+    denied(inputs, "r") ?? denied(log, "w") ?? denied([data, executable], "x") ?? (uid === 0 ? unwritable : undefined);
   if (obstacle !== undefined && user.name !== "proa")
     throw new ProaError(
       "USAGE",
