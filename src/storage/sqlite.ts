@@ -163,7 +163,10 @@ export class SqliteStorage implements Storage {
       this.statements.replaceMeta.run("dropped_at", `${at}`);
       this.commit();
     });
-    for (const group of groups) this.groups.delete(group);
+    for (const group of groups) {
+      this.groups.delete(group);
+      this.verified.delete(group);
+    }
     done();
   }
 
