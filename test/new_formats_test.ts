@@ -1,4 +1,4 @@
-/** Samples of the small formats that 0.4.0 added (docs/internals/formats.md). Later builds must keep reading them. */
+/** Samples of the small formats of 0.4.0 and later (docs/internals/formats.md). Later builds must keep reading them. */
 import { expect, test } from "bun:test";
 import { createSecretKey } from "node:crypto";
 import { fileURLToPath } from "node:url";
@@ -6,6 +6,7 @@ import { JwtTokens } from "../src/auth/jwt.ts";
 import { withBackup } from "../src/recovery/backup_reader.ts";
 import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
 import { hasCertificate } from "../src/service/join/ca_adoption.ts";
+import { lineageField } from "../src/service/cluster/lineage.ts";
 import { authorityIn, replacedKeyIds } from "../src/service/join/join_records.ts";
 import { MemorySegments, SegmentStore } from "../src/storage/mod.ts";
 import { fieldsOf } from "../src/wire/message_codec.ts";
@@ -61,6 +62,11 @@ test("the records of a rotation name the members that have new certificates, or 
   ]);
   expect([1, 2].map((id) => hasCertificate(records, id))).toEqual([false, true]);
   expect(authorityIn(records)?.exposedBy).toEqual([3]);
+});
+
+test("a cluster record holds the lineage", () => {
+  const node = { view: () => ({ level: 4 }), records: recordsWith("cluster/lineage", "ab") };
+  expect(lineageField(node)).toEqual({ lineage: "ab" });
 });
 
 test("a JWT names the cluster that issued it", async () => {

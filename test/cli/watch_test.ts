@@ -94,6 +94,8 @@ describe("proa kv watch", () => {
         writeFileSync(cursor, sample);
         expect((await next("1")).stdout).toBe("6\tput\tc\t3\n");
       }
+      writeFileSync(cursor, `{"revision":5,"history":"${"0123456789abcdef".repeat(2)}/0","lineage":"ab"}`);
+      expect((await next("1")).status).toBe(5);
       writeFileSync(cursor, "nonsense");
       const refused = await next("1");
       expect([refused.status, refused.stderr.split("\n")[0]]).toEqual([

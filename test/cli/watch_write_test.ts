@@ -172,6 +172,16 @@ test(
 );
 
 test(
+  "keeps the files of a record that names another lineage",
+  withScene(async ({ watch, at, tree }) => {
+    fs.writeFileSync(at("out/old"), "1");
+    fs.writeFileSync(at("out/..proa-watch-11cd0952"), '{"version":1,"reload":false,"files":["old"],"lineage":"ab"}\n');
+    expect((await watch(once)).stderr).toContain("written from another cluster");
+    expect(tree()).toEqual({ old: "1" });
+  }),
+);
+
+test(
   "--write rejects the flags that select events",
   withScene(async ({ watch }) => {
     const lines = ["k --from 1", "k --only put", "k --prev", "k --cursor c", "--start a", "--end a", "--count 1"];

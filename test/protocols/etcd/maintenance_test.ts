@@ -103,7 +103,7 @@ test("a compaction does not change the hash response for its revision on any nod
   }));
 
 test("a new store is compacted once at revision 0 and once at revision 1, through any node", () =>
-  withEtcdCluster(async (_, { clients }) => {
+  withEtcdCluster(async (_, { clients, world }) => {
     const compact = (node: EtcdClient, revision: number) =>
       node.call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], { revision }).then(
         () => "ok",
@@ -115,4 +115,5 @@ test("a new store is compacted once at revision 0 and once at revision 1, throug
       expect(outcomes.sort()).toEqual([compacted, compacted, "ok"]);
     }
     expect(await compact(clients[0], 0)).toBe(compacted);
+    for (const { node } of world.hosts) expect(node.records.get("etcd/compaction/0")?.value).toBe("1");
   }));
