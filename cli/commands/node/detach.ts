@@ -60,7 +60,8 @@ export async function startDetached(values: NodeValues, context: Context): Promi
     if (report.isServing) warnings.clear(); // the node has got past their causes
     if (report.warning !== undefined) warnings.add(report.warning);
   };
-  if (child.stdout !== null) createInterface(child.stdout).on("line", (line) => receive(JSON.parse(line)));
+  if (child.stdout !== null)
+    createInterface(child.stdout).on("line", (line) => receive(JSON.parse(line) as StartReport));
   await once(child, "spawn");
   await waitUntil(performance.now() + timeoutMs, () => {
     const { isReady, isRemoved, alarm } = state.report;

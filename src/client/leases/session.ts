@@ -94,12 +94,15 @@ export class LeaseSessions {
     terms: SessionTerms,
     options: CallOptions,
   ): Promise<LeaseSession> {
-    if (this.closing.aborted) throw outcomeError(closedError(operation.operationName));
+    const throwIfClosing = (): void => {
+      if (this.closing.aborted) throw outcomeError(closedError(operation.operationName));
+    };
+    throwIfClosing();
     const sentAt = this.clock.now();
     const pin = HistoryPin.of(options) ?? new HistoryPin();
     const lease = await this.client.run(operation, pin.add(options));
-    if (!this.closing.aborted) return new LeaseSession(this, terms, { lease, sentAt, pin });
-    throw outcomeError(closedError(operation.operationName));
+    throwIfClosing();
+    return new LeaseSession(this, terms, { lease, sentAt, pin });
   }
 
   /** Releases every session. Rejects with the first failure, after all releases have ended. */

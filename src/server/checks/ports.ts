@@ -22,8 +22,8 @@ export function checkPorts(settings: NodeSettings, { replicate, service }: Addre
       held.defer(closedUdpPortsFreed);
       held.defer(() => socket.close());
     } else {
-      await hold(replicate, held).catch((error: Error) => {
-        throw listenError(error, replicate);
+      await hold(replicate, held).catch((error: unknown) => {
+        throw error instanceof Error ? listenError(error, replicate) : error;
       });
     }
     for (const { host, port } of clientAddresses(settings, service)) {

@@ -53,15 +53,19 @@ export async function checkRunningDirectory(running: RunningDirectory): Promise<
     for (const obstacle of found) obstacles.push(obstacle);
     return found.length === 0;
   };
+  /** Runs one step, and returns whether more follow. */
+  const advance = (steps: Generator<void, void>): boolean => {
+    let hasMore = false;
+    passes(() => (hasMore = steps.next().done !== true));
+    return hasMore;
+  };
   const isAccessible = obstacles.length === 0;
   if (isAccessible && passes(() => checkDatabase(running)))
     for (const obstacle of stateFileObstacles(running)) obstacles.push(obstacle);
   for (const group of isAccessible ? node.hostedGroups : []) {
     if (node.hosts(group)) passes(() => checkSegments(running, group));
     for (const steps of [readSnapshot(running, group), storage.reverify(group)]) {
-      let isDone = false;
-      while (passes(() => (isDone = steps.next().done === true)) && !isDone && performance.now() < deadline)
-        await nextTurn();
+      while (advance(steps) && performance.now() < deadline) await nextTurn();
       steps.return();
     }
     await nextTurn();

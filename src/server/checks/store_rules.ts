@@ -18,7 +18,9 @@ import { isSoleVoter } from "./content_rules.ts";
 export const storeRules: ContentRules = {
   isSoleVoter,
   // A node with the entries of a newer version does start, so that it can report them.
-  checkCommands: ({ payload }) => void (payload[0] === formatVersion && payloadCursor(payload)),
+  checkCommands({ payload }) {
+    if (payload[0] === formatVersion) payloadCursor(payload);
+  },
   checkSnapshot: (snapshot) =>
     void imageHeader.read(new ByteReader(readExactly(snapshot, 0, Math.min(snapshot.bytes, imageHeaderBytes)))),
   segmentsOf: (snapshot, segments) =>
