@@ -1,5 +1,5 @@
 /** Chooses paths for a unit that stay usable after an upgrade, and while a network share is down. */
-import { spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Context } from "../../context.ts";
@@ -57,10 +57,17 @@ export function localPartOf(path: string, data: string): LocalPart {
   return { directory, isComplete: true, linkDirectories };
 }
 
-/** Whether `path` exists and its file system responds. Another process asks, because only a signal ends a call that hangs. */
-export function responds(path: string): boolean {
-  const options = { stdio: "ignore", timeout: shareTimeoutMs, killSignal: "SIGKILL" } as const;
-  return spawnSync("stat", ["-f", path], options).status === 0;
+/** Whether `path` exists and its file system responds. Another process asks, because even SIGKILL may not end the call. */
+export async function responds(path: string): Promise<boolean> {
+  const child = spawn("stat", ["-f", path], { stdio: "ignore" });
+  const { promise, resolve: settle } = Promise.withResolvers<boolean>();
+  const timer = setTimeout(() => {
+    child.kill("SIGKILL");
+    child.unref();
+    settle(false);
+  }, shareTimeoutMs);
+  child.on("exit", (code) => settle(code === 0)).on("error", () => settle(false));
+  return await promise.finally(() => clearTimeout(timer));
 }
 
 /** Whether `path` is `directory` or below it. Compares the texts of two absolute paths. */

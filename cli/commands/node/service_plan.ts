@@ -40,7 +40,7 @@ export async function planService(data: string, context: Context): Promise<Servi
     if (/^\/(?:tmp|run|dev\/shm)\//.test(path)) warn(`${path} may not survive a reboot`);
 
   const outside = (paths: readonly string[]): string[] => [...new Set(paths)].filter((path) => !isWithin(path, data));
-  const backups = backupPaths(record.backup_to, data);
+  const backups = await backupPaths(record.backup_to, data);
   const writable = outside([...logDirectories, ...backups.writable]);
   const directories = [...scripts.flatMap(packagesOf), ...inputs.flatMap(directoriesOf)];
   const readable = outside([...directories, ...backups.readable])
@@ -113,17 +113,17 @@ function directoriesOf(file: string): readonly string[] {
  * The unit must not name a path on a share: systemd would fail or hang with the share, before the node runs. The unit
  * opens the directory above the mount point instead, where the node also sees a share that is mounted later.
  */
-function backupPaths(
+async function backupPaths(
   address: string | undefined,
   data: string,
-): Readonly<Record<"writable" | "readable" | "available", readonly string[]>> {
+): Promise<Readonly<Record<"writable" | "readable" | "available", readonly string[]>>> {
   if (address?.startsWith("s3:") === true)
     warn("the service does not inherit variables; add those for S3 backups with: systemctl edit proa");
   if (address?.startsWith("/") !== true) return { writable: [], readable: [], available: [] };
   const path = resolve(address);
   const { directory, isComplete, linkDirectories } = localPartOf(path, data);
   if (isComplete) return { writable: [isWithin(path, data) ? directory : path], readable: [], available: [path] };
-  const isAvailable = responds(path);
+  const isAvailable = await responds(path);
   if (!isAvailable)
     warn(`${path} is missing or does not respond; backups fail until the user of the service can write there`);
   return { writable: [directory], readable: linkDirectories, available: isAvailable ? [path] : [] };
