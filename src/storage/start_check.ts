@@ -138,7 +138,7 @@ export function openRecordedSnapshot(
 
 /** The snapshots and segments of all groups. Files that no group refers to are left over from a crash, and do not count. */
 class GroupFiles {
-  private readonly snapshotNames: Map<GroupId | undefined, string[]>;
+  private readonly snapshotNames = new Map<GroupId | undefined, string[]>();
   private readonly hasWal: boolean;
 
   constructor(
@@ -147,7 +147,10 @@ class GroupFiles {
     private readonly rules: ContentRules,
   ) {
     const names = orNull(() => namesIn(join(log.directory, snapshotsDirectory))) ?? [];
-    this.snapshotNames = Map.groupBy(names, (name) => parseSnapshotName(name)?.group);
+    for (const name of names) {
+      const group = parseSnapshotName(name)?.group;
+      this.snapshotNames.set(group, [...(this.snapshotNames.get(group) ?? []), name]);
+    }
     this.hasWal = sizeOf(join(log.directory, `${databaseFile}-wal`)) > 0;
   }
 
