@@ -165,3 +165,12 @@ rootTest("the start and log verify refuse a file system without bytes or inodes"
     expect(stderr.match(/that a start needs/g)).toHaveLength(2);
   }
 });
+
+rootTest("log verify passes an intact directory on a read-only mount", async (scene) => {
+  expect(await scene.refusal()).toBeNull();
+  await scene.host.kill();
+  const verify = "mount --bind -o ro data data && proa log verify data 2>&1 && proa log verify data --json";
+  const output = await scene.host.ok(`unshare -m sh -c '${verify}'`);
+  expect(output).toMatch(/a node cannot start here: .* read-only/);
+  expect(output).toMatch(/"ok": ?true,\s*"refuses_start": ?true/);
+});

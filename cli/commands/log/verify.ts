@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { shortageOf } from "../../../src/lib/file_system_size.ts";
+import { errorCode } from "../../../src/lib/system_errors.ts";
 import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
 import { valueProblemsOf } from "../../../src/recovery/survivor.ts";
 import { stateFileObstacles } from "../../../src/server/checks/state_files.ts";
@@ -14,6 +15,7 @@ import {
   DiskSpace,
   type LogReport,
   nodeUserOf,
+  type Obstacle,
   obstaclesOf,
   readQuarantine,
   uidOf,
@@ -23,13 +25,18 @@ import type { RequestOf } from "../index.ts";
 import { recoveryHint } from "../node/corrupt_data.ts";
 import { payloadErrorOf } from "./subcommands.ts";
 
+interface Report extends LogReport {
+  /** Why a node cannot start in this location, although the directory may be an intact copy. */
+  readonly notes: readonly string[];
+}
+
 /** Prints the problems of a data directory, if any. */
 export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runtime, output }: Context): void {
   const directory = resolve(typed);
   const report = wrapFileErrors(`read ${directory}`, () =>
     reportOf({ directory, user: nodeUserOf(directory) }, runtime),
   );
-  const { groups, snapshots, problems, obstacles } = report;
+  const { groups, snapshots, problems, obstacles, notes } = report;
   const [obstacle] = obstacles;
   const fields = groups.map((checked) => ({
     group: checked.group,
@@ -40,7 +47,7 @@ export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runti
     entries: checked.entries,
     bytes: checked.bytes,
   }));
-  const verdict = { ok: problems.length === 0, refuses_start: obstacle !== undefined };
+  const verdict = { ok: problems.length === 0, refuses_start: obstacle !== undefined || notes.length > 0 };
   output.result({ directory, ...verdict, groups: fields, snapshots, problems }, () => {
     const lines = groups.map(
       ({ group, firstIndex, lastIndex, entries, bytes, term }) =>
@@ -54,6 +61,7 @@ export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runti
     const shortage = shortageOf(volume);
     if (shortage !== null) output.note(`the file system of ${volume.path} has ${shortage}: the node will reject puts`);
   }
+  for (const note of notes) output.note(`a node cannot start here: ${note}`);
   if (problems.length === 0) return output.note("ok");
   const more = problems.length === 1 ? "" : `, and ${problems.length - 1} more`;
   const ownHint = obstacle instanceof ProaError && problems.includes(obstacle.message) ? obstacle.hint : undefined;
@@ -62,7 +70,7 @@ export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runti
   });
 }
 
-function reportOf(checked: CheckedDirectory, runtime: Context["runtime"]): LogReport {
+function reportOf(checked: CheckedDirectory, runtime: Context["runtime"]): Report {
   const { directory } = checked;
   const denied = accessObstacles(checked);
   let report: LogReport;
@@ -71,18 +79,23 @@ function reportOf(checked: CheckedDirectory, runtime: Context["runtime"]): LogRe
     report = wrapFileErrors(`read ${directory}`, () => checkDirectory(location, payloadErrorOf, valueProblemsOf));
   } catch (error) {
     // A denial names the owner and the fix.
-    throw error instanceof ProaError && error.code === "LOCAL_RESOURCE" ? (denied[0] ?? error) : error;
+    throw error instanceof ProaError && error.code === "LOCAL_RESOURCE"
+      ? (denied.find((each) => !isReadOnly(each)) ?? error)
+      : error;
   }
-  const others = [
-    ...denied,
-    ...stateFileObstacles(checked),
-    ...obstaclesOf(() => new DiskSpace(directory).checkRoomToStart(uidOf(checked))),
-  ];
+  const checkRoom = (): void => new DiskSpace(directory).checkRoomToStart(uidOf(checked));
+  const found = [...denied, ...stateFileObstacles(checked), ...(denied.some(isReadOnly) ? [] : obstaclesOf(checkRoom))];
+  const others = found.filter((obstacle) => !isReadOnly(obstacle));
   const alarm = readQuarantine(directory, 0)?.alarm;
   const quarantine = alarm === undefined ? [] : [`the node is out of service until it is repaired: ${alarm.message}`];
   return {
     ...report,
+    notes: [found.find(isReadOnly)].flatMap((obstacle) => obstacle?.message ?? []),
     obstacles: [...others, ...report.obstacles],
     problems: [...new Set([...others.map(({ message }) => message), ...report.problems, ...quarantine])],
   };
+}
+
+function isReadOnly({ cause }: Obstacle): boolean {
+  return errorCode(cause) === "EROFS";
 }
