@@ -28,11 +28,12 @@ const permissions = {
 export function nodeUserOf(directory: string): CheckedDirectory["user"] {
   const folder = orNull(() => statSync(directory));
   if (uidOf({ directory }) !== 0 || folder === null) return undefined;
-  const files = [databaseFile, "identity.json", "lock"].map((name) => orNull(() => statSync(join(directory, name))));
+  const names = [databaseFile, "identity.json", "lock", "security.json", "snapshots"];
+  const files = names.map((name) => orNull(() => statSync(join(directory, name))));
   const ownedFile = files.find((file) => file !== null && file.uid !== 0) ?? undefined;
   if (folder.uid === 0) return ownedFile;
-  // Root may run a node in a user's folder, as a container does. proa and systemd create private folders.
-  return ownedFile !== undefined || (folder.mode & 0o007) === 0 ? folder : undefined;
+  // Root may run a node in a user's folder, as a container does. Then all of the node's files belong to root.
+  return ownedFile === undefined ? undefined : folder;
 }
 
 /** Undefined on Windows, and if the runtime does not permit the query. */

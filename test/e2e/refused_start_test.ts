@@ -174,3 +174,10 @@ rootTest("log verify passes an intact directory on a read-only mount", async (sc
   expect(output).toMatch(/a node cannot start here: .* read-only/);
   expect(output).toMatch(/"ok": ?true,\s*"refuses_start": ?true/);
 });
+
+rootTest("log verify passes root's node in the private folder of another user", async (scene) => {
+  await scene.host.ok("install -d -m 700 -o 65534 data");
+  await scene.host.start(`proa node start ${scene.flags}`);
+  await scene.host.kill();
+  expect(await scene.verdict()).toBe("intact");
+});
