@@ -10,8 +10,9 @@ import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../store/groups/mod.ts";
 import { type FileReport, machineOf } from "../runtime/host_statistics.ts";
 import { serviceLimitsFor } from "../service/limits.ts";
-import { snapshotsDirectory } from "../storage/mod.ts";
+import { rejectObstacles, snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
+import { auditFileError } from "./checks/audit_file.ts";
 import type { FaultInjection } from "./fault_injection.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
 import type { NodeSecurity } from "./secure_node.ts";
@@ -47,6 +48,7 @@ export async function checkClientFiles({ data, auditLog, etcdMember }: NodeSetti
     accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
   };
   wrapWriteErrors(`the audit log ${path}`, check, auditHint);
+  if (!existsSync(path)) rejectObstacles([auditFileError({ directory: data }, path)]);
 }
 
 const auditHint = "create its directory, or specify another file with --audit-log";

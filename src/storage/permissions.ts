@@ -13,8 +13,8 @@ export interface CheckedDirectory {
   readonly user?: { readonly uid: number; readonly gid: number } | undefined;
 }
 
-/** A node reads a file, also writes it, only writes it, or creates files in a folder. */
-export type FileUse = "read" | "write" | "append" | "folder";
+/** A node reads a file, also writes it, only writes it, manages the files of a folder, or only creates a file in a folder. */
+export type FileUse = "read" | "write" | "append" | "folder" | "create";
 
 const { R_OK, W_OK, X_OK } = constants;
 const permissions = {
@@ -22,6 +22,7 @@ const permissions = {
   write: { mode: R_OK | W_OK, letters: "rw", adjective: "readable and writable" },
   append: { mode: W_OK, letters: "w", adjective: "writable" },
   folder: { mode: R_OK | W_OK | X_OK, letters: "rwx", adjective: "readable and writable" },
+  create: { mode: W_OK | X_OK, letters: "wx", adjective: "writable" },
 } as const;
 
 /** For root, the user that runs the node of `directory`. Undefined if that is the user of this process. */
@@ -50,8 +51,9 @@ export function accessError(checked: CheckedDirectory, path: string, use: FileUs
     if (use !== "folder" || orNull(() => lstatSync(path)) === null) return null;
     return error("the target of the link is missing or inaccessible", "mount its volume, or correct the link");
   }
-  if (status.isDirectory() !== (use === "folder"))
-    return error(use === "folder" ? "it is not a directory" : "it is a directory", "move it elsewhere");
+  const isFolder = use === "folder" || use === "create";
+  if (status.isDirectory() !== isFolder)
+    return error(isFolder ? "it is not a directory" : "it is a directory", "move it elsewhere");
   const { mode, letters, adjective } = permissions[use];
   const cause = denialOf(path, mode);
   const denial = errorCode(cause) ?? (permits(status, checked.user, mode) ? null : "EACCES");

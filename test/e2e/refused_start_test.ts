@@ -22,6 +22,7 @@ const damages = {
   unwritable: "chmod a-w $f",
   stale: "rm raft.db*; cp -a ../$f/raft.db* .",
   dangling: "rm -r $f; ln -s ../unmounted $f",
+  folder: "rm $f; mkdir $f",
   leftover: "echo junk > $f; chmod 600 $f",
 } as const;
 
@@ -180,4 +181,38 @@ rootTest("log verify passes root's node in the private folder of another user", 
   await scene.host.start(`proa node start ${scene.flags}`);
   await scene.host.kill();
   expect(await scene.verdict()).toBe("intact");
+});
+
+rootTest("the start, log verify and the doctor agree about files outside the directory", async (scene) => {
+  const { host } = scene;
+  const restore = "rm -rf logs n.toml; install -d -o 65534 logs; install -m 644 -o 65534 /dev/null n.toml";
+  await host.ok(restore);
+  expect(await scene.refusal(`${scene.flags} --config n.toml --audit-log logs/audit`)).toBeNull();
+  expect((await host.run("rm -r logs; proa doctor")).stdout).toContain("Cannot write the audit log");
+  await scene.keep();
+  scene.flags = "--data data --existing";
+  const rows: readonly Row[] = [
+    ["../logs", "missing", "refused"],
+    ["../n.toml", "leftover", "refused"],
+  ];
+  const nightly: readonly Row[] = [
+    ["../logs", "foreign", "refused"],
+    ["../logs/audit", "folder", "refused"],
+    ["../n.toml", "unreadable", "refused"],
+    ["../n.toml", "missing", "intact"],
+  ];
+  for (const row of variants(rows, { nightly })) {
+    await host.ok(restore);
+    await expectAgreement(scene, [row]);
+  }
+
+  await host.ok(restore);
+  const before = await scene.fingerprint();
+  const { stderr } = await host.run(
+    `unshare -m sh -c 'mount -t tmpfs -o nr_inodes=1 none logs; proa log verify data || ${scene.startCommand()}'`,
+  );
+  expect(stderr.match(/no free inode/g)).toHaveLength(2);
+  expect(await scene.fingerprint()).toBe(before);
+
+  expect(await host.ok("rm -r logs n.toml; proa log verify data 2>&1")).toMatch(/cannot start here: .* audit log/);
 });

@@ -23,6 +23,7 @@ import {
 } from "../../../src/storage/mod.ts";
 import type { RequestOf } from "../index.ts";
 import { recoveryHint } from "../node/corrupt_data.ts";
+import { checkRememberedFiles, type RememberedFiles } from "./remembered_files.ts";
 import { payloadErrorOf } from "./subcommands.ts";
 
 interface Report extends LogReport {
@@ -31,11 +32,14 @@ interface Report extends LogReport {
 }
 
 /** Prints the problems of a data directory, if any. */
-export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runtime, output }: Context): void {
+export async function verifyLog(
+  { directory: typed }: RequestOf<"log verify">,
+  { runtime, output }: Context,
+): Promise<void> {
   const directory = resolve(typed);
-  const report = wrapFileErrors(`read ${directory}`, () =>
-    reportOf({ directory, user: nodeUserOf(directory) }, runtime),
-  );
+  const location = { directory, user: nodeUserOf(directory) };
+  const remembered = await checkRememberedFiles(location);
+  const report = wrapFileErrors(`read ${directory}`, () => reportOf(location, remembered, runtime));
   const { groups, snapshots, problems, obstacles, notes } = report;
   const [obstacle] = obstacles;
   const fields = groups.map((checked) => ({
@@ -70,7 +74,7 @@ export function verifyLog({ directory: typed }: RequestOf<"log verify">, { runti
   });
 }
 
-function reportOf(checked: CheckedDirectory, runtime: Context["runtime"]): Report {
+function reportOf(checked: CheckedDirectory, remembered: RememberedFiles, runtime: Context["runtime"]): Report {
   const { directory } = checked;
   const denied = accessObstacles(checked);
   let report: LogReport;
@@ -84,13 +88,19 @@ function reportOf(checked: CheckedDirectory, runtime: Context["runtime"]): Repor
       : error;
   }
   const checkRoom = (): void => new DiskSpace(directory).checkRoomToStart(uidOf(checked));
-  const found = [...denied, ...stateFileObstacles(checked), ...(denied.some(isReadOnly) ? [] : obstaclesOf(checkRoom))];
+  const found = [
+    ...denied,
+    ...stateFileObstacles(checked),
+    ...(remembered.mayBeCopy ? [] : remembered.obstacles),
+    ...(denied.some(isReadOnly) ? [] : obstaclesOf(checkRoom)),
+  ];
   const others = found.filter((obstacle) => !isReadOnly(obstacle));
+  const tolerated = [...found.filter(isReadOnly).slice(0, 1), ...(remembered.mayBeCopy ? remembered.obstacles : [])];
   const alarm = readQuarantine(directory, 0)?.alarm;
   const quarantine = alarm === undefined ? [] : [`the node is out of service until it is repaired: ${alarm.message}`];
   return {
     ...report,
-    notes: [found.find(isReadOnly)].flatMap((obstacle) => obstacle?.message ?? []),
+    notes: tolerated.map(({ message }) => message),
     obstacles: [...others, ...report.obstacles],
     problems: [...new Set([...others.map(({ message }) => message), ...report.problems, ...quarantine])],
   };

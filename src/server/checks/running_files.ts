@@ -27,7 +27,7 @@ import {
   wrapFileErrors,
 } from "../../storage/mod.ts";
 import type { Node } from "../../store/groups/mod.ts";
-import { stateFileObstacles } from "./state_files.ts";
+import { auditObstacles, stateFileObstacles } from "./state_files.ts";
 
 export interface RunningDirectory {
   readonly directory: string;
@@ -61,7 +61,7 @@ export async function checkRunningDirectory(running: RunningDirectory): Promise<
   };
   const isAccessible = obstacles.length === 0;
   if (isAccessible && passes(() => checkDatabase(running)))
-    for (const obstacle of stateFileObstacles(running)) obstacles.push(obstacle);
+    for (const obstacle of [...stateFileObstacles(running), ...auditObstacles(running)]) obstacles.push(obstacle);
   for (const group of isAccessible ? node.hostedGroups : []) {
     if (node.hosts(group)) passes(() => checkSegments(running, group));
     for (const steps of [readSnapshot(running, group), storage.reverify(group)]) {

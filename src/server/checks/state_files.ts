@@ -18,11 +18,14 @@ import { managedMember } from "../managed/pki_directory.ts";
 import { checkRecordedSecurity, inheritedSecurity } from "../recorded_security.ts";
 import { readCodecRecord } from "../replica/value_encoding.ts";
 import { readStartRecord } from "../start_record.ts";
+import { auditFileError } from "./audit_file.ts";
 import { checkPki } from "./pki_files.ts";
 import { orNull } from "../../lib/system_errors.ts";
 import { completePaths } from "../../net/tls/files.ts";
 
-/** Why a restart with the settings of the last start would be refused. The same error may occur twice. */
+const descriptorPath = /^\/(dev\/(fd\/|std)|proc\/)/;
+
+/** Why a restart with the settings of the last start would be refused, apart from the audit log. The same error may occur twice. */
 export function stateFileObstacles(checked: CheckedDirectory): readonly Obstacle[] {
   const { directory } = checked;
   const checks = [
@@ -36,10 +39,17 @@ export function stateFileObstacles(checked: CheckedDirectory): readonly Obstacle
   return checks.flatMap((check) => obstaclesOf(() => check(directory)));
 }
 
+/** Checks the audit log at `path`, by default that of the last start. */
+export function auditObstacles(checked: CheckedDirectory, path?: string): readonly Obstacle[] {
+  return obstaclesOf(() => {
+    const auditLog = path ?? inheritedSecurity({ data: checked.directory, servers: [] }).auditLog;
+    if (auditLog !== undefined && !descriptorPath.test(auditLog)) rejectObstacles([auditFileError(checked, auditLog)]);
+  });
+}
+
 function checkRecordedFiles(checked: CheckedDirectory): void {
   const { directory } = checked;
-  const { cert, key = null, ca = null, clusterKeyFile, auditLog } = inheritedSecurity({ data: directory, servers: [] });
-  if (isOnThisHost(auditLog)) rejectObstacles([accessError(checked, auditLog, "append")]);
+  const { cert, key = null, ca = null, clusterKeyFile } = inheritedSecurity({ data: directory, servers: [] });
   if (isOnThisHost(clusterKeyFile)) {
     rejectObstacles([accessError(checked, clusterKeyFile, "read")]);
     readClusterKey(clusterKeyFile);
@@ -54,6 +64,6 @@ function checkRecordedFiles(checked: CheckedDirectory): void {
 
 /** The directory may be a copy from another host or a container. A pipe or a descriptor cannot be read again. */
 function isOnThisHost(path: string | undefined): path is string {
-  if (path === undefined || /^\/(dev\/(fd\/|std)|proc\/)/.test(path)) return false;
+  if (path === undefined || descriptorPath.test(path)) return false;
   return orNull(() => statSync(path).isFile()) ?? existsSync(dirname(path));
 }
