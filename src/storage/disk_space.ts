@@ -15,8 +15,8 @@ import { presentPathOf } from "./sqlite_abandon.ts";
 const reserveBytesMax = 10 * 1024 * 1024;
 const startupFraction = 1 / 5;
 
-/** The least with which a node starts and wins an election. Bytes. */
-const startBytes = 16 * 1024;
+/** The least with which a node starts and wins its elections. Groups share their writes. Bytes. */
+const startBytesMin = { oneGroup: 16 * 1024, severalGroups: 24 * 1024 };
 /** A start needs these entries, and one more inode for the temporary name of each file that it replaces. */
 const startNames = ["lock", databaseFile, `${databaseFile}-wal`, "identity.json", "security.json", "snapshots"];
 
@@ -59,7 +59,7 @@ export class DiskSpace {
    * Throws DISK_FAILED if the user `uid` cannot start a node even with the reserve. A node starts while its other file
    * systems are full, and raises an alarm.
    */
-  checkRoomToStart(uid: number | undefined): void {
+  checkRoomToStart(uid: number | undefined, groups = 1): void {
     const { directory, reserve } = this;
     const stats = orNull(() => statfsSync(directory));
     if (stats === null || stats.blocks === 0) return;
@@ -74,7 +74,7 @@ export class DiskSpace {
         "delete other files on that file system",
       );
     const { available } = fileSystemSize(stats, uid === 0 ? stats.bfree : stats.bavail); // root may use reserved blocks
-    const needed = this.startBytes(available) - sizeOf(reserve);
+    const needed = this.startBytes(available, groups) - sizeOf(reserve);
     if (available < needed)
       throw full(
         `the disk is full, with ${sizeText(available)} of the ${sizeText(needed)} that a start needs`,
@@ -87,7 +87,8 @@ export class DiskSpace {
   }
 
   /** A start copies the write-ahead log into the database, and then reuses the space of that log. */
-  private startBytes(available: number): number {
+  private startBytes(available: number, groups: number): number {
+    const startBytes = groups > 1 ? startBytesMin.severalGroups : startBytesMin.oneGroup;
     const database = join(this.directory, databaseFile);
     const walBytes = sizeOf(`${database}-wal`);
     const pages = available > walBytes + startBytes ? [] : readWal(`${database}-wal`).committedPages();

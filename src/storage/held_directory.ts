@@ -47,6 +47,7 @@ export class HeldDirectory {
     this.log = new StoredLog(this.database.connection, directory, null, this.segments.groups);
     const { ofDatabase, ofFiles, groups } = checkStoredLog(this.log, options, options.rules, options.progress);
     rejectObstacles([...ofDatabase, ...ofFiles]);
+    if (groups.size > 1) new DiskSpace(directory).checkRoomToStart(uidOf(options), groups.size);
     this.groups = groups;
   }
 

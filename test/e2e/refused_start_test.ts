@@ -156,8 +156,10 @@ for (const [folder, filler, alarm, finding] of variants(
 rootTest("the start and log verify refuse a file system without bytes or inodes", async (scene) => {
   const { host } = scene;
   expect(await scene.refusal()).toBeNull();
+  await host.ok("proa space create team");
   await host.ok("proa node stop --data data; rm -f data/raft.db-reserve; mv data kept; mkdir data");
-  for (const filler of variants(["seq 99 | xargs touch"], { nightly: ["cat /dev/zero > 1"] })) {
+  const fillers = ["seq 99 | xargs touch", "cat /dev/zero > 1; truncate -s -16K 1"];
+  for (const filler of variants(fillers, { nightly: ["cat /dev/zero > 1"] })) {
     const { stdout, stderr } = await host.run(`unshare -m sh -c '
       mount -t tmpfs -o size=1m,nr_inodes=30 none data; cp -a kept/. data; (cd data; ${filler}) 2>/dev/null
       before=$(cksum data/*.*); proa log verify data >/dev/null; echo $?; ${scene.startCommand()}; echo $?

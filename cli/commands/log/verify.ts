@@ -87,7 +87,7 @@ function reportOf(checked: CheckedDirectory, remembered: RememberedFiles, runtim
       ? (denied.find((each) => !isReadOnly(each)) ?? error)
       : error;
   }
-  const checkRoom = (): void => new DiskSpace(directory).checkRoomToStart(uidOf(checked));
+  const checkRoom = (): void => new DiskSpace(directory).checkRoomToStart(uidOf(checked), report.groups.length);
   const found = [
     ...denied,
     ...stateFileObstacles(checked),
