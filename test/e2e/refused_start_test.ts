@@ -23,6 +23,7 @@ const damages = {
   stale: "rm raft.db*; cp -a ../$f/raft.db* .",
   dangling: "rm -r $f; ln -s ../unmounted $f",
   folder: "rm $f; mkdir $f",
+  irreplaceable: "rm $f; chmod 500 $(dirname $f)",
   leftover: "echo junk > $f; chmod 600 $f",
 } as const;
 
@@ -70,6 +71,11 @@ rootTest("the start and log verify agree about damaged files, and the hints of a
     ["repair.incomplete", "leftover", "refused"],
   ];
   await expectAgreement(scene, variants(rows, { nightly }));
+
+  for (const [file, hint] of Object.entries({ "identity.json": "put back the", "raft.db": "put raft.db back" })) {
+    await scene.reset(`rm ${file}`);
+    expect((await host.run("proa log verify data")).stderr).toContain(`hint: ${hint}`);
+  }
 
   await expectAgreement(scene, [["segments/1-1.segment", "foreign", "refused"]]);
   await host.ok(/run as root: (.*)/.exec(host.log)?.[1] ?? "false");
@@ -133,7 +139,18 @@ rootTest("the start and log verify agree about the certificates of a managed nod
   scene.flags += " --tls-san renewed.example"; // every start would write a certificate
   const files = ["ca.crt", "ca.key", "ca.history", "node.crt", "node.key", "root.crt", "root.key", "member.json"];
   const nightly = everyDamageOf(...files.map((name) => `pki/${name}`));
-  await expectAgreement(scene, variants([["pki/root.key", "truncated", "refused"]], { nightly }));
+  await expectAgreement(scene, variants([["pki/node.crt", "irreplaceable", "refused"]], { nightly }));
+
+  const { host } = scene;
+  scene.flags = "--data data --existing";
+  await expectAgreement(scene, [["pki/node.key", "empty", "refused"]]);
+  await host.ok(/after: (rm .*)/.exec(host.log)?.[1] ?? "false");
+  expect(await scene.refusal()).toBeNull();
+  await host.kill();
+  await expectAgreement(scene, [["pki/ca.crt", "missing", "refused"]]);
+  await host.ok(`mv ${/move (.*) elsewhere/.exec(host.log)?.[1]} old-pki`);
+  expect(await scene.refusal()).toBeNull();
+  await host.ok("cmp data/pki/ca.crt kept/pki/ca.crt");
 });
 
 for (const [folder, filler, alarm, finding] of variants(

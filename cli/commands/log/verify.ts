@@ -13,7 +13,9 @@ import {
   checkDirectory,
   type CheckedDirectory,
   DiskSpace,
+  hasIdentity,
   type LogReport,
+  missingStoreError,
   nodeUserOf,
   type Obstacle,
   obstaclesOf,
@@ -68,7 +70,10 @@ export async function verifyLog(
   for (const note of notes) output.note(`a node cannot start here: ${note}`);
   if (problems.length === 0) return output.note("ok");
   const more = problems.length === 1 ? "" : `, and ${problems.length - 1} more`;
-  const ownHint = obstacle instanceof ProaError && problems.includes(obstacle.message) ? obstacle.hint : undefined;
+  const ownHint =
+    obstacle instanceof ProaError && (obstacle.code === "DATA_FOREIGN" || problems.includes(obstacle.message))
+      ? obstacle.hint
+      : undefined;
   throw new ProaError("CHECK_FAILED", `Verification of ${directory} failed: ${problems[0] ?? ""}${more}`, {
     hint: ownHint ?? recoveryHint(directory, { isRepairable: report.hasOnlyCorruptValues }),
   });
@@ -82,6 +87,8 @@ function reportOf(checked: CheckedDirectory, remembered: RememberedFiles, runtim
     const location = { ...checked, runtime, scratch: scratchDirectory(), rules: storeOrReplicaRules };
     report = wrapFileErrors(`read ${directory}`, () => checkDirectory(location, payloadErrorOf, valueProblemsOf));
   } catch (error) {
+    if (error instanceof ProaError && error.code === "NOT_FOUND" && hasIdentity(directory))
+      throw error.with({ hint: missingStoreError(directory).hintParts });
     // A denial names the owner and the fix.
     throw error instanceof ProaError && error.code === "LOCAL_RESOURCE"
       ? (denied.find((each) => !isReadOnly(each)) ?? error)

@@ -1,6 +1,8 @@
 /** Checks the directory `pki` before a start renews the certificates in it. Changes nothing. */
 import { join } from "node:path";
+import { ProaError } from "../../lib/errors.ts";
 import { silentLogger } from "../../lib/logger.ts";
+import { quoteWord } from "../../lib/shell_quote.ts";
 import { parseCertificate, parseKey } from "../../net/tls/inspect.ts";
 import { NodeTls } from "../../net/tls/node_tls.ts";
 import { splitPem } from "../../net/tls/pem.ts";
@@ -19,19 +21,36 @@ export function checkPkiAccess(checked: CheckedDirectory): void {
 /** Throws unless the node has a usable certificate, or can issue one. */
 export function checkPki(checked: CheckedDirectory): void {
   checkPkiAccess(checked);
+  const folder = join(checked.directory, "pki");
   const pki = new PkiDirectory(checked.directory);
-  if (pki.authority() === null) {
-    new NodeTls({ ...pki.pathsOf("node"), mode: "required", clientCertificates: "required" }, silentLogger);
+  const caHint =
+    "copy pki/ca.crt and pki/ca.key from another member. If this node is the only member, move " +
+    `${quoteWord(folder)} elsewhere and start the node, which restores the CA from its data`;
+  if (withHint(caHint, () => pki.authority()) === null) {
+    const paths = pki.pathsOf("node");
+    withHint(caHint, () => new NodeTls({ ...paths, mode: "required", clientCertificates: "required" }, silentLogger));
     return;
   }
-  for (const cert of pki.trusted()) parseCertificate(cert, pki.path("ca.crt"));
+  for (const cert of pki.trusted()) withHint(caHint, () => parseCertificate(cert, pki.path("ca.crt")));
   const cross = readStateFile(pki.path("cross.crt")) ?? "";
   if (cross !== "") parseCertificate(cross, pki.path("cross.crt"));
   for (const paths of [pki.pathsOf("node"), pki.pathsOf("root")]) {
     const [leaf] = splitPem(readStateFile(paths.cert) ?? "");
     const key = readStateFile(paths.key);
-    if (leaf === undefined || key === null) continue; // the renewal replaces both
-    parseCertificate(leaf, paths.cert);
-    parseKey(key, paths.key);
+    const hint = `the next start issues a new key and certificate after: rm ${quoteWord(paths.key)}`;
+    const isPair =
+      leaf !== undefined &&
+      key !== null &&
+      withHint(hint, () => parseCertificate(leaf, paths.cert).checkPrivateKey(parseKey(key, paths.key)));
+    if (!isPair) rejectObstacles([accessError(checked, folder, "folder")]); // the renewal replaces both files
+  }
+}
+
+/** Replaces the hints of the TLS readers, which assume certificates that the operator manages. */
+function withHint<T>(hint: string, read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw error instanceof ProaError ? error.with({ hint }) : error;
   }
 }
