@@ -60,11 +60,15 @@ export function directorySource(
 }
 
 function reportOf(data: string, survivor: Survivor): ReadReport {
-  const { leftOut, last } = survivor;
+  const { leftOut, last, missingEntries } = survivor;
   const reasons = leftOut.length === 0 ? "" : `; left out: ${leftOut.join("; ")}`;
   if (last.index === 0) {
-    throw new ProaError("NOT_FOUND", `Cannot save ${data}: its log is empty${reasons}`, {
-      hint: "no write has reached this node: look at the directories of the others",
+    const isLost = leftOut.length > 0 || missingEntries > 0;
+    const problem = isLost ? "it has no usable snapshot or log entry" : "its log is empty";
+    throw new ProaError("NOT_FOUND", `Cannot save ${data}: ${problem}${reasons}`, {
+      hint: isLost
+        ? "this node's data is corrupt or missing: save the directory of another node, or restore a backup"
+        : "no write has reached this node: look at the directories of the others",
     });
   }
   const corruption = corruptionOf(resolve(data), survivor);

@@ -47,6 +47,8 @@ export interface Survivor {
    * acknowledged.
    */
   readonly certain: { readonly index: Index; readonly revision: number };
+  /** How many entries after `last` the node has noted as committed. */
+  readonly missingEntries: number;
   /** Describes the corrupt or missing data that is not in the store; empty if there is none. */
   readonly leftOut: readonly string[];
   /** Whether {@link leftOut} names corrupt values. */
@@ -311,6 +313,7 @@ class SurvivorReader {
       revision,
       last,
       certain,
+      missingEntries: Math.max(0, this.log.notedIndex(this.group) - last.index),
       leftOut,
       lacksValues: this.lacksValues,
       membership: this.membership ?? this.firstMembership(),

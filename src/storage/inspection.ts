@@ -211,6 +211,11 @@ export class StoredLog {
     return newestCommitted(notes, (id) => this.containsEntry(group, id));
   }
 
+  /** The index in the commit file, even if the log lacks that entry; 0 without a valid note. */
+  notedIndex(group: GroupId): Index {
+    return readCommitFile(this.directory, this.owner, group)?.index ?? 0;
+  }
+
   /** Whether a commit note in the log confirms `owner`. The stored owner has no checksum of its own. */
   wasWrittenBy(owner: string, group: GroupId): boolean {
     const query = "SELECT committed FROM entries WHERE place BETWEEN ? AND ? AND committed IS NOT NULL LIMIT 1";

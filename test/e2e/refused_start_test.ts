@@ -72,6 +72,13 @@ rootTest("the start and log verify agree about damaged files, and the hints of a
   ];
   await expectAgreement(scene, variants(rows, { nightly }));
 
+  await scene.reset("rm raft.db-wal");
+  const saved = await host.ok("proa backup save partial.snapshot --data data 2>&1");
+  expect(saved).toContain("missing: the log was committed up to index");
+  expect(saved).not.toContain("nothing follows");
+  await scene.reset("truncate -s 100 snapshots/0-*");
+  expect((await host.run("proa backup save none.snapshot --data data")).stderr).toContain("corrupt or missing");
+
   for (const [file, hint] of Object.entries({ "identity.json": "put back the", "raft.db": "put raft.db back" })) {
     await scene.reset(`rm ${file}`);
     expect((await host.run("proa log verify data")).stderr).toContain(`hint: ${hint}`);
