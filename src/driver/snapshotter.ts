@@ -28,6 +28,7 @@ import {
   type SnapshotWriter,
 } from "../storage/snapshots.ts";
 import type { ReplicaLimits } from "./limits.ts";
+import { holdRescueSnapshot, type RescueSnapshot } from "./rescue_snapshot.ts";
 import { SnapshotReaders } from "./snapshot_readers.ts";
 import { type LogSpan, LogSampler } from "./log_sampler.ts";
 
@@ -98,6 +99,7 @@ export class Snapshotter {
   private taking: SnapshotInProgress | null = null;
   private receiving: IncomingSnapshot | null = null;
   private loading: LoadingSnapshot | null = null;
+  private rescue: RescueSnapshot | null = null;
   private logSampler: LogSampler;
   /** What was applied since the newest snapshot. */
   private sinceSnapshot: LogSpan = { entries: 0, bytes: 0 };
@@ -135,15 +137,16 @@ export class Snapshotter {
   }
 
   /**
-   * Restores the state machine from the snapshot recorded in storage, and deletes any others left by a crash. Returns
+   * Restores the state machine from the snapshot recorded in storage, and deletes older ones left by a crash. Returns
    * null if there is none. Throws {@link CorruptError} if it is corrupt.
    */
-  restore({ snapshot: recorded, compacted }: Pick<Restored, "snapshot" | "compacted">): SnapshotInfo | null {
+  restore({ snapshot: recorded, compacted, lastIndex }: Restored): SnapshotInfo | null {
     const { store, machine } = this.ports;
     const { index, term } = recorded;
     const name = this.nameOf(recorded);
     const reader = index === 0 ? null : store.open(name);
-    store.removeAllBut(this.group, index === 0 ? [] : [name]); // without the recorded snapshot, a rescue needs the others
+    this.rescue = holdRescueSnapshot(store, machine.files, { group: this.group, lastIndex });
+    this.removeAllBut(index === 0 ? [] : [name]); // without the recorded snapshot, a rescue needs the others
     // Files that a crash left go as early as possible, because loading a plain snapshot needs their space.
     const isCheckpoint = reader !== null && machine.files?.isCheckpoint(reader) === true;
     if (!isCheckpoint) machine.files?.supersede()(compacted.index);
@@ -164,7 +167,20 @@ export class Snapshotter {
     return { index, term, membership: reader.meta.membership, bytes: this.imageBytes };
   }
 
+  private removeAllBut(names: readonly string[]): void {
+    this.ports.store.removeAllBut(this.group, this.rescue === null ? names : [...names, this.rescue.name]);
+  }
+
+  /** Called when the log or a leader has the data. That is before a new snapshot can take the same name. */
+  private discardRescue({ name, releaseFiles }: RescueSnapshot): void {
+    this.rescue = null;
+    const others = this.ports.store.listOf(this.group).filter((other) => other !== name);
+    this.removeAllBut(this.taking === null ? others : [...others, this.taking.writer.name]);
+    releaseFiles?.();
+  }
+
   onApplied(entry: Entry): void {
+    if (this.rescue !== null && entry.index >= this.rescue.index) this.discardRescue(this.rescue);
     this.sinceSnapshot = {
       entries: this.sinceSnapshot.entries + 1,
       bytes: this.sinceSnapshot.bytes + entry.payload.length,
@@ -346,6 +362,7 @@ export class Snapshotter {
 
   private startReceiving(meta: SnapshotMeta): void {
     this.abortReceiving();
+    if (this.rescue !== null) this.discardRescue(this.rescue); // the transfer may need the space
     const { store, machine } = this.ports;
     const progress = progressLog(this.ports, "receiving snapshot", "bytes", { index: meta.index });
     const sink = machine.inPlace?.verify(meta.index) ?? machine.restore(meta.index);
@@ -413,7 +430,7 @@ export class Snapshotter {
     this.recording = this.recording.filter((record) => record.seq > seq);
     const kept = [recorded, ...this.recording, ...this.unrecorded].map(({ name }) => name);
     if (this.taking !== null) kept.push(this.taking.writer.name); // it may be renamed already
-    this.ports.store.removeAllBut(this.group, [...kept, ...this.readers.names]);
+    this.removeAllBut([...kept, ...this.readers.names]);
     recorded.releaseFiles?.(recorded.compactedIndex);
   }
 

@@ -47,6 +47,8 @@ export interface MachineFiles {
    * is called once storage has recorded this one, with the last entry that the log has dropped.
    */
   supersede(): (compactedIndex: Index) => void;
+  /** Postpones the deletion of the present files until the result is called. */
+  hold(): () => void;
   /** Whether a snapshot is due, for example because it would release `bytesMin` of files. */
   needsSnapshot(bytesMin: number): boolean;
   /** Describes a corrupt value of this state, a corrupt log payload, or the corruption that an earlier run recorded. */

@@ -13,7 +13,7 @@ import { databaseFile } from "./sqlite_database.ts";
 import { storedSnapshots } from "./snapshot_files.ts";
 import { checkOwner } from "./data_directory.ts";
 import type { CheckedDirectory } from "./permissions.ts";
-import { checkStoredLog, type ContentRules, type Obstacle, obstaclesOf } from "./start_check.ts";
+import { checkStoredLog, type ContentRules, hasLostWal, type Obstacle, obstaclesOf } from "./start_check.ts";
 
 /** The intact data of one group. */
 export interface CheckedGroup {
@@ -66,6 +66,12 @@ export function checkDirectory(
     const checked = log.groups.map((group) => checkGroup(log, group, issues, validatePayload));
     if (issues.length === 0) report(ofDatabase);
     report(ofFiles);
+    // A start refuses only a sole voter for this.
+    for (const { group, lastIndex } of issues.length === 0 ? checked : []) {
+      if (!hasLostWal(log, group)) continue;
+      const evidence = `the log ends at entry ${lastIndex}, but entry ${log.notedIndex(group)} was committed`;
+      issues.push(`group ${group}: ${databaseFile}-wal is lost: ${evidence}`);
+    }
     for (const group of log.groups) {
       const failures = obstaclesOf(() => {
         const problems = checkSnapshot(log, group, checkValues);
@@ -137,7 +143,7 @@ function stateOf(log: StoredLog, group: GroupId, report: (issue: string) => void
   }
 }
 
-/** Verifies the recorded snapshot, and returns the problems of its values. A start deletes all other snapshots. */
+/** Verifies the recorded snapshot, and returns the problems of its values. A start loads no other snapshot. */
 function checkSnapshot(log: StoredLog, group: GroupId, checkValues: ValueCheck): readonly string[] {
   const snapshot = stateOf(log, group, () => undefined)?.snapshot;
   if (snapshot === undefined || snapshot.index === 0) return [];

@@ -66,6 +66,10 @@ export class MemorySnapshots implements SnapshotStore {
     return sortedSnapshotNames(this.files.keys());
   }
 
+  listOf(group: GroupId): readonly string[] {
+    return sortedSnapshotNames([...this.files.keys()].filter((name) => name.startsWith(`${group}-`)));
+  }
+
   groups(): ReadonlySet<GroupId> {
     return groupsOf(this.list());
   }

@@ -91,8 +91,13 @@ export class ReplicaRepair {
     }
     for (const name of [snapshotsDirectory, databaseFile, lockFile])
       copyOwner(join(directory, identityFile), join(directory, name));
-    for (const { meta } of this.added)
+    const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
+    for (const { meta } of this.added) {
       rmSync(join(directory, segmentsDirectory, `${meta.group}.corrupt`), { force: true });
+      // A start would keep a snapshot of the replaced state that is ahead of the new log.
+      const names = snapshots.listOf(meta.group);
+      snapshots.removeAllBut(meta.group, names.slice(0, names.indexOf(snapshotName(meta)) + 1));
+    }
     liftQuarantine(directory);
     markComplete(directory, "repair");
   }

@@ -84,12 +84,20 @@ class SnapshotFiles implements SnapshotStore {
     return groupsOf(found.map((name) => name.replace(temporarySuffix, "")));
   }
 
-  removeAllBut(group: GroupId, names: readonly string[]): void {
+  listOf(group: GroupId): readonly string[] {
+    return sortedSnapshotNames(this.filesOf(group) ?? []).filter((name) => existsSync(join(this.directory, name)));
+  }
+
+  private filesOf(group: GroupId): Set<string> | undefined {
     if (this.filesByGroup === null) {
       this.filesByGroup = new Map();
       for (const name of wrapFileErrors(`read ${this.directory}`, () => namesIn(this.directory))) this.trackFile(name);
     }
-    const known = this.filesByGroup.get(group);
+    return this.filesByGroup.get(group);
+  }
+
+  removeAllBut(group: GroupId, names: readonly string[]): void {
+    const known = this.filesOf(group);
     if (known === undefined) return;
     const kept = new Set([...names, ...this.unfinished]);
     for (const name of known) {

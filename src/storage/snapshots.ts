@@ -32,6 +32,8 @@ export interface SnapshotStore {
   verify(name: string): void;
   /** The names of the committed snapshots, by group, index and term. */
   list(): readonly string[];
+  /** The same for one group, without reading the directory again. */
+  listOf(group: GroupId): readonly string[];
   /** The groups that have any snapshot file, including unfinished files left by a crash. */
   groups(): ReadonlySet<GroupId>;
 

@@ -9,7 +9,7 @@ import type { Progress } from "../lib/progress_log.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
 import { errorCode, orNull } from "../lib/system_errors.ts";
 import type { Entry, GroupId, NodeId } from "../raft/mod.ts";
-import { commitFile, readCommitFile } from "./commit_note.ts";
+import { commitFile } from "./commit_note.ts";
 import { checkOwner } from "./data_directory.ts";
 import { lockFile } from "./directory_lock.ts";
 import { accessError, type CheckedDirectory, type FileUse, uidOf } from "./permissions.ts";
@@ -139,7 +139,6 @@ export function openRecordedSnapshot(
 /** The snapshots and segments of all groups. Files that no group refers to are left over from a crash, and do not count. */
 class GroupFiles {
   private readonly snapshotNames = new Map<GroupId | undefined, string[]>();
-  private readonly hasWal: boolean;
 
   constructor(
     private readonly log: StoredLog,
@@ -151,7 +150,6 @@ class GroupFiles {
       const group = parseSnapshotName(name)?.group;
       this.snapshotNames.set(group, [...(this.snapshotNames.get(group) ?? []), name]);
     }
-    this.hasWal = sizeOf(join(log.directory, `${databaseFile}-wal`)) > 0;
   }
 
   check(verified: VerifiedLog, id: NodeId): void {
@@ -193,16 +191,14 @@ class GroupFiles {
    * A start would lose acknowledged writes, and delete the files that still hold them.
    */
   private rejectOutdatedLog({ row: { group, snapshot }, last }: VerifiedLog): void {
-    const { directory, owner } = this.log;
+    const { directory } = this.log;
     const isAhead = (name: string): boolean =>
       (parseSnapshotName(name)?.index ?? 0) > last.index &&
       obstaclesOf(() => storedSnapshots(directory).verify(name)).length === 0;
     const onlySnapshot = snapshot.index === 0 ? this.snapshotNames.get(group)?.find(isAhead) : undefined;
-    // In a copy of a running node, the note may be slightly newer than the write-ahead log.
-    const lacksWal = !this.hasWal && (readCommitFile(directory, owner, group)?.index ?? 0) > last.index;
     const newer = [
       ...(onlySnapshot === undefined ? [] : [join(snapshotsDirectory, onlySnapshot)]),
-      ...(lacksWal ? [commitFile] : []),
+      ...(hasLostWal(this.log, group) ? [commitFile] : []),
     ].join(" and ");
     if (newer === "") return;
     throw new ProaError(
@@ -215,6 +211,11 @@ class GroupFiles {
       },
     );
   }
+}
+
+/** A newer note alone proves nothing: in a copy of a running node, it may be newer than the write-ahead log. */
+export function hasLostWal(log: StoredLog, group: GroupId): boolean {
+  return sizeOf(join(log.directory, `${databaseFile}-wal`)) === 0 && log.notedIndex(group) > log.bounds(group).last;
 }
 
 /** A node never writes to a segment of an earlier run. */

@@ -43,6 +43,10 @@ export class StoreFiles implements MachineFiles {
     };
   }
 
+  hold(): () => void {
+    return this.large.storage.segments.hold();
+  }
+
   get corruption(): string | null {
     return this.large.corruption?.message ?? this.large.storage.segments.corruption;
   }

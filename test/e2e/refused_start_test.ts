@@ -5,7 +5,9 @@ import { once } from "node:events";
 import { variants } from "../helpers/all_setups.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
 import { type Scene, withScene } from "./directory_scene.ts";
+import { withHosts } from "./host.ts";
 
 const noRoot = missing(["setpriv", "unshare", "mount"], { root: true });
 const rootTest = (title: string, body: (scene: Scene) => Promise<void>): void =>
@@ -242,3 +244,32 @@ rootTest("the start, log verify and the doctor agree about files outside the dir
 
   expect(await host.ok("rm -r logs n.toml; proa log verify data 2>&1")).toMatch(/cannot start here: .* audit log/);
 });
+
+test(
+  "a member that has lost raft.db-wal keeps its snapshot for a rescue until it has caught up",
+  withHosts(async (a, b) => {
+    const start = (id: number): string => `proa node start --data data --id ${id} --servers '1,${a.at};2,${b.at}'`;
+    await Promise.all([a.start(start(1)), b.start(start(2))]);
+    await b.ok(`proa put first 1 -e ${b.service} && proa node stop --data data`);
+    await b.start(`${start(2)} --snapshot-entries 10 --log-level debug`);
+    await b.ok(`printf %050000d 1 | proa put large - -e ${b.service}`);
+    await until("a snapshot", async () => {
+      await b.ok(`proa put small 1 -e ${b.service}`);
+      return b.log.includes("snapshot taken");
+    });
+    await until("the commit note", async () => Number.parseInt(await b.ok("cat data/raft.db-committed")) >= 10);
+    await Promise.all([a.kill(), b.kill()]);
+    await b.fails("rm data/raft.db-wal; proa log verify data", 7, "raft.db-wal is lost");
+
+    const files = await b.ok("ls data/snapshots/*.snapshot data/segments/*");
+    await b.start(start(2), " role=");
+    await b.ok("proa node stop --data data");
+    expect(await b.ok("ls data/snapshots/*.snapshot data/segments/*")).toBe(files);
+    expect(await b.ok("proa backup save rescued.snapshot --data data --json")).toMatch(/"keys": ?3/);
+
+    await Promise.all([a.start(start(1)), b.start(start(2))]);
+    await until("the removal of the snapshot", async () => (await b.ok("ls data/snapshots")) === "");
+    expect(await b.ok(`proa get large --consistency stale -e ${b.service}`)).toHaveLength(50_000);
+  }),
+  900_000,
+);

@@ -163,13 +163,17 @@ export class Host {
       clock.setRate(this.clockRate);
       this.incarnations++;
       this.incarnation = new Incarnation(this, clock, this.environment);
-      const { snapshotNames } = this.disk;
+      const { node } = this.running;
+      // A snapshot that is ahead of the log is kept for a rescue.
+      const snapshotNames = this.disk.snapshotNames.filter((name) => {
+        const { group = 0, index = 0 } = parseSnapshotName(name) ?? {};
+        return !node.hasReplica(group) || index <= node.inspect(group).log.lastIndex;
+      });
       check(
         new Set(snapshotNames.map((name) => parseSnapshotName(name)?.group)).size === snapshotNames.length,
         "P10",
         () => `n${this.id} keeps ${snapshotNames.join(", ")} when it starts, and a log begins after one of its own`,
       );
-      const { node } = this.running;
       for (const { group, safety } of this.environment.groups.all)
         if (node.hasReplica(group)) safety.onBoot(node.inspect(group));
     } catch (error) {

@@ -220,13 +220,13 @@ describe("snapshots", () => {
     expect(() => cluster.start(1)).toThrow(`snapshot ${name}`);
   });
 
-  test("S1 startup removes unrecorded snapshots left by a crash", () => {
+  test("S1 an unrecorded snapshot is kept until the log has reached it", () => {
     const cluster = new TestCluster({ nodes: 1, limits });
     fill(cluster, cluster.leader(), { from: 0, count: 33 });
     const kept = cluster.snapshots(1).list();
     const writer = cluster.snapshots(1).create({
       group: 0,
-      index: 999,
+      index: 60,
       term: 1,
       membership: cluster.node(1).inspect(0).membership,
     });
@@ -234,7 +234,12 @@ describe("snapshots", () => {
     writer.commit();
     cluster.crash(1);
     cluster.start(1);
-    expect(cluster.snapshots(1).list()).toEqual(kept);
+    expect(cluster.snapshots(1).list()).toEqual([...kept, writer.name]);
+    fill(cluster, cluster.leader(), { from: 33, count: 20 });
+    expect(cluster.snapshots(1).list()).not.toContain(kept[0]);
+    expect(cluster.snapshots(1).list()).toContain(writer.name);
+    fill(cluster, cluster.leader(), { from: 53, count: 10 });
+    expect(cluster.snapshots(1).list()).not.toContain(writer.name);
   });
 
   test("S1 a snapshot that completes before the previous snapshot is recorded is not deleted", () => {
