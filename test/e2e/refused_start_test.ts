@@ -158,7 +158,7 @@ rootTest("the start and log verify agree about the certificates of a managed nod
   await host.kill();
   await expectAgreement(scene, [["pki/ca.crt", "missing", "refused"]]);
   await host.ok(`mv ${/move (.*) elsewhere/.exec(host.log)?.[1]} old-pki`);
-  expect(await scene.refusal()).toBeNull();
+  expect(await scene.refusal("--data data --init")).toBeNull();
   await host.ok("cmp data/pki/ca.crt kept/pki/ca.crt");
 });
 

@@ -25,7 +25,7 @@ export function checkPki(checked: CheckedDirectory): void {
   const pki = new PkiDirectory(checked.directory);
   const caHint =
     "copy pki/ca.crt and pki/ca.key from another member. If this node is the only member, move " +
-    `${quoteWord(folder)} elsewhere and start the node, which restores the CA from its data`;
+    `${quoteWord(folder)} elsewhere and start the node with --init, which restores the CA from its data`;
   if (withHint(caHint, () => pki.authority()) === null) {
     const paths = pki.pathsOf("node");
     withHint(caHint, () => new NodeTls({ ...paths, mode: "required", clientCertificates: "required" }, silentLogger));
