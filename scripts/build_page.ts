@@ -48,6 +48,7 @@ async function buildPage(): Promise<void> {
     entrypoints: [join(root, "src/ui/page/main.tsx"), join(root, folder, "style.css")],
     target: "browser",
     minify: true,
+    drop: ["console.log"], // the debugging output of the editor's parser
     define: { "process.env.NODE_ENV": '"production"' },
   });
   const [script, style] = await Promise.all([textOf("js"), textOf("css")]);

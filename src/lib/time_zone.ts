@@ -56,13 +56,12 @@ function readBlock(block: Uint8Array, timeBytes: 4 | 8): TimeZone | null {
   };
 }
 
-const namePattern = "(?:[A-Za-z]{3,}|<[A-Za-z0-9+-]{3,}>)";
-const clockPattern = "([+-]?[0-9]{1,3}(?::[0-5]?[0-9]){0,2})";
-const changePattern = `,(J?[0-9]{1,3}|M(?:0?[1-9]|1[0-2])[.][1-5][.][0-6])(?:/${clockPattern})?`;
-const rulePattern = `^${namePattern}${clockPattern}(?:${namePattern}${clockPattern}?${changePattern}${changePattern})?$`;
-
 /** Reads a rule such as `JST-9` or `CET-1CEST,M3.5.0,M10.5.0/3`. Null for other text, and for summer time without dates. */
 export function zoneOfRule(text: string): TimeZone | null {
+  const namePattern = "(?:[A-Za-z]{3,}|<[A-Za-z0-9+-]{3,}>)";
+  const clockPattern = "([+-]?[0-9]{1,3}(?::[0-5]?[0-9]){0,2})";
+  const changePattern = `,(J?[0-9]{1,3}|M(?:0?[1-9]|1[0-2])[.][1-5][.][0-6])(?:/${clockPattern})?`;
+  const rulePattern = `^${namePattern}${clockPattern}(?:${namePattern}${clockPattern}?${changePattern}${changePattern})?$`;
   const [, standard, summer, startDay, startClock = "2", endDay, endClock = "2"] =
     new RegExp(rulePattern).exec(text) ?? [];
   if (standard === undefined) return null;
