@@ -83,13 +83,13 @@ test(
     const flags = "--cluster blue --transport udp --audit-log audit --heartbeat 50ms --memory-limit 900MiB";
     await a.start(`proa node start --id 7 --servers 7,${a.at} --data n ${flags} --config node.toml`);
     const recorded = {
-      id: { value: 7, source: "n/identity.json" },
-      cluster: { value: "blue" },
       "transport.kind": { value: "udp", source: "n/security.json" },
       "audit.log": { value: `${a.home}/audit` },
     };
     expect(await print("PROA_LOG_LEVEL=warn proa config print --existing")).toMatchObject({
       ...recorded,
+      id: { value: 7, source: "n/identity.json" },
+      cluster: { value: "blue" },
       "timing.heartbeat": { value: "50ms", source: "n/security.json" },
       no_ui: { value: true, source: `${a.home}/node.toml:1` },
       log_level: { source: "PROA_LOG_LEVEL" },
@@ -97,6 +97,8 @@ test(
     });
     expect(await print("proa config print")).toMatchObject({ ...recorded, "timing.heartbeat": { source: "default" } });
     await a.fails("proa config print --data n", 0, "would drop these settings of the last start: --heartbeat 50ms");
+    expect(await print("proa config print")).not.toHaveProperty("id");
+    await a.fails("proa config print --existing --data n --id 2", 0, "belongs to node 7");
     expect(await print("proa config print --existing --insecure")).not.toHaveProperty(["audit.log"]);
 
     await a.ok("proa config print --existing --data n > all.toml && proa node stop --data n");

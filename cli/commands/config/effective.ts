@@ -48,6 +48,9 @@ async function settingsIn(data: string, given: Sources): Promise<Settings> {
     const isRemembered = sources.typed[name] !== undefined && given.typed[name] === undefined;
     if (isRemembered) settings.set(name, { value, source: join(data, securityFile) });
   }
+  const { id = identity.nodeId, existing } = valuesOf(own);
+  if (id !== identity.nodeId) warn(`a start would fail: ${data} belongs to node ${identity.nodeId}`);
+  if (existing !== true) return settings; // the output may become the file of another node
   settings.set("data", own.get("data") ?? { value: data, source: "default" });
   const source = join(data, "identity.json");
   // A file with these settings must also work on an empty directory, where the cluster assigns the id.
