@@ -211,7 +211,7 @@ lockTest(
     const services = [
       [longId + 1n, "10.0.0.1:80"],
       [longId + 2n, '{"Op":0,"Addr":"web"}'],
-      [longId + 3n, "https://web/"],
+      [longId + 3n, "web-1.example.com"],
       [0xab_cdefn, "web"], // with the leading zeros that etcdctl prints
     ];
     for (const [id, value] of services) {

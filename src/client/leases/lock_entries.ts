@@ -64,16 +64,13 @@ export function lockApiOf({ key, lease }: Pick<KeyValue, "key" | "lease">): "pro
   return Number(id) === lease || storedLeaseId(id).id === lease ? "etcd" : null;
 }
 
-/** JSON, a URL, a port or an IP address. */
-const serviceDescription = /^\s*[{[]|:\/\/|:\d|::|\d\.\d{1,3}\.\d{1,3}\.\d/;
-
 /**
  * Like {@link lockApiOf}, but false for a service that an etcd client has registered under `NAME/ID`. Only the value tells
- * the two apart: a lock has none, a candidate of an election usually has a name, and a service has an address.
+ * the two apart: a lock has none, a candidate of an election usually has a plain name, and a service has an address.
  */
 export function isLockEntry(item: Pick<KeyValue, "key" | "lease" | "value">): boolean {
   const api = lockApiOf(item);
-  return api === "etcd" ? !serviceDescription.test(utf8.decode(item.value)) : api === "proa";
+  return api === "etcd" ? /^[\w-]*$/.test(utf8.decode(item.value)) : api === "proa";
 }
 
 /** The locks that `keys` represent, sorted by name. Keys that are in no queue are ignored. */
