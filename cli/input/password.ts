@@ -74,3 +74,10 @@ function readWithoutEcho(question: string): Promise<string> {
     terminal.on("data", onData);
   });
 }
+
+/** Rethrows an error about the user `name` without that name, if it may be NAME:PASSWORD, as `user add` accepts. */
+export function failWithoutPassword(name: string): (error: unknown) => never {
+  return (error) => {
+    throw error instanceof ProaError && name.includes(":") ? error.with({ secret: name }) : error;
+  };
+}

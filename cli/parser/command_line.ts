@@ -288,7 +288,8 @@ function mistakeOf({ code, parser }: ParserExit, argv: readonly string[]): Mista
   const shown = mayBePassword ? secretMark : quotable(word);
   if (commands.length === 0) return { kind: "other", text: `unexpected argument '${shown}'` };
   const names = code === "commander.unknownCommand" ? commands.map((command) => command.name()) : [];
-  return { kind: "command", text: `unknown command '${quotable(word)}'`, word, similar: similarWords(word, names) };
+  const similar = similarWords(word, names);
+  return { kind: "command", text: `unknown command '${similar.length > 0 ? quotable(word) : shown}'`, word, similar };
 }
 
 /** The value of an unknown option may be a password, as in `--pasword=x` or `-px`. */

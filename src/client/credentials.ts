@@ -1,5 +1,6 @@
 /** Builds the `Authorization` header that identifies a client when authentication is enabled. */
 import { wrongType } from "./arguments.ts";
+import { invalidCall } from "./outcomes.ts";
 
 /** A user name and password, or a token that a node issued for them. */
 export type Credentials = { readonly user: string; readonly password: string } | { readonly token: string };
@@ -9,6 +10,8 @@ export function authorizationOf(credentials: Credentials): string {
   const given: Readonly<Record<string, unknown>> = credentials;
   for (const name of "token" in given ? ["token"] : ["user", "password"])
     if (typeof given[name] !== "string") throw wrongType(`credentials.${name}`, "a string", given[name]);
+  if ("token" in credentials && /[\0\r\n]/.test(credentials.token.trimEnd()))
+    throw invalidCall("Cannot use the token: it has a line break or a NUL character");
   if ("token" in credentials) return `Bearer ${credentials.token}`;
   const bytes = new TextEncoder().encode(`${credentials.user}:${credentials.password}`);
   return `Basic ${btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""))}`;

@@ -125,10 +125,14 @@ const argumentPatterns = [
   /((?:\0-u\0?|--user[\0= ]|PROA_USER=)(?!\d+:\d)[^\0:]+:)[^\0]+/g,
   /(:\/\/[^\0/:@]*:)[^\0/]+(?=@)/g,
   /(Authorization: *|\bBearer |\bproa1-)[^\0]+/gi,
+  /(^[^\0]*(?:(?:sshpass|mongo|\0login).*?\0-p|redis-cli.*?\0-a|ldap.*?\0-w)\0?)[^\0]+/gs,
   /(^[^\0]*(?:mysql|mariadb).*?\0-p)[^\0]+/gs,
 ];
 
 /** A command line as a hint may repeat it. Unlike in a text, the end of each word is known. */
 export function hideSecretArguments(words: readonly string[]): readonly string[] {
-  return argumentPatterns.reduce((line, pattern) => line.replace(pattern, "$1***"), words.join("\0")).split("\0");
+  return argumentPatterns
+    .reduce((line, pattern) => line.replace(pattern, "$1***"), words.join("\0"))
+    .split("\0")
+    .map(hideForms);
 }

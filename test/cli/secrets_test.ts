@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import { connect, startNode } from "../../src/mod.ts";
 import { newPrivateKey } from "../../src/net/tls/keys.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -35,6 +36,7 @@ test("the error of a command repeats no misplaced secret", () =>
       ["gte", "a", "--user", `ada:my ${password}`],
       ["node", "start", "--tokn", clusterKey],
       ["user", "add", "ada", password],
+      ["--user", "ada", password, "get", "a"],
       ["lock", "a", "--user", `ada:${password}`, "true", "-n", "4"],
       ["context", "import", JSON.stringify({ key, password })],
       ["kv", "txn", "-f", "cluster.key"],
@@ -47,6 +49,22 @@ test("the error of a command repeats no misplaced secret", () =>
     }
     expect(leaking).toEqual([]);
   }));
+
+test("NAME:PASSWORD in place of a name is not repeated", () =>
+  withSingleNode(async ({ endpoint }) => {
+    for (const line of ["user show NAME", "user rm NAME", "user grant NAME root", "context export --for NAME"]) {
+      const args = [...line.replace("NAME", `ada:${password}`).split(" "), "-e", endpoint, "--timeout", "30s"];
+      const { stderr } = await run(proaBinary(), args);
+      expect(stderr).toContain("[secret]");
+      expect(stderr).not.toContain(password);
+    }
+  }));
+
+test("a token with a line break is rejected without being repeated", () => {
+  expect(() => connect({ credentials: { token: `${password}\n${password}` } })).toThrow(
+    /^Cannot use the token: it has/,
+  );
+});
 
 test("an error of the library has no misplaced secret in its message, stack, cause or properties", () =>
   inTempDirectory(async (data) => {

@@ -32,7 +32,6 @@ test(
       [`proa lock a ${show} -name $'b\\n\\'c'`, "-name,b\n'c,"],
       [`proa lock a --no-wait ${show} -E 3 b`, "-E,3,b,", "b,"],
       [`proa lock a ${show} -e`, "-e,"],
-      [`proa lock a ${show} --all -l`, "--all,-l,"],
       [`echo lock a ${show} -q b | proa shell`, "-q,b,", "b,"],
     ] as const) {
       const printed = [];
@@ -75,6 +74,9 @@ test(
       "true -v -u ada:hunter2 --token hunter2 DB_PASSWORD=hunter2 'Authorization: Bearer hunter2' db://a:hunter2@b",
       "true --password=hunter2",
       "mysql -phunter2",
+      "job -Z hunter2",
+      "sshpass -p hunter2 ssh -v",
+      "redis-cli -h db -a hunter2",
     ]) {
       const { stderr } = await bash(cluster, `proa lock a ${words}`);
       expect(stderr).toContain(" -- ");

@@ -3,6 +3,7 @@ import { existsSync, fchmodSync, fstatSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Connection, connectionSummary, connectionText } from "./connection_file.ts";
 import { isContextName } from "./context_name.ts";
+import { failWithoutPassword } from "../../input/password.ts";
 import { adminOf } from "../../client/client.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { tlsPathsOf } from "../../client/security.ts";
@@ -133,12 +134,15 @@ async function credentialsFor(
   const admin = adminOf(context);
   // Without authentication, a certificate only has to be signed by the CA.
   if (!canSign || (await admin.auth()).enabled) {
-    const { password } = await admin.user(user).catch((error: unknown) => {
-      if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
-      throw error.with({
-        hint: ["add the user first: ", proa`user add ${user} ${canSign ? ["--no-password"] : []}`],
-      });
-    });
+    const { password } = await admin
+      .user(user)
+      .catch((error: unknown) => {
+        if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
+        throw error.with({
+          hint: ["add the user first: ", proa`user add ${user} ${canSign ? ["--no-password"] : []}`],
+        });
+      })
+      .catch(failWithoutPassword(user));
     if (!canSign && password && (caKey ?? days) === undefined) return { user };
   }
   if (!canSign) {
