@@ -28,7 +28,9 @@ const statusHint = ["see which nodes serve: ", proa`cluster status`];
 
 /** The error of a client that has been connected to the cluster. */
 export function unreachable(action: string, attempts: readonly Attempt[]): ProaError {
-  return new ProaError("UNREACHABLE", { action, problem: "no node responds" }, { hint: statusHint, attempts });
+  const isReplaced = attempts.some(({ cause }) => cause === "other_cluster");
+  const problem = isReplaced ? "only nodes with another cluster id respond" : "no node responds";
+  return new ProaError("UNREACHABLE", { action, problem }, { hint: statusHint, attempts });
 }
 
 /** The error of a command that has reached no endpoint at all. */

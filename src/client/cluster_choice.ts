@@ -13,6 +13,7 @@ export class ClusterChoice {
   /** The cluster id that each configured endpoint reported last. */
   private readonly reported = new Map<string, string>();
   private readonly endpoints: ReadonlySet<string>;
+  private readonly memberCounts = new Map<string, number>();
   private readonly named = new Set<string>();
   private chosen: string | null = null;
 
@@ -26,6 +27,10 @@ export class ClusterChoice {
 
   record(endpoint: string, clusterId: string): void {
     if (this.endpoints.has(endpoint)) this.reported.set(endpoint, clusterId);
+  }
+
+  recordMembers(clusterId: string, count: number): void {
+    this.memberCounts.set(clusterId, count);
   }
 
   /** Whether no further response can change the choice. */
@@ -49,8 +54,8 @@ export class ClusterChoice {
   }
 
   /**
-   * The first choice is the cluster with the most endpoints. Only a majority of all endpoints changes it, as after a
-   * restore. Throws USAGE if the first choice is a tie.
+   * The first choice is the cluster with the most endpoints. Only a majority of all endpoints or of its members changes
+   * it, as after a restore. Throws USAGE if the first choice is a tie.
    */
   choose(): void {
     const { groups } = this;
@@ -63,12 +68,22 @@ export class ClusterChoice {
         hint: ["list the endpoints of one cluster; ", proa`node status -e ENDPOINT`, " shows the members of each"],
       });
     }
-    if (this.chosen === null || this.hasMajority) this.chosen = first[0]?.[1] ?? null;
+    if (this.chosen === null || this.hasMajority || this.isReplaced) this.chosen = first[0]?.[1] ?? null;
     for (const [address, id] of this.reported) {
       if (id === this.chosen || this.named.has(address)) continue;
       this.named.add(address);
       this.onForeign(address);
     }
+  }
+
+  /**
+   * Whether one cluster has every endpoint that has ever responded, and those could be a majority of the chosen cluster. Other
+   * endpoints may never have had a node, as two of the three default endpoints with a single node.
+   */
+  private get isReplaced(): boolean {
+    const [id = "", ...others] = new Set(this.reported.values());
+    const members = this.memberCounts.get(this.chosen ?? "") ?? Infinity;
+    return others.length === 0 && this.memberCounts.has(id) && 2 * this.reported.size > members;
   }
 
   /** The endpoints of each cluster, the largest group first. */

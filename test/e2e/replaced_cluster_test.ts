@@ -34,8 +34,11 @@ async function replace(cluster, backup = null) {
   await cluster.leader();
 }
 
+/** Two of its endpoints have no node, as with the default endpoints and a single node. */
 function startCommand(cluster, ...args) {
-  const child = spawn(proaBinary(), ["-e", cluster.endpoints, ...args], { cwd: cluster.directory });
+  const child = spawn(proaBinary(), ["-e", `${cluster.endpoints},127.0.0.1:1,127.0.0.1:2`, ...args], {
+    cwd: cluster.directory,
+  });
   const command = {
     stdin: child.stdin,
     stdout: "",
@@ -103,7 +106,6 @@ test("proa run ignores a new cluster and its restore, and follows a restore and 
     await using run = startCommand(
       cluster,
       "run",
-      "-q",
       "--prefix",
       "app/",
       "--restart",

@@ -337,6 +337,8 @@ export class EndpointRouter {
     if (report === null) return { cause: "not_proa", reason: "its status cannot be read" };
     const { clusters } = this.options;
     clusters.record(endpoint, report.cluster_id);
+    // Without a lineage, nothing would keep running work out of an unrelated cluster.
+    if (report.lineage) clusters.recordMembers(report.cluster_id, report.servers.length);
     if (report.role === "leader" && clusters.isChosen(report.cluster_id)) this.learned.clear();
     this.learned.set(endpoint, report);
     if (report.removed) return { cause: "rejected", reason: "it has left the cluster", isDown: true };
