@@ -56,6 +56,8 @@ const harmlessSignals = ["SIGWINCH", "SIGURG", "SIGCONT"] as const;
 const guardMarginMs = 20;
 /** How long proa waits for the children of a program before it names them. Milliseconds. */
 const noteAfterMs = 500;
+/** With --quiet, only a wait that looks like a hang is reported. */
+const quietNoteAfterMs = 5000;
 /** A server may have hundreds of workers. */
 const namedChildrenMax = 5;
 
@@ -262,7 +264,7 @@ export class Supervisor {
 
   private async drain(job: Job): Promise<void> {
     const startedAt = performance.now();
-    let silenceMs = noteAfterMs;
+    let silenceMs = this.context.output.quiet ? quietNoteAfterMs : noteAfterMs;
     let named: readonly number[] | null = null;
     await job.drained((pids) => {
       const now = performance.now();
