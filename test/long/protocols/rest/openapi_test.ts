@@ -31,10 +31,10 @@ test("a minority gives the documented statuses", () =>
 test("real responses match the OpenAPI document and cover everything in it", () => {
   expect(api.problems).toEqual([]);
   // What stands behind the name of a space is described by the same words, and served by the same code.
-  // These nodes have no certificates, names or shared peer ports. The tests of the doctor and of etcd's members cover those fields.
-  // Only a failed backup has a reason.
+  // These nodes have no certificates, names, data directories or shared peer ports. The tests of the doctor and of etcd's
+  // members cover those fields. Only a failed backup has a reason.
   const elsewhere =
-    /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name|stored_service|GET \/v1\/backup 200: \$\.reason/;
+    /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name|stored_service|\$\.files|GET \/v1\/backup 200: \$\.reason/;
   // These nodes have no users, and forward every request. The tests of hints cover those facts of an error.
   const errorFacts = /\.error\.(?:attempts|permission)/;
   expect(api.unseen().filter((missing) => !elsewhere.test(missing) && !errorFacts.test(missing))).toEqual([]);
@@ -328,7 +328,7 @@ async function askEvents(api: DescribedApi, ask: Ask): Promise<void> {
 
 async function askCluster(ask: Ask): Promise<void> {
   await ask("GET /metrics");
-  await ask("GET /v1/machine?sync=true");
+  await ask("GET /v1/machine?sync=true&files=true");
   await ask("GET /metrics", { headers: { accept: "application/openmetrics-text" } });
   await ask("GET /v1/nodes");
   await ask("GET /livez");
