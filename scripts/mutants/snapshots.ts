@@ -28,7 +28,7 @@ export const snapshotsMutants: readonly Mutant[] = [
   }),
   mutant("start keeps the snapshots that a power cut brought back", {
     file: "src/driver/snapshotter.ts",
-    find: "store.removeAllBut(this.group, index === 0 ? [] : [name]);",
+    find: "this.removeAllBut(index === 0 ? [] : [name]);",
     replace: "",
   }),
   mutant(
