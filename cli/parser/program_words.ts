@@ -48,8 +48,8 @@ export function checkProgramWords(
     const names = Object.keys({ ...globalOptions, ...command.options }).map(kebabCase);
     const [similar] = unknown.name.startsWith("--") ? similarWords(unknown.name.slice(2), names) : [];
     // The arguments are left out, because any of them may be a password.
-    const start = spellings({ ...line, after: [] }, () => false);
-    const hint = `${similar === undefined ? "" : `did you mean --${similar}? Otherwise, `}${start} PROGRAM …`;
+    const start = spellings({ ...line, after: [{ kind: "operand", name: "", words: ["PROGRAM"] }] }, () => false);
+    const hint = `${similar === undefined ? "" : `did you mean --${similar}? Otherwise, `}${start} …`;
     throw usageError(command.path.join(" "), `unknown option '${unknown.name}'`, hint);
   }
   // Compatibility (0.4.0): scripts rely on proa reading these words.
