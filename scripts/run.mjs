@@ -18,7 +18,9 @@ const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "p
  * causing failures.
  */
 const parallel = `--parallel=${3 * availableParallelism()}`;
-const tests = ["test", parallel, "--no-isolate", "--timings=test/timings.json", "--timeout=60000"];
+/** A long test runs several nodes, so fewer files keep every CPU busy. With more, the tests that move much data starve. */
+const longParallel = `--parallel=${availableParallelism() + 1}`;
+const tests = ["test", "--no-isolate", "--timings=test/timings.json", "--timeout=60000"];
 /**
  * Most processes that tests start are short-lived, so code must run more often than usual before the JIT
  * optimizes it. This saves about a fifth of the CPU time.
@@ -63,12 +65,12 @@ switch (verb) {
   case "test":
     install();
     build();
-    handOver(bun, [...tests, ...(hasFiles ? [] : ignored), ...rest], testEnvironment);
+    handOver(bun, [...tests, parallel, ...(hasFiles ? [] : ignored), ...rest], testEnvironment);
     break;
   case "test:long":
     install();
     build();
-    handOver(bun, [...tests, ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
+    handOver(bun, [...tests, longParallel, ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
     break;
   default:
     fail(`Cannot run ${verb ?? "nothing"}: the commands are install, page, start, test and test:long`);
