@@ -94,9 +94,10 @@ function optionsOf(args: readonly string[]): Options | string {
   }
 }
 
-async function runBun(directory: string, args: readonly string[]): Promise<Finished> {
+async function runBun(directory: string, args: readonly string[], env: Scenario["env"] = {}): Promise<Finished> {
   const child = spawn(process.execPath, args, {
     cwd: directory,
+    env: { ...process.env, FUZZ_SHRINK: "0", ...env },
     stdio: ["ignore", "pipe", "pipe"],
     timeout: patienceMs,
   });
@@ -105,11 +106,11 @@ async function runBun(directory: string, args: readonly string[]): Promise<Finis
 }
 
 /** The scenario must pass on the original sources, and fail on the copy that has the bug. */
-async function testScenario(directory: string, { file, title }: Scenario): Promise<Outcome> {
+async function testScenario(directory: string, { file, title, env }: Scenario): Promise<Outcome> {
   const args = ["test", `--timeout=${patienceMs}`, `./${file}`, "-t", RegExp.escape(title)];
-  const [, original, status] = await runBun(dirname(import.meta.dirname), args);
+  const [, original, status] = await runBun(dirname(import.meta.dirname), args, env);
   if (status !== 0 || !/^ 1 pass$/m.test(original)) return { kind: "broken", message: original.trim() };
-  return outcomeOfTests(await runBun(directory, args), 0);
+  return outcomeOfTests(await runBun(directory, args, env), 0);
 }
 
 async function testRules(directory: string, seeds: number): Promise<Outcome> {

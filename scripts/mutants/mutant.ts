@@ -21,6 +21,8 @@ export interface Scenario {
   readonly file: string;
   /** A part of the title of exactly one test in the file. */
   readonly title: string;
+  /** Variables for the test, such as the seeds of a generated test. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 /** A bug of this name: all of the edits together. */

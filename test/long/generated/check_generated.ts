@@ -1,0 +1,54 @@
+/**
+ * Selects the cases of a generated test. CI runs a few cases of a fixed seed.
+ *
+ * - `FUZZ_SEED` selects another seed.
+ * - `FUZZ_RUNS` sets the number of cases.
+ * - `FUZZ_SECONDS` draws new cases for that long.
+ * - `FUZZ_SHRINK=0` reports the first failing case as it was drawn.
+ */
+import process from "node:process";
+import fc from "fast-check";
+
+const { FUZZ_SEED = "1", FUZZ_RUNS, FUZZ_SECONDS, FUZZ_SHRINK, CI } = process.env;
+/** Each attempt to shrink a case runs real processes. CI must report a failure soon, and a person can wait longer. */
+const shrinkMs = CI === undefined || FUZZ_SECONDS !== undefined ? 600_000 : 60_000;
+
+/** The timeout of a test that calls {@link checkGenerated}. The waits within a case have their own limits. */
+export const generatedTimeoutMs = 1000 * Number(FUZZ_SECONDS ?? 0) + shrinkMs + 1_800_000;
+
+interface GeneratedTest<Case> {
+  readonly cases: fc.Arbitrary<Case>;
+  /** The number of cases in CI. */
+  readonly runs: number;
+  /** Throws if proa gets the case wrong. The message should end with a shell script that repeats the case. */
+  readonly check: (drawn: Case) => Promise<void>;
+}
+
+/** Runs the cases, and throws the error of the smallest failing one. Time limits apply between cases, so each cleans up. */
+export async function checkGenerated<Case>({ cases, runs, check }: GeneratedTest<Case>): Promise<void> {
+  const endsAt = performance.now() + 1000 * Number(FUZZ_SECONDS ?? Infinity);
+  const count = Number(FUZZ_RUNS ?? (FUZZ_SECONDS === undefined ? runs : Infinity));
+  // Each case has its own seed, so that a failure repeats without the cases before it.
+  for (let index = 0; index < count && performance.now() < endsAt; index++) {
+    const seed = Number(FUZZ_SEED) + index;
+    let shrinkEndsAt = Infinity;
+    const property = fc.asyncProperty(cases, async (drawn) => {
+      if (performance.now() > shrinkEndsAt) return;
+      await check(drawn).catch((error) => {
+        shrinkEndsAt = Math.min(shrinkEndsAt, performance.now() + shrinkMs);
+        throw error;
+      });
+    });
+    const result = await fc.check(property, {
+      seed: Math.imul(seed, 0x9e3779b1), // neighbouring seeds would begin with similar draws
+      numRuns: 1,
+      unbiased: true,
+      skipEqualValues: true,
+      endOnFailure: FUZZ_SHRINK === "0",
+    });
+    if (!result.failed) continue;
+    const { errorInstance: error, numShrinks } = result;
+    const message = error instanceof Error ? error.message : String(error);
+    throw new Error(`FUZZ_SEED=${seed} FUZZ_RUNS=1 fails (shrunk ${numShrinks} times): ${message}`, { cause: error });
+  }
+}
