@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import { run } from "../helpers/run.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { latestRelease, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
+import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { withHosts } from "./host.ts";
 
@@ -42,7 +42,7 @@ for (const isReleased of [false, true]) {
     `saveBackup rejects a truncated backup from ${isReleased ? "version 0.3.0" : "this build"}`,
     withHosts(async (a) => {
       await a.start(
-        `${isReleased ? releasedBinary(latestRelease) : "proa"} node start --servers 1,${a.at} --id 1 --data data`,
+        `${isReleased ? releasedBinary(release030) : "proa"} node start --servers 1,${a.at} --id 1 --data data`,
       );
       await using client = connect({ endpoints: [a.service], timeoutMs: 30_000 });
       await client.put("large", "x".repeat(200_000));

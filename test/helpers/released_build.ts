@@ -10,12 +10,15 @@ const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 export const releasedCommits = ["f3a0b72", "157292b", "beb5d7d", "618c0cf", "7f61497", "92a8347", "33df7d8"] as const;
 
 /** Version 0.2.0. */
-export const previousRelease = "f0320a97";
+export const release020 = "f0320a97";
 
-/** Version 0.3.0. */
-export const latestRelease = "f19bdd1e";
+/** Version 0.3.0, the last without segments. */
+export const release030 = "f19bdd1e";
 
-export const allReleases = [...releasedCommits, previousRelease, latestRelease] as const;
+/** A test that needs the behaviour of one version names that version instead. */
+export const latestRelease = release030;
+
+export const allReleases = [...releasedCommits, release020, latestRelease] as const;
 
 export type Release = (typeof allReleases)[number];
 

@@ -9,12 +9,12 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Host } from "../e2e/host.ts";
 import { faketimeVariables } from "../helpers/faketime.ts";
-import { latestRelease } from "../helpers/released_build.ts";
+import { release030 } from "../helpers/released_build.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
 const obstacle = missing(["faketime", "unshare", "nsenter", "ip", "etcdctl"], { root: true });
-const samples = join(import.meta.dirname, "..", "released", latestRelease);
+const samples = join(import.meta.dirname, "..", "released", release030);
 const sample = (name: string): string => readFileSync(join(samples, name), "utf8").trim();
 
 /** The node certificates have expired by then, but not the CA, the client certificates, the leases or the history. */

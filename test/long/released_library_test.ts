@@ -15,7 +15,7 @@ import {
   allReleases,
   latestRelease,
   obstacleToReleasedBuilds,
-  previousRelease,
+  release020,
   type Release,
   releasedFiles,
 } from "../helpers/released_build.ts";
@@ -65,7 +65,7 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
     for (const examples of guides.values()) await expectDocumentedOutput(examples);
   }, 600_000);
 
-  test.each(variants([latestRelease], { nightly: [previousRelease] }))(
+  test.each(variants([latestRelease], { nightly: [release020] }))(
     "the examples of proa/raft in %s run",
     (release) =>
       inTempDirectory(async (cwd) => {

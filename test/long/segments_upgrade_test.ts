@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { latestRelease, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
+import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
 
 const obstacle = obstacleToReleasedBuilds();
@@ -79,7 +79,7 @@ class Upgrade {
 }
 
 async function withUpgrade(count: number, use: (upgrade: Upgrade, old: string) => Promise<void>): Promise<void> {
-  const old = releasedBinary(latestRelease);
+  const old = releasedBinary(release030);
   const programs = { 1: [old], 2: [old], 3: [old] };
   const cluster = await ProcessCluster.start(count, flags, { programs });
   await withLogs(cluster, () => use(new Upgrade(cluster, programs), old)).finally(() => cluster.stop());

@@ -7,7 +7,7 @@ import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { connect, UnknownOutcomeError } from "../../src/mod.ts";
 import { variants } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { latestRelease, obstacleToReleasedBuilds, releasedBinary, previousRelease } from "../helpers/released_build.ts";
+import { latestRelease, obstacleToReleasedBuilds, releasedBinary, release020 } from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { freePorts } from "../helpers/free_port.ts";
@@ -16,7 +16,7 @@ import { supportedLevel } from "../../src/wire/mod.ts";
 const obstacle = obstacleToReleasedBuilds();
 if (obstacle !== null) console.error(`the upgrade of a cluster is not tested: ${obstacle}`);
 
-test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [previousRelease] }))(
+test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [release020] }))(
   "a cluster of %s with TLS and users is upgraded under writes, and all three nodes return to that release",
   (release) =>
     inTempDirectory(async (directory) => {
@@ -45,11 +45,11 @@ test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [previo
           tls: { ca: join(directory, "ca") },
           credentials: { user: "root", password: "secret-word" },
           timeoutMs: 60_000,
-          repeatUnknown: release !== previousRelease, // a request id would make a node of 0.2.0 raise the level
+          repeatUnknown: release !== release020, // a request id would make a node of 0.2.0 raise the level
         });
         const load = (async () => {
           const allowUnknown = (error: unknown) =>
-            (release === previousRelease && error instanceof UnknownOutcomeError) || Promise.reject(error);
+            (release === release020 && error instanceof UnknownOutcomeError) || Promise.reject(error);
           for (let n = 0; isWriting; n++) {
             await client.put(`key/${n}`, "value").then(() => acknowledged.push(`key/${n}`), allowUnknown);
             await Bun.sleep(20); // at most 50 per second

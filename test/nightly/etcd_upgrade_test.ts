@@ -1,7 +1,7 @@
 /** Members of `proa etcd` beside members of version 0.2.0, which have a service port. */
 import { expect } from "bun:test";
 import { as, proa, siteTest } from "../helpers/etcd_site.ts";
-import { previousRelease, releasedBinary } from "../helpers/released_build.ts";
+import { release020, releasedBinary } from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
 
 siteTest(
@@ -17,7 +17,7 @@ siteTest(
         await site.etcdctl(3 - leader, "put", "k", "v");
       }
     };
-    start(1, releasedBinary(previousRelease));
+    start(1, releasedBinary(release020));
     start(2, proa);
     await putsThroughBoth();
     for (const member of [1, 2]) await site.stop(`m${member}`, "SIGTERM");
@@ -31,7 +31,7 @@ siteTest(
 siteTest("a founding member of version 0.2.0 that is slow to respond is not excluded", async (site) => {
   const start = (member: number, program: string): void =>
     site.start(`m${member}`, [program, "etcd", ...site.flags(member, [1, 2, 3])]);
-  start(1, releasedBinary(previousRelease));
+  start(1, releasedBinary(release020));
   await until("m1 listens", async () => (await site.listening("m1")).includes(`${site.host(1)}:2380`));
   site.children.get("m1")?.kill("SIGSTOP");
   for (const member of [2, 3]) start(member, proa);

@@ -17,7 +17,7 @@ import { openSqliteStorage } from "../../src/storage/sqlite.ts";
 import { Store, ValueCache } from "../../src/store/mod.ts";
 import { type Place, ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { latestRelease, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
+import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
@@ -183,7 +183,7 @@ export function crashTests(statesMax: number): void {
   test.skipIf(noRelease !== null)(
     `a crash in the switch to feature level 7 loses nothing${leftOut(noRelease)}`,
     async () => {
-      const programs = { 1: [releasedBinary(latestRelease)] };
+      const programs = { 1: [releasedBinary(release030)] };
       await withScenario(1, { programs }, async (scenario) => {
         const { cluster } = scenario;
         for (const [at, bytes] of [large, medium, large].entries()) await scenario.put(`${at}`, bytes);

@@ -8,7 +8,7 @@ import { variants } from "../../helpers/all_setups.ts";
 import {
   latestRelease,
   obstacleToReleasedBuilds,
-  previousRelease,
+  release020,
   type Release,
   releasedSources,
 } from "../../helpers/released_build.ts";
@@ -51,7 +51,7 @@ async function expectForms(replicas: readonly current.Replica[], ...forms: strin
   for (const replica of replicas) expect(await replica.read(undefined, patient)).toEqual(forms);
 }
 
-for (const [release, form] of variants([[latestRelease, exact]], { nightly: [[previousRelease, plain]] })) {
+for (const [release, form] of variants([[latestRelease, exact]], { nightly: [[release020, plain]] })) {
   test.skipIf(reason !== null)(
     `commands keep their form in an upgrade from ${release} and a rollback${leftOut(reason)}`,
     () =>
@@ -111,7 +111,7 @@ test.skipIf(reason !== null)(
         await using replica = await starting;
         await expectForms([replica], ...forms);
       };
-      await run(start(1, options, await libraryOf(previousRelease)), plain);
+      await run(start(1, options, await libraryOf(release020)), plain);
       await run(start(1, options), plain);
       await current.recoverReplica({ data: join(directory, "1") });
       await run(start(1, options), plain);
