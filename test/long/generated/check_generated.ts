@@ -17,7 +17,8 @@ const shrinkMs = CI === undefined || FUZZ_SECONDS !== undefined ? 600_000 : 60_0
 export const generatedTimeoutMs = 1000 * Number(FUZZ_SECONDS ?? 0) + shrinkMs + 1_800_000;
 
 interface GeneratedTest<Case> {
-  readonly cases: fc.Arbitrary<Case>;
+  /** A function can spread the kinds of cases evenly over consecutive seeds. */
+  readonly cases: fc.Arbitrary<Case> | ((seed: number) => fc.Arbitrary<Case>);
   /** The number of cases in CI. */
   readonly runs: number;
   /** Throws if proa gets the case wrong. The message should end with a shell script that repeats the case. */
@@ -32,7 +33,7 @@ export async function checkGenerated<Case>({ cases, runs, check }: GeneratedTest
   for (let index = 0; index < count && performance.now() < endsAt; index++) {
     const seed = Number(FUZZ_SEED) + index;
     let shrinkEndsAt = Infinity;
-    const property = fc.asyncProperty(cases, async (drawn) => {
+    const property = fc.asyncProperty(typeof cases === "function" ? cases(seed) : cases, async (drawn) => {
       if (performance.now() > shrinkEndsAt) return;
       await check(drawn).catch((error) => {
         shrinkEndsAt = Math.min(shrinkEndsAt, performance.now() + shrinkMs);
