@@ -7,16 +7,14 @@ import { errorCode, wrapWriteErrors } from "../lib/system_errors.ts";
 import { formatHostPort } from "../api/server_list.ts";
 import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
-import type { Node } from "../store/groups/mod.ts";
 import { type FileReport, machineOf } from "../runtime/host_statistics.ts";
 import { serviceLimitsFor } from "../service/limits.ts";
 import { rejectObstacles, snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
 import { auditFileError } from "./checks/audit_file.ts";
 import type { FaultInjection } from "./fault_injection.ts";
-import { withFailureBoundary } from "./node_boundary.ts";
 import type { NodeSecurity } from "./secure_node.ts";
-import { createService } from "./service_port.ts";
+import type { AssembledNode, EtcdPort, ListeningNode } from "./assemble_node.ts";
 import type { NodeEnvironment, NodeSettings } from "./settings.ts";
 import { assert } from "../lib/assert.ts";
 import type { EtcdListener } from "../protocols/etcd/mod.ts";
@@ -32,7 +30,7 @@ import { ProaError } from "../lib/errors.ts";
 
 /** The parts of a starting node that its client ports use. */
 interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
-  readonly node: Node;
+  readonly assembled: AssembledNode;
   readonly faultInjection: FaultInjection | null;
   readonly checkFiles: () => Promise<FileReport>;
 }
@@ -53,12 +51,12 @@ export async function checkClientFiles({ data, auditLog, etcdMember }: NodeSetti
 
 const auditHint = "create its directory, or specify another file with --audit-log";
 
-/** Opens the service port and, if one is configured, the etcd port. Returns the service port. */
+/** Opens the service port and, if one is configured, the etcd port. */
 export async function openClientPorts(
   settings: NodeSettings,
-  { node, secure, faultInjection, self, bound, sharedPort, followMember, running, checkFiles }: ClientPortParts,
+  { assembled, secure, faultInjection, self, bound, sharedPort, followMember, running, checkFiles }: ClientPortParts,
   { runtime, logger }: NodeEnvironment,
-): ReturnType<typeof createService> {
+): Promise<ListeningNode> {
   const { data, id } = settings;
   running.defer(containInternalErrors(logger));
   const { host: hostname, port } = bound.service;
@@ -69,16 +67,19 @@ export async function openClientPorts(
     await audit?.close();
     if (audit !== null && isUnusedAuditLog) rmSync(auditLog, { force: true }); // the start has failed
   });
-  const guarded = withFailureBoundary(node);
+  const { node } = assembled;
+  const security = secure?.service.security ?? plainHttp;
   const ownAddress = settings.listen?.port === 0 ? formatHostPort(localAddressOf(bound.replicate)) : null;
-  const service = await createService({
-    node: sharedPort?.withListedAddresses(guarded, ownAddress) ?? guarded,
+  const listening = await assembled.listen({
+    etcd: await etcdPortOf(settings, { self, hostname, secure }, logger),
+    withAddresses: (guarded) => sharedPort?.withListedAddresses(guarded, ownAddress) ?? guarded,
+    onServicePort: ({ access }) =>
+      sharedPort?.start(node, new PeerApi({ platform: systemServicePlatform, links: null, security, access })),
     runtime,
     platform: sharedPort?.redirect(systemServicePlatform, node) ?? systemServicePlatform,
     listen: sharedPort?.listener(secure?.service.listen ?? runtime.listen),
     jwt: settings.etcdMember?.jwt ?? null,
     tokenStorage: tokenFileIn(data, logger),
-    logger,
     limits: serviceLimitsFor(settings.memoryLimitBytes),
     hostname,
     port,
@@ -100,37 +101,17 @@ export async function openClientPorts(
       takes_faults: faultInjection !== null,
     },
   });
-  running.defer(() => service.stop());
-  const security = secure?.service.security ?? plainHttp;
-  sharedPort?.start(
-    node,
-    new PeerApi({ platform: systemServicePlatform, links: null, security, access: service.context.access }),
-  );
-  const [listener, ...others] = await etcdListenersOf(settings, { hostname, secure }, logger);
-  if (listener !== undefined) {
-    const { startEtcdServer } = await import("../protocols/etcd/mod.ts"); // loaded only if configured
-    const server = await startEtcdServer({
-      ...{ service: service.context, runtime, ...listener, others },
-      address: etcdAddressOf(self, settings) ?? "",
-      settings: settings.etcd,
-      electionTimeoutMs: settings.limits.electionTimeoutMs,
-      ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
-      allowedHosts: settings.allowedHosts ?? [],
-      connectionLimit: service.connectionLimit,
-      // Launchers of etcd wait for this text.
-      ...(settings.etcdMember && { onReady: () => logger.log("info", "ready to serve client requests") }),
-    });
-    running.defer(() => server.stop());
+  if (listening.etcd !== null) {
     const scheme = secure === null ? "http" : "https";
     const urls = settings.etcd?.clientUrls?.join() ?? `${scheme}://${etcdAddressOf(self, settings) ?? ""}`;
     logger.log("info", `node ${id} serves etcd's API at ${urls}`);
     for (const [at, { host, path, serves }] of (settings.etcdMember?.listeners ?? []).entries()) {
-      const address = path ?? formatHostPort({ host, port: server.ports[at] ?? 0 });
+      const address = path ?? formatHostPort({ host, port: listening.etcd.ports[at] ?? 0 });
       logger.log("info", serves === "metrics" ? "serving metrics" : "serving client traffic", { address });
     }
   }
   isUnusedAuditLog = false;
-  return service;
+  return listening;
 }
 
 /** Throws LOCAL_RESOURCE if the file cannot be opened: a node must not start without its configured audit log. */
@@ -138,6 +119,25 @@ function auditOf({ id, auditLog, auditWrites = false }: NodeSettings, logger: Lo
   if (auditLog === undefined) return null;
   const audit = { path: resolve(auditLog), writes: auditWrites };
   return wrapWriteErrors(`the audit log ${audit.path}`, () => new AuditLog({ ...audit, node: id, logger }), auditHint);
+}
+
+/** Null for a node without the etcd API. */
+async function etcdPortOf(
+  settings: NodeSettings,
+  parts: Pick<ClientPortParts, "self" | "secure"> & { readonly hostname: string },
+  logger: Logger,
+): Promise<EtcdPort | null> {
+  const [listener, ...others] = await etcdListenersOf(settings, parts, logger);
+  if (listener === undefined) return null;
+  return {
+    ...listener,
+    others,
+    address: etcdAddressOf(parts.self, settings) ?? "",
+    settings: settings.etcd,
+    ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
+    // Launchers of etcd wait for this text.
+    ...(settings.etcdMember && { onReady: () => logger.log("info", "ready to serve client requests") }),
+  };
 }
 
 const etcdProtocols = ["h2", "http/1.1"];

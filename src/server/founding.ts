@@ -12,7 +12,7 @@ import { hasService } from "../host/service_unit.ts";
 import { readJsonObject } from "../host/state_file.ts";
 import type { Member } from "./member.ts";
 import { writeStateFile } from "../storage/mod.ts";
-import type { Node } from "../store/groups/mod.ts";
+import type { Clock, Node } from "../store/groups/mod.ts";
 import { groupZero } from "../service/group.ts";
 import { lineageChange } from "../service/cluster/lineage.ts";
 import { written } from "../lib/byte_writer.ts";
@@ -21,9 +21,16 @@ import { parseHost } from "../lib/hosts.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
 import { detach } from "../net/http/failure_boundary.ts";
 import type { Server } from "../raft/mod.ts";
-import { systemClock } from "../runtime/system_clock.ts";
 import { canonicalPath } from "../lib/same_file.ts";
 import { pause } from "../lib/sleep.ts";
+
+/** How the first leader reaches the other founding members. */
+export interface FoundingPorts {
+  readonly clock: Clock;
+  /** Resolves when this node's client ports are open. */
+  readonly peers: Promise<PeerApi>;
+  readonly acceptsConnections: (address: string) => Promise<boolean>;
+}
 
 /** Records of directories that were deleted long ago are dropped, oldest first. */
 const recordsMax = 256;
@@ -111,7 +118,7 @@ export function memberRecorder(
  * log does so, and only if it leads before any command was written. Compatibility (0.2.0): if a peer may run that release,
  * the cluster starts at its level. Returns a stop function.
  */
-export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => void {
+export function foundAtCurrentLevel(node: Node, ports: FoundingPorts): () => void {
   const { log, isVoter, options } = node.inspect(groupZero);
   if (log.lastIndex > 0 || !isVoter) return () => undefined;
   // The number of a directory is random.
@@ -127,8 +134,7 @@ export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => 
     const others = node.servers.filter(({ id }) => id !== node.id);
     if (others.length === 0) return propose(supportedLevel, lineageCommand);
     propose(featureLevels.origins, lineageCommand);
-    const api = await peers;
-    const verdicts = await Promise.all(others.map((peer) => permitsCurrentLevel(peer, api, stopping.signal)));
+    const verdicts = await Promise.all(others.map((peer) => permitsCurrentLevel(peer, ports, stopping.signal)));
     if (!verdicts.includes(false)) propose(supportedLevel);
   };
   let term = 0;
@@ -148,13 +154,15 @@ export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => 
 }
 
 /** Whether a founding member runs this build, or is too late to be waited for. Its peer port opens before its service. */
-async function permitsCurrentLevel(peer: Server, api: PeerApi, closing: AbortSignal): Promise<boolean> {
-  for (const startedAt = systemClock.now(); !closing.aborted; await pause(systemClock, 50)) {
+async function permitsCurrentLevel(peer: Server, ports: FoundingPorts, closing: AbortSignal): Promise<boolean> {
+  const { clock } = ports;
+  const api = await ports.peers;
+  for (const startedAt = clock.now(); !closing.aborted; await pause(clock, 50)) {
     const { value, error } = await api.statusOf(peer, { timeoutMs: connectTimeoutMs });
     if (value !== null || error !== null) return (value?.level?.known ?? 0) >= supportedLevel;
-    const waitedMs = systemClock.now() - startedAt;
+    const waitedMs = clock.now() - startedAt;
     if (waitedMs < founderWaitMs.absent) continue;
-    if (!(await acceptsConnections(peer.replicate))) return true;
+    if (!(await ports.acceptsConnections(peer.replicate))) return true;
     if (waitedMs >= founderWaitMs.starting) break;
   }
   return false;
@@ -172,7 +180,8 @@ function recordPaths(directory: string, data: string): readonly string[] {
   );
 }
 
-function acceptsConnections(address: string): Promise<boolean> {
+/** Whether a TCP connection to `host:port` opens within a second. */
+export function acceptsConnections(address: string): Promise<boolean> {
   const host = parseHost(address);
   if (host === null) return Promise.resolve(false);
   const socket = connect({ host: host.name, port: host.port ?? 0, timeout: connectTimeoutMs });

@@ -1,15 +1,15 @@
 /** Runs the key-value store on the startup sequence. */
 import { randomBytes, randomInt } from "node:crypto";
 import { join } from "node:path";
-import { Node, type NodeConfig, type NodeService } from "../store/groups/mod.ts";
+import type { Node, NodeConfig, NodeService } from "../store/groups/mod.ts";
 import type { NodeEnvironment, NodeSettings, StartOptions } from "./settings.ts";
 import { type AttachedApplication, type NodeParts, type Ports, startServer } from "./startup.ts";
 import { ManagedNode, StartAgain } from "./managed/managed_node.ts";
-import { GuardedTransport, HealthMonitor } from "./health/mod.ts";
 import { systemClock, timeOfDay } from "../runtime/system_clock.ts";
 import { seededRandom } from "../lib/random.ts";
 import { Store, ValueCache } from "../store/mod.ts";
-import { foundAtCurrentLevel } from "./founding.ts";
+import { assembleNode, type Assembly } from "./assemble_node.ts";
+import { acceptsConnections } from "./founding.ts";
 import { etcdAddressOf } from "./addresses.ts";
 import {
   defaultSegmentLimits,
@@ -27,14 +27,10 @@ import {
 import { checkClientFiles, openClientPorts } from "./client_ports.ts";
 import { removeNodeFile, writeNodeFile } from "../host/node_file.ts";
 import { rootResetTask } from "./root_reset.ts";
-import { startTask } from "./background_task.ts";
 import type { Logger } from "../lib/logger.ts";
 import { allKinds, type NodeEvent, textOf } from "../events/mod.ts";
 import { addressesOf, formatHostPort } from "../api/server_list.ts";
 import { localAddressOf } from "../api/listen_address.ts";
-import { memberOf } from "./member.ts";
-import { drain } from "./drain.ts";
-import type { PeerApi } from "../service/routing/peer_api.ts";
 import { memoryLimit } from "../runtime/memory_limit.ts";
 import { threadPoolSize } from "../runtime/thread_pool.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -99,25 +95,23 @@ async function attachStore(
           logger,
           program: runtime.self,
         });
-  const transport = new GuardedTransport(faultInjection?.transport ?? network);
-  running.defer(() => transport.close());
+  const transport = faultInjection?.transport ?? network;
   const nodeConfig: Writable<NodeConfig> = { ...config, limits: settings.limits };
   const files = new SegmentFiles(join(data, segmentsDirectory), storage, threadPoolSize(runtime));
   running.defer(() => files.close());
   const segments = new SegmentStore(files, { ...defaultSegmentLimits, segmentBytes: segmentBytesFor(settings) });
   const cache = new ValueCache();
-  const node = new Node(nodeConfig, {
-    ...{ storage: new SegmentedLog(storage, segments), snapshots, transport, logger, timeOfDay },
+  const nodePorts: Assembly["ports"] = {
+    storage: new SegmentedLog(storage, segments),
+    snapshots,
+    transport,
+    logger,
+    timeOfDay,
     clock: systemClock,
     random: seededRandom(randomBytes(4).readUInt32BE()),
     newMachine: (group) => new Store(randomBytes(4).readInt32BE(), { segments: segments.of(group), cache }),
-  });
-  running.defer(() => node.stop());
-  // The monitor must exist before the node's first turn.
-  const monitor = new HealthMonitor(node, {
-    transport,
-    logger,
-    clock: systemClock,
+  };
+  const health: Assembly["health"] = {
     process: randomInt(2 ** 47),
     disk: new DiskSpace(data),
     cache,
@@ -128,15 +122,14 @@ async function attachStore(
     residentBytes: () => process.memoryUsage.rss(),
     quarantine: readQuarantine(data, id),
     saveQuarantine: (quarantine) => writeQuarantine(data, quarantine),
-  });
-  node.health = monitor;
-  running.defer(() => monitor.stop());
-  const peers = Promise.withResolvers<PeerApi>();
-  running.defer(foundAtCurrentLevel(node, peers.promise));
+  };
+  const founding = { acceptsConnections };
+  const assembled = assembleNode({ config: nodeConfig, ports: nodePorts, health, founding }, running);
+  const { node, member } = assembled;
   if (logger.wantsDebug === true) logEvents(node, logger);
   faultInjection?.listen((links) => node.emit({ kind: "faults-set", facts: { links } }));
   return {
-    member: memberOf(node),
+    member,
     async beforeListening(self) {
       nodeConfig.etcd = etcdAddressOf(self, settings);
       await managed.beforeListening(node, settings, secure);
@@ -149,20 +142,17 @@ async function attachStore(
         const owner = encodeIdentity(identity);
         return checkRunningDirectory({ directory: data, owner, node, storage, snapshots, segments });
       };
-      const parts = { ...ports, node, secure, faultInjection, running, checkFiles };
-      const service = await openClientPorts(settings, parts, environment);
-      const { context } = service;
-      peers.resolve(context.router.http);
+      const parts = { ...ports, assembled, secure, faultInjection, running, checkFiles };
+      const listening = await openClientPorts(settings, parts, environment);
+      const { context } = listening.service;
       faultInjection?.control.reload(); // apply faults that were set before the port was open
       const onServing = (): StoreNode => {
         publish(settings, ports, logger);
         running.defer(() => removeNodeFile(data));
-        running.defer(() => drain(node, service));
-        for (const task of [
+        listening.serve(() => [
           rootResetTask(data, logger),
           ...managed.onServing(node, settings, { secure, running }, context),
-        ])
-          running.defer(startTask(task, context, logger));
+        ]);
         const reload = (): void => {
           secure?.tls.credentials.reload();
           context.access.audit?.reopen();

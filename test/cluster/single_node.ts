@@ -38,6 +38,12 @@ interface Options extends Pick<ServiceOptions, "audit" | "tls"> {
   readonly values?: ValueStorage;
 }
 
+const noPeers = {
+  clock: systemClock,
+  peers: new Promise<never>(() => undefined),
+  acceptsConnections: () => Promise.resolve(false),
+};
+
 type Body = (node: TestNode & { readonly client: Client }) => Promise<void>;
 
 export async function withSingleNode(...args: [Body] | [Options, Body]): Promise<void> {
@@ -68,7 +74,7 @@ export async function startSingleNode({ limits, level, values, ...options }: Opt
       transport: new MemoryNetwork({ random, clusterId, encode: false }).attach(id),
     },
   );
-  if (level !== 0) foundAtCurrentLevel(node, new Promise(() => undefined)); // there are no peers to query
+  if (level !== 0) foundAtCurrentLevel(node, noPeers);
   const service = await createService({
     ...{ logger, ...options, node, runtime: { serve }, hostname: "127.0.0.1", port: 0 },
     platform: systemServicePlatform,

@@ -1,6 +1,6 @@
 /** The etcd API, on a separate port. Loaded only by nodes that enable it. */
 export { etcdVersion } from "./settings.ts";
-export { type EtcdListener, startEtcdServer } from "./server.ts";
+export { type EtcdListener, type EtcdServer, type EtcdServerOptions, startEtcdServer } from "./server.ts";
 export { AuthenticateRequest, AuthenticateResponse } from "./proto/auth_messages.ts";
 export { rightOf, rootRoleRecord } from "./auth_service.ts";
 export { StoredLease, StoredRole, StoredUser } from "./proto/stored_messages.ts";

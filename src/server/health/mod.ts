@@ -10,4 +10,4 @@
  * | cutting a faulty node off from Raft | `guarded_transport.ts` |
  */
 export { GuardedTransport } from "./guarded_transport.ts";
-export { HealthMonitor } from "./monitor.ts";
+export { HealthMonitor, type MonitorOptions } from "./monitor.ts";

@@ -20,12 +20,10 @@ import {
   SegmentedLog,
   SegmentStore,
 } from "../../storage/mod.ts";
-import { type Clock, defaultLimits, Node } from "../../store/groups/mod.ts";
+import { type Clock, defaultLimits } from "../../store/groups/mod.ts";
 import { Store, ValueCache } from "../../store/mod.ts";
 import { clusterIdBytes, defaultSpace, supportedLevel, writeLevel, writeRules } from "../../wire/mod.ts";
-import { GuardedTransport, HealthMonitor } from "../health/mod.ts";
-import { withFailureBoundary } from "../node_boundary.ts";
-import { createService } from "../service_port.ts";
+import { assembleNode, type Assembly, healthInMemory } from "../assemble_node.ts";
 import { MemoryNetwork } from "./memory_network.ts";
 
 const ids = [1, 2, 3];
@@ -67,15 +65,11 @@ export class ScratchCluster {
     const limits = serviceLimitsFor(capacityBytes);
     for (const id of ids) {
       await beforeNode();
-      const [node, hostname] = [withFailureBoundary(this.startNode(id, running)), hostOf(id)];
-      const service = await createService({ node, runtime, platform, logger, limits, hostname, port: ports.service });
-      running.defer(() => service.stop());
+      const hostname = hostOf(id);
+      const etcd = servesEtcd ? { hostname, port: ports.etcd, address: `${hostname}:${ports.etcd}` } : null;
+      const assembled = assembleNode(this.assemblyOf(id), running);
+      const { service } = await assembled.listen({ runtime, platform, limits, hostname, port: ports.service, etcd });
       this.members.push(service.context);
-      if (!servesEtcd) continue;
-      const { startEtcdServer } = await import("../../protocols/etcd/mod.ts");
-      const listener = { hostname, port: ports.etcd, address: `${hostname}:${ports.etcd}`, allowedHosts: [] };
-      const server = await startEtcdServer({ service: service.context, runtime, ...listener });
-      running.defer(() => server.stop());
     }
   }
 
@@ -102,50 +96,41 @@ export class ScratchCluster {
     return created === undefined ? null : access.tokenOf(created, 3_600_000, { isForEtcd: true });
   }
 
-  private startNode(id: NodeId, running: Disposals): Node {
+  private assemblyOf(id: NodeId): Assembly {
     const { clock } = this;
     const servers = ids.map((member) => ({
       id: member,
       replicate: `${hostOf(member)}:${ports.peer}`,
       service: `${hostOf(member)}:${ports.service}`,
     }));
-    const transport = new GuardedTransport(this.network.transportOf(id));
     const segments = new SegmentStore(new MemorySegments(), defaultSegmentLimits);
     const cache = new ValueCache();
-    const node = new Node(
-      {
-        ...{ id, clusterId, servers, cluster: "scratch", version: "0", pid: 0, transportKind: "tcp", clusterKey: null },
+    return {
+      config: {
+        id,
+        clusterId,
+        servers,
+        cluster: "scratch",
+        version: "0",
+        pid: 0,
+        transportKind: "tcp",
+        clusterKey: null,
         directoryNumber: 2 ** 47 + id, // real ones do not fit 32 bits either
         bootstrap: newMembership({ voters: ids, servers }),
         limits: defaultLimits,
       },
-      {
-        ...{ transport, logger, timeOfDay, clock },
+      ports: {
+        transport: this.network.transportOf(id),
+        logger,
+        timeOfDay,
+        clock,
         storage: new SegmentedLog(new MemoryStorage({ autoComplete: true }), segments),
         snapshots: new MemorySnapshots(),
         random: seededRandom(id),
         newMachine: (group) => new Store(id, { segments: segments.of(group), cache }),
       },
-    );
-    const nothing = (): void => undefined;
-    const monitor = new HealthMonitor(node, {
-      ...{ transport, logger, clock, cache, process: id, quarantine: null },
-      ...{ shrinkLog: nothing, collectGarbage: nothing, saveQuarantine: nothing },
-      disk: {
-        measure: () => null,
-        usage: () => ({ log: 0, snapshots: 0, partialSnapshots: 0 }),
-        ensureReserve: nothing,
-        shrinkReserveIfFull: nothing,
-      },
-      readMemoryLimit: () => capacityBytes,
-      residentBytes: () => 0,
-    });
-    node.health = monitor;
-    running.defer(() => {
-      monitor.stop();
-      node.stop();
-      transport.close();
-    });
-    return node;
+      health: healthInMemory(cache, capacityBytes),
+      founding: null,
+    };
   }
 }

@@ -1,28 +1,23 @@
-/** One incarnation of a whole node: the parts that `src/server` assembles, on a simulated platform. */
-import { Node, type NodeConfig, type NodePorts } from "../../../store/groups/mod.ts";
+/** One incarnation of a whole node: `assembleNode` on a simulated machine. */
+import type { Node, NodeConfig, NodePorts } from "../../../store/groups/mod.ts";
 import { type Transport, ClusterKey } from "../../../transport/mod.ts";
 import type { Message, Server } from "../../../raft/mod.ts";
 import type { Host } from "../../world/host.ts";
 import { type Listener, SimProcess, type Sockets } from "./sockets.ts";
 import type { Floors } from "../checks/calls.ts";
-import { type Service, createService } from "../../../server/service_port.ts";
-import { GuardedTransport, HealthMonitor } from "../../../server/health/mod.ts";
+import { type AssembledNode, assembleNode, type Assembly, healthInMemory } from "../../../server/assemble_node.ts";
+import { Disposals } from "../../../lib/disposals.ts";
+import type { Service } from "../../../server/service_port.ts";
 import { serverOf } from "../../world/incarnation.ts";
 import { simPlatform, simHasher } from "./platform.ts";
 import type { ServicePlatform } from "../../../service/platform.ts";
 import { check } from "../../run/violation.ts";
-import { foundAtCurrentLevel } from "../../../server/founding.ts";
-import { memberOf } from "../../../server/member.ts";
 import { PeerDiscovery } from "../../../server/peer_discovery.ts";
-import { drain } from "../../../server/drain.ts";
-import type { Logger } from "../../../lib/logger.ts";
 import type { ServeOptions, HttpServer } from "../../../net/http/types.ts";
-import { withFailureBoundary } from "../../../server/node_boundary.ts";
 import { type ServiceLimits, serviceLimitsFor } from "../../../service/limits.ts";
 import { type EtcdOptions, startEtcdServer } from "../../../protocols/etcd/mod.ts";
-import { AssertionError } from "../../../lib/assert.ts";
+import { assert, AssertionError } from "../../../lib/assert.ts";
 import type { Cluster } from "../../world/cluster.ts";
-import type { PeerApi } from "../../../service/routing/peer_api.ts";
 import { type TargetWorld, memoryTarget } from "./backup_target.ts";
 import type { TokenExpiry } from "../../../service/access/sliding_tokens.ts";
 import type { Quarantine } from "../../../storage/mod.ts";
@@ -68,11 +63,11 @@ const gibibyte = 2 ** 30;
 
 export class WholeNode {
   readonly node: Node;
-  private readonly peers = Promise.withResolvers<PeerApi>();
   readonly process: SimProcess;
   /** Null until the ports are open. */
   service: Service | null = null;
   isStopping = false;
+  private readonly running: Disposals;
 
   constructor(
     private readonly cluster: NodeWorld,
@@ -86,12 +81,11 @@ export class WholeNode {
     this.process = new SimProcess(host.id, machine.address, (callback) => host.input(callback));
     sockets.machines.set(machine.address, this.process);
     const peerPort = new PeerPort(ports.transport, machine, (id) => cluster.areConnected(host.id, id));
-    const transport = new GuardedTransport(peerPort);
+    this.running = new ProcessDisposals(this.process);
     const servers = machine.joined === null ? config.bootstrap.servers : [serverOf(host.id)];
     const own = { servers, clusterKey: clusterKey.fingerprint, knownLevel: machine.level, etcd: `n${host.id}:3` };
     const base = simPlatform(sockets, this.process, clock, random);
     const wallTime = (): number => base.wallTime() + host.wallOffsetMs;
-    const node = (this.node = new Node({ ...config, ...own }, { ...ports, transport, wallTime }));
     const platform: ServicePlatform = {
       ...base,
       wallTime,
@@ -100,33 +94,28 @@ export class WholeNode {
       resolveHost: (name) => Promise.resolve([sockets.names.get(name) ?? []].flat()),
       openBackupTarget: (address) => Promise.resolve(memoryTarget(address, cluster, clock)),
     };
-    node.health = new HealthMonitor(node, {
-      ...{ transport, logger, clock, process: random.integer(1, 2 ** 30) },
-      disk: {
-        measure: () => ({
-          available: machine.isDiskFull ? (machine.freeBytes ?? gibibyte / 100) : gibibyte,
-          size: gibibyte,
-        }),
-        usage: () => ({ log: 0, snapshots: 0, partialSnapshots: 0 }),
-        ensureReserve: () => undefined,
-        shrinkReserveIfFull: () => undefined,
-      },
-      cache,
-      shrinkLog: () => undefined,
-      readMemoryLimit: () => machine.memoryLimitBytes ?? gibibyte,
-      collectGarbage: () => undefined,
-      residentBytes: () => platform.residentBytes(),
-      quarantine: machine.quarantine ?? null,
-      saveQuarantine: ({ alarm }) => check(false, "U10", () => `a healthy node was quarantined: ${alarm.message}`),
-    });
-    if (!cluster.plan.faults.has("levels")) foundAtCurrentLevel(node, this.peers.promise);
-    const member = memberOf(node);
+    const acceptsConnections = (address: string): Promise<boolean> =>
+      Promise.resolve(servers.some(({ id, replicate }) => replicate === address && cluster.areConnected(host.id, id)));
+    const assembly: Assembly = {
+      config: { ...config, ...own },
+      ports: { ...ports, transport: peerPort, wallTime },
+      health: { ...healthOf(machine, cache, platform), process: random.integer(1, 2 ** 30) },
+      founding: cluster.plan.faults.has("levels") ? null : { acceptsConnections },
+    };
+    const assembled = assembleNode(assembly, this.running);
+    const { member } = assembled;
+    this.node = assembled.node;
     for (const server of machine.joined ?? []) member.relocate(server);
     const discovery = new PeerDiscovery({
-      ...{ clock, member, logger, clusterId: config.clusterId, self: serverOf(host.id), transport: peerPort },
+      clock,
+      member,
+      logger,
+      clusterId: config.clusterId,
+      self: serverOf(host.id),
+      transport: peerPort,
       settings: { cluster: config.cluster, clusterKey, joined: machine.joined },
     });
-    cluster.spawn(this.listen(platform, discovery, logger));
+    cluster.spawn(this.listen(assembled, platform, discovery));
   }
 
   /** Stops as on SIGTERM. */
@@ -134,13 +123,12 @@ export class WholeNode {
     const { service, host } = this;
     if (service === null || this.isStopping) return;
     this.isStopping = true;
-    await drain(this.node, service);
-    await service.stop();
+    await this.running.disposeAsync();
     if (this.process.isAlive && !host.isAsleep) this.cluster.kill(host, () => host.stop());
     else if (this.process.isAlive) this.cluster.kill(host);
   }
 
-  private async listen(platform: ServicePlatform, discovery: PeerDiscovery, logger: Logger): Promise<void> {
+  private async listen(assembled: AssembledNode, platform: ServicePlatform, discovery: PeerDiscovery): Promise<void> {
     const listeners = new Map<number, Listener>();
     const runtime = {
       listen: (): never => {
@@ -153,9 +141,12 @@ export class WholeNode {
     };
     const hostname = `n${this.host.id}`;
     const machine = this.cluster.stateOf(this.host);
-    const service = await createService({
-      ...{ runtime, platform, logger, hostname, port: 2 },
-      node: withFailureBoundary(this.node),
+    const listening = await assembled.listen({
+      runtime,
+      platform,
+      hostname,
+      port: 2,
+      etcd: { start: startEtcdServer, hostname, port: 3, address: `${hostname}:3`, settings: this.cluster.etcdOptions },
       limits: { ...serviceLimitsFor(gibibyte), ...this.cluster.serviceLimits },
       tokenStorage: {
         load: () => machine.tokenExpiries ?? [],
@@ -163,23 +154,44 @@ export class WholeNode {
       },
       followMember: (server) => discovery.follow(server),
     });
-    const { context } = service;
-    const { methods, rpcs } = await startEtcdServer({
-      service: context,
-      runtime,
-      hostname,
-      port: 3,
-      address: `${hostname}:3`,
-      allowedHosts: [],
-      settings: this.cluster.etcdOptions,
-      electionTimeoutMs: this.cluster.plan.limits.electionTimeoutMs,
-    });
+    const { service, etcd } = listening;
+    assert(etcd !== null, "the etcd port was not opened");
+    const { methods, rpcs } = etcd;
     for (const rpc of rpcs) this.cluster.etcdMethods.set(etcdMethodName(rpc.path), rpc);
     for (const [port, listener] of listeners) this.process.ports.set(port, { ...listener, methods });
-    discovery.start(context.router.http);
-    this.peers.resolve(context.router.http);
+    this.running.defer(discovery.start(service.context.router.http));
+    listening.serve();
     this.service = service;
     this.cluster.onListening(this.host);
+  }
+}
+
+function healthOf(machine: MachineState, cache: ValueCache, platform: ServicePlatform): Assembly["health"] {
+  const healthy = healthInMemory(cache, gibibyte);
+  const freeBytes = (): number => (machine.isDiskFull ? (machine.freeBytes ?? gibibyte / 100) : gibibyte);
+  return {
+    ...healthy,
+    disk: { ...healthy.disk, measure: () => ({ available: freeBytes(), size: gibibyte }) },
+    readMemoryLimit: () => machine.memoryLimitBytes ?? gibibyte,
+    residentBytes: () => platform.residentBytes(),
+    quarantine: machine.quarantine ?? null,
+    saveQuarantine: ({ alarm }) => check(false, "U10", () => `a healthy node was quarantined: ${alarm.message}`),
+  };
+}
+
+/** Runs each step of a stop inside the process, so that a pause delays the remaining steps and a power cut skips them. */
+class ProcessDisposals extends Disposals {
+  constructor(private readonly process: SimProcess) {
+    super();
+  }
+
+  override defer(action: () => void | Promise<void>): void {
+    const { process } = this;
+    const run = (resolve: (done: void | Promise<void>) => void): void => {
+      if (process.isAlive) process.deliver(() => resolve(action()));
+      if (!process.isAlive) resolve();
+    };
+    super.defer(() => new Promise(run));
   }
 }
 
