@@ -46,6 +46,8 @@ export class Sockets {
   readonly disposals = new Set<() => void>();
   /** Called when a node responds to an HTTP request, or a gRPC method, without an error. */
   onServed: (method: string, path: string) => void = () => undefined;
+  /** Called for each message in either direction, before it travels. */
+  onSend: (connection: Connection) => void = () => undefined;
   private readonly random: Random;
 
   constructor(
@@ -105,6 +107,7 @@ export class ConnectionEnd {
     const { sockets, isSilent } = this.connection;
     if (this.isClosed || peer === null || isSilent) return;
     const { timeline } = sockets;
+    if (bytes > 0) sockets.onSend(this.connection);
     const start = Math.max(this.lastArrival, timeline.now + sockets.latencyMs());
     this.lastArrival = start + sockets.transferMs(peer.process.id, bytes);
     timeline.at(this.lastArrival, () => this.arrived.push(receive) === 1 && this.flush(peer));
