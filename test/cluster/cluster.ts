@@ -2,7 +2,7 @@
 import type { Json } from "../../src/api/types.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
 import { type Link, linksBetween } from "../../src/sim/world/links.ts";
-import { until } from "../helpers/until.ts";
+import { type Condition, until, untilDone } from "../helpers/until.ts";
 
 export type NodeStatus = Json<"status">;
 
@@ -40,7 +40,9 @@ export abstract class Cluster {
 
   /** Waits for the status of a running node. */
   statusOf(id: number): Promise<NodeStatus> {
-    return until(`node ${id} reports its status`, () => this.status(id));
+    return untilDone(`node ${id} reports its status`, () => this.status(id), {
+      progress: () => this.loggedProgress(id),
+    });
   }
 
   statuses(ids = this.ids): Promise<readonly (NodeStatus | null)[]> {
@@ -58,7 +60,7 @@ export abstract class Cluster {
 
   /** Waits until all nodes have applied the same entries and have the same state. */
   async caughtUp(): Promise<void> {
-    await until("all nodes have the same state", async () => {
+    await this.untilDone("all nodes have the same state", async () => {
       const states = (await this.statuses()).map((status) => status && `${status.applied_index} ${status.state_hash}`);
       return states.every((state) => state !== null && state === states[0]);
     });
@@ -67,7 +69,27 @@ export abstract class Cluster {
   /** Waits until a node has applied all that is committed now, while clients keep writing. */
   async caughtUpUnderLoad(id: number): Promise<void> {
     const wanted = (await this.statusOf(await this.leader())).applied_index;
-    await until(`node ${id} has applied ${wanted}`, async () => (await this.statusOf(id)).applied_index >= wanted);
+    const hasApplied = async (): Promise<boolean> => (await this.statusOf(id)).applied_index >= wanted;
+    await this.untilDone(`node ${id} has applied ${wanted}`, hasApplied, [id]);
+  }
+
+  /** Waits for as long as the last of these nodes applies entries, or any of them transfers or stores data. */
+  untilDone<T>(what: string, condition: Condition<T>, ids = this.ids): Promise<T> {
+    const progress = async (): Promise<string> => {
+      const statuses = await this.statuses(ids);
+      return JSON.stringify({
+        applied: Math.min(...statuses.map((status) => status?.applied_index ?? 0)),
+        snapshots: statuses.map((status) => status?.snapshot_index),
+        segmentBytes: statuses.map((status) => status?.storage?.segment_bytes),
+        logged: ids.map((id) => this.loggedProgress(id)),
+      });
+    };
+    return untilDone(what, condition, { progress });
+  }
+
+  /** Only the log shows how far a transfer or a start is. In virtual time, their duration is the same on any machine. */
+  protected loggedProgress(_id: number): string {
+    return "";
   }
 
   private probe<T>(id: number, path: string, read: (response: Response) => T | Promise<T>): Promise<T | null> {

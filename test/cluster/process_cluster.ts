@@ -9,7 +9,7 @@ import { nodeEngineSettings } from "../../src/runtime/bun_settings.ts";
 import { proaBinary, programOfNode } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { type Finished, run } from "../helpers/run.ts";
-import { until } from "../helpers/until.ts";
+import { loggedProgress, until } from "../helpers/until.ts";
 import { ensureSecret, readFaults, writeFaults } from "../../src/demo/fault_files.ts";
 import { withImpairment } from "../../src/faults/link_faults.ts";
 import type { Link } from "../../src/sim/world/links.ts";
@@ -221,6 +221,10 @@ export class ProcessCluster extends Cluster {
     const { status, stdout, stderr } = await this.proa(args);
     assert(status === 0 && stderr === "", `proa ${args.join(" ")}: exit ${status}\n${stderr}`);
     return stdout;
+  }
+
+  protected override loggedProgress(id: number): string {
+    return loggedProgress(this.log(id));
   }
 
   private async setFaults(faults: ReturnType<typeof readFaults>): Promise<void> {

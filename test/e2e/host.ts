@@ -6,7 +6,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { PATH } from "../helpers/binary.ts";
 import { type Finished, run } from "../helpers/run.ts";
-import { until } from "../helpers/until.ts";
+import { loggedProgress, untilDone } from "../helpers/until.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { freePorts } from "../helpers/free_port.ts";
 
@@ -52,9 +52,8 @@ export class Host {
   }
 
   async logs(text: string): Promise<void> {
-    await until(text, () => Promise.resolve(this.log.includes(text) || this.node?.exitCode !== null)).catch(
-      () => undefined,
-    );
+    const hasEnded = (): boolean => this.log.includes(text) || this.node?.exitCode !== null;
+    await untilDone(text, hasEnded, { progress: () => loggedProgress(this.log) }).catch(() => undefined);
     expect(this.log).toContain(text);
   }
 

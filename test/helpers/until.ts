@@ -2,17 +2,45 @@
 import { systemPlatform } from "../../src/runtime/platform.ts";
 import { pause } from "../../src/lib/sleep.ts";
 
-type Condition<T> = () => T | false | null | Promise<T | false | null>;
+export type Condition<T> = () => T | false | null | Promise<T | false | null>;
 
-/** Returns the first truthy result. Polls less often the longer it waits, because the awaited work needs the CPU too. */
-export async function until<T>(...args: [Condition<T>] | [what: string, Condition<T>, limitMs?: number]): Promise<T> {
-  const [what, condition, limitMs = 30_000] = args.length === 1 ? [String(args[0]), args[0]] : args;
+/** How long a wait goes on without progress. */
+const defaultLimitMs = 30_000;
+
+/** Waits for an event that takes little work, and returns the first truthy result. */
+export function until<T>(...args: [Condition<T>] | [what: string, Condition<T>, limitMs?: number]): Promise<T> {
+  const [what, condition, limitMs] = args.length === 1 ? [String(args[0]), args[0]] : args;
+  return untilDone(what, condition, { progress: () => "", limitMs });
+}
+
+interface Work {
+  /** Describes how far the work is. A description that has appeared before is no progress. */
+  readonly progress: () => string | Promise<string>;
+  readonly limitMs?: number | undefined;
+}
+
+/**
+ * Waits for work whose duration depends on the machine, and fails only when its progress stops. Polls less often the
+ * longer it waits, because the work needs the CPU too.
+ */
+export async function untilDone<T>(what: string, condition: Condition<T>, work: Work): Promise<T> {
+  const { progress, limitMs = defaultLimitMs } = work;
   const { clock } = systemPlatform;
-  for (const startedAt = clock.now(); ;) {
+  const startedAt = clock.now();
+  const seen = new Set<string>();
+  for (let progressAt = startedAt; ;) {
+    const polledAt = clock.now();
     const result = await condition();
     if (result) return result;
-    const elapsedMs = clock.now() - startedAt;
-    if (elapsedMs > limitMs) throw new Error(`gave up waiting: ${what}`);
-    await pause(clock, Math.min(Math.max(5, elapsedMs / 10), 200));
+    const state = await progress();
+    if (!seen.has(state)) progressAt = polledAt;
+    seen.add(state);
+    if (polledAt - progressAt > limitMs) throw new Error(`gave up waiting: ${what}${state && `; stuck at ${state}`}`);
+    await pause(clock, Math.min(Math.max(5, (clock.now() - startedAt) / 10), 200));
   }
+}
+
+/** The last line in which a node has reported long work, such as a transfer or a replay, without its time. */
+export function loggedProgress(log: string): string {
+  return log.match(/(?<= info +).* percent=\d+.*/g)?.at(-1) ?? "";
 }

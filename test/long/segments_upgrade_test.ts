@@ -74,7 +74,10 @@ class Upgrade {
     const folder = join(this.cluster.data(id), "snapshots");
     const isSmall = (name: string): boolean => statSync(join(folder, name), { throwIfNoEntry: false })?.size < 200_000;
     const hasSegments = (): boolean => existsSync(join(this.cluster.data(id), "segments"));
-    return until(`node ${id} has a checkpoint`, async () => hasSegments() && readdirSync(folder).every(isSmall));
+    return this.cluster.untilDone(
+      `node ${id} has a checkpoint`,
+      async () => hasSegments() && readdirSync(folder).every(isSmall),
+    );
   }
 }
 
@@ -153,7 +156,7 @@ test.skipIf(obstacle !== null)(
       const { findings } = JSON.parse((await cluster.proa(["doctor", "--json"])).stdout);
       expect(findings.find(({ check }) => check === "memory").command).toBe("proa cluster upgrade");
       await cluster.ok("cluster", "upgrade");
-      await until("the alarm has cleared", async () => (await alarms()).length === 0);
+      await cluster.untilDone("the alarm has cleared", async () => (await alarms()).length === 0);
       await upgrade.untilCheckpointed(1);
 
       await cluster.reserve(2);
