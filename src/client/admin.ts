@@ -5,6 +5,7 @@ import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { RouteName } from "../api/routes.ts";
 import { checkFields, isCondition, shapes } from "./arguments.ts";
+import type * as BackupDownload from "./backup_download.ts";
 import type { CallOptions } from "./calls.ts";
 import { closedError } from "./call_errors.ts";
 import { anySignal } from "../lib/signals.ts";
@@ -232,7 +233,7 @@ export class Admin {
     write: (bytes: Uint8Array) => unknown,
     options: Options = {},
   ): Promise<{ readonly missing: readonly string[] }> {
-    const { downloadBackup } = await import("./backup_download.ts");
+    const { downloadBackup } = await loadBackupDownload();
     const missing = await this.send(options, (limits) =>
       downloadBackup(
         () => this.clientFor(limits),
@@ -283,6 +284,13 @@ export class Admin {
     const limits = { signal, closing: this.closing, operationName: "administer the cluster" };
     return runOverHttp(limits, (stopped) => work({ timeoutMs, signal: stopped }));
   }
+}
+
+let backupDownload: Promise<typeof BackupDownload> | null = null;
+
+/** Loads `node:crypto` only on demand. An import takes real time, so the simulator calls this before a run. */
+export function loadBackupDownload(): Promise<typeof BackupDownload> {
+  return (backupDownload ??= import("./backup_download.ts"));
 }
 
 /** Runs HTTP requests, which `stopped` must end. Rejects as all calls of the library do. */
