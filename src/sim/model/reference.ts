@@ -46,8 +46,8 @@ export class Reference {
   /** The store after each command that changed it. An index of this list is a position. */
   readonly states: ReferenceStore[] = [new ReferenceStore()];
   readonly spaces = new ReferenceSpaces();
-  /** The revisions to which clients have asked to compact. */
-  readonly requestedCompactions = new Set<number>();
+  /** The ranges of revisions to which clients may have asked to compact. */
+  readonly requestedCompactions: { readonly from: number; readonly to: number }[] = [];
   /** The kinds of the commands in the log. */
   readonly commandKinds = new Set<string>();
   onExpired: (lease: Lease) => void = () => undefined;
@@ -206,7 +206,7 @@ export class Reference {
     const isAllowed = ({ settings }: ReferenceStore): boolean =>
       revision <= this.store.revision - (settings.history_bytes === bytesMax ? settings.history_revisions : 0);
     check(
-      this.requestedCompactions.has(revision) ||
+      this.requestedCompactions.some(({ from, to }) => from <= revision && revision <= to) ||
         this.plan.faults.has("alarms") ||
         this.states.findLast(isAllowed) !== undefined,
       "compaction",
@@ -297,7 +297,7 @@ class ReferenceSpaces {
   change(change: SpaceChange, index: Index): void {
     const { names } = this;
     if (change.kind === "remove") names.delete(change.id);
-    else if (change.kind === "create" && ![...names.values()].includes(change.name))
+    else if (change.kind === "create" && ![defaultSpace, ...names.values()].includes(change.name))
       names.set(++this.createdCount, change.name);
     this.directories.push({ index, change, text: textOf(names) });
   }

@@ -1,5 +1,5 @@
 /**
- * The routes, parameters, etcd methods, log commands and marks that a run has reached. The tables supply the lists.
+ * The routes, parameters, etcd and library methods, log commands and marks that a run has reached.
  *
  * A successful run lists those that no seed has reached, and `--json` has them as `unreached`. A diagnostic route is
  * checked only against its permission and its response schema.
@@ -10,6 +10,7 @@ import { spaceInPath } from "../../api/space_path.ts";
 import { markNames } from "../../lib/simulation.ts";
 import { routeOf, routesWith } from "../../protocols/rest/routes.ts";
 import { commandKinds } from "../../wire/mod.ts";
+import { libraryMethods } from "./library_methods.ts";
 
 /** What no run can reach, by the reason. Tests on real processes cover it. */
 const unsimulated: Readonly<Record<string, RegExp>> = {
@@ -25,7 +26,7 @@ const routes = routesWith();
 export class Coverage {
   private readonly reached = new Set<string>();
 
-  add(kind: "etcd" | "log command" | "mark", name: string): void {
+  add(kind: "etcd" | "library" | "log command" | "mark", name: string): void {
     this.reached.add(`${kind} ${name}`);
   }
 
@@ -44,6 +45,7 @@ export class Coverage {
         ...Object.keys(query).map((name) => `${route}?${name}`),
       ]),
       ...Array.from(etcdMethods, (name) => `etcd ${name}`),
+      ...libraryMethods.map(({ name }) => `library ${name}`),
       // A query is only a part of a transaction.
       ...commandKinds.flatMap((kind) => (kind === "query" ? [] : `log command ${kind}`)),
       ...markNames.map((name) => `mark ${name}`),

@@ -9,7 +9,7 @@ const shares: Partial<Record<FaultName, number>> = {
   rules: 0.6,
   spaces: 0.3,
   members: 0.2,
-  restores: 0.06,
+  restores: 0.1,
   blackouts: 0.15,
   lags: 0.2,
   "slow-loads": 0.2,

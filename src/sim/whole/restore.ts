@@ -4,6 +4,7 @@ import { asProaError, ProaError } from "../../lib/errors.ts";
 import { type Membership, newMembership } from "../../raft/mod.ts";
 import { restoreOf } from "../../recovery/restore.ts";
 import { Store } from "../../store/mod.ts";
+import { show } from "../checks/matches.ts";
 import { happens, pick, streamOf } from "../run/random_draws.ts";
 import { check } from "../run/violation.ts";
 import { serverOf } from "../world/incarnation.ts";
@@ -11,7 +12,7 @@ import { keyPrefix } from "./calls/draws.ts";
 import { Availability } from "./checks/availability.ts";
 import { recoveryMs, type WholeCluster } from "./world/whole_cluster.ts";
 import { plainCall, makeCall } from "./clients/caller.ts";
-import { Follower, prefixView } from "./clients/follower.ts";
+import { Follower, keyViews } from "./clients/follower.ts";
 import { Session } from "./clients/session.ts";
 import { Workload, asRoot } from "./clients/workload.ts";
 import { fileOfBytes, BackupFile } from "../../storage/mod.ts";
@@ -40,8 +41,8 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   const lock = savedLock ?? (await takeLock());
   const registration = savedRegistration ?? (await register());
   await makeCall(survivor, plainCall("library", "put"));
-  const follower = cluster.mix.isBinary ? null : new Follower(survivor, prefixView(survivor));
-  if (follower !== null) cluster.spawn(follower.run());
+  const followers = keyViews(survivor, keyPrefix).map((view) => new Follower(survivor, view));
+  for (const follower of followers) cluster.spawn(follower.run());
   const watch = library.watch({ prefix: keyPrefix }, { initial: true });
   await watch.next();
   const watchErrors: ProaError[] = [];
@@ -65,13 +66,14 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
   const { token } = await takeLock();
   check(token > lock.token, "U15", () => `the restored cluster gave the token ${token} after ${lock.token}`);
   await cluster.eventually(
-    () => follower?.isCurrent ?? true,
+    () => followers.every(({ isCurrent }) => isCurrent),
     "U15",
-    () => "follow kept the old keys",
+    () => "a follower kept the old keys",
   );
   await workload.checkResults();
   // Nodes that simulate older builds write no lineage.
   if (cluster.plan.faults.has("levels")) return;
+  for (const follower of followers) follower.stop();
   library.close();
   await checkEmptyCluster(cluster);
 }
@@ -79,21 +81,29 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
 /** All nodes return with empty disks, and create a cluster with the same id. */
 async function checkEmptyCluster(cluster: WholeCluster): Promise<void> {
   const { library } = new Session(cluster, "mirror", { ...asRoot, timeoutMs: recoveryMs });
-  const states = library.mirror({ key: "/mirrored" });
-  await states.next();
-  const outcomes: unknown[] = [];
-  cluster.spawn(
-    states
-      .next()
-      .catch(asProaError)
-      .then((outcome) => outcomes.push(outcome)),
-  );
+  const prefix = "/mirrored/";
+  const registration = await library.register("/registered", "here", { ttlMs: 4500 });
+  const wait = library.waitFor({ prefix }).catch(asProaError);
+  const iterators = [
+    library.mirror({ prefix }),
+    library.prefix(prefix).follow(),
+    library.election("mirrored").observe(),
+  ];
+  await Promise.all(iterators.map((states) => states.next()));
+  await library.revision(); // the wait has read its first state by now
+  let running = iterators.length + 1;
+  const onEnd = (outcome: unknown): void => {
+    check(isOtherCluster(outcome), "U15", () => `a follower did not reject a new cluster: ${show(outcome)}`);
+    running--;
+  };
+  for (const next of [wait, ...iterators.map((states) => states.next().catch(asProaError))])
+    cluster.spawn(next.then(onEnd));
   cluster.refound(cluster.clusterId, await stopCluster(cluster));
   cluster.start();
   await cluster.eventually(
-    () => isOtherCluster(outcomes[0]),
+    () => running === 0 && isOtherCluster(registration.error),
     "U15",
-    () => `a mirror did not reject a new cluster: ${JSON.stringify(outcomes)}`,
+    () => `${running} followers or a registration did not reject a new cluster: ${registration.error?.message}`,
   );
 }
 

@@ -16,6 +16,8 @@ import { pick, streamOf } from "../run/random_draws.ts";
 import { checkBackup, floorsBefore } from "./checks/backups.ts";
 import { LeaseTimes, leasePollMs } from "./checks/lease_times.ts";
 import { Coverage, etcdMethodName } from "./coverage.ts";
+import { loadBackupDownload } from "../../client/admin.ts";
+import { observeLibrary } from "./library_methods.ts";
 import { checkRestore } from "./restore.ts";
 import { wallEpochMs } from "./world/platform.ts";
 import { defaultSpace, supportedLevel } from "../../wire/mod.ts";
@@ -38,7 +40,10 @@ export async function runWholeSeed(
     cluster.trace.note(name.length, () => `mark: ${name}`);
   };
   simulation.pageSizeMax = pick(streamOf(seed, "pages"), [1, 2, 3, Infinity, Infinity, Infinity]);
+  await loadBackupDownload();
+  const stopObserving = observeLibrary((name) => coverage.add("library", name));
   await runInVirtualTime(cluster, () => runCluster(cluster));
+  stopObserving();
   Object.assign(simulation, usual);
   for (const { reference } of cluster.groups.all)
     for (const kind of reference.commandKinds) coverage.add("log command", kind);

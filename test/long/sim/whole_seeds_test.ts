@@ -2,18 +2,34 @@
 import { expect, test } from "bun:test";
 import { readFileSync, readdirSync } from "node:fs";
 import { markNames } from "../../../src/lib/simulation.ts";
+import { libraryClasses } from "../../../src/sim/whole/library_methods.ts";
 import { proaCommand } from "../../cli/proa.ts";
 import { run } from "../../helpers/run.ts";
 import { keyRoutes } from "../../../src/api/key_routes.ts";
 
-test("whole nodes survive 40 seeds, which use every route for keys", async () => {
+test("whole nodes survive 50 seeds, which use every route for keys and every method of the library", async () => {
   // This process runs long enough to gain from the usual thresholds of the JIT.
   const env = { BUN_JSC_thresholdForJITAfterWarmUp: undefined, BUN_JSC_thresholdForOptimizeAfterWarmUp: undefined };
-  const args = [...proaCommand.slice(1), "sim", "--whole", "--seeds", "1..40", "--json"];
+  const args = [...proaCommand.slice(1), "sim", "--whole", "--seeds", "1..50", "--json"];
   const { seeds, failures, unreached } = JSON.parse((await run(proaCommand[0], args, { env })).stdout);
-  expect({ seeds, failures }).toEqual({ seeds: 40, failures: [] });
-  expect(unreached.filter((name) => name in keyRoutes)).toEqual([]);
+  expect({ seeds, failures }).toEqual({ seeds: 50, failures: [] });
+  expect(unreached.filter((name) => name in keyRoutes || name.startsWith("library "))).toEqual([]);
 }, 600_000);
+
+test("the simulator observes every class that the library exports", () => {
+  const exported = new Set(
+    readFileSync("src/connect.ts", "utf8")
+      .match(/^export (type )?\{[^}]+/gm)
+      .join()
+      .match(/\w+/g),
+  );
+  const files = readdirSync("src/client", { recursive: true }).filter((name) => name.endsWith(".ts"));
+  const classes = files.flatMap(
+    (name) => readFileSync(`src/client/${name}`, "utf8").match(/(?<=^export class )\w+/gm) ?? [],
+  );
+  const handles = classes.filter((name) => exported.has(name) && !name.endsWith("Error"));
+  expect(Object.keys(libraryClasses).sort()).toEqual(handles.sort());
+});
 
 test("each mark stands in one place", () => {
   const files = readdirSync("src", { recursive: true }).filter((name) => name.endsWith(".ts"));

@@ -6,10 +6,9 @@ import { keyRoutes } from "../../../api/key_routes.ts";
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { type RouteName, apiRoutes } from "../../../api/routes.ts";
 import { defaultSpace, supportedLevel } from "../../../wire/mod.ts";
-import type { ReferenceStore } from "../../model/reference_store.ts";
 import { check } from "../../run/violation.ts";
 import { anyUser, rootOnly } from "../checks/access.ts";
-import { checkBackup, floorsBefore } from "../checks/backups.ts";
+import { type BackupClaim, checkBackup, floorsBefore } from "../checks/backups.ts";
 import { type Call, mapResponse } from "../checks/calls.ts";
 import { matches, oneOf } from "../../checks/matches.ts";
 import type { CallDraw, Draws } from "./draws.ts";
@@ -17,13 +16,12 @@ import { drawMessage, etcdCall, etcdFailure, etcdRangeOf, etcdStreamCall } from 
 import { etcdKeyCalls } from "./etcd_keys.ts";
 import { type RouteArguments, routeCall } from "./http.ts";
 import { accesses, drawPolicyChange, policyCall, roleNames, selectedBy, success, userNames } from "./policy_calls.ts";
-import { downloadBackup } from "../../../client/backup_download.ts";
 import { unsimulatedReason } from "../coverage.ts";
 import type { Session } from "../clients/session.ts";
 import * as responses from "../../../api/responses.ts";
 
 /** A space that comes and goes, and has no keys. */
-const temporarySpace = "t";
+export const temporarySpace = "t";
 const absentMember = 99;
 const schemas = new Map(Object.entries(responses));
 
@@ -59,17 +57,10 @@ export const adminRouteCalls = {
     };
   },
   "GET /v1/snapshot"(draw) {
-    const { session, startedAt } = draw;
+    const { session } = draw;
     const { ledger } = session.cluster;
-    const claim = {
-      space: session.space === defaultSpace ? null : session.space,
-      floors: floorsBefore(ledger, startedAt),
-    };
-    if (draw.chance(0.3)) {
-      const send = () =>
-        fetchBackup(session).then(({ bytes, missing }) => checkBackup(ledger, bytes, { ...claim, missing }));
-      return { name: "downloadBackup", needs: rootOnly, send };
-    }
+    const claim = backupClaim(draw);
+    if (draw.chance(0.3)) return saveBackup(draw);
     const isSingle = draw.chance(0.1);
     const call = plainRoute(draw, "GET /v1/snapshot", {
       query: isSingle ? { consistency: "linearizable", encryption: "none" } : {},
@@ -82,8 +73,7 @@ export const adminRouteCalls = {
     const revision = draw.chance(draw.mix.isContended ? 1 : 0.4)
       ? draw.store.revision + draw.of([0, 1, 2])
       : draw.revision();
-    const expect = expectCompaction(draw, revision, { error: "COMPACTED" }, { error: "FUTURE_REVISION" });
-    return { ...plainRoute(draw, "POST /v1/compact", { body: { revision } }), expect };
+    return httpCompaction(draw, revision);
   },
   "POST /v1/leader/transfer": (draw) =>
     hasFault(draw, "transfers") ? plainRoute(draw, "POST /v1/leader/transfer", { body: {} }) : [],
@@ -129,11 +119,7 @@ export const adminRouteCalls = {
 } satisfies Partial<Record<RouteName, CallDraw>>;
 
 const etcdAdminCalls: Readonly<Record<string, CallDraw>> = {
-  "KV/Compact"(draw) {
-    const revision = draw.revision();
-    const expect = expectCompaction(draw, revision, etcdFailure("compacted"), etcdFailure("futureRevision"));
-    return { ...etcdCall(draw, "KV/Compact", { revision }), needs: rootOnly, expect };
-  },
+  "KV/Compact": (draw) => etcdCompaction(draw, draw.revision()),
   "Auth/AuthStatus": (draw) => ({
     ...{ ...etcdCall(draw, "Auth/AuthStatus", {}), needs: rootOnly, isOfCluster: true, isStale: true },
     expect: ({ policy }) => ({ enabled: policy.enabled, authRevision: policy.revision }),
@@ -194,13 +180,24 @@ const etcdAdminCalls: Readonly<Record<string, CallDraw>> = {
   },
 };
 
+export function saveBackup(draw: Draws): Call {
+  const { session } = draw;
+  const claim = backupClaim(draw);
+  const send = () =>
+    fetchBackup(session).then(({ bytes, missing }) =>
+      checkBackup(session.cluster.ledger, bytes, { ...claim, missing }),
+    );
+  return { name: "admin.saveBackup", needs: rootOnly, send };
+}
+
+function backupClaim({ session: { space, cluster }, startedAt }: Draws): Omit<BackupClaim, "missing"> {
+  return { space: space === defaultSpace ? null : space, floors: floorsBefore(cluster.ledger, startedAt) };
+}
+
 /** Downloads a backup of all spaces, as `proa backup` does. */
 export async function fetchBackup(session: Session): Promise<{ bytes: Uint8Array; missing: readonly string[] }> {
   const chunks: Uint8Array[] = [];
-  const missing = await downloadBackup(
-    () => session.httpClient(),
-    (chunk) => chunks.push(chunk.slice()),
-  );
+  const { missing } = await session.library.admin.saveBackup((chunk) => chunks.push(chunk.slice()));
   return { bytes: Buffer.concat(chunks), missing };
 }
 
@@ -227,7 +224,7 @@ const drawnRoutes = (Object.keys(apiRoutes) as RouteName[]).filter(
 );
 
 /** Without `input`, the parameters that list their values get a random value. */
-function plainRoute(draw: Draws, route: RouteName, input?: RouteArguments): Call {
+export function plainRoute(draw: Draws, route: RouteName, input?: RouteArguments): Call {
   const { needs, response, query: parameters = {} }: RouteDefinition = apiRoutes[route];
   const query = Object.fromEntries(
     Object.entries(parameters).map(([name, { schema }]) => [
@@ -259,21 +256,43 @@ function plainMethod(draw: Draws, method: string, fields: Record<string, unknown
   };
 }
 
-function hasFault({ session }: Draws, name: "rules" | "spaces" | "transfers"): boolean {
+export function hasFault({ session }: Draws, name: "rules" | "spaces" | "transfers"): boolean {
   const { plan, haveFaultsEnded, ledger } = session.cluster;
   return plan.faults.has(name) && !haveFaultsEnded && (name !== "rules" || ledger.policy.isRoot("root"));
 }
 
-/** Of two concurrent requests for one revision, both may succeed. */
-function expectCompaction(
+export function httpCompaction(draw: Draws, revision: number): Call {
+  const errors = { compacted: { error: "COMPACTED" }, future: { error: "FUTURE_REVISION" } };
+  return compaction(draw, plainRoute(draw, "POST /v1/compact", { body: { revision } }), revision, errors);
+}
+
+export function etcdCompaction(draw: Draws, revision: number): Call {
+  const errors = { compacted: etcdFailure("compacted"), future: etcdFailure("futureRevision") };
+  return compaction(draw, { ...etcdCall(draw, "KV/Compact", { revision }), needs: rootOnly }, revision, errors);
+}
+
+/** Of two concurrent requests for one revision, both may succeed. A request that follows a success must fail. */
+function compaction(
   { session }: Draws,
+  call: Call,
   revision: number,
-  compacted: object,
-  future: object,
-): (store: ReferenceStore) => unknown {
-  session.cluster.ledger.of(session.space).reference.requestedCompactions.add(revision);
-  return (store) =>
-    revision > store.revision ? future : oneOf(...(revision <= store.compactedRevision ? [success, compacted] : []));
+  { compacted, future }: { readonly compacted: object; readonly future: object },
+): Call {
+  const { cluster, space, reference } = session;
+  const { compactions } = cluster.ledger;
+  reference.requestedCompactions.push({ from: revision, to: revision });
+  // An old feature level cannot record a compaction at revision 1.
+  const isRepeated = revision <= (compactions.get(space) ?? 0) && (revision > 1 || !cluster.plan.faults.has("levels"));
+  const outcomes = isRepeated ? [compacted] : [success, compacted];
+  const onSuccess = (response: unknown): unknown => {
+    compactions.set(space, Math.max(revision, compactions.get(space) ?? 0));
+    return response;
+  };
+  return {
+    ...mapResponse(call, onSuccess),
+    expect: (store) =>
+      revision > store.revision ? future : oneOf(...(revision <= store.compactedRevision ? outcomes : [])),
+  };
 }
 
 function expectUser(name: string, missing: object): Pick<Call, "needs" | "expect" | "isOfCluster"> {

@@ -22,6 +22,7 @@ export const chosenLeaseIds = [100_000, 100_001, -7n, 2n ** 62n + 3n] as const;
 export type Put = SimpleCommand & { readonly kind: "put" };
 /** With `isPrefix`, the call names the range as a prefix. */
 export type Range = KeySpan & { readonly isPrefix: boolean };
+export type Keys = Range | { readonly key: string };
 export type CallDraw = (draw: Draws) => Call | readonly Call[];
 
 export class Draws {
@@ -63,6 +64,12 @@ export class Draws {
 
   some<T>(min: number, max: number, one: () => T): T[] {
     return Array.from({ length: this.random.integer(min, max) }, one);
+  }
+
+  /** A time up to that of `count` writes in a row, without faults. */
+  roundTripsMs(count: number): number {
+    const { delayMs, writeMs, turnMs } = this.session.cluster.plan;
+    return this.random.next() * count * (4 * delayMs + writeMs + turnMs);
   }
 
   key(): string {

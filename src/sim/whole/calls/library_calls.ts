@@ -1,6 +1,7 @@
 /** The calls of the client library for keys and leases. */
-import type { CallOptions } from "../../../client/calls.ts";
+import type { CallOptions, WatchSelection } from "../../../client/calls.ts";
 import type { Client } from "../../../client/client.ts";
+import type { PutOptions } from "../../../client/keys/key_store.ts";
 import { differences, revert } from "../../../client/keys/revert.ts";
 import type { Selection } from "../../../client/keys/selection.ts";
 import type { TxnCondition, TxnStep } from "../../../client/keys/txn.ts";
@@ -11,9 +12,9 @@ import { type KeySpan, type Operation, openEnd, spanOf } from "../../workload/op
 import type { CommandResponse } from "../../workload/responses.ts";
 import type { Condition } from "../../workload/commands.ts";
 import { type KeyVersion, valueBytes } from "../../workload/versions.ts";
-import { mayRun } from "../checks/access.ts";
+import { anyUser, mayRun } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
-import type { CallDraw, Draws } from "./draws.ts";
+import type { CallDraw, Draws, Keys, Put } from "./draws.ts";
 import {
   type Expectation,
   expectCommand,
@@ -29,7 +30,7 @@ import { unreadable } from "../../model/reference_history.ts";
 import { KeyValue } from "../../../client/keys/key_value.ts";
 import { oneOf } from "../../checks/matches.ts";
 
-interface LibraryCall extends Expectation {
+export interface LibraryCall extends Expectation {
   readonly input: unknown;
   readonly send: (client: Client, limits: CallOptions) => Promise<unknown>;
 }
@@ -37,9 +38,7 @@ interface LibraryCall extends Expectation {
 const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
   put(draw) {
     const put = draw.put();
-    const { ifRevision } = put;
-    const condition = ifRevision === null ? {} : ifRevision === 0 ? { ifAbsent: true } : { ifRevision };
-    const options = { ...condition, lease: put.lease || undefined, ttlMs: put.ttlMs || undefined };
+    const options = putOptionsOf(put);
     return {
       input: put,
       send: (client, limits) => client.put(keyBytes(put.key), valueBytes(put), { ...limits, ...options }),
@@ -81,26 +80,18 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
       })),
     };
   },
-  update(draw) {
-    const put = { ...draw.put(), ifRevision: 0, lease: 0, ttlMs: 0 };
-    if (draw.mix.isBinary) return read(draw);
+  get: read,
+  revision(draw) {
+    const { at } = draw.moment();
+    const { times } = draw.session.cluster.ledger.of(draw.session.space);
     return {
-      input: put,
-      async send(client, limits) {
-        let seen: string | undefined;
-        await client.update(textOf(keyBytes(put.key)), (old) => ((seen = old), textOf(valueBytes(put))), limits);
-        return { seen, error: null };
-      },
-      needs: mayRun(put),
-      tolerates: ["OVERLOADED", "OUTCOME_UNKNOWN", "FORBIDDEN"],
-      expect(store) {
-        const old = store.keys.get(put.key);
-        store.execute({ ...put, ifRevision: null, lease: old?.lease ?? 0 });
-        return { seen: old && textOf(valueBytes(old)), error: null };
-      },
+      input: { at },
+      send: (client, limits) => client.revision({ ...limits, at }),
+      needs: anyUser,
+      tolerates: at === undefined ? [] : ["TIME_UNKNOWN", "COMPACTED"],
+      expect: ({ revision }) => (at === undefined ? revision : times.revisionAt(at.getTime(), revision)),
     };
   },
-  get: read,
   range(draw) {
     const [range, options] = [draw.range(), { ...draw.moment(), limit: draw.limit(), keysOnly: draw.chance(0.2) }];
     return {
@@ -215,7 +206,7 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     };
   },
   "lease.timeToLive"(draw) {
-    const [id, limit, start] = [draw.lease(), draw.limit(), draw.chance(0.3) ? draw.key() : ""];
+    const [id, limit, start] = [draw.lease(), draw.limit(), draw.chance(0.5) ? draw.key() : ""];
     return {
       input: { id, limit, start },
       send: (client, limits) => client.lease.timeToLive(id, { ...limits, limit, start: keyBytes(start) }),
@@ -239,9 +230,13 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
   },
 };
 
-export const libraryCalls: Readonly<Record<string, CallDraw>> = Object.fromEntries(
-  Object.entries(methods).map(([name, method]) => [name, (draw: Draws) => callOf(draw, name, method(draw))]),
-);
+export const libraryCalls = callsOf(methods);
+
+export function callsOf(table: typeof methods): Readonly<Record<string, CallDraw>> {
+  return Object.fromEntries(
+    Object.entries(table).map(([name, method]) => [name, (draw: Draws) => callOf(draw, name, method(draw))]),
+  );
+}
 
 /** Some calls are aborted. If one then rejects with the reason of the signal, it must have no effect. */
 function callOf(draw: Draws, name: string, { send, ...rest }: LibraryCall): Call {
@@ -263,6 +258,11 @@ function read(draw: Draws): LibraryCall {
   };
 }
 
+export function putOptionsOf({ ifRevision, lease, ttlMs }: Put): PutOptions {
+  const condition = ifRevision === null ? {} : ifRevision === 0 ? { ifAbsent: true as const } : { ifRevision };
+  return { ...condition, lease: lease || undefined, ttlMs: ttlMs || undefined };
+}
+
 export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString();
 }
@@ -282,7 +282,11 @@ export function selectionOf({ start, end, isPrefix }: KeySpan & { readonly isPre
     : { start: keyBytes(start), ...(end !== openEnd && { end: keyBytes(end) }) };
 }
 
-function writeResult(
+export function watchSelectionOf(keys: Keys): WatchSelection {
+  return "key" in keys ? { key: keyBytes(keys.key) } : selectionOf(keys);
+}
+
+export function writeResult(
   { status, revision, modRevision, changed }: CommandResponse,
   fields: object = { deleted: changed },
 ): unknown {

@@ -19,7 +19,7 @@ export const accesses = ["read", "write", "readwrite"] as const;
 export const success = { error: undefined };
 const enable = { kind: "enable", secret: new Uint8Array(0) } as const;
 
-export function drawPolicyChange(draw: Draws): RulesChange {
+export function drawPolicyChange(draw: Draws, kind?: RulesChange["kind"]): RulesChange {
   const [user, role, granted] = [draw.of(userNames), draw.of(roleNames), draw.of([...roleNames, "root"])];
   const secret = simDigest(draw.of([user, `${user}2`]));
   const existing = draw.session.cluster.ledger.policy.roles.get(role) ?? [];
@@ -40,7 +40,7 @@ export function drawPolicyChange(draw: Draws): RulesChange {
     allow: { kind: "allow", name: role, right },
     forbid: { kind: "forbid", name: role, right },
   };
-  return draw.of(Object.values(changes));
+  return kind === undefined ? draw.of(Object.values(changes)) : changes[kind];
 }
 
 /** The changes after which users are enabled, alice may use the keys under the prefix, and bob some keys. */

@@ -147,7 +147,7 @@ export class CallChecker {
   }
 
   /** A node does not go back while it runs, and a new member serves nothing from before it was added. */
-  private staleFloorsOf(space: string, host: Host | undefined): () => Floors {
+  staleFloorsOf(space: string, host: Host | undefined): () => Floors {
     const { group, reference } = this.world.ledger.of(space);
     const node = host?.node;
     const joinedAt = (group === 0 && host !== undefined ? this.world.stateOf(host).joinedAt : null) ?? {

@@ -20,6 +20,8 @@ export class Ledger {
   verifiedBackup: string | null = null;
   /** The newest policy revision that revoked something and was acknowledged. Only such a policy binds the other spaces. */
   revokedFloor = 0;
+  /** By space, the highest revision whose compaction was acknowledged. */
+  readonly compactions = new Map<string, number>();
   /** By group and revision, the oldest policy revision under which a watcher may see the changes. */
   private readonly watchFloors: Map<number, number>[] = [];
 

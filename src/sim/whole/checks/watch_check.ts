@@ -27,9 +27,14 @@ export class WatchCheck {
   /** The revision at which the next change is expected. */
   from: number;
   /** The latest revision at which the watch may have begun, if the node chooses it. */
-  startMax: number;
+  private startMax: number;
   /** Whether the watch may continue after its token has expired, as in etcd. */
   outlivesToken = false;
+  isCompacted = false;
+  /** When the last event arrived. */
+  heardAt = 0;
+  /** The newest revision whose changes the watch has left out because it began later. */
+  private skipped = 0;
   private readonly reference: Reference;
 
   /** Without `from`, the watch begins after the current revision. */
@@ -51,7 +56,21 @@ export class WatchCheck {
 
   /** The changes that the watch must still receive. */
   get outstanding(): readonly Change[] {
-    return this.changesFrom(Math.max(this.from, this.startMax));
+    return this.isCompacted ? [] : this.changesFrom(Math.max(this.from, this.startMax));
+  }
+
+  /** States that `revision` came after the start of the watch. Later events may have arrived already. */
+  mustInclude(revision: number): void {
+    const { client, skipped } = this;
+    check(skipped < revision, "U5", () => `${client.name} missed revision ${skipped}, which followed its watch call`);
+    this.startMax = Math.max(this.from, Math.min(this.startMax, revision));
+  }
+
+  /** As in etcd, the watch begins after the revision of its node, which may be behind but never goes back. */
+  onCreated({ revision, oldest }: { readonly revision: number; readonly oldest: number }): void {
+    const isValid = oldest <= revision && revision <= this.reference.store.revision;
+    check(isValid, "U5", () => `${this.client.name} began after revision ${revision}, at a node that had ${oldest}`);
+    this.from = this.startMax = revision + 1;
   }
 
   /** All events of one revision. Without events, it is a progress notification. */
@@ -59,11 +78,15 @@ export class WatchCheck {
     const { compactedRevision, revision: newest } = this.reference.store;
     const text = (): string => `${this.client.name} received ${show(events)} at revision ${revision}`;
     this.client.cluster.trace.note(revision, text);
-    const missed = this.outstanding.find((change) => change.revision < revision + (events.length === 0 ? 1 : 0));
-    check(missed === undefined, "U5", () => `${text()}, and missed the change at revision ${missed?.revision}`);
+    const unseen = this.changesFrom(this.from);
+    const missed =
+      unseen.findLast((change) => change.revision < revision + (events.length === 0 ? 1 : 0))?.revision ?? 0;
+    check(missed < this.startMax, "U5", () => `${text()}, and missed the change at revision ${missed}`);
+    this.skipped ||= missed;
     check(revision <= newest, "U5", () => `${text()}, which does not exist`);
     if (events.length > 0) {
-      const changes = this.changesFrom(this.from).filter((change) => change.revision === revision);
+      this.heardAt = this.client.cluster.timeline.now;
+      const changes = unseen.filter((change) => change.revision === revision);
       const expected = changes.map((change) => {
         const [whole, bare] = [this.eventOf(change), this.eventOf({ ...change, previous: null })];
         return !this.filter.previous ? bare : revision <= compactedRevision ? oneOf(whole, bare) : whole;
@@ -85,12 +108,16 @@ export class WatchCheck {
       () => `${this.client.name} began with ${show(events)} at revision ${revision}, which is wrong or too old`,
     );
     if (events.length > 0) this.checkAllowed(revision);
+    // The library replaces a compacted initial state by the current state.
+    if (this.reference.store.compactedRevision < this.from) this.skipped = revision;
+    this.mustInclude(this.startMax);
     this.from = this.startMax = revision + 1;
   }
 
   onCompacted(): void {
     const isTrue = this.from <= this.reference.store.compactedRevision;
     check(isTrue, "U5", () => `${this.client.name} was told that revision ${this.from} is compacted`);
+    this.isCompacted = true;
   }
 
   private changesFrom(revision: number): readonly Change[] {

@@ -6,6 +6,7 @@ import { type CallDraw, Draws } from "../calls/draws.ts";
 import { etcdKeyCalls } from "../calls/etcd_keys.ts";
 import { keyRouteCalls } from "../calls/key_routes.ts";
 import { libraryCalls } from "../calls/library_calls.ts";
+import { viewCalls } from "../calls/view_calls.ts";
 import type { Session, SessionOptions } from "./session.ts";
 
 interface Protocol {
@@ -21,7 +22,7 @@ const http = {
 } as const;
 
 export const protocols = {
-  library: { calls: libraryCalls, usual: ["put", "get", "txn", "delete"], options: {} },
+  library: { calls: { ...libraryCalls, ...viewCalls }, usual: ["put", "get", "txn", "delete"], options: {} },
   command: { ...http, options: { triesAllNodes: true } },
   rest: { ...http, options: {} },
   etcd: {

@@ -1,6 +1,6 @@
 /** Clients that add to one counter. The library merges increments that wait for each other into one write. */
 import { asProaError, ProaError } from "../../../lib/errors.ts";
-import { waitMs } from "../../run/random_draws.ts";
+import { pick, waitMs } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 import { valueBytes } from "../../workload/versions.ts";
 import { textOf } from "../calls/library_calls.ts";
@@ -9,7 +9,7 @@ import { type Session } from "./session.ts";
 const key = "counter";
 
 export class Counter {
-  /** The increments that may have been applied. */
+  /** The total of the increments that may have been applied. */
   private sent = 0;
   private readonly sums = new Set<number>();
 
@@ -18,18 +18,34 @@ export class Counter {
       await Promise.all(Array.from({ length: random.integer(1, 3) }, () => this.add(session)));
   }
 
-  private async add(session: Session): Promise<void> {
+  async read(session: Session): Promise<void> {
+    const before = valueIn(session);
+    const value = (await session.library.get(key))?.json() ?? 0;
+    const isTrue = typeof value === "number" && value >= before && value <= valueIn(session);
+    check(isTrue, "U1", () => `${session.name} read ${JSON.stringify(value)} from a counter that was at ${before}`);
+  }
+
+  async add(session: Session): Promise<void> {
     await session.sleep(session.random.integer(0, 10));
     const before = valueIn(session);
-    this.sent++;
-    const sum = await session.library.incr(key).catch(asProaError);
+    const by = session.random.integer(1, 3);
+    const { library } = session;
+    const increment = pick(session.random, [
+      () => library.incr(key, by),
+      () => library.incr(key, BigInt(by), { timeoutMs: 2000 }).then(Number),
+      () => library.prefix(key.slice(0, 3)).incr(key.slice(3), by),
+      () => library.json().incr(key, by),
+    ]);
+    this.sent += by;
+    const sum = await increment().catch(asProaError);
     const after = valueIn(session);
     if (!(sum instanceof ProaError)) {
-      const isTrue = sum > before && sum <= after && !this.sums.has(sum);
+      const steps = Array.from({ length: by }, (_, at) => sum - at);
+      const isTrue = sum >= before + by && sum <= after && !steps.some((step) => this.sums.has(step));
       check(isTrue, "U1", () => `${session.name} got the sum ${sum}, as the counter went from ${before} to ${after}`);
-      this.sums.add(sum);
-    } else if (sum.applied === "no") this.sent--;
-    check(after <= this.sent, "U2", () => `the counter is at ${after} after ${this.sent} increments`);
+      for (const step of steps) this.sums.add(step);
+    } else if (sum.applied === "no") this.sent -= by;
+    check(after <= this.sent, "U2", () => `the counter is at ${after} after increments of ${this.sent}`);
   }
 }
 

@@ -127,10 +127,11 @@ export function etcdLeaderView(session: Session): View {
   return {
     of: leaderIn,
     omitsNull: true,
+    mayBeginStale: true,
     follow: (signal, onView) =>
       new Promise((_, reject) => {
         const stream = session.open(cluster.pickNode(random), "Election/Observe", between(random, 500, 3000), {
-          onMessage: (message) => signal.aborted || onView(message),
+          onMessage: (message) => void (signal.aborted || onView(message)),
           onEnd: (status) => reject(errorOfStatus(status)),
         });
         stream.send({ name });

@@ -1,5 +1,6 @@
 /** Clients that compete through the library for a lock, a semaphore or an election, or keep a lease or a key alive (U6). */
 import type { Lock } from "../../../client/leases/lock.ts";
+import type { LockState } from "../../../client/leases/lock_entries.ts";
 import { asProaError, nullIfFailed, ProaError } from "../../../lib/errors.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
@@ -9,12 +10,21 @@ import { type FoundKey, valueBytes } from "../../workload/versions.ts";
 import type { Draws } from "../calls/draws.ts";
 import { textOf } from "../calls/library_calls.ts";
 import { rootOnly } from "../checks/access.ts";
-import { matches } from "../../checks/matches.ts";
+import { matches, show } from "../../checks/matches.ts";
 import type { View } from "./follower.ts";
 import { type Session } from "./session.ts";
 
-const name = "l";
-const queueName = `/proa/lock/${name}`;
+/** A lock that several clients want. */
+export interface Contest {
+  readonly name: string;
+  /** An election has one holder. */
+  readonly holders: number;
+  /** The probability that a client does not wait. */
+  readonly tryShare: number;
+  /** The mean time for which a client holds the lock. */
+  readonly holdMs: number;
+}
+
 /** Without faults, a waiter learns within this time that it is its turn. Milliseconds. */
 export const handoverMs = 500;
 
@@ -23,6 +33,10 @@ export function queueIn(store: ReferenceStore, prefix: string): readonly FoundKe
   return store
     .find({ start: `${prefix}/`, end: `${prefix}0` })
     .toSorted((a, b) => a.version.createRevision - b.version.createRevision);
+}
+
+export function lockQueueIn(store: ReferenceStore, name: string): readonly FoundKey[] {
+  return queueIn(store, `/proa/lock/${name}`);
 }
 
 /** Fails if a client still waited long after the first state in which it was its turn. */
@@ -36,23 +50,40 @@ export function checkHandover({ session, startedAt }: Draws, isTurn: (store: Ref
   check(waitedMs <= handoverMs, "U6", () => `${session.name} still waited ${waitedMs} ms after its turn had come`);
 }
 
-/** Acquires, holds and releases once. An election has one holder. */
-export async function holdLock(draw: Draws, holders: number): Promise<void> {
+/** Acquires, holds and releases once. */
+export async function holdLock(draw: Draws, { name, holders, tryShare, holdMs }: Contest): Promise<void> {
   const { session, random } = draw;
   const { cluster, library } = session;
   const { reference } = cluster.ledger.of(session.space);
   const own = newValue(draw);
   const value = textOf(valueBytes(own));
   const heldIn = (store: ReferenceStore) =>
-    queueIn(store, queueName)
+    lockQueueIn(store, name)
       .slice(0, holders)
       .find(({ version }) => matches(own, version));
-  const options = { ttlMs: random.integer(1000, 2500), timeoutMs: draw.of([500, 4000, 4000]) };
   const first = reference.position;
+  const onWaiting = (state: LockState): void => {
+    const isTrue = (store: ReferenceStore): boolean => {
+      const entries = entriesIn(store, name);
+      return matches({ name, holders: entries.slice(0, holders), waiters: entries.slice(holders) }, state);
+    };
+    const isWaiter = state.waiters.some((entry) => entry.value === value);
+    check(
+      isWaiter && reference.states.slice(first).some(isTrue),
+      "U6",
+      () => `${session.name} waits in ${show(state)}`,
+    );
+  };
+  const options = {
+    ttlMs: random.integer(1000, 2500),
+    timeoutMs: draw.of([500, 4000, 4000]),
+    ...(draw.chance(0.5) && { onWaiting }),
+  };
+  const isTry = draw.chance(tryShare);
   const acquiring =
-    holders === 1 && draw.chance(0.4)
+    holders === 1 && !isTry && draw.chance(0.5)
       ? library.election(name).campaign(value, options)
-      : library[draw.chance(0.25) ? "tryLock" : "lock"](name, {
+      : library[isTry ? "tryLock" : "lock"](name, {
           ...options,
           holders,
           value,
@@ -61,67 +92,97 @@ export async function holdLock(draw: Draws, holders: number): Promise<void> {
   const lock = await acquiring.catch(asProaError);
   checkHandover(draw, (store) => heldIn(store) !== undefined);
   if (lock === null || lock instanceof ProaError) {
-    const hasLeft = !queueIn(reference.store, queueName).some(({ version }) => matches(own, version));
+    const hasLeft = !lockQueueIn(reference.store, name).some(({ version }) => matches(own, version));
     const mustLeave = (lock === null || lock.code === "WAIT_TIMEOUT") && cluster.isCalm(session.space);
     check(hasLeft || !mustLeave, "U6", () => `${session.name} stays in the queue`);
     if (lock !== null) throw lock;
-    const others = (store: ReferenceStore) => queueIn(store, queueName).filter(({ version }) => !matches(own, version));
+    const others = (store: ReferenceStore) => lockQueueIn(store, name).filter(({ version }) => !matches(own, version));
     const wasTaken = reference.states.slice(first).some((store) => others(store).length >= holders);
     return check(wasTaken, "U6", () => `${session.name} skipped a free lock`);
   }
   cluster.trace.note(lock.token, () => `${session.name} holds ${lock.key} with the token ${lock.token}`);
   const entry = { key: lock.key, version: { createRevision: lock.token } };
   const wasItsTurn = reference.states.slice(first).some((store) =>
-    queueIn(store, queueName)
+    lockQueueIn(store, name)
       .slice(0, holders)
       .some((one) => matches(entry, one)),
   );
   check(wasItsTurn, "U6", () => `${session.name} got ${lock.key} with the token ${lock.token} out of turn`);
-  if (draw.chance(0.3)) cluster.spawn(readQueue(draw));
-  await hold(draw, lock.lost, () => {
+  if (draw.chance(0.3)) cluster.spawn(readQueue(draw, name));
+  await hold(draw, holdMs, lock.lost, () => {
     checkValidity(session, lock);
     return cluster.timeline.now >= lock.heldUntil;
   });
   if (draw.chance(0.25) && (await removeKey(draw, { key: lock.key, createRevision: lock.token }, value)))
     await awaitSoon(draw, () => lock.lost.aborted, "was not told that its key was removed");
-  await lock.release();
-  check(!reference.store.keys.has(lock.key), "U6", () => `${lock.key} exists after its release`);
+  check(lossOf(lock) === lock.lost.reason, "U6", () => `the check of ${lock.key} disagrees with its signal`);
+  if (await end(draw, lock, () => lock.release()))
+    check(!reference.store.keys.has(lock.key), "U6", () => `${lock.key} exists after its release`);
 }
 
-export async function keepLease(draw: Draws): Promise<void> {
-  if (draw.chance(0.5)) return keepRegistered(draw);
+function lossOf(lock: Lock): unknown {
+  try {
+    lock.check();
+    return undefined;
+  } catch (error) {
+    return error;
+  }
+}
+
+/** Releases a handle or disposes of it. Returns false if that may have failed, because `await using` ignores an outage. */
+async function end(
+  draw: Draws,
+  handle: AsyncDisposable & Partial<Pick<Lock, "lost" | "ended">>,
+  release: () => Promise<void>,
+): Promise<boolean> {
+  const { cluster, space, name } = draw.session;
+  const wasLost = handle.lost?.aborted;
+  check(handle.ended?.aborted === wasLost, "U6", () => `the signals of ${name} disagree before its release`);
+  const isDisposed = draw.chance(0.5);
+  await (isDisposed ? handle[Symbol.asyncDispose]() : release());
+  const isReported = handle.ended?.aborted !== false && handle.lost?.aborted === wasLost;
+  check(isReported, "U6", () => `the signals of ${name} are wrong after its release`);
+  return !isDisposed || (cluster.isCalm(space) && !cluster.plan.faults.has("rules"));
+}
+
+export async function keepLease(draw: Draws, holdMs: number): Promise<void> {
   const { cluster, library, space } = draw.session;
   const { reference } = cluster.ledger.of(space);
   const { id } = await library.lease.grant({ ttlMs: draw.random.integer(1000, 2000) });
   const kept = await library.lease.keepAlive(id);
   await draw.session.sleep(0);
-  await hold(draw, kept.lost, () => !reference.store.leases.has(id));
-  if (draw.chance(0.5)) {
+  await hold(draw, holdMs, kept.lost, () => !reference.store.leases.has(id));
+  if (draw.chance(0.4)) {
     kept.stop();
+    check(kept.ended.aborted, "U6", () => `the renewals of lease ${id} have not ended`);
     await draw.session.sleep(kept.ttlMs);
     return check(kept.lost.aborted, "U6", () => `the end of lease ${id} was not reported`);
   }
-  await kept.revoke();
-  check(!reference.store.leases.has(id), "U6", () => `lease ${id} exists after it was revoked`);
+  if (await end(draw, kept, () => kept.revoke()))
+    check(!reference.store.leases.has(id), "U6", () => `lease ${id} exists after it was revoked`);
 }
 
 /** All clients of a space register the same key, so they take it from each other. */
-async function keepRegistered(draw: Draws): Promise<void> {
+export async function keepRegistered(draw: Draws, holdMs: number): Promise<void> {
   const { session, random } = draw;
   const { cluster, library, space } = session;
   const { reference } = cluster.ledger.of(space);
   const [key, own] = ["/registered", newValue(draw)];
   const value = textOf(valueBytes(own));
-  const registration = await library.register(key, value, { ttlMs: random.integer(1000, 2000) });
+  let reported: ProaError | null = null;
+  const onChange = (error: ProaError | null): void => void (reported = error);
+  const registration = await library.register(key, value, { ttlMs: random.integer(1000, 2000), onChange });
   const found = () => reference.store.keys.get(key);
   const isRejected = (): boolean => registration.error !== null && registration.error.code !== "LEASE_LOST";
   for (let rounds = random.integer(0, 3); rounds > 0; rounds--) {
-    await session.sleep(waitMs(random, 300));
+    await session.sleep(waitMs(random, holdMs / 3));
     await removeKey(draw, { key, createRevision: found()?.createRevision ?? 1 }, "none");
     await awaitSoon(draw, () => (found()?.lease ?? 0) !== 0 || isRejected(), "did not register again");
   }
-  await registration.release();
-  check(!matches(own, found() ?? {}), "U6", () => `${key} exists after its release`);
+  await session.sleep(0); // `onChange` runs in a microtask
+  check(registration.error === reported, "U6", () => `${session.name} was not told of ${registration.error?.message}`);
+  if (await end(draw, registration, () => registration.release()))
+    check(!matches(own, found() ?? {}), "U6", () => `${key} exists after its release`);
 }
 
 /** Deletes a key or detaches it from its lease, as an operator might. Returns whether that is known to have happened. */
@@ -142,24 +203,30 @@ function newValue({ mix }: Draws): { readonly value: number; readonly length: nu
   return { value: 0x6c30_3030 + (mix.count % 64) + 256 * ((mix.count++ >> 6) % 64), length: 4 };
 }
 
-export function leaderView({ library }: Session): View {
+export function leaderView({ library }: Session, name: string): View {
   return {
-    of: leaderIn,
+    of: (store) => leaderIn(store, name),
+    isComplete: true,
     async follow(signal, onView) {
-      for await (const leader of library.election(name).observe({ signal })) onView(leader);
+      for await (const leader of library.election(name).observe({ signal })) await onView(leader);
     },
   };
 }
 
 /** A holder is told of the loss before its lease can end, and loses nothing without a fault. */
-async function hold({ session, random }: Draws, lost: AbortSignal, mayHaveEnded: () => boolean): Promise<void> {
+async function hold(
+  { session, random }: Draws,
+  meanMs: number,
+  lost: AbortSignal,
+  mayHaveEnded: () => boolean,
+): Promise<void> {
   const { cluster, space } = session;
   for (
-    const until = cluster.timeline.now + waitMs(random, 900);
+    const until = cluster.timeline.now + waitMs(random, meanMs);
     cluster.timeline.now < until && !lost.aborted && !cluster.haveFaultsEnded;
   ) {
     const isOver = mayHaveEnded();
-    await session.sleep(isOver ? 1 : 100); // a client that was paused runs its timers first
+    await session.sleep(isOver ? 1 : Math.min(100, meanMs + 1)); // a client that was paused runs its timers first
     check(!isOver || lost.aborted, "U6", () => `${session.name} was not told that its lease may have ended`);
   }
   const isUndisturbed = cluster.isCalm(space) && !cluster.plan.faults.has("rules");
@@ -173,12 +240,20 @@ function checkValidity({ cluster, space, name: holder }: Session, { key, heldUnt
   check(heldUntil <= safeUntil, "U6", () => `${holder} relies on its lock ${heldUntil - safeUntil} ms too long`);
 }
 
-function leaderIn(store: ReferenceStore): unknown {
-  const [first] = queueIn(store, queueName);
+function leaderIn(store: ReferenceStore, name: string): unknown {
+  const [first] = lockQueueIn(store, name);
   return first === undefined ? null : { value: textOf(valueBytes(first.version)), token: first.version.createRevision };
 }
 
-function readQueue({ session }: Draws): Promise<unknown> {
+function entriesIn(store: ReferenceStore, name: string): readonly object[] {
+  return lockQueueIn(store, name).map(({ key, version }) => ({
+    key,
+    token: version.createRevision,
+    lease: version.lease,
+  }));
+}
+
+function readQueue({ session }: Draws, name: string): Promise<unknown> {
   const { cluster, library } = session;
   const call = { needs: rootOnly, tolerates: ["COMPACTED"] } as const;
   return Promise.all([
@@ -186,17 +261,12 @@ function readQueue({ session }: Draws): Promise<unknown> {
       ...call,
       name: "leader",
       send: () => library.election(name).leader(),
-      expect: leaderIn,
+      expect: (store) => leaderIn(store, name),
     }),
     cluster.calls.run(session, {
       ...{ ...call, name: "locks" },
       send: async () => (await library.locks({ name })).flatMap(({ holders, waiters }) => [...holders, ...waiters]),
-      expect: (store) =>
-        queueIn(store, queueName).map(({ key, version }) => ({
-          key,
-          token: version.createRevision,
-          lease: version.lease,
-        })),
+      expect: (store) => entriesIn(store, name),
     }),
   ]);
 }

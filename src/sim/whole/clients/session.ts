@@ -2,6 +2,7 @@
 import { requestOf } from "../../../api/build_request.ts";
 import { Client } from "../../../client/client.ts";
 import type { Identity } from "../checks/access.ts";
+import type { Reference } from "../../model/reference.ts";
 import type { Host } from "../../world/host.ts";
 import { type HttpRequest, type HttpResponse, exchange } from "../../../client/http/exchange.ts";
 import { type ClientStream, type StreamListener, SimChannel } from "../world/grpc.ts";
@@ -69,6 +70,11 @@ export class Session {
     const { timeoutMs, repeatUnknown = true } = this.options;
     const options = { endpoints, space, timeoutMs, repeatUnknown, ...(credentials && { credentials }) };
     return (this.client ??= new Client(options, this.machine.platform));
+  }
+
+  /** The model of the session's space. A restore replaces it. */
+  get reference(): Reference {
+    return this.cluster.ledger.of(this.space).reference;
   }
 
   /** The etcd API takes no password with a call. */

@@ -4,7 +4,7 @@ import { defaultSpace } from "../../../wire/mod.ts";
 import { between, happens, pick, streamOf, waitMs } from "../../run/random_draws.ts";
 import type { Host } from "../../world/host.ts";
 import { adminRouteCalls, drawAdminCall } from "../calls/admin_calls.ts";
-import { type CallDraw, Draws } from "../calls/draws.ts";
+import { type CallDraw, Draws, keyPrefix } from "../calls/draws.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
 import { checkEffects } from "../checks/effects.ts";
 import {
@@ -18,12 +18,14 @@ import {
 } from "./caller.ts";
 import { Counter } from "./counter.ts";
 import { contend, etcdLeaderView } from "./etcd_contenders.ts";
-import { emptinessView, Follower, type View, prefixView } from "./follower.ts";
-import { holdLock, keepLease, leaderView } from "./lock_holders.ts";
+import { Follower, keyViews, type View } from "./follower.ts";
+import { holdLock, keepLease, keepRegistered, leaderView } from "./lock_holders.ts";
 import { Operator } from "./operator.ts";
-import { runPeriodicJob } from "./periodic_job.ts";
+import { PeriodicJobs } from "./periodic_job.ts";
 import { Session, type SessionOptions } from "./session.ts";
-import { Watcher, watcherKinds } from "./watchers.ts";
+import { watcherKinds } from "./watch_protocols.ts";
+import { Watcher } from "./watchers.ts";
+import { drawEpisodes } from "../episodes/episodes.ts";
 import { asProaError } from "../../../lib/errors.ts";
 
 export const asRoot = { user: "root", space: defaultSpace, timeoutMs: 3000, usesToken: false } as const;
@@ -58,17 +60,17 @@ export class Workload {
     }
     for (const kind of watcherKinds.filter(() => happens(random, 0.3)))
       this.watch(new Watcher(this.newSession(`${kind} watcher`, protocols[kind].options), kind));
-    if (!cluster.mix.isBinary && happens(random, 0.2))
-      this.follow(pick(random, [prefixView, emptinessView]), { user: "root" });
+    if (happens(random, 0.2)) this.follow((session) => pick(random, keyViews(session, keyPrefix)), { user: "root" });
   }
 
   startOtherClients(): void {
     const { cluster, random, operator } = this;
-    if (happens(random, 0.35))
+    if (happens(random, 0.3))
       this.startContest(pick(random, ["lock", "lock", "semaphore", "lease", "etcd", "etcd"] as const));
-    if (happens(random, 0.15)) this.startContest("period");
-    if (happens(random, 0.1)) {
-      const counter = new Counter();
+    if (happens(random, 0.08)) this.startContest("period");
+    const counter = new Counter();
+    for (const episode of drawEpisodes(cluster, counter)) this.run(episode());
+    if (happens(random, 0.05)) {
       for (const name of ["counter 1", "counter 2"])
         this.run(counter.run(this.newSession(name, asRoot), () => !this.isOperating));
     }
@@ -173,23 +175,30 @@ export class Workload {
       timeoutMs: 5000,
       usesToken: kind === "etcd",
     };
-    const spentPeriods = new Set<string>();
+    const jobs = new PeriodicJobs("p", 1000);
+    const contest = { name: "l", holders: 1, tryShare: 0.2, holdMs: 900 };
     const compete = async (session: Session): Promise<void> => {
       for (; this.isOperating; await session.sleep(waitMs(random, 300))) {
         const draw = new Draws(session, cluster.pickNode(random));
         const turn = {
-          lock: () => holdLock(draw, 1),
-          semaphore: () => holdLock(draw, 2),
-          lease: () => keepLease(draw),
+          lock: () => holdLock(draw, contest),
+          semaphore: () => holdLock(draw, { ...contest, holders: 2 }),
+          lease: () => draw.of([keepLease, keepRegistered])(draw, contest.holdMs),
           etcd: () => contend(draw),
-          period: () => runPeriodicJob(session, spentPeriods),
+          period: () =>
+            jobs.call(draw, {
+              periodMs: draw.of([1000, 1000, 1000, 3000]),
+              jobMs: draw.of([20, 20, 500]),
+              wait: draw.chance(0.8),
+            }),
         }[kind]();
         await session.onError(await turn.then(() => null, asProaError));
       }
     };
     for (let number = { lock: 3, semaphore: 4, lease: 2, etcd: 3, period: 3 }[kind]; number > 0; number--)
       this.run(compete(this.newSession(`${kind} holder ${number}`, options)));
-    if (kind !== "lease" && happens(random, 0.4)) this.follow(kind === "etcd" ? etcdLeaderView : leaderView, options);
+    if (kind !== "lease" && happens(random, 0.4))
+      this.follow(kind === "etcd" ? etcdLeaderView : (session) => leaderView(session, contest.name), options);
   }
 
   /** A client that was waiting for a node calls it as soon as it listens. */
