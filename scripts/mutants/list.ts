@@ -1,5 +1,6 @@
 /** All deliberate bugs, each of which the simulator or a test must find. */
 import { answersMutants } from "./answers.ts";
+import { clientMutants } from "./clients.ts";
 import { datagramsMutants } from "./datagrams.ts";
 import { diskMutants } from "./disk.ts";
 import { electionsMutants } from "./elections.ts";
@@ -45,6 +46,7 @@ export const mutants: readonly Mutant[] = [
   ...keyLeasesMutants,
   ...regressionMutants,
   ...wholeNodeMutants,
+  ...clientMutants,
   ...periodMutants,
   ...waitMutants,
   ...restartMutants,

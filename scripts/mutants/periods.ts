@@ -3,12 +3,7 @@ import type { Mutant } from "./mutant.ts";
 
 export const periodMutants: readonly Mutant[] = [
   mutant("a claim is compared with the arrival, not with the period", ">= skipped.period.getTime()", ">= dueMs"),
-  mutant(
-    "the record is not read again under the lock",
-    "isClaimed(record) ? skipped :",
-    "false ? skipped :",
-    "delayed before it got the lock",
-  ),
+  mutant("the record is not read again under the lock", "isClaimed(record) ? skipped :", "false ? skipped :"),
   mutant(
     "the host's clock decides",
     "await call.overHttp({ timeoutMs, signal }, (http) => clusterTime(http, claimedMs - skewMsMax))",

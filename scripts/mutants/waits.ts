@@ -1,7 +1,6 @@
 /** Bugs in waiting for keys, and in keeping files current. */
 import type { Edit, Mutant, Scenario } from "./mutant.ts";
 
-const waitFor = "src/client/watch/wait_for.ts";
 const writerTests = "test/cli/watch_write_test.ts";
 
 function mutant(name: string, edit: Edit, scenario: Scenario): Mutant {
@@ -10,24 +9,9 @@ function mutant(name: string, edit: Edit, scenario: Scenario): Mutant {
 
 export const waitMutants: readonly Mutant[] = [
   mutant(
-    "a write overtakes the start of a watch",
-    { file: "src/client/watch/watch_starts.ts", find: "this.starts.size > 0", replace: "false" },
-    { file: "test/client/watch_start_test.ts", title: "a watch sees every kind of write" },
-  ),
-  mutant(
-    "a mirror follows an unrelated cluster",
-    { file: "src/client/watch/mirror.ts", find: "pin.id = null;", replace: "pin.id = pin.lineage = null;" },
-    { file: "test/e2e/replaced_cluster_test.ts", title: "reject three empty nodes" },
-  ),
-  mutant(
     "a restore gets a new lineage",
     { file: "src/recovery/fencing.ts", find: "store.amend({ records });", replace: "" },
     { file: "test/recovery/lineage_test.ts", title: "have its id as their lineage" },
-  ),
-  mutant(
-    "an update counts as a new key",
-    { file: waitFor, find: "now.version === 1", replace: "true" },
-    { file: "test/client/wait_for_test.ts", title: "a state that lasts one revision" },
   ),
   mutant(
     "a written file is never followed by a reload after a crash",
