@@ -1,7 +1,7 @@
 /** The hint for default endpoints that do not respond on a host with a node, where a demo would take that node's port. */
 import type { Environment } from "../context.ts";
 import { demoServices } from "../../src/demo/demo_services.ts";
-import { defaultDataDirectory } from "../../src/demo/paths.ts";
+import { defaultDataDirectory } from "../../src/host/state_paths.ts";
 import { restartCommand } from "../../src/host/node_process.ts";
 import { hasService } from "../../src/host/service_unit.ts";
 import { orNull } from "../../src/lib/system_errors.ts";

@@ -4,7 +4,7 @@ import { kebabCase } from "../parser/command.ts";
 import { certKeyVariable, readVariable } from "../parser/global_options.ts";
 import type { Environment } from "../context.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { defaultDataDirectory } from "../../src/demo/paths.ts";
+import { defaultDataDirectory } from "../../src/host/state_paths.ts";
 import { defaultPeerPort, parseServers } from "../../src/api/server_list.ts";
 import type { Owner } from "../../src/storage/mod.ts";
 import type { ConfigFile } from "./config_file.ts";

@@ -1,6 +1,6 @@
 /** The settings that a start uses, for `proa node start` and the commands that describe it. Writes nothing. */
 import { join } from "node:path";
-import { defaultDataDirectory } from "../../src/demo/paths.ts";
+import { defaultDataDirectory } from "../../src/host/state_paths.ts";
 import { memoryLimit } from "../../src/runtime/memory_limit.ts";
 import { securityFile } from "../../src/storage/mod.ts";
 import { type NodeSettingName, type NodeSettingValues, settingNames } from "./node_settings.ts";

@@ -1,7 +1,8 @@
 /** Finds the endpoints of the user's running demo. */
 import { readFileSync } from "node:fs";
 import { isEndpoint, hasSecureScheme } from "../api/endpoints.ts";
-import { demoEndpointsFile, type PathEnvironment } from "./paths.ts";
+import { demoEndpointsFile } from "./paths.ts";
+import type { PathEnvironment } from "../host/state_paths.ts";
 import { orNull } from "../lib/system_errors.ts";
 
 export interface DemoServices {

@@ -14,7 +14,7 @@ import { detachedVariable, type StartReport } from "../../process/detached.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import { readTokenFile } from "../token/subcommands.ts";
 import { invitationText } from "./managed.ts";
-import { defaultDataDirectory } from "../../../src/demo/paths.ts";
+import { defaultDataDirectory } from "../../../src/host/state_paths.ts";
 import { type NodeFile, readNodeFile } from "../../../src/host/node_file.ts";
 import { killNode, rejoinAdvice, stopMs, stopNode } from "../../../src/host/node_process.ts";
 import { waitUntil } from "../../../src/host/wait.ts";

@@ -11,7 +11,7 @@ import { planService } from "./service_plan.ts";
 import { verifiedProcess } from "./subcommands.ts";
 import { unitText } from "./unit.ts";
 import { isService, unitPath } from "../../../src/host/service_unit.ts";
-import { defaultDataDirectory } from "../../../src/demo/paths.ts";
+import { defaultDataDirectory } from "../../../src/host/state_paths.ts";
 import { findNode, stopNode } from "../../../src/host/node_process.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";

@@ -26,7 +26,7 @@ import { NodeLog } from "./node_log.ts";
 import type { EtcdMemberOptions, StartOptions } from "../../../src/server/settings.ts";
 import type { WarmUpOptions } from "../../../src/server/warm_up/warm_up.ts";
 import { startStoreNode } from "../../../src/server/store_node.ts";
-import { membersDirectory } from "../../../src/demo/paths.ts";
+import { membersDirectory } from "../../../src/host/state_paths.ts";
 import { isManaged } from "../../../src/server/managed/pki_directory.ts";
 import { updateStartRecord } from "../../../src/server/start_record.ts";
 import { scheduleIn } from "../../../src/service/backup/schedule.ts";
