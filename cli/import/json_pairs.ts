@@ -167,7 +167,8 @@ export class JsonSource implements Source {
   }
 
   /**
-   * The pairs of the previous object, unless both objects have the same names: the names are then columns, not keys.
+   * Holds back the pairs of this object, and returns the pairs of the previous object. Throws if the objects look like
+   * rows of a table: their field names repeat, or include "key" and "value". Such names must not become keys.
    */
   private releasePrevious(names: readonly string[], pairs: readonly Pair[], line: number): readonly Pair[] {
     const { latest } = this;

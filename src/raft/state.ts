@@ -289,8 +289,8 @@ export class RaftState {
   }
 
   /**
-   * Draws a random timeout to make repeated split votes unlikely (§5.2). A long timeout gets proportionally less
-   * jitter, twice the observed delay, because clients are waiting.
+   * Sets the election deadline, with random jitter that makes repeated split votes unlikely (§5.2). The jitter is at
+   * most one election timeout or half of `minMs`, whichever is longer, because more would prolong a slow failover.
    */
   private setElectionTimer(minMs: Millis): void {
     const jitterMs = Math.max(this.options.electionTimeoutMs, Math.ceil(minMs / 2));

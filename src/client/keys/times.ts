@@ -1,6 +1,6 @@
 /**
- * The calls of the library that involve times. Compatibility (0.2.0): they use HTTP, where a node rejects only the one
- * request.
+ * Converts the option `at` and the responses of `GET /v1/history` for the library. Compatibility (0.2.0): calls with
+ * times use HTTP, where a node that does not support them rejects only that request.
  */
 import { ProaError } from "../../lib/errors.ts";
 import { type Moment, momentForms, parseMoment } from "../../lib/moment.ts";

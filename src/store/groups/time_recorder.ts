@@ -85,7 +85,10 @@ export class TimeRecorder {
     this.reset();
   }
 
-  /** Suspends or resumes the dating of revisions. Returns whether it did. */
+  /**
+   * Suspends the recording of revision times if the wall clock has fallen behind, and resumes it once the clock has
+   * caught up. Returns true if it suspended or resumed the recording.
+   */
   private checkClock(): boolean {
     const { reference, suspendedUntilMs, ports } = this;
     const { times } = this.store;
