@@ -17,6 +17,7 @@ import { exitOfSignal } from "./process/stop_signals.ts";
 import { onLostAccess } from "../src/lib/acl.ts";
 import { unreachable } from "../src/lib/assert.ts";
 import { ProaError, unlessFailed } from "../src/lib/errors.ts";
+import { onAmbiguousUnit } from "../src/lib/value_parsers.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import { setProcessAuthorization } from "../src/client/credentials.ts";
 
@@ -29,6 +30,7 @@ export async function main(runtime: Runtime): Promise<never> {
   const wantsJson = (): boolean => asksForJson(argv) ?? ["json", "jsonl"].includes(env["PROA_OUTPUT"] ?? "");
   warnings.asJson = wantsJson;
   onLostAccess(warn);
+  onAmbiguousUnit(warn);
   const fail = (error: unknown): never => {
     const report = errorReport(error, wantsJson());
     err(report.text);

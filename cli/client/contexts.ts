@@ -1,6 +1,6 @@
 /** Applies saved contexts to the global options of a command. */
 import type { Context, Environment, Globals } from "../context.ts";
-import { serviceList } from "../parser/values.ts";
+import { serviceList } from "../../src/api/endpoint_parsers.ts";
 import { givenCredentials, withContext } from "../../src/client/contexts.ts";
 import type { ConnectionSettings } from "../../src/client/contexts.ts";
 

@@ -2,7 +2,7 @@
 import { dirname, resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
 import type { Environment } from "../context.ts";
-import { homePath } from "../parser/home_path.ts";
+import { homePath } from "../../src/host/home_path.ts";
 import { readText } from "../input/text_file.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { keysOf, settingNames, settingOf, type NodeSettingName } from "./node_settings.ts";

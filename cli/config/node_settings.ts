@@ -12,7 +12,7 @@ import {
   sizeBetween,
   spaceName,
   text,
-} from "../parser/values.ts";
+} from "../../src/lib/value_parsers.ts";
 import {
   advertised,
   certificateNames,

@@ -14,8 +14,9 @@ import { isWildcard, parseAllowedHost } from "../../src/lib/hosts.ts";
 import { addressOfUrl } from "../../src/lib/member_url.ts";
 import type { Addresses } from "../../src/server/settings.ts";
 import { InvalidValueError, type Parse } from "../parser/command.ts";
-import { pathText } from "../parser/home_path.ts";
-import { choice, endpoint, endpointList, list, switchText } from "../parser/values.ts";
+import { pathText } from "../../src/host/home_path.ts";
+import { choice, list, switchText } from "../parser/values.ts";
+import { endpoint, endpointList } from "../../src/api/endpoint_parsers.ts";
 
 export type TomlValue = string | number | boolean | readonly string[];
 

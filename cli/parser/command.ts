@@ -5,6 +5,9 @@
 import { assert } from "../../src/lib/assert.ts";
 import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
 import { secretInValue } from "../../src/lib/secrets.ts";
+import { InvalidValueError, type Parse } from "../../src/lib/value_parsers.ts";
+
+export { InvalidValueError, type Parse };
 
 /** The declaration of one command. cli/commands/implementations.ts names the function that runs it. */
 export interface Command<
@@ -75,20 +78,6 @@ export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
 export interface Input<A extends ArgumentSpecs, O extends OptionSpecs> {
   readonly args: { readonly [K in keyof A]: A[K] extends ArgumentSpec<infer T> ? T : never };
   readonly options: { readonly [K in keyof O]: O[K] extends OptionSpec<infer T> ? T : never };
-}
-
-/** Parses a value. Throws {@link InvalidValueError} with the reason. */
-export interface Parse<T> {
-  (text: string): T;
-  /** The allowed values, if there are only a few. */
-  readonly words?: readonly string[];
-  /** For a list whose option may be repeated: the separator with which the occurrences are joined. */
-  readonly separator?: string;
-}
-
-/** The reason why a text is not a value, to follow a colon: "expected a number". */
-export class InvalidValueError extends Error {
-  override readonly name = "InvalidValueError";
 }
 
 /** Parses `text`. If it is not a value, throws the error that `errorOf` makes of the reason. */

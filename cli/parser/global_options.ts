@@ -1,7 +1,8 @@
 /** The global flags, and the precedence of flag, environment variable and default. */
 import { flag, InvalidValueError, option, type Input, type OptionSpec } from "./command.ts";
-import { pathText } from "./home_path.ts";
-import { choice, duration, serviceList, spaceName, switchText, text } from "./values.ts";
+import { pathText } from "../../src/host/home_path.ts";
+import { choice, duration, spaceName, switchText, text } from "./values.ts";
+import { serviceList } from "../../src/api/endpoint_parsers.ts";
 import type { Environment, Globals } from "../context.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { unsetCommand } from "../../src/lib/shell_quote.ts";

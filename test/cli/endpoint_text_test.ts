@@ -3,7 +3,7 @@ import { report } from "./reports.ts";
 import { expect, test } from "bun:test";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { endpointList, serviceList } from "../../cli/parser/values.ts";
+import { endpointList, serviceList } from "../../src/api/endpoint_parsers.ts";
 import { withPortDiagnosis } from "../../cli/client/replicate_ports.ts";
 import { readEndpoint } from "../../src/api/endpoints.ts";
 import { ProaError } from "../../src/lib/errors.ts";

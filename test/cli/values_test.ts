@@ -1,6 +1,7 @@
 /** Parsing and validation of option values. */
 import { describe, expect, test } from "bun:test";
-import { byteSize, choice, duration, endpoint, integer, list, switchText, text } from "../../cli/parser/values.ts";
+import { byteSize, choice, duration, integer, list, switchText, text } from "../../cli/parser/values.ts";
+import { endpoint } from "../../src/api/endpoint_parsers.ts";
 
 describe("duration parsing", () => {
   for (const [typed, millis] of [

@@ -1,7 +1,7 @@
 /** `proa backup`: saves, verifies and restores backups. */
 import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
 import { nodeSettingFlags } from "../../config/node_settings.ts";
-import { pathText } from "../../parser/home_path.ts";
+import { pathText } from "../../../src/host/home_path.ts";
 import { choice, integer, text, list } from "../../parser/values.ts";
 
 /** A line break joins the occurrences, so that a comment at the end of one does not hide the next. */

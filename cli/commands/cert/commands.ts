@@ -1,6 +1,6 @@
 /** The definitions of the `proa cert` commands, which issue and inspect certificates, and rotate a cluster's CA. */
 import { command, flag, option, optionOr, required, rest, yesFlag } from "../../parser/command.ts";
-import { pathText } from "../../parser/home_path.ts";
+import { pathText } from "../../../src/host/home_path.ts";
 import { text, integer, duration } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
 

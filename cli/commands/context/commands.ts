@@ -1,7 +1,7 @@
 /** `proa context`: saved connection settings. */
 import { contextNameRule, isContextName } from "./context_name.ts";
 import { command, flag, InvalidValueError, option, optional, required, yesFlag } from "../../parser/command.ts";
-import { pathText } from "../../parser/home_path.ts";
+import { pathText } from "../../../src/host/home_path.ts";
 import { integer, text } from "../../parser/values.ts";
 
 function newName(name: string): string {

@@ -1,7 +1,7 @@
 /** The connection file: one context as a JSON object, with its certificates inline. It never contains a path. */
 import { contextNameRule, isContextName } from "./context_name.ts";
 import { parseOrThrow } from "../../parser/command.ts";
-import { serviceList } from "../../parser/values.ts";
+import { serviceList } from "../../../src/api/endpoint_parsers.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
 import { isSpaceName } from "../../../src/lib/space_name.ts";

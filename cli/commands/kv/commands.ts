@@ -1,6 +1,6 @@
 /** `proa kv`: reading and writing keys. */
 import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
-import { pathText } from "../../parser/home_path.ts";
+import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, requestIdText, signedInteger, text, timeToLive } from "../../parser/values.ts";

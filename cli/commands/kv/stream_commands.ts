@@ -1,6 +1,6 @@
 /** The subcommands of `proa kv` that stream: watch, export and import. */
 import { command, flag, option, optional, optionOr } from "../../parser/command.ts";
-import { pathText } from "../../parser/home_path.ts";
+import { pathText } from "../../../src/host/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
 import { choice, duration, integer, text } from "../../parser/values.ts";

@@ -1,6 +1,6 @@
 /** `proa token`: the tokens with which new hosts join a cluster. */
 import { command, option, optionOr, required, yesFlag } from "../../parser/command.ts";
-import { pathText } from "../../parser/home_path.ts";
+import { pathText } from "../../../src/host/home_path.ts";
 import { text, timeToLive } from "../../parser/values.ts";
 
 const create = command({
