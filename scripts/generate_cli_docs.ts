@@ -2,7 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { settingNames, settingOf } from "../cli/config/node_settings.ts";
+import { nodeSettingFlags } from "../cli/config/setting_flags.ts";
+import { settingNames } from "../src/server/node_settings.ts";
 import { type Command, type Example, kebabCase, type OptionSpec } from "../cli/parser/command.ts";
 import { commands } from "../cli/commands/index.ts";
 import { environmentVariableOf, globalOptions } from "../cli/parser/global_options.ts";
@@ -178,7 +179,7 @@ function commandSection(command: Command): string {
 }
 
 function isNodeSetting(name: string, spec: OptionSpec): boolean {
-  return settingNames.some((setting) => setting === name && settingOf(setting).option === spec);
+  return settingNames.some((setting) => setting === name && nodeSettingFlags[setting] === spec);
 }
 
 /** A comment cannot follow a here-document, and would be out of sight after a long line. */

@@ -1,5 +1,5 @@
 /** The members of a new cluster, from flags and files: the server list, and which of its nodes are learners. */
-import type { NodeValues } from "./node_settings.ts";
+import type { NodeValues } from "../../src/server/node_settings.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { ServerAddress } from "../../src/api/server_list.ts";
 

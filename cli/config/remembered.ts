@@ -8,8 +8,15 @@ import { isPipe } from "../../src/lib/pipes.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 import { readStartRecord, type SettingTexts, type StartRecord } from "../../src/server/start_record.ts";
 import type { ConfigFile } from "./config_file.ts";
-import { type NodeSettingName, settingNames, settingOf } from "./node_settings.ts";
-import { type Sources, type SourcedValue, sourcedSettings, valuesOf } from "./resolve.ts";
+import {
+  isReplaced,
+  type NodeSettingName,
+  type NodeSettingValues,
+  settingNames,
+  settingOf,
+} from "../../src/server/node_settings.ts";
+import { flagText } from "../../src/server/setting_types.ts";
+import { givenValues, type Sources } from "./resolve.ts";
 
 export interface Start {
   readonly sources: Sources;
@@ -24,17 +31,17 @@ export interface Start {
   readonly missingConfig: string | null;
 }
 
-type Settings = ReadonlyMap<NodeSettingName, SourcedValue>;
+type Settings = Partial<NodeSettingValues>;
 
 /** A new address replaces the whole member list, which a node that has data does not need. */
-const addressNames = ["servers", "members", "learners", "advertise"] as const;
+const addressNames: readonly NodeSettingName[] = ["servers", "members", "learners", "advertise"];
 
 /** The variable inherits nothing, but still prevents a new cluster. */
 const forgetAdvice = "start once with all flags, and with PROA_EXISTING=true instead of --existing";
 
 /** The record of `data`. A start that inherits nothing does not depend on it. Throws DATA_CORRUPT. */
 export function lastStartOf(data: string, given: Sources): StartRecord | null {
-  const isNeeded = given.typed.existing === true && !givenSettings(given).has("insecure");
+  const isNeeded = given.typed.existing === true && givenValues(given).insecure === undefined;
   return isNeeded ? readStartRecord(data) : unlessFailed(() => readStartRecord(data));
 }
 
@@ -42,68 +49,115 @@ export function lastStartOf(data: string, given: Sources): StartRecord | null {
  * Only the flag `--existing` inherits. PROA_EXISTING and the key in a file belong to deployments that state all their
  * settings, where a removed setting must take effect. Throws USAGE.
  */
-export async function combineStarts(named: Sources, data: string, last: StartRecord | null): Promise<Start> {
-  const inherits = last !== null && named.typed.existing === true;
-  // The remembered file stays below the remembered flags, also if this start names it again.
-  const isSameConfig = inherits && named.file !== null && storedPath(named.file.path, data) === last.config;
-  const given = isSameConfig ? { ...named, file: null } : named;
-  const [own, ownFlags] = [givenSettings(given), givenSettings({ ...given, file: null })];
-  // The settings of a start with --insecure were given together with that flag, so it does not replace them.
-  const replaces = (other: NodeSettingName): boolean =>
-    (own.get(other)?.value ?? false) !== false && !(other === "insecure" && inherits && last.insecure === true);
-  const isReplaced = (name: NodeSettingName): boolean =>
-    own.has(name) || settingOf(name).replacedBy?.some(replaces) === true;
-  const ownTexts = textsOf(own, data);
-  const isRepeated = ({ key }: { readonly key: string }): boolean => ownTexts[key] === last?.settings[key];
-  const omitted = namesIn(last?.settings ?? {}).filter((name) => !ownFlags.has(name) && !isRepeated(settingOf(name)));
-  const kept = inherits ? omitted.filter((name) => !isReplaced(name)) : [];
-  const lost = omitted.filter((name) => isReplaced(name) || !(inherits || settingOf(name).isSecurity));
-  const omittedConfig = given.file === null ? last?.config : undefined;
-
-  const typed = { ...given.typed, ...valuesOf(readTexts(last?.settings ?? {}, kept, data)), ...(inherits && { data }) };
-  const flags = givenSettings({ typed, env: given.env, file: null });
-  const configPath = inherits && typeof omittedConfig === "string" ? resolve(data, omittedConfig) : null;
-  const missingConfig = configPath !== null && !existsSync(configPath) ? configPath : null;
-  const inheritsFile = inherits && omittedConfig !== undefined && missingConfig === null;
-  const inheritedFile = inheritsFile ? await fileOf(omittedConfig, data, given.env) : null;
-  const file = given.file ?? inheritedFile;
-  const overridden = [...(file?.values.keys() ?? [])].filter(
-    (name) =>
-      settingOf(name).isOneTime &&
-      name !== "insecure" &&
-      (flags.has(name) ||
-        (inheritedFile !== null && last?.overridden?.includes(settingOf(name).key)) ||
-        (addressNames.some((each) => each === name) && (flags.has("servers") || flags.has("advertise")))),
-  );
-  const values = [...(inheritedFile?.values ?? [])].filter(([name]) => !overridden.includes(name));
-  const describe = (names: readonly NodeSettingName[], hasConfig: boolean): string =>
-    quoteLine([...flagsOf(last?.settings ?? {}, names, data), ...(hasConfig ? configFlags(omittedConfig, data) : [])]);
-  const isPiped = file !== null && isPipe(file.path);
+export async function combineStarts(given: Sources, data: string, last: StartRecord | null): Promise<Start> {
+  if (last !== null && given.typed.existing === true) return inheritingStart(given, data, last);
   return {
-    sources: { typed, env: given.env, file: inheritedFile ? { ...inheritedFile, values: new Map(values) } : file },
-    record: {
-      version: 1,
-      settings: textsOf(flags, data),
-      config: isPiped ? textsOf(givenSettings({ typed: {}, env: {}, file }), data) : storedPath(file?.path, data),
-      overridden: overridden.length === 0 || isPiped ? undefined : overridden.map((name) => settingOf(name).key),
-      ...(missingConfig !== null && { config: omittedConfig, overridden: last?.overridden }),
-      insecure: (flags.get("insecure") ?? (isPiped ? own.get("insecure") : undefined))?.value === true || undefined,
-      has_privileged_port: last?.has_privileged_port,
-      backup_to: last?.backup_to,
-    },
-    inherited: describe(kept, inheritsFile),
-    dropped: describe(lost, !inherits),
-    lacksRecord: last === null && named.typed.existing === true,
-    missingConfig,
+    sources: given,
+    record: recordOf(given, overriddenKeys(given), data, last),
+    inherited: "",
+    dropped: last === null ? "" : quoteLine(droppedFlags(given, data, last)),
+    lacksRecord: given.typed.existing === true,
+    missingConfig: null,
   };
 }
 
-function givenSettings(sources: Sources): Settings {
-  return new Map([...sourcedSettings(sources)].filter(([, { source }]) => source !== "default"));
+/** In order of precedence: the given flags and variables, a new file, the remembered flags, and the remembered file. */
+async function inheritingStart(named: Sources, data: string, last: StartRecord): Promise<Start> {
+  const hasNewFile = named.file !== null && storedPath(named.file.path, data) !== last.config;
+  const given = hasNewFile ? named : { ...named, file: null };
+  // The settings of a start with --insecure were given together with that flag, so it does not replace them.
+  const replacing = { ...givenValues(given), ...(last.insecure === true && { insecure: false }) };
+  const omitted = omittedNames(given, data, last);
+  const kept = omitted.filter((name) => !isReplaced(name, replacing));
+  const lost = omitted.filter((name) => isReplaced(name, replacing));
+  const sources = { ...given, typed: { ...given.typed, ...readTexts(last.settings, kept, data), data } };
+  const keptFlags = flagsOf(last.settings, kept, data);
+  const start: Start = {
+    sources,
+    record: recordOf(sources, overriddenKeys(sources), data, last),
+    inherited: quoteLine(keptFlags),
+    dropped: quoteLine(flagsOf(last.settings, lost, data)),
+    lacksRecord: false,
+    missingConfig: null,
+  };
+
+  const { config } = last;
+  if (hasNewFile || config === undefined) return start;
+  if (typeof config === "string" && !existsSync(resolve(data, config))) {
+    const record = { ...start.record, config, overridden: last.overridden };
+    return { ...start, record, missingConfig: resolve(data, config) };
+  }
+  const file = await fileOf(config, data, given.env);
+  const overridden = overriddenKeys({ ...sources, file }, last.overridden);
+  return {
+    ...start,
+    sources: { ...sources, file: file && withoutKeys(file, overridden) },
+    record: recordOf({ ...sources, file }, overridden, data, last),
+    inherited: quoteLine([...keptFlags, ...configFlags(config, data)]),
+  };
+}
+
+/** What a start without `--existing` loses. The server still inherits the security settings. */
+function droppedFlags(given: Sources, data: string, last: StartRecord): readonly string[] {
+  const values = givenValues(given);
+  const lost = omittedNames(given, data, last).filter(
+    (name) => settingOf(name).inherited !== "always" || isReplaced(name, values),
+  );
+  return [...flagsOf(last.settings, lost, data), ...(given.file === null ? configFlags(last.config, data) : [])];
+}
+
+/** The remembered settings that no flag or variable sets, and that the given file does not repeat. */
+function omittedNames(given: Sources, data: string, last: StartRecord): readonly NodeSettingName[] {
+  const flags = givenValues({ ...given, file: null });
+  const texts = textsOf(givenValues(given), data);
+  return namesIn(last.settings).filter((name) => {
+    const { key } = settingOf(name);
+    return flags[name] === undefined && texts[key] !== last.settings[key];
+  });
+}
+
+/**
+ * The keys of the file that are overridden by a flag that is never inherited, now or `earlier`. Without this list, the
+ * next start would return to the file's value, such as the address before a move.
+ */
+function overriddenKeys(sources: Sources, earlier: readonly string[] = []): readonly string[] {
+  const flags = givenValues({ ...sources, file: null });
+  const hasAddress = (flags.servers ?? flags.advertise) !== undefined;
+  return [...(sources.file?.values.keys() ?? [])].flatMap((name) => {
+    const { key, inherited } = settingOf(name);
+    if (inherited !== "never" || name === "insecure") return [];
+    const isOverridden = flags[name] !== undefined || (hasAddress && addressNames.includes(name));
+    return isOverridden || earlier.includes(key) ? [key] : [];
+  });
+}
+
+function withoutKeys(file: ConfigFile, keys: readonly string[]): ConfigFile {
+  return { ...file, values: new Map([...file.values].filter(([name]) => !keys.includes(settingOf(name).key))) };
+}
+
+/** A pipe cannot be read again, so the record holds its settings instead of its path. */
+function recordOf(
+  sources: Sources,
+  overridden: readonly string[],
+  data: string,
+  last: StartRecord | null,
+): StartRecord {
+  const { file } = sources;
+  const flags = givenValues({ ...sources, file: null });
+  const piped = file !== null && isPipe(file.path) ? givenValues({ typed: {}, env: {}, file }) : null;
+  return {
+    version: 1,
+    settings: textsOf(flags, data),
+    config: piped === null ? storedPath(file?.path, data) : textsOf(piped, data),
+    overridden: piped === null && overridden.length > 0 ? overridden : undefined,
+    insecure: (flags.insecure ?? piped?.insecure) || undefined,
+    has_privileged_port: last?.has_privileged_port,
+    backup_to: last?.backup_to,
+  };
 }
 
 function namesIn(texts: SettingTexts): readonly NodeSettingName[] {
-  return settingNames.filter((name) => !settingOf(name).isOneTime && settingOf(name).key in texts);
+  return settingNames.filter((name) => settingOf(name).inherited !== "never" && settingOf(name).key in texts);
 }
 
 function textIn(texts: SettingTexts, name: NodeSettingName, data: string): string {
@@ -117,14 +171,15 @@ function readTexts(texts: SettingTexts, names: readonly NodeSettingName[], data:
       const hint = `specify --${kebabCase(name)}, or ${forgetAdvice}`;
       return new ProaError("USAGE", `Cannot use the remembered --${kebabCase(name)}: ${reason}`, { hint });
     });
-  return new Map(names.map((name) => [name, { value: read(name), source: data }]));
+  return Object.fromEntries(names.map((name) => [name, read(name)]));
 }
 
 function textsOf(settings: Settings, data: string): SettingTexts {
-  const entries = [...settings].flatMap(([name, { value }]) => {
-    const { key, type, isOneTime } = settingOf(name);
-    const text = [type.toml(value)].flat().join(";");
-    return isOneTime ? [] : [[key, type.shape === "path" ? storedPath(text, data) : text] as const];
+  const entries = settingNames.flatMap((name) => {
+    const { key, type, inherited } = settingOf(name);
+    if (inherited === "never" || settings[name] === undefined) return [];
+    const text = flagText(type, settings[name]);
+    return [[key, type.shape === "path" ? storedPath(text, data) : text] as const];
   });
   return Object.fromEntries(entries);
 }
@@ -153,7 +208,8 @@ async function fileOf(config: string | SettingTexts, data: string, env: Environm
 
 function flagsOf(texts: SettingTexts, names: readonly NodeSettingName[], data: string): readonly string[] {
   return names.flatMap((name) => {
-    const [flag, text] = [`--${kebabCase(name)}`, textIn(texts, name, data)];
+    const flag = `--${kebabCase(name)}`;
+    const text = textIn(texts, name, data);
     if (settingOf(name).type.shape !== "switch") return [flag, text];
     return text === "true" ? [flag] : [];
   });

@@ -8,8 +8,8 @@ import { defaultDataDirectory } from "../../src/host/state_paths.ts";
 import { defaultPeerPort, parseServers } from "../../src/api/server_list.ts";
 import type { Owner } from "../../src/storage/mod.ts";
 import type { ConfigFile } from "./config_file.ts";
-import { settingNames, settingOf } from "./node_settings.ts";
-import type { NodeSettingName, NodeSettingValues, NodeValues } from "./node_settings.ts";
+import { settingNames, settingOf } from "../../src/server/node_settings.ts";
+import type { NodeSettingName, NodeSettingValues, NodeValues } from "../../src/server/node_settings.ts";
 
 export interface Sources {
   readonly typed: Partial<NodeSettingValues>;
@@ -43,6 +43,11 @@ export function sourcedSettings(sources: Sources): ReadonlyMap<NodeSettingName, 
   return resolved;
 }
 
+/** The settings that `sources` give, without defaults. Throws USAGE for an invalid environment variable. */
+export function givenValues(sources: Sources): Partial<NodeSettingValues> {
+  return valuesOf(new Map([...sourcedSettings(sources)].filter(([, { source }]) => source !== "default")));
+}
+
 /**
  * Resolves the settings. An existing data directory supplies the node's identity, and its log the other members'
  * addresses. Throws USAGE for a missing, invalid or conflicting setting.
@@ -57,7 +62,9 @@ export function resolveNode(sources: Sources): NodeValues {
   if (typeof data === "string" && owner !== null) {
     if (!resolved.has("id")) resolved.set("id", { value: owner.nodeId, source: data });
     if (resolved.get("cluster")?.source === "default") resolved.set("cluster", { value: owner.cluster, source: data });
-    if (resolved.get("transport")?.source === "default") resolved.delete("transport"); // the directory may have recorded one
+    // A default must not replace a value that the directory has recorded.
+    for (const [name, { source }] of resolved)
+      if (source === "default" && settingOf(name).inherited === "always") resolved.delete(name);
   } else if (!isStatic) {
     // A cluster of one node. A host that joins with a token gets another id and the other members from the cluster.
     const { advertise } = valuesOf(resolved);
@@ -122,26 +129,26 @@ export function variableIn(env: Environment, name: NodeSettingName): string | nu
 
 function sourcedSetting(name: NodeSettingName, { typed, env, file }: Sources): SourcedValue | null {
   if (typed[name] !== undefined) return { value: typed[name], source: `--${kebabCase(name)}` };
-  const { option } = settingOf(name);
+  const { type, defaultText } = settingOf(name);
   const variable = variableIn(env, name) ?? variableOf(name);
   const envValue = env[variable];
   // For a Service named proa-etcd, Kubernetes sets PROA_ETCD_PORT=tcp://10.0.0.1:2379 in every pod of the namespace.
   const isServiceLink = variable.endsWith("_PORT") && /^(?:tcp|udp|sctp):\/\//.test(envValue ?? "");
   if (envValue !== undefined && envValue !== "" && !isServiceLink) {
-    return { value: readVariable(variable, envValue, (value) => option.read([value])), source: variable };
+    return { value: readVariable(variable, envValue, type.parse), source: variable };
   }
   const fileValue = file?.values.get(name);
   if (file !== null && fileValue !== undefined) {
-    return { value: option.read([fileValue.text]), source: `${file.path}:${fileValue.line}` };
+    return { value: type.parse(fileValue.text), source: `${file.path}:${fileValue.line}` };
   }
-  return option.defaultText === null ? null : { value: option.read([option.defaultText]), source: "default" };
+  return defaultText === undefined ? null : { value: type.parse(defaultText), source: "default" };
 }
 
 function missingSettingError(name: NodeSettingName): ProaError {
-  const { key, option } = settingOf(name);
+  const { key, type, description } = settingOf(name);
   const flag = `--${kebabCase(name)}`;
   return new ProaError("USAGE", `Cannot start a node without ${flag}`, {
-    hint: `add ${flag} <${option.placeholder ?? ""}>: ${option.description}; or set ${key} in the --config file`,
+    hint: `add ${flag} <${type.placeholder}>: ${description}; or set ${key} in the --config file`,
   });
 }
 

@@ -1,10 +1,11 @@
 /** The schema of a configuration file, derived from the table of settings, and validation against it. */
 import { z } from "zod";
 import { InvalidValueError } from "../parser/command.ts";
-import type { SettingType } from "./setting_types.ts";
+import type { SettingType } from "../../src/server/setting_types.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { nearest } from "../../src/lib/suggestion.ts";
-import { keysOf, settingNames, settingOf, type NodeSettingName } from "./node_settings.ts";
+import { settingNames, settingOf, type NodeSettingName } from "../../src/server/node_settings.ts";
+import { keysOf } from "./setting_flags.ts";
 
 /** One validation error. */
 export interface ConfigIssue {
@@ -41,18 +42,17 @@ function fieldsBelow(prefix: string): Record<string, z.ZodType> {
 }
 
 function leafSchema(name: NodeSettingName, givenKey: string): z.ZodType {
-  const { key, option, type, sample } = settingOf(name);
-  const { description, defaultText } = option;
+  const { key, type, sample, description, defaultText } = settingOf(name);
   const validated = typeOf(type).superRefine((value, context) => {
     try {
-      option.read([textOf(value)]);
+      type.parse(textOf(value));
     } catch (error) {
       if (!(error instanceof InvalidValueError || error instanceof ProaError)) throw error;
       context.addIssue({ code: "custom", message: error.message });
     }
   });
   if (givenKey !== key) return validated.meta({ description: `the former name of ${key}`, deprecated: true });
-  return validated.meta({ description, ...(defaultText === null ? { examples: [sample] } : { default: sample }) });
+  return validated.meta({ description, ...(defaultText === undefined ? { examples: [sample] } : { default: sample }) });
 }
 
 function typeOf({ shape, parse }: SettingType<unknown>): z.ZodType<string | number | boolean | readonly string[]> {

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { defaultDataDirectory } from "../../src/host/state_paths.ts";
 import { memoryLimit } from "../../src/runtime/memory_limit.ts";
 import { securityFile } from "../../src/storage/mod.ts";
-import { type NodeSettingName, type NodeSettingValues, settingNames } from "./node_settings.ts";
-import { type SourcedValue, sourcedSettings, type Sources, valuesOf } from "./resolve.ts";
+import { type NodeSettingName, type NodeSettingValues, settingNames } from "../../src/server/node_settings.ts";
+import { givenValues, type SourcedValue, sourcedSettings, type Sources, valuesOf } from "./resolve.ts";
 
 /** The data directory that these sources select. A node of a static cluster has no default. */
 export function startDirectoryOf(given: Sources): string | null {
@@ -22,17 +22,9 @@ export async function withRecordedSecurity(
   sources: Sources,
   data: string,
 ): Promise<Map<NodeSettingName, SourcedValue>> {
-  const { inheritedSecurity } = await import("../../src/server/recorded_security.ts"); // a start loads the server later
+  const { inheritedSettings } = await import("../../src/server/recorded_security.ts"); // a start loads the server later
   const settings = new Map(sourcedSettings(sources));
-  const given = valuesOf(new Map([...settings].filter(([, { source }]) => source !== "default")));
-  const { tlsMode, listenService, ...others } = inheritedSecurity({
-    ...given,
-    data,
-    servers: given.servers ?? [],
-    tlsMode: given.tls,
-    listenService: given.listenClient,
-  });
-  const inherited: Partial<Record<NodeSettingName, unknown>> = { ...others, tls: tlsMode, listenClient: listenService };
+  const inherited = inheritedSettings(data, givenValues(sources));
   for (const name of settingNames)
     if (inherited[name] !== undefined) settings.set(name, { value: inherited[name], source: join(data, securityFile) });
   return settings;

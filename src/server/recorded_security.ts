@@ -1,9 +1,9 @@
 /** `security.json` in a data directory: how the node was last secured, so that no restart weakens it. */
-import { resolve, join } from "node:path";
-import type { SecurityOptions, StartOptions, NodeSettings, EtcdMemberOptions } from "./settings.ts";
-import { durationMs } from "../lib/duration.ts";
-import { certificateLifetimeMsDefault } from "../net/tls/member_certificate.ts";
-import { parseListenAddress, formatListenAddress } from "../api/listen_address.ts";
+import { join } from "node:path";
+import type { StartOptions, NodeSettings, EtcdMemberOptions } from "./settings.ts";
+import { isReplaced, type NodeSettingName, type NodeSettingValues, settingNames, settingOf } from "./node_settings.ts";
+import { type SecurityOptions, settingsAs } from "./setting_options.ts";
+import { flagText } from "./setting_types.ts";
 import { ProaError, unlessFailed } from "../lib/errors.ts";
 import { readClusterKey } from "../transport/mod.ts";
 import { writeStateFile, hasIdentity, readStateJson, securityFile } from "../storage/mod.ts";
@@ -28,38 +28,36 @@ const flagsByProtection = {
 } as const;
 
 type Protection = keyof typeof flagsByProtection;
-type Name = keyof SecurityOptions;
 
 const protectionsKey = "etcd.protections";
 const servicePortKey = "etcd.service_port";
 
-/** The key of an option in the file, and the conversions of its value from and to text. */
-type Field<T> = readonly [key: string, parse: (text: string) => T, format: (value: T) => string];
-
-const path = (key: string): Field<string> => [key, String, resolve];
-const list = (key: string): Field<readonly string[]> => [key, (text) => text.split(/[,;]/), String];
-const word = <W extends string>(key: string, safest: W, other: W): Field<W> => [
-  key,
-  (text) => (text === other ? other : safest),
-  String,
+/**
+ * Compatibility (0.4.0): the order of the keys in the file. A node starts on a full disk only if the file needs no change,
+ * also after an upgrade or a rollback. A new setting needs no entry here.
+ */
+const releasedOrder: readonly NodeSettingName[] = [
+  "cert",
+  "key",
+  "ca",
+  "tls",
+  "clientCerts",
+  "tlsSan",
+  "certLifetime",
+  "clusterKeyFile",
+  "auditLog",
+  "auditWrites",
+  "listen",
+  "listenClient",
+  "allowedHosts",
+  "transport",
 ];
 
-const fields: { readonly [N in Name]-?: Field<NonNullable<SecurityOptions[N]>> } = {
-  cert: path("tls.cert"),
-  key: path("tls.key"),
-  ca: path("tls.ca"),
-  tlsMode: word("tls.mode", "required", "both"),
-  clientCerts: word("tls.client_certs", "required", "optional"),
-  tlsSan: list("tls.san"),
-  certLifetime: ["tls.cert_lifetime", (text) => durationMs(text) ?? certificateLifetimeMsDefault, (ms) => `${ms}ms`],
-  clusterKeyFile: path("transport.cluster_key_file"),
-  auditLog: path("audit.log"),
-  auditWrites: ["audit.writes", (text) => text !== "false", String],
-  listen: ["listen", parseListenAddress, formatListenAddress],
-  listenService: ["listen_service", parseListenAddress, formatListenAddress],
-  allowedHosts: list("allowed_hosts"),
-  transport: word("transport.kind", "tcp", "udp"),
-};
+const securityNames = [...new Set([...releasedOrder, ...settingNames])].filter(
+  (name) => settingOf(name).inherited === "always",
+);
+
+type GivenSettings = Partial<Record<NodeSettingName, unknown>>;
 
 /** Adds the recorded options that a start omits, and reads the key. Throws USAGE if the start would be less secure. */
 export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
@@ -91,30 +89,34 @@ export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
 export function inheritedSecurity(
   given: SecurityOptions & Pick<StartOptions, "data" | "insecure" | "servers" | "advertise" | "join" | "etcdMember">,
 ): SecurityOptions {
-  if (given.insecure === true) return {};
-  const stored = readRecord(given.data);
-  const hasAddresses = given.servers.length > 0 || (given.advertise ?? given.join) !== undefined;
-  // A new certificate, audit log or address replaces the options that belong to the old one.
-  const names: readonly Name[] = [
-    "clusterKeyFile",
-    ...(given.cert === undefined && given.etcdMember === undefined
-      ? (["cert", "key", "ca", "tlsMode", "clientCerts", "tlsSan", "certLifetime"] as const)
-      : []),
-    ...(given.auditLog === undefined ? (["auditLog", "auditWrites"] as const) : []),
-    ...(hasAddresses ? [] : (["listen", "listenService", "allowedHosts", "transport"] as const)),
-  ];
-  const inherited = names.flatMap((name) => {
-    const [key, parse] = fields[name];
-    const text = stored[key];
-    return given[name] === undefined && typeof text === "string" ? [[name, parse(text)]] : [];
+  const inherited = inheritedSettings(given.data, {
+    ...settingsIn(given),
+    servers: given.servers.length > 0 ? given.servers : undefined,
+    cert: given.cert ?? given.etcdMember, // etcd's flags state all certificates
   });
-  return Object.fromEntries(inherited) as SecurityOptions;
+  return settingsAs("option", inherited);
+}
+
+/** The recorded settings that a start with the settings `given` inherits. Throws DATA_CORRUPT. */
+export function inheritedSettings(data: string, given: GivenSettings): Partial<NodeSettingValues> {
+  if (given.insecure === true) return {}; // even if the record is corrupt
+  const stored = readRecord(data);
+  const inherited = securityNames.flatMap((name) => {
+    const { recordKey, type } = settingOf(name);
+    const text = stored[recordKey];
+    if (typeof text !== "string" || isReplaced(name, given)) return [];
+    return [[name, type.fromRecord ? type.fromRecord(text) : type.parse(text)]];
+  });
+  return Object.fromEntries(inherited) as Partial<NodeSettingValues>;
+}
+
+function settingsIn(options: SecurityOptions): GivenSettings {
+  return Object.fromEntries(settingNames.map((name) => [name, Reflect.get(options, settingOf(name).option)]));
 }
 
 /** Throws unless a start can read the record. */
 export function checkRecordedSecurity(data: string): void {
-  const stored = readRecord(data);
-  for (const [key, parse] of Object.values(fields)) if (typeof stored[key] === "string") parse(stored[key]);
+  inheritedSettings(data, {});
 }
 
 /**
@@ -155,9 +157,11 @@ export function securityRecordOf(
   start?: StartRecord,
 ): string {
   const record = { ...etcdFields };
-  for (const name of Object.keys(fields) as Name[]) {
-    const [key, , format] = fields[name] as Field<unknown>;
-    if (options[name] !== undefined) record[key] = format(options[name]);
+  const values = settingsIn(options);
+  for (const name of securityNames) {
+    const { recordKey, type } = settingOf(name);
+    const value = values[name];
+    if (value !== undefined) record[recordKey] = type.toRecord?.(value) ?? flagText(type, value);
   }
   return `${JSON.stringify({ format: 1, settings: record, start }, null, 2)}\n`;
 }

@@ -1,7 +1,6 @@
 /** The options that an entry point starts a node with, and the settings that the startup sequence derives from them. */
 import type { EtcdListener, EtcdOptions } from "../protocols/etcd/mod.ts";
 import type { Logger } from "../lib/logger.ts";
-import type { ListenAddress } from "../api/listen_address.ts";
 import type { HostPort, ServerAddress } from "../api/server_list.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import type { NodeLimits, Retention } from "../store/groups/mod.ts";
@@ -10,32 +9,12 @@ import type { Runtime } from "../runtime/runtime.ts";
 import type { JoinToken } from "../auth/join_token.ts";
 import type { ClusterKey } from "../transport/mod.ts";
 import type { Member } from "./member.ts";
+import type { SettingOptions } from "./setting_options.ts";
 import type { StartRecord } from "./start_record.ts";
 import type { JwtTokens } from "../auth/jwt.ts";
 
-/** The options that a data directory records in `security.json`. A start that omits one inherits it. */
-export interface SecurityOptions {
-  readonly cert?: string | undefined;
-  readonly key?: string | undefined;
-  readonly ca?: string | undefined;
-  readonly tlsMode?: NodeTlsSettings["mode"] | undefined;
-  readonly clientCerts?: NodeTlsSettings["clientCertificates"] | undefined;
-  /** Additional names for a certificate that the cluster's own CA issues, and its lifetime in milliseconds. */
-  readonly tlsSan?: readonly string[] | undefined;
-  readonly certLifetime?: number | undefined;
-  readonly clusterKeyFile?: string | undefined;
-  readonly auditLog?: string | undefined;
-  /** Whether the audit log also records every write to a key. */
-  readonly auditWrites?: boolean | undefined;
-  /** The bind addresses for peers and for clients, if they differ from the advertised addresses. */
-  readonly listen?: ListenAddress | undefined;
-  readonly listenService?: ListenAddress | undefined;
-  /** Host names that browsers may use besides those of the members. */
-  readonly allowedHosts?: readonly string[] | undefined;
-  readonly transport?: "tcp" | "udp" | undefined;
-}
-
-export interface StartOptions extends SecurityOptions {
+/** The settings of node_settings.ts, of which some are required here, and the options that are not settings. */
+export interface StartOptions extends SettingOptions {
   readonly id: number;
   /** The data directory, an absolute path. */
   readonly data: string;
@@ -48,17 +27,9 @@ export interface StartOptions extends SecurityOptions {
   readonly hasDefaultServers?: boolean;
   /** The ids in `servers` that are learners in a new cluster. */
   readonly observers: readonly number[];
-  /** The addresses of this node, if they replace those in `servers` and in the log. */
-  readonly advertise?: Addresses | undefined;
-  /** Service addresses of other members. A new node joins their cluster, and a moved node finds its peers there. */
-  readonly join?: readonly string[] | undefined;
-  /** The `Authorization` header and the timeout for those requests. */
+  /** The `Authorization` header and the timeout for requests to the addresses in `join`. */
   readonly joinAuthorization?: string | undefined;
   readonly joinTimeoutMs?: number | undefined;
-  /** Whether the start must never create a cluster. An empty directory can then only join one. */
-  readonly existing?: boolean | undefined;
-  /** Drops the recorded security settings, and allows an open peer port in a cluster with users. */
-  readonly insecure?: boolean | undefined;
   /** Recorded together with the security settings. */
   readonly startRecord?: StartRecord | undefined;
   readonly managed?: ManagedOptions;
@@ -67,18 +38,10 @@ export interface StartOptions extends SecurityOptions {
   readonly memoryLimitBytes: number;
   /** Whether that limit is the host's, which may change while the node runs. */
   readonly isMemoryLimitDetected?: boolean;
-  /** The largest datagram, in bytes. By default it is chosen for each peer. */
-  readonly mtu?: number | undefined;
-  /** The port of the etcd API. Default: none. */
-  readonly etcdPort?: number | undefined;
-  /** The space for etcd clients that do not select one. Default: `default`. */
-  readonly etcdSpace?: string | undefined;
   readonly etcd?: EtcdOptions | undefined;
   readonly etcdMember?: EtcdMemberOptions;
   /** The directory that lists the network faults to inject. Without it, fault injection is off. */
   readonly allowFaults?: string | undefined;
-  /** Whether to omit the dashboard at `/`. */
-  readonly noUi?: boolean | undefined;
   readonly version: string;
 }
 

@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "bun:test";
 import { readConfig } from "../../cli/config/config_file.ts";
-import { settingNames, settingOf } from "../../cli/config/node_settings.ts";
+import { settingNames, settingOf } from "../../src/server/node_settings.ts";
 import { resolveNode, sourcedSettings, valuesOf } from "../../cli/config/resolve.ts";
 import { jsonSchema } from "../../cli/config/schema.ts";
 import { linesOfKeys } from "../../cli/config/toml_lines.ts";

@@ -1,7 +1,7 @@
 /** The small files in a data directory, as version 0.2.0 writes them, and the addresses that `node start` accepts. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { nodeSettings } from "../../cli/config/node_settings.ts";
+import { nodeSettings } from "../../src/server/node_settings.ts";
 import { writeStateFile } from "../../src/storage/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { managedMember } from "../../src/server/managed/pki_directory.ts";
@@ -41,14 +41,14 @@ test("a restart reads the stored membership and inherits security settings", () 
 
 test("--join and --advertise take hosts without ports", () => {
   const { join: joinSetting, advertise } = nodeSettings;
-  expect(joinSetting.option.read(["Host-A, https://b/;c:7 [::1] fd00::1:2"])).toEqual([
+  expect(joinSetting.type.parse("Host-A, https://b/;c:7 [::1] fd00::1:2")).toEqual([
     "host-a:5001",
     "b:5001",
     "c:7",
     "[::1]:5001",
     "[fd00::1:2]:5001",
   ]);
-  const advertised = (text: string): unknown => advertise.type.toml(advertise.option.read([text]));
+  const advertised = (text: string): unknown => advertise.type.toml(advertise.type.parse(text));
   expect([" A ", "a:4002", "a,b:443", "::1"].map(advertised)).toEqual([
     "a:4001,a:5001",
     "a:4002,a:5002",

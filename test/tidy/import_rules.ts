@@ -159,7 +159,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   { from: /^src\/sim\/raft_app\//, to: /^node:util$/, because: "compares and prints an application's values" },
   { from: /^src\/raft_testing\.ts$/, to: /^src\/sim\/raft_app\//, because: "does not load the store's simulator" },
   {
-    from: /^cli\//,
+    from: /^(cli\/|src\/server\/node_settings\.ts$)/,
     to: /^src\/(wire\/limits|store\/groups\/options)\.ts$/,
     because: "numbers, without what mod.ts loads",
   },
@@ -240,6 +240,7 @@ function problemOfTest(from: string, item: Import): string | null {
   }
   if (target !== null || specifier.startsWith("node:")) return null;
   if (specifier === "(computed)" && ["test/deno.ts", "test/long/raft_app/upgrade_test.ts"].includes(from)) return null;
+  if (specifier === "fast-check") return null;
   if (specifier === "zod" && from.startsWith("test/runtime/client/")) return null;
   if (specifier === "yaml" && from === "test/long/hosts_test.ts") return null;
   if (specifier === "typescript" && /^test\/(tidy|limits\/|long\/api_changes\.ts)/.test(from)) return null;

@@ -1,6 +1,6 @@
 /** `proa backup`: saves, verifies and restores backups. */
 import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
-import { nodeSettingFlags } from "../../config/node_settings.ts";
+import { nodeSettingFlags } from "../../config/setting_flags.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { choice, integer, text, list } from "../../parser/values.ts";
 

@@ -1,7 +1,7 @@
 /** `proa backup restore`: creates the data directory of one node of a new cluster from a backup. */
 import { resolve } from "node:path";
 import { configFileOf, configFlagOf } from "../../config/config_file.ts";
-import type { NodeValues } from "../../config/node_settings.ts";
+import type { NodeValues } from "../../../src/server/node_settings.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { resolveNode, sourcedSettings } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
@@ -19,6 +19,7 @@ import { restoreBackup } from "../../../src/recovery/restore.ts";
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { serversOf } from "../../../src/server/addresses.ts";
 import { securityRecordOf } from "../../../src/server/recorded_security.ts";
+import { settingsAs } from "../../../src/server/setting_options.ts";
 import { reusedRevisionsWarning } from "../../../src/recovery/fencing.ts";
 import { defaultRevisionBump } from "../../../src/wire/mod.ts";
 
@@ -38,10 +39,7 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
     cluster: values.cluster,
     keepsReplicaName: sourcedSettings(sources).get("cluster")?.source === "default",
     membership: membershipOf(values, flags),
-    security:
-      isEtcdMember || config === undefined
-        ? undefined
-        : securityRecordOf({ ...values, tlsMode: values.tls, listenService: values.listenClient }),
+    security: isEtcdMember || config === undefined ? undefined : securityRecordOf(settingsAs("option", values)),
   };
   const {
     file,

@@ -1,6 +1,6 @@
 /** `proa config`: the settings of a node as a file. */
 import { command, option, required } from "../../parser/command.ts";
-import { nodeSettingFlags } from "../../config/node_settings.ts";
+import { nodeSettingFlags } from "../../config/setting_flags.ts";
 import { text } from "../../parser/values.ts";
 
 const check = command({

@@ -1,6 +1,6 @@
 /** Finds the settings for `proa config print`. Unlike a start, it accepts incomplete settings. */
 import { join } from "node:path";
-import type { NodeSettingName } from "../../config/node_settings.ts";
+import type { NodeSettingName } from "../../../src/server/node_settings.ts";
 import { combineStarts, lastStartOf } from "../../config/remembered.ts";
 import { conflictOf, type SourcedValue, sourcedSettings, type Sources, valuesOf } from "../../config/resolve.ts";
 import { needsSmallMemory, startDirectoryOf, withRecordedSecurity } from "../../config/start_settings.ts";

@@ -1,8 +1,9 @@
 /** The subcommands of `proa config`. */
 import { configFileOf, readConfig, type ConfigFile, type LocatedConfigIssue } from "../../config/config_file.ts";
-import { keysOf, settingNames, settingOf, type NodeSettingName } from "../../config/node_settings.ts";
+import { settingNames, settingOf, type NodeSettingName } from "../../../src/server/node_settings.ts";
+import { keysOf } from "../../config/setting_flags.ts";
 import { conflictOf, sourcedSettings, valuesOf, variableOf } from "../../config/resolve.ts";
-import type { TomlValue } from "../../config/setting_types.ts";
+import type { TomlValue } from "../../../src/server/setting_types.ts";
 import { jsonSchema } from "../../config/schema.ts";
 import { kebabCase } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
@@ -90,10 +91,10 @@ function errorLine(path: string, { line, key, message }: LocatedConfigIssue): st
 }
 
 function exampleOf(name: NodeSettingName): TomlLine {
-  const { key, option, sample } = settingOf(name);
+  const { key, description, sample } = settingOf(name);
   const line = assignment(key, typeof sample === "object" ? sample.join(";") : sample);
   const prefix = name === "init" || name === "advertise" ? "" : "# ";
-  return { key, text: `# ${option.description}.\n# --${kebabCase(name)}, ${variableOf(name)}\n${prefix}${line}\n` };
+  return { key, text: `# ${description}.\n# --${kebabCase(name)}, ${variableOf(name)}\n${prefix}${line}\n` };
 }
 
 interface TomlLine {

@@ -1,5 +1,5 @@
 /** Translates the flags of `etcdutl snapshot restore` into those of `proa backup restore`. */
-import type { NodeSettingValues } from "../../config/node_settings.ts";
+import type { NodeSettingValues } from "../../../src/server/node_settings.ts";
 import type { Environment } from "../../context.ts";
 import { kebabCase } from "../../parser/command.ts";
 import { EtcdFlags, etcdUsageError } from "./flags.ts";

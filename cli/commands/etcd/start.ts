@@ -4,7 +4,7 @@ import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import { isLoopbackName } from "../../../src/lib/hosts.ts";
 import { formatHostPort, formatServers } from "../../../src/api/server_list.ts";
 import { hasIdentity, rejectEtcdData } from "../../../src/storage/mod.ts";
-import type { NodeSettingValues } from "../../config/node_settings.ts";
+import type { NodeSettingValues } from "../../../src/server/node_settings.ts";
 import { sourcedSettings, variableIn } from "../../config/resolve.ts";
 import type { Context, Environment } from "../../context.ts";
 import { out } from "../../output/output.ts";

@@ -3,7 +3,7 @@ import { openSync, writeSync } from "node:fs";
 import { errorCode } from "../../../src/lib/system_errors.ts";
 import type { Retention } from "../../../src/store/groups/mod.ts";
 import { commandHardLimits } from "../../../src/wire/limits.ts";
-import type { NodeSettingValues } from "../../config/node_settings.ts";
+import type { NodeSettingValues } from "../../../src/server/node_settings.ts";
 import { err, out } from "../../output/output.ts";
 import { InvalidValueError, type Parse } from "../../parser/command.ts";
 import { choice, integer, signedInteger } from "../../parser/values.ts";

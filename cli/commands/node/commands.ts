@@ -1,6 +1,6 @@
 /** `proa node`: one node of a cluster, as a process. */
 import { command, flag, option, yesFlag } from "../../parser/command.ts";
-import { nodeSettingFlags } from "../../config/node_settings.ts";
+import { nodeSettingFlags } from "../../config/setting_flags.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { text } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";

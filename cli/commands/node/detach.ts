@@ -7,7 +7,7 @@ import { constants } from "node:os";
 import { dirname, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { signedInUser } from "../../client/contexts.ts";
-import type { NodeValues } from "../../config/node_settings.ts";
+import type { NodeValues } from "../../../src/server/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import { detachedVariable, type StartReport } from "../../process/detached.ts";

@@ -7,7 +7,7 @@ import { ProaError, unlessFailed } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
 import { joinCommand, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { changeContexts, type ContextStore, withSavedContext } from "../../client/context_store.ts";
-import type { NodeValues } from "../../config/node_settings.ts";
+import type { NodeValues } from "../../../src/server/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
 import type { Invitation, StartReport } from "../../process/detached.ts";
 import { readTokenFile } from "../token/subcommands.ts";

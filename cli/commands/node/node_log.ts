@@ -1,6 +1,6 @@
 /** The log of a running node. Its level and format can change while the node runs. */
 import { jsonLogger, lineLogger, type LogFields, type Logger, type LogLevel } from "../../../src/lib/logger.ts";
-import type { NodeValues } from "../../config/node_settings.ts";
+import type { NodeValues } from "../../../src/server/node_settings.ts";
 
 /** `id` is null until a joining node has received its id. */
 type LogSettings = Pick<NodeValues, "logLevel" | "logFormat"> & {

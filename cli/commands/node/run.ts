@@ -1,7 +1,7 @@
 /** Implements `proa node start`: serves until it is stopped, and exits immediately on a fatal error. */
 import { resolve } from "node:path";
 import { fstatSync } from "node:fs";
-import { type NodeSettingValues, type NodeValues, settingNames, settingOf } from "../../config/node_settings.ts";
+import { type NodeSettingValues, type NodeValues, settingNames, settingOf } from "../../../src/server/node_settings.ts";
 import { type Context, type Environment, timeoutMsDefault } from "../../context.ts";
 import { explainDataError } from "./corrupt_data.ts";
 import { errorReport } from "../../output/error_report.ts";
@@ -13,7 +13,7 @@ import { serviceManager } from "../../process/service_manager.ts";
 import { firstStopSignal } from "../../process/stop_signals.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
-import { defaultLimits, type Node, type NodeLimits, smallMemoryLimits } from "../../../src/store/groups/mod.ts";
+import type { Node } from "../../../src/store/groups/mod.ts";
 import { hasIdentity, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
@@ -24,6 +24,7 @@ import { reportToParent } from "./start_report.ts";
 import { keepOwnerOf } from "./file_owner.ts";
 import { NodeLog } from "./node_log.ts";
 import type { EtcdMemberOptions, StartOptions } from "../../../src/server/settings.ts";
+import { limitsOf, settingsAs } from "../../../src/server/setting_options.ts";
 import type { WarmUpOptions } from "../../../src/server/warm_up/warm_up.ts";
 import { startStoreNode } from "../../../src/server/store_node.ts";
 import { membersDirectory } from "../../../src/host/state_paths.ts";
@@ -224,7 +225,9 @@ function stopWhenRemoved(node: Node): void {
 
 /** Rejects flags that mix the two ways to form a cluster. */
 function checkFirstStart(given: Configuration["atStart"], options: StartOptions): void {
-  const [init, join, hasOwnCa] = [options.managed?.init === true, options.join ?? [], isManaged(options)];
+  const init = options.managed?.init === true;
+  const join = options.join ?? [];
+  const hasOwnCa = isManaged(options);
   const usage = (message: string, hint: string): ProaError => new ProaError("USAGE", message, { hint });
   if (hasOwnCa && (given.id ?? given.servers ?? given.members ?? given.learners) !== undefined)
     throw usage(
@@ -252,16 +255,11 @@ function startOptionsOf(
     etcd,
     configuration: { atStart, record },
   } = flags;
-  const { servers, learners } = initialMembersOf(values);
   const addedHosts = etcd?.allowedHosts ?? [];
   return {
-    ...values, // most settings have the same name in both
-    servers,
-    observers: learners,
-    listenService: values.listenClient,
+    ...settingsAs("option", { ...values, ...initialMembersOf(values) }),
     ...(etcd && { etcdMember: etcd.member, clusterId: etcd.clusterId }),
     ...(addedHosts.length > 0 && { allowedHosts: [...(values.allowedHosts ?? []), ...addedHosts] }),
-    tlsMode: values.tls,
     data: resolve(values.data),
     startRecord: etcd === undefined ? record : undefined,
     hasDefaultServers: (atStart.id ?? atStart.servers) === undefined,
@@ -269,42 +267,10 @@ function startOptionsOf(
     joinTimeoutMs: Math.max(timeoutMsDefault, context.globals.timeoutMs ?? 0),
     managed: managedOptions(values, flags, context, logger),
     limits: limitsOf(values),
-    memoryLimitBytes: values.memoryLimit,
-    etcd: {
-      name: values.etcdName,
-      clientUrls: values.etcdClientUrls,
-      peerUrls: values.etcdPeerUrls,
-      requestBytesMax: values.etcdMaxRequestBytes,
-      txnOperationsMax: values.etcdMaxTxnOps,
-      quotaBytes: values.etcdQuota,
-      learnersMax: values.etcdMaxLearners,
-      watchProgressMs: values.etcdProgressInterval,
-      tokenTtlMs: values.etcdTokenTtl,
-      ...etcd?.api,
-    },
+    isMemoryLimitDetected: values.isMemoryLimitDetected,
+    etcd: { ...settingsAs("etcd", values), ...etcd?.api },
     allowFaults: flags.allowFaults && resolve(flags.allowFaults),
     version: productVersion,
-  };
-}
-
-function limitsOf({
-  electionTimeout,
-  heartbeat,
-  snapshotEntries,
-  snapshotSize,
-  memory,
-  noAutoCompaction,
-}: NodeValues): NodeLimits {
-  return {
-    ...defaultLimits,
-    autoCompaction: noAutoCompaction !== true,
-    ...(memory === "small" ? smallMemoryLimits : {}),
-    electionTimeoutMs: electionTimeout,
-    heartbeatMs: heartbeat,
-    snapshotEntries,
-    snapshotSizeBytes: snapshotSize,
-    trailingEntries: Math.min(defaultLimits.trailingEntries, Math.ceil(snapshotEntries / 10)),
-    trailingBytes: Math.min(defaultLimits.trailingBytes, snapshotSize),
   };
 }
 

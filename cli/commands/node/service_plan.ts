@@ -1,7 +1,7 @@
 /** Derives the user and the sandbox of a service from what the node has recorded. The data directory is never moved. */
 import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { type NodeSettingValues, settingOf } from "../../config/node_settings.ts";
+import { type NodeSettingValues, settingOf } from "../../../src/server/node_settings.ts";
 import { combineStarts } from "../../config/remembered.ts";
 import { valuesOf } from "../../config/resolve.ts";
 import { withRecordedSecurity } from "../../config/start_settings.ts";

@@ -3,7 +3,7 @@ import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts"
 import { combineStarts, lastStartOf } from "../../config/remembered.ts";
 import { needsSmallMemory, startDirectoryOf } from "../../config/start_settings.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
-import type { NodeSettingValues } from "../../config/node_settings.ts";
+import type { NodeSettingValues } from "../../../src/server/node_settings.ts";
 import type { Context } from "../../context.ts";
 import { accessObstacles, rejectObstacles, hasIdentity, readIdentityOrExplain } from "../../../src/storage/mod.ts";
 import { connectToParent } from "../../process/detached.ts";

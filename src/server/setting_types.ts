@@ -1,22 +1,22 @@
-/** The types of node settings. A type says how a value is parsed, named in the help, and written in a configuration file. */
-import { formatListenAddress, parseListenAddress } from "../../src/api/listen_address.ts";
+/** The types of node settings. A type says how a value is parsed, named in the help, and written to files. */
+import { resolve } from "node:path";
+import { formatListenAddress, parseListenAddress } from "../api/listen_address.ts";
 import {
   defaultPeerPort,
   formatHostPort,
   formatServers,
   parseServers,
+  type ServerAddress,
   servicePortOffset,
   withDefaultPort,
-} from "../../src/api/server_list.ts";
-import { durationText } from "../../src/lib/duration.ts";
-import { ProaError } from "../../src/lib/errors.ts";
-import { isWildcard, parseAllowedHost } from "../../src/lib/hosts.ts";
-import { addressOfUrl } from "../../src/lib/member_url.ts";
-import type { Addresses } from "../../src/server/settings.ts";
-import { InvalidValueError, type Parse } from "../parser/command.ts";
-import { pathText } from "../../src/host/home_path.ts";
-import { choice, list, switchText } from "../parser/values.ts";
-import { endpoint, endpointList } from "../../src/api/endpoint_parsers.ts";
+} from "../api/server_list.ts";
+import { durationMs, durationText } from "../lib/duration.ts";
+import { ProaError } from "../lib/errors.ts";
+import { isWildcard, parseAllowedHost } from "../lib/hosts.ts";
+import { addressOfUrl } from "../lib/member_url.ts";
+import { pathText } from "../host/home_path.ts";
+import { choice, InvalidValueError, list, type Parse, switchText } from "../lib/value_parsers.ts";
+import { endpoint, endpointList } from "../api/endpoint_parsers.ts";
 
 export type TomlValue = string | number | boolean | readonly string[];
 
@@ -26,6 +26,17 @@ export interface SettingType<V> {
   readonly placeholder: string;
   readonly parse: Parse<V>;
   toml(value: V): TomlValue;
+  /**
+   * The text among the security settings of `security.json`, if it is not the text of a flag. Embedded nodes also record
+   * values there, so reading must not apply the checks of the command line. Undefined selects the default.
+   */
+  fromRecord?(text: string): V | undefined;
+  toRecord?(value: V): string;
+}
+
+/** A value as its flag accepts it. */
+export function flagText<V>(type: SettingType<V>, value: V): string {
+  return [type.toml(value)].flat().join(";");
 }
 
 export function textOf<V>(
@@ -41,19 +52,32 @@ export function integerOf(placeholder: string, parse: Parse<number>): SettingTyp
 }
 
 export function durationOf(parse: Parse<number>): SettingType<number> {
-  return textOf("duration", parse, (ms) => durationText(ms));
+  return {
+    ...textOf("duration", parse, (ms) => durationText(ms)),
+    fromRecord: (text) => durationMs(text) ?? undefined,
+    toRecord: (ms) => `${ms}ms`,
+  };
 }
 
 export function pathOf(placeholder: string): SettingType<string> {
-  return { ...textOf(placeholder, pathText), shape: "path" };
+  return { ...textOf(placeholder, pathText), shape: "path", fromRecord: String, toRecord: resolve };
 }
 
 export function listOf<V>(placeholder: string, parse: Parse<V>, toml?: (value: V) => TomlValue): SettingType<V> {
   return { ...textOf(placeholder, parse, toml), shape: "list" };
 }
 
+export function namesOf(parse: Parse<readonly string[]>): SettingType<readonly string[]> {
+  return { ...listOf("names", parse), fromRecord: (text) => text.split(/[,;]/) };
+}
+
+/** For a security setting, the safest word comes first, because it replaces a recorded word that is unknown. */
 export function choiceOf<const Word extends string>(placeholder: string, words: readonly Word[]): SettingType<Word> {
-  return { ...textOf(placeholder, choice(...words)), shape: "choice" };
+  return {
+    ...textOf(placeholder, choice(...words)),
+    shape: "choice",
+    fromRecord: (text) => words.find((word) => word === text) ?? words[0],
+  };
 }
 
 /** A flag without a value, which variables and files can set, too. */
@@ -62,6 +86,7 @@ export const onOrOff: SettingType<boolean> = {
   placeholder: "",
   parse: (value) => value === "" || switchText(value),
   toml: Boolean,
+  fromRecord: (text) => text !== "false",
 };
 
 export const servers = listOf("list", parseServers, (all) => all.map((server) => formatServers([server])));
@@ -96,7 +121,7 @@ export function clusterName(value: string): string {
   );
 }
 
-function advertisedAddresses(value: string): Addresses {
+function advertisedAddresses(value: string): Omit<ServerAddress, "id"> {
   const [peer = "", ...rest] = value.split(",");
   const addresses = [withDefaultPort(peer, defaultPeerPort), ...rest].map(endpoint);
   const [server] = parseServers(`1,${addresses.join(",")}`);

@@ -1,0 +1,25 @@
+/** The flags and configuration keys of the node settings. */
+import {
+  type NodeSettingName,
+  type NodeSettingValues,
+  nodeSettings,
+  settingOf,
+} from "../../src/server/node_settings.ts";
+import { formerNameOf } from "../parser/aliases.ts";
+import { kebabCase, option, type OptionSpec } from "../parser/command.ts";
+
+/** The flags of all settings, for a command. */
+export const nodeSettingFlags = Object.fromEntries(
+  Object.entries(nodeSettings).map(([name, row]) => {
+    const { type, description } = row;
+    const spec = option<unknown>(type.placeholder, type.parse, description, "defaultText" in row ? row : {});
+    return [name, type.shape === "switch" ? { ...spec, placeholder: null } : spec];
+  }),
+) as { readonly [Name in NodeSettingName]: OptionSpec<NodeSettingValues[Name]> };
+
+/** The keys of a setting in a configuration file: the current key, then the former key of a renamed setting. */
+export function keysOf(name: NodeSettingName): readonly string[] {
+  const { key } = settingOf(name);
+  const former = formerNameOf(name);
+  return former === null ? [key] : [key, key.replace(/[^.]+$/, kebabCase(former).replaceAll("-", "_"))];
+}
