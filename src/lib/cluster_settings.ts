@@ -32,47 +32,100 @@ export interface ClusterSetting {
 
 export const clusterSettings = {
   history_revisions: {
-    ...{ id: 1, type: "count", default: 100_000, min: 1, max: 1e9, retains: "history" },
+    id: 1,
+    type: "count",
+    default: 100_000,
+    min: 1,
+    max: 1e9,
+    retains: "history",
     description: "how many past revisions to retain",
   },
   history_bytes: {
-    ...{ id: 2, type: "size", default: 256 * 2 ** 20, min: 1024, max: 2 ** 40, retains: "history" },
+    id: 2,
+    type: "size",
+    default: 256 * 2 ** 20,
+    min: 1024,
+    max: 2 ** 40,
+    retains: "history",
     description: "the total size of old versions to retain",
   },
   request_answers: {
-    ...{ id: 3, type: "count", default: 100_000, min: 1, max: 1e8 },
+    id: 3,
+    type: "count",
+    default: 100_000,
+    min: 1,
+    max: 1e8,
     description: "how many responses to requests with an id are stored, so that their retries are recognized",
   },
   request_bytes: {
-    ...{ id: 4, type: "size", default: 64 * 2 ** 20, min: 1024, max: 2 ** 40 },
+    id: 4,
+    type: "size",
+    default: 64 * 2 ** 20,
+    min: 1024,
+    max: 2 ** 40,
     description: "how much memory those responses may take",
   },
   history_age: {
-    ...{ id: 5, type: "seconds", default: 0, min: 0, max: 3650 * 86_400, level: 6, retains: "history" },
+    id: 5,
+    type: "seconds",
+    default: 0,
+    min: 0,
+    max: 3650 * 86_400,
+    level: 6,
+    retains: "history",
     description: "a duration; younger revisions are retained beyond history_revisions, but not beyond history_bytes",
   },
   backup_to: {
-    ...{ type: "text", default: "none", min: 0, max: 1024 },
+    type: "text",
+    default: "none",
+    min: 0,
+    max: 1024,
     description: "an absolute directory or s3://BUCKET/PREFIX for scheduled backups",
   },
   backup_interval: {
-    ...{ field: "intervalMs", type: "ms", default: 3_600_000, min: 1000, max: Infinity, warnsOfAmbiguity: true },
+    field: "intervalMs",
+    type: "ms",
+    default: 3_600_000,
+    min: 1000,
+    max: Infinity,
+    warnsOfAmbiguity: true,
     description: "the time between scheduled backups",
   },
   backup_keep: {
-    ...{ field: "keep", type: "count", default: 24, min: 1, max: 100_000, retains: "backups" },
+    field: "keep",
+    type: "count",
+    default: 24,
+    min: 1,
+    max: 100_000,
+    retains: "backups",
     description: "how many scheduled backups to keep",
   },
   backup_keep_daily: {
-    ...{ field: "keepDaily", type: "count", default: 0, min: 0, max: 100_000, level: 5, retains: "backups" },
+    field: "keepDaily",
+    type: "count",
+    default: 0,
+    min: 0,
+    max: 100_000,
+    level: 5,
+    retains: "backups",
     description: "for how many days to keep one more backup",
   },
   backup_keep_weekly: {
-    ...{ field: "keepWeekly", type: "count", default: 0, min: 0, max: 100_000, level: 5, retains: "backups" },
+    field: "keepWeekly",
+    type: "count",
+    default: 0,
+    min: 0,
+    max: 100_000,
+    level: 5,
+    retains: "backups",
     description: "for how many weeks to keep one more backup",
   },
   backup_recipients: {
-    ...{ type: "keys", default: "none", min: 0, max: 40_000, level: 5 },
+    type: "keys",
+    default: "none",
+    min: 0,
+    max: 40_000,
+    level: 5,
     description: "the public keys of age that all backups are encrypted to, as a list or the text of a recipients file",
   },
 } as const satisfies Record<string, ClusterSetting>;
@@ -88,6 +141,10 @@ export type SettingValues = {
 };
 /** The stored values of the settings that each space has. */
 export type Settings = { readonly [Name in NamesWith<{ id: number }>]: number };
+/** The stored values of the settings that the backup schedule holds, by their fields. */
+export type ScheduleSettings = {
+  readonly [Name in NamesWith<{ field: string }> as Table[Name]["field"]]: NonNullable<SettingValues[Name]>;
+};
 /** The settings as a node shows them. Those that are off, or that the caller may not see, are absent. */
 export type SettingsJson = Optional<JsonValues> &
   Pick<JsonValues, Exclude<keyof Settings, NamesWith<{ level: number }>>>;
@@ -154,7 +211,8 @@ export function settingProblem(
   if (Number.isInteger(size) && size >= min && size <= max) return null;
   if (type === "text" || type === "keys") return `it is not a text of up to ${max} characters`;
   const isDuration = type === "seconds" || type === "ms";
-  const [least, most] = [settingText(min, row), settingText(max, row)];
+  const least = settingText(min, row);
+  const most = settingText(max, row);
   const range =
     max === Infinity
       ? `of at least ${least}`

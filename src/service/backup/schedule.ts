@@ -1,5 +1,6 @@
 /** The backup schedule, its recipients and the result of its last run. All are cluster records, so every node can report them. */
 import { z } from "zod";
+import { type ScheduleSettings, settingRows } from "../../lib/cluster_settings.ts";
 import { errorReasons } from "../../lib/errors.ts";
 import { readJsonText } from "../../lib/json.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
@@ -10,13 +11,18 @@ export const scheduleRecord = "backup/schedule";
 export const recipientsRecord = "backup/recipients";
 export const resultRecord = "backup/result";
 
+/** A schedule that was stored before a setting existed has the default of that setting. */
+const settingShapes = Object.fromEntries(
+  [...settingRows.values()].flatMap(({ field, default: value }): [string, z.ZodType][] => {
+    const shape = typeof value === "string" ? z.string().default(value) : z.number().default(value);
+    return field === undefined ? [] : [[field, shape]];
+  }),
+) as { readonly [Field in keyof ScheduleSettings]: z.ZodType<ScheduleSettings[Field]> };
+
 /** Times are milliseconds since 1970. */
 export const scheduleShape = z.object({
   to: z.string(),
-  intervalMs: z.number(),
-  keep: z.number(),
-  keepDaily: z.number().default(0),
-  keepWeekly: z.number().default(0),
+  ...settingShapes,
   /** When `to` or the recipients were set. */
   since: z.number(),
   /** The cluster that set `to`. A restored copy must not write to the original's target until an operator says so. */
@@ -103,15 +109,13 @@ export function backupStatus(node: NodeService, now: number): BackupStatus {
     return run === null ? "pending" : "ok";
   };
   return {
-    ...{
-      state: stateOf(),
-      to,
-      interval_ms: intervalMs,
-      keep,
-      keep_daily: keepDaily,
-      keep_weekly: keepWeekly,
-      recipients,
-    },
+    state: stateOf(),
+    to,
+    interval_ms: intervalMs,
+    keep,
+    keep_daily: keepDaily,
+    keep_weekly: keepWeekly,
+    recipients,
     age_ms: ageMs,
     last: last && { ...last, at: new Date(last.at).toISOString() },
     last_run: run && {

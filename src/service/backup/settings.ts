@@ -23,7 +23,6 @@ import {
   clusterSettings,
   levelOfSettings,
   mapSettings,
-  settingDefaults,
   settingsJson,
   type SettingValues,
 } from "../../lib/cluster_settings.ts";
@@ -34,8 +33,14 @@ const invalid = invalidRequestTo(
   proa`cluster set backup_to=/var/backups/proa backup_interval=1h backup_keep=24`,
 );
 
+/** This file stores two settings by name. Any other row needs an `id` or a `field`, or its value would be dropped. */
+type StoredRows = Record<
+  Exclude<keyof SettingValues, "backup_to" | "backup_recipients">,
+  { id: number } | { field: string }
+>;
+
 /** The settings that are fields of the schedule. */
-const scheduleFields = Object.entries(mapSettings(clusterSettings, (_, { field }) => field));
+const scheduleFields = Object.entries(mapSettings(clusterSettings satisfies StoredRows, (_, { field }) => field));
 
 /** The checks beyond the form and the bounds of the values. Throws INVALID_REQUEST. */
 export async function checkBackupSettings({ backup_to: to = "none", backup_recipients }: SettingValues): Promise<void> {
@@ -99,9 +104,9 @@ function scheduleAfter(
 ): Schedule | null {
   const { backup_to: to = "none", ...others } = settings;
   if (Object.keys(others).length === 0 && to === "none") return current;
-  const [{ clusterId }, since] = [node, platform.wallTime()];
-  const base =
-    to === "none" && current !== null ? current : { ...fieldsOf(settingDefaults), ...current, to, since, clusterId };
+  const { clusterId } = node;
+  const since = platform.wallTime();
+  const base = to === "none" && current !== null ? current : { ...current, to, since, clusterId };
   const isSameTarget = current?.to === base.to && current.clusterId === base.clusterId;
   const keepsUpTo = isSameTarget ? current.keepsUpTo : { index: node.view(groupZero).appliedIndex, at: since };
   return scheduleShape.parse({
