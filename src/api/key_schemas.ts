@@ -1,8 +1,10 @@
 /** The schemas of the routes for keys, transactions, leases and watches. Their handlers use faster parsers. */
 import { z } from "zod";
-import { bytes, duration, number, text } from "./schema_parts.ts";
+import * as parts from "./schema_parts.ts";
 import { errorBody } from "./responses.ts";
-import { fieldsOfBatchOp, fieldsOfComparison, fieldsOfTxnOp } from "./operation_fields.ts";
+import { batchFields, comparisonFields, type Fields, shapeOf, txnFields } from "./operation_fields.ts";
+
+const { bytes, duration, number, text } = parts;
 
 const versionFields = { create_revision: number, mod_revision: number, version: number, lease: number };
 const keyValue = z.object({ ...bytes("key"), ...bytes("value"), ...versionFields });
@@ -41,31 +43,13 @@ export const history = z.object({
   below: number.optional().describe("the cursor for older versions, if there are more"),
 });
 
-/** The types of the fields of operations and comparisons. Their own tables list which fields each allows. */
-const fieldTypes: Readonly<Record<string, z.ZodType>> = {
-  ...Object.fromEntries(["key", "value", "prefix", "start", "end"].flatMap((name) => Object.entries(bytes(name)))),
-  if_rev: z.int().positive(),
-  if_absent: z.boolean(),
-  limit: z.int().positive(),
-  keys_only: z.boolean(),
-  target: z.enum(["value", "version", "create_revision", "mod_revision", "lease"]),
-  is: z.enum(["=", "!=", "<", ">"]),
-  number,
-  exists: z.boolean(),
-  lease: z.int().positive(),
-  ttl: duration,
-};
-
-/** The schemas of `names`, all optional. A name without a description accepts any value, which the test forbids. */
-function fields(names: readonly string[]): Record<string, z.ZodType> {
-  return Object.fromEntries(names.map((name) => [name, (fieldTypes[name] ?? z.unknown()).optional()]));
+function operations(table: Readonly<Record<string, Fields>>): z.ZodType {
+  return z.union(
+    Object.entries(table).map(([op, fields]) => z.strictObject({ op: z.literal(op), ...shapeOf(fields, parts) })),
+  );
 }
 
-function operations(table: Readonly<Record<string, readonly string[]>>): z.ZodType {
-  return z.union(Object.entries(table).map(([op, names]) => z.strictObject({ op: z.literal(op), ...fields(names) })));
-}
-
-export const batch = z.strictObject({ ops: z.array(operations(fieldsOfBatchOp)).min(1) });
+export const batch = z.strictObject({ ops: z.array(operations(batchFields)).min(1) });
 
 export const batchResults = z.object({
   results: z.array(
@@ -79,9 +63,9 @@ export const batchResults = z.object({
 });
 
 export const txn = z.strictObject({
-  compare: z.array(z.strictObject(fields(fieldsOfComparison))).optional(),
-  then: z.array(operations(fieldsOfTxnOp)).optional(),
-  else: z.array(operations(fieldsOfTxnOp)).optional(),
+  compare: z.array(z.strictObject(shapeOf(comparisonFields, parts))).optional(),
+  then: z.array(operations(txnFields)).optional(),
+  else: z.array(operations(txnFields)).optional(),
 });
 
 export const txnResult = z.object({

@@ -3,7 +3,10 @@ import { z } from "zod";
 import { clusterSettings, mapSettings } from "../lib/cluster_settings.ts";
 
 export const number = z.int().nonnegative();
-export const ids = z.array(z.int().positive());
+export const positive = z.int().positive();
+export const ids = z.array(positive);
+export const boolean = z.boolean();
+export const oneOf = (words: readonly string[]): z.ZodType => z.enum(words);
 export const text = z.string();
 const base64 = z.string().meta({ contentEncoding: "base64" });
 
