@@ -11,7 +11,7 @@ import { connectionFlags, connectionFlagsForOthers } from "./connection_options.
 import { connectionSettings } from "./contexts.ts";
 import { withPortDiagnosis } from "./replicate_ports.ts";
 import { stoppedNodeHint } from "./stopped_node.ts";
-import { withConnection } from "./suggested_commands.ts";
+import { clientCommandOf, withConnection } from "./suggested_commands.ts";
 import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
 import { processSecurity } from "../../src/client/security.ts";
@@ -163,7 +163,8 @@ async function userOf({ user, cert }: SavedContext): Promise<string> {
 /** Completes a suggested command. Changes to users and roles after a denial are for an administrator to run. */
 function render({ command }: SuggestedCommand, { code }: ProaError, failed: FailedCommand): readonly HintPart[] {
   const { context } = failed;
-  const isForOthers = (code === "FORBIDDEN" || code === "UNAUTHORIZED") && ["user", "role"].includes(command[1] ?? "");
+  const isDenial = code === "FORBIDDEN" || code === "UNAUTHORIZED";
+  const isForOthers = isDenial && clientCommandOf(command, context)?.managesAccess === true;
   const ownFlags = connectionFlags(context).filter(([flag]) => flag !== "--user" || code !== "UNAUTHORIZED");
   const words = code === "FORBIDDEN" ? widenGrant(command, failed) : fillPlaceholders(command, failed);
   const connected = withConnection(

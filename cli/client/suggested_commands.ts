@@ -38,7 +38,8 @@ export function commandsInLine(line: string, context: Context): Hint {
   return parts.slice(1);
 }
 
-function clientCommandOf([program, ...words]: readonly string[], { commands }: Context): Command | undefined {
+/** The declaration of the command that a line runs, if that command connects to a cluster. */
+export function clientCommandOf([program, ...words]: readonly string[], { commands }: Context): Command | undefined {
   const declared = commands.findLast(({ path }) => program === "proa" && path.every((word, at) => words[at] === word));
   return declared !== undefined && traitsOf(declared).connects ? declared : undefined;
 }

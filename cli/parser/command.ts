@@ -59,6 +59,10 @@ export interface Command<
   readonly readsThenWrites?: true;
   /** Whether the command sends a request for each of many keys, so that a suggested grant must cover their prefix. */
   readonly writesManyKeys?: true;
+  /** Whether the command manages users or roles. After a denial, a hint suggests it for an administrator to run. */
+  readonly managesAccess?: true;
+  /** What the shell completes for a placeholder such as `id`, whose meaning depends on the command. Null: nothing. */
+  readonly completes?: Readonly<Record<string, "leases" | "nodes" | "spaces" | null>>;
 }
 
 /** A property of a command that may depend on its parsed arguments and options. */

@@ -8,6 +8,7 @@ const lossPercentMax = 50;
 
 const bench = command({
   path: ["bench"],
+  completes: { nodes: null },
   connects: ({ local }) => local === undefined,
   inSpace: true,
   summary: "Measure the throughput and latency of a cluster",

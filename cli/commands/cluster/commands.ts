@@ -93,6 +93,7 @@ const add = command({
 
 const promote = command({
   path: ["cluster", "promote"],
+  completes: { id: "nodes" },
   summary: "Promote a learner to a voter",
   description: "Waits up to --timeout for the learner to catch up with the leader.",
   args: { id: required(member, "the learner: its id, name or host") },
@@ -102,6 +103,7 @@ const promote = command({
 
 const remove = command({
   path: ["cluster", "remove"],
+  completes: { id: "nodes" },
   summary: "Remove a node permanently",
   description:
     "Removes a voter or a learner. A leader transfers leadership first. The id cannot be reused. Fails if the " +

@@ -15,6 +15,8 @@ export interface ValueSlot {
 export interface PartialLine {
   /** The words that name the command, as far as they are typed. */
   readonly path: readonly string[];
+  /** Null unless `path` is a whole command. */
+  readonly command: Command | null;
   /** The argument or option that the last word can be a value of, or null. */
   readonly slot: ValueSlot | null;
   /** Whether the preceding option requires the last word as its value. */
@@ -59,6 +61,7 @@ export function parsePartialLine(words: readonly string[], table: readonly Comma
       : slotOfArgument(command, positionals.length);
   return {
     path,
+    command,
     slot,
     isOptionValue: pendingOption !== null,
     hasArguments: positionals.length > 0,

@@ -94,7 +94,7 @@ async function valuesOf(
     );
   }
   if (slot.name === "settings") return { ...startingWith(prefix, settingWords()), isPartial: true };
-  const kind = kindOf(slot, line.path);
+  const kind = kindOf(slot, line.command);
   if (kind === null) return noCompletions;
   if (kind === "files" || kind === "directories" || kind === "programs") return { ...noCompletions, kind };
   const found = await lookup(kind, prefix, line);
@@ -120,16 +120,10 @@ const kindOfTitle: Readonly<Record<string, ValueKind>> = {
   nodes: "nodes",
   groups: "nodes",
   links: "nodes",
-  ids: "nodes",
 };
-/** The commands whose id argument names an existing node. */
-const nodeIdGroups: ReadonlySet<string> = new Set(["cluster", "leader", "demo", "wait", "space"]);
 
-function kindOf({ name, title }: ValueSlot, path: readonly string[]): ValueKind | null {
-  const takesNodeId = nodeIdGroups.has(path[0] ?? "") && path[1] !== "add";
-  if (name === "space" || (path[0] === "space" && path[1] !== "create" && title === "name")) return "spaces";
-  if (name === "lease" || (title === "id" && path[0] === "lease")) return "leases";
-  if (title === "id") return takesNodeId ? "nodes" : null;
-  const kind = kindOfTitle[title] ?? null;
-  return kind === "nodes" && !takesNodeId ? null : kind;
+function kindOf({ name, title }: ValueSlot, command: Command | null): ValueKind | null {
+  if (name === "space") return "spaces";
+  if (name === "lease") return "leases";
+  return { ...kindOfTitle, ...command?.completes }[title] ?? null;
 }

@@ -7,6 +7,7 @@ const id = required(integer(1), "the id of the lease");
 
 const grant = command({
   path: ["lease", "grant"],
+  completes: { id: "leases" },
   negativeAnswers: ["LEASE_EXISTS"],
   inSpace: true,
   summary: "Grant a lease: a time to live that keys can be attached to",
@@ -31,6 +32,7 @@ const grant = command({
 
 const keepalive = command({
   path: ["lease", "keepalive"],
+  completes: { id: "leases" },
   runsLong: true,
   inSpace: true,
   summary: "Keep a lease alive",
@@ -47,6 +49,7 @@ const keepalive = command({
 
 const revoke = command({
   path: ["lease", "revoke"],
+  completes: { id: "leases" },
   negativeAnswers: ["LEASE_NOT_FOUND"],
   inSpace: true,
   summary: "Revoke a lease and delete its keys in one revision",
@@ -74,6 +77,7 @@ const ls = command({
 
 const ttl = command({
   path: ["lease", "ttl"],
+  completes: { id: "leases" },
   negativeAnswers: ["LEASE_NOT_FOUND"],
   inSpace: true,
   summary: "Show how much time a lease has left, and which keys are attached to it",

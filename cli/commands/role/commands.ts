@@ -16,6 +16,7 @@ const keyOptions = {
 
 const add = command({
   path: ["role", "add"],
+  managesAccess: true,
   summary: "Add a role with no permissions",
   args: { name },
   examples: [{ command: "proa role add app", description: "then: proa role grant app …" }],
@@ -23,6 +24,7 @@ const add = command({
 
 const grant = command({
   path: ["role", "grant"],
+  managesAccess: true,
   inSpace: true,
   summary: "Grant a role permission on keys or a lock",
   description:
@@ -40,6 +42,7 @@ const grant = command({
 
 const revoke = command({
   path: ["role", "revoke"],
+  managesAccess: true,
   inSpace: true,
   summary: "Revoke a permission from a role",
   description: "Specify the keys exactly as they were granted: proa role show NAME lists them.",
@@ -50,12 +53,14 @@ const revoke = command({
 
 const ls = command({
   path: ["role", "ls"],
+  managesAccess: true,
   summary: "List roles and their permissions",
   examples: [{ command: "proa role ls", description: "the role root always exists and has all permissions" }],
 });
 
 const show = command({
   path: ["role", "show"],
+  managesAccess: true,
   negativeAnswers: ["NOT_FOUND"],
   summary: "Show the permissions of a role",
   args: { name },
@@ -64,6 +69,7 @@ const show = command({
 
 const rm = command({
   path: ["role", "rm"],
+  managesAccess: true,
   summary: "Delete a role, and revoke it from all users",
   description: "Asks for confirmation at a terminal.",
   args: { name },

@@ -43,6 +43,7 @@ const ls = command({
 
 const show = command({
   path: ["space", "show"],
+  completes: { name: "spaces" },
   negativeAnswers: ["NOT_FOUND"],
   summary: "Show one space",
   description: "Exits with 5 if the space does not exist.",
@@ -52,6 +53,7 @@ const show = command({
 
 const set = command({
   path: ["space", "set"],
+  completes: { name: "spaces" },
   summary: "Change the quota or the voters of a space",
   description: "Omitted settings are unchanged. To change history retention, use proa cluster set --space NAME.",
   args: { name },
@@ -67,6 +69,7 @@ const set = command({
 
 const rm = command({
   path: ["space", "rm"],
+  completes: { name: "spaces" },
   summary: "Remove a space and all of its data",
   description:
     "Reports what would be lost and asks for confirmation. Without a terminal, or with --json, --yes is required; " +

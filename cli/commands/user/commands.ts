@@ -7,6 +7,7 @@ const role = required(text, "the name of the role");
 
 const add = command({
   path: ["user", "add"],
+  managesAccess: true,
   summary: "Add a user",
   description:
     "Prompts for the password, or reads the first line of stdin if stdin is not a terminal. NAME:PASSWORD also " +
@@ -25,6 +26,7 @@ const add = command({
 
 const passwd = command({
   path: ["user", "passwd"],
+  managesAccess: true,
   summary: "Change a password and invalidate the user's tokens",
   description: "Reads the new password as proa user add does. Users may change their own password.",
   args: { name },
@@ -34,6 +36,7 @@ const passwd = command({
 
 const grant = command({
   path: ["user", "grant"],
+  managesAccess: true,
   summary: "Grant a role to a user",
   args: { name, role },
   examples: [{ command: "proa user grant ada app", description: "takes effect at the next request" }],
@@ -41,6 +44,7 @@ const grant = command({
 
 const revoke = command({
   path: ["user", "revoke"],
+  managesAccess: true,
   summary: "Revoke a role from a user",
   description: "Also cancels the user's watches on keys that the user can no longer read.",
   args: { name, role },
@@ -49,12 +53,14 @@ const revoke = command({
 
 const ls = command({
   path: ["user", "ls"],
+  managesAccess: true,
   summary: "List users and their roles",
   examples: [{ command: "proa user ls", description: "needs the role root" }],
 });
 
 const show = command({
   path: ["user", "show"],
+  managesAccess: true,
   negativeAnswers: ["NOT_FOUND"],
   summary: "Show a user's roles and permissions",
   args: { name },
@@ -63,6 +69,7 @@ const show = command({
 
 const rm = command({
   path: ["user", "rm"],
+  managesAccess: true,
   summary: "Delete a user",
   description: "The last user with the role root cannot be deleted while authentication is enabled.",
   args: { name },

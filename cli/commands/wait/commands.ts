@@ -36,6 +36,7 @@ const ready = command({
 
 const members = command({
   path: ["wait", "members"],
+  completes: { ids: "nodes" },
   runsLong: true,
   waitsForContext: true,
   inSpace: true,
