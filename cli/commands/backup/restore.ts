@@ -59,7 +59,8 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
     for (const { space, reason } of missing)
       err(`the space ${space} is not in ${file} and is not restored: ${reason}\n`);
   if (output.mode === "table") for (const loss of losses) err(`proa: warning: ${loss}\n`);
-  const [keys, index] = [store.keyCount, snapshotIndex + entries.length];
+  const keys = store.keyCount;
+  const index = snapshotIndex + entries.length;
   const spaces = kept.map(({ name }) => name);
   const unpinned = kept.filter(({ voters }) => voters !== null).map(({ name }) => name);
   if (unpinned.length > 0)
@@ -72,7 +73,14 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
     : `revision ${revision}, ${keys} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
   output.confirmation(
     {
-      ...{ directory, node_id: id, cluster, cluster_id: clusterId, revision, index, keys, spaces },
+      directory,
+      node_id: id,
+      cluster,
+      cluster_id: clusterId,
+      revision,
+      index,
+      keys,
+      spaces,
       ...(!isReplica && { skipped_revisions: revisionBump }),
       ...(missing.length > 0 && { missing }),
       ...(losses.length > 0 && { losses }),

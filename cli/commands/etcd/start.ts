@@ -105,7 +105,8 @@ function hintFor({ code, reason, subject }: ProaError): string | null {
 
 /** The peer port gives access to the data, so it must not admit clients that the client listeners exclude. */
 async function portsOf(flags: EtcdFlags, env: Environment): Promise<Ports> {
-  const [listeners, peer] = [listenersOf(flags), peerListenerOf(flags)];
+  const listeners = listenersOf(flags);
+  const peer = peerListenerOf(flags);
   const clientTls = listeners.some(({ https }) => https) ? await clientTlsOf(flags) : null;
   if (clientTls === null) rejectUnenforceable(flags, "client");
   const peerTls = peer.isSecure ? await peerTlsOf(flags) : null;
