@@ -11,10 +11,12 @@ import { seededRandom } from "../../src/lib/random.ts";
 import type { Runtime } from "../../src/runtime/runtime.ts";
 
 export interface TemporaryClusterOptions {
-  /** The command that uses the cluster. Only the nodes of the lab accept link faults. */
+  /** The command that uses the cluster, for the name of its directory. */
   readonly command: "bench" | "lab";
   readonly nodes: number;
   readonly transport: TransportKind;
+  /** Whether the nodes accept link faults. */
+  readonly allowsFaults?: boolean;
   /** Whether the nodes outlive this process. */
   readonly isKept?: boolean;
 }
@@ -46,7 +48,7 @@ export class TemporaryCluster {
 
   /** Chooses the ports and creates the directory. Starts no node. */
   static async plan(runtime: Runtime, options: TemporaryClusterOptions): Promise<TemporaryCluster> {
-    const { command, nodes, transport, isKept = false } = options;
+    const { command, nodes, transport, allowsFaults = false, isKept = false } = options;
     const host = "127.0.0.1";
     const ports = await freePorts(host, 2 * nodes);
     const servers = Array.from({ length: nodes }, (_, at) => ({
@@ -57,7 +59,7 @@ export class TemporaryCluster {
     const mode = isKept ? "background" : "foreground";
     const file = { mode, servers, transport, startedAt: new Date().toISOString() } as const;
     const directory = createTemporaryDirectory(`proa-${command}-`);
-    const local = new LocalCluster(directory, runtime, { allowsFaults: command === "lab" });
+    const local = new LocalCluster(directory, runtime, { allowsFaults });
     writeClusterFile(local.layout, file);
     return new TemporaryCluster(local, file, runtime);
   }

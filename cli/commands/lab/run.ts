@@ -33,6 +33,7 @@ export async function runLab(request: RequestOf<"lab run">, context: Context): P
   const end = new StopCondition(context);
   const cluster = await TemporaryCluster.plan(context.runtime, {
     command: "lab",
+    allowsFaults: true,
     nodes: 3,
     transport: "tcp",
     isKept: request.keep,
