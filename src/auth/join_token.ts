@@ -4,7 +4,7 @@
  *     issued token       proa1-<SHA-256 of the CA certificate>-<secret>
  *     pre-shared token   any secret of at least 32 characters, chosen before the cluster exists
  */
-import { createHash, createHmac, randomBytes, timingSafeEqual, X509Certificate } from "node:crypto";
+import { createHash, createHmac, timingSafeEqual, X509Certificate } from "node:crypto";
 import { ProaError } from "../lib/errors.ts";
 
 export interface JoinToken {
@@ -18,11 +18,6 @@ export interface JoinToken {
 }
 
 export const joinTokenPrefix = "proa1-";
-
-/** Generates a token that pins the CA certificate `ca`. */
-export function newJoinToken(ca: string): JoinToken {
-  return parseJoinToken(`${joinTokenPrefix}${fingerprintOf(ca)}-${randomBytes(16).toString("hex")}`);
-}
 
 /** Ignores surrounding white space. Throws INVALID_REQUEST, with a message that does not repeat the token. */
 export function parseJoinToken(input: string): JoinToken {

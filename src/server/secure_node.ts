@@ -50,17 +50,29 @@ export function secureNode(
       verifyMember: policy?.checkPeer.bind(policy),
     }),
     service: {
+      ...serviceRulesOf(settings, credentials, policy),
       listen: tls.listener(),
-      security: new PeerSecurity(
-        policy === undefined ? credentials : credentialsForMembers(credentials, policy),
-        acceptsPlain,
-      ),
-      acceptsPlain,
-      needsCertificate: settings.clientCertificates === "required",
-      checkClient: policy?.checkClient.bind(policy),
-      trust: policy?.trust,
       certificates: () => tls.certificates(),
     },
+  };
+}
+
+/** Which clients the service port accepts, and which service ports this node trusts. */
+export function serviceRulesOf(
+  { mode, clientCertificates }: Pick<NodeTlsSettings, "mode" | "clientCertificates">,
+  credentials: TlsCredentials,
+  policy: CertificatePolicy | undefined,
+): Omit<ServiceTls, "listen" | "certificates"> {
+  const acceptsPlain = mode === "both";
+  return {
+    security: new PeerSecurity(
+      policy === undefined ? credentials : credentialsForMembers(credentials, policy),
+      acceptsPlain,
+    ),
+    acceptsPlain,
+    needsCertificate: clientCertificates === "required",
+    checkClient: policy?.checkClient.bind(policy),
+    trust: policy?.trust,
   };
 }
 

@@ -406,7 +406,7 @@ const allowedKinds: ReadonlySet<MessageKind> = new Set(["RequestPreVote", "Reque
  * Returns whether a message from a node outside the newest configuration may reach the core. `stateOf` returns null for a group
  * that this node does not host.
  */
-function admitsFormerPeer(message: Message, stateOf: (group: GroupId) => Readonly<RaftState> | null): boolean {
+export function admitsFormerPeer(message: Message, stateOf: (group: GroupId) => Readonly<RaftState> | null): boolean {
   const { from, group, kind, term } = message;
   // A removal that is not committed can still be undone, and the removed node may be needed to commit it.
   if (stateOf(0)?.hasLeft(from) !== true) return true;

@@ -14,8 +14,9 @@ export function readStateFile(path: string): string | null {
 export function readStateJson<T>(
   path: string,
   schema: { safeParse(json: unknown): { readonly data?: T | undefined } },
+  read = readStateFile,
 ): T | null {
-  const text = readStateFile(path);
+  const text = read(path);
   if (text === null) return null;
   const { data } = schema.safeParse(parseJson(Buffer.from(text)));
   if (data !== undefined) return data;

@@ -53,6 +53,7 @@ test("a client without a certificate loses access when users are disabled in a c
       () => cluster.node(1).records,
       () => ({ ownCa: "", memberCas: null }),
       () => false,
+      systemServicePlatform.cryptography,
     ),
   });
   const authorization = await rootToken(access);

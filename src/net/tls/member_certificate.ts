@@ -33,6 +33,6 @@ export function parseMemberName({ commonName, organizations, isServer }: ClientC
   return { id: Number(commonName.slice(namePrefix.length)), clusterId: organizations[0] ?? "" };
 }
 
-export function validFor(lifetimeMs: number): Validity {
-  return { from: new Date(Date.now() - backdateMs), until: new Date(Date.now() + lifetimeMs) };
+export function validFor(lifetimeMs: number, now = new Date()): Validity {
+  return { from: new Date(now.getTime() - backdateMs), until: new Date(now.getTime() + lifetimeMs) };
 }

@@ -2,11 +2,9 @@
 import type { Socket } from "node:net";
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { TlsCredentials } from "./credentials.ts";
-import { certificateDetails, parseCertificate, parseCertificates } from "./inspect.ts";
-import { chainLeadsTo, hasSigned } from "./checks.ts";
+import { chainLeadsTo } from "./checks.ts";
 import { clientOf } from "./client_certificate.ts";
-import { splitPem } from "./pem.ts";
-import { isMemberName } from "./member_certificate.ts";
+import { pemOf, splitPem } from "./pem.ts";
 
 export class OpenConnections {
   /** The TLS socket is null until the handshake is complete. */
@@ -43,23 +41,13 @@ export class OpenConnections {
     }
   }
 
-  /**
-   * Keeps the connections without a certificate, and those whose certificate a current CA has signed itself. For the
-   * certificates of nodes, only the CAs in `memberCas` count, if that is given.
-   */
-  closeUntrusted(memberCas?: string): void {
-    const cas = parseCertificates(this.credentials.current().ca, "the CA file");
-    const casOfNodes = memberCas === undefined ? cas : parseCertificates(memberCas, "the CA file");
-    const isTrusted = (der: Buffer): boolean => {
-      const certificate = parseCertificate(der, "a connection");
-      if (isMemberName(certificateDetails(certificate).name))
-        return casOfNodes.some((ca) => hasSigned(ca, certificate));
-      return cas.some((ca) => hasSigned(ca, certificate));
-    };
+  /** Keeps the connections without a certificate, and those whose certificate, in PEM, is trusted. Aborts all handshakes. */
+  closeUntrusted(isTrusted: (cert: string) => boolean): void {
     for (const [raw, secure] of this.sockets) {
       const presented = (secure?.getPeerCertificate() as Partial<PeerCertificate> | null | undefined)?.raw;
       if (secure !== null && presented === undefined) continue;
-      if (presented !== undefined && isTrusted(presented)) continue;
+      if (presented !== undefined && isTrusted(pemOf({ label: "CERTIFICATE", base64: presented.toString("base64") })))
+        continue;
       secure?.destroy();
       raw.destroy();
     }

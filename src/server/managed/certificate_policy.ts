@@ -7,7 +7,7 @@ import { authorityIn, caRecord } from "../../service/join/join_records.ts";
 import { clientRejected, noCertificate } from "../../service/access/tls.ts";
 import { type CaFiles, CaTrust } from "../../service/access/ca_trust.ts";
 import { hasCertificate } from "../../service/join/ca_adoption.ts";
-import { chainLeadsTo } from "../../net/tls/checks.ts";
+import type { Cryptography } from "../../service/join/cryptography.ts";
 
 export class CertificatePolicy {
   readonly trust: CaTrust;
@@ -17,6 +17,7 @@ export class CertificatePolicy {
     private readonly clusterId: string,
     private readonly node: () => Node,
     files: () => CaFiles,
+    private readonly cryptography: Cryptography,
   ) {
     this.trust = new CaTrust(
       () => node().records,
@@ -25,6 +26,7 @@ export class CertificatePolicy {
         const member = parseMemberName(certificate);
         return member !== null && this.isRevoked(member);
       },
+      cryptography,
     );
   }
 
@@ -68,6 +70,7 @@ export class CertificatePolicy {
     const { records } = this.node();
     const authority = authorityIn(records);
     if (authority?.previous === undefined || !hasCertificate(records, id)) return null;
+    const { chainLeadsTo } = this.cryptography;
     if (chainLeadsTo(chain, authority.cert) || !chainLeadsTo(chain, authority.previous.cert)) return null;
     return `node ${id} has a certificate of the new CA, but this certificate was signed by the old CA`;
   }

@@ -1,12 +1,13 @@
 /** Sets up a one-node cluster for `--init`: the CA, the first join token, the user root and access control. */
-import { randomBytes } from "node:crypto";
-import { type JoinToken, newJoinToken } from "../../auth/join_token.ts";
+import type { JoinToken } from "../../auth/join_token.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import type { KeyPair } from "../../net/tls/issue.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { caRecord, initializedRecord, joinTokenTtlMsDefault, tokenChange } from "../../service/join/join_records.ts";
+import { newJoinToken } from "../../service/join/tokens.ts";
+import { type ServicePlatform, systemServicePlatform } from "../../service/platform.ts";
 import { featureLevels, type RulesChange, writeLevel, writeRecordChanges, writeRules } from "../../wire/mod.ts";
 import { rootUserChanges } from "../root_reset.ts";
 
@@ -20,16 +21,17 @@ export async function initializeCluster(
   node: NodeService,
   authority: KeyPair,
   preShared: JoinToken | null,
+  platform: ServicePlatform = systemServicePlatform,
 ): Promise<JoinToken> {
   const clusterId = node.clusterId;
-  const token = preShared ?? newJoinToken(authority.cert);
-  const expiresAt = preShared === null ? Date.now() + joinTokenTtlMsDefault : null;
+  const token = preShared ?? newJoinToken(authority.cert, platform);
+  const expiresAt = preShared === null ? platform.wallTime() + joinTokenTtlMsDefault : null;
   const rules = node.rules(0);
   // A restored cluster gets a new signing secret for access tokens.
   const changes: RulesChange[] = [
     ...rootUserChanges(rules),
     ...(rules.enabled ? [{ kind: "disable" } as const] : []),
-    { kind: "enable", secret: new Uint8Array(randomBytes(32)) },
+    { kind: "enable", secret: platform.randomBytes(32) },
   ];
   const writer = new ByteWriter();
   writeLevel(writer, featureLevels.records);

@@ -73,6 +73,7 @@ export class ManagedNode {
         return this.node;
       },
       () => maintenance.caFiles,
+      pki.cryptography,
     );
     return settings;
   }
@@ -134,14 +135,9 @@ export class ManagedNode {
     running.defer(node.onChange(() => maintenance.recordMove(node)));
     maintenance.announceAdministrator(node, this.token !== null);
     running.defer(node.onChange(() => maintenance.announceAdministrator(node)));
-    // Closes the connections of an ended CA at once. The rotation task repeats a failed attempt, and reports its error.
-    running.defer(node.onChange(() => void maintenance.followApplied(secure.tls, context).catch(() => undefined)));
     if (this.token !== null) managed?.onInitialized(this.token, member.self.service);
     return [
-      maintenance.rotationTask(secure.tls),
-      maintenance.joinTask(),
-      maintenance.renewalTask(),
-      maintenance.removalTask(),
+      ...maintenance.start(secure.tls, context, running),
       joinCheckTask(settings, secure.service.security, this.environment.logger),
       maintenance.localAccessTask(listenService),
     ];

@@ -9,22 +9,18 @@
  *     root.crt, root.key   the administrator on this host
  *     member.json          the node's id and addresses. Written last: without it the other files do not count
  */
-import type { X509Certificate } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { z } from "zod";
 import { ProaError } from "../../lib/errors.ts";
-import { certificateDetails, keyIdOf, parseCertificate, parseKey } from "../../net/tls/inspect.ts";
 import type { KeyPair, Subject } from "../../net/tls/issue.ts";
-import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
 import { validFor } from "../../net/tls/member_certificate.ts";
-import { readStateFile, readStateJson, writeStateFile, readIdentity, writeStateFiles } from "../../storage/mod.ts";
+import { readStateFile, readStateJson, readIdentity, writeStateFiles } from "../../storage/mod.ts";
 import type { StartOptions } from "../settings.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import type { Authority } from "../../service/join/join_records.ts";
-import { fingerprintOf } from "../../auth/join_token.ts";
-import { hasSigned } from "../../net/tls/checks.ts";
+import { type Cryptography, x509Cryptography } from "../../service/join/cryptography.ts";
 import { certificateHost } from "../../net/tls/names.ts";
 
 const server = z.object({ id: z.int().positive(), replicate: z.string(), service: z.string() });
@@ -46,9 +42,41 @@ type PkiFile = (typeof managedFiles)[number] | "README" | "cross.crt" | "ca.hist
 /** `README` marks the other files as created by proa. */
 export const readmeText = "proa manages the files in this directory. Keep the files that end in .key secret.\n";
 
+/** Everything outside the process that a node's certificates depend on. */
+export interface PkiPorts {
+  readonly files: {
+    readonly exists: (path: string) => boolean;
+    readonly read: typeof readStateFile;
+    readonly write: typeof writeStateFiles;
+    /** Ignores a missing file. */
+    readonly remove: (path: string) => void;
+  };
+  readonly cryptography: Cryptography;
+  /** Milliseconds since 1970. */
+  wallTime(): number;
+}
+
+const systemPorts: PkiPorts = {
+  files: {
+    exists: existsSync,
+    read: readStateFile,
+    write: writeStateFiles,
+    remove: (path) => rmSync(path, { force: true }),
+  },
+  cryptography: x509Cryptography,
+  wallTime: () => Date.now(),
+};
+
 /** Methods that write require the lock of the data directory. */
 export class PkiDirectory {
-  constructor(private readonly data: string) {}
+  readonly cryptography: Cryptography;
+
+  constructor(
+    private readonly data: string,
+    readonly ports: PkiPorts = systemPorts,
+  ) {
+    this.cryptography = ports.cryptography;
+  }
 
   path(file: PkiFile): string {
     return join(this.data, "pki", file);
@@ -60,11 +88,11 @@ export class PkiDirectory {
   }
 
   has(file: PkiFile): boolean {
-    return existsSync(this.path(file));
+    return this.ports.files.exists(this.path(file));
   }
 
   readMember(): MemberFile | null {
-    return readStateJson(this.path("member.json"), memberFile);
+    return readStateJson(this.path("member.json"), memberFile, this.ports.files.read);
   }
 
   writeMember(member: MemberFile): void {
@@ -76,8 +104,8 @@ export class PkiDirectory {
     this.rejectForeignFiles();
     this.write("README", readmeText);
     for (const file of [...managedFiles, "cross.crt", "ca.superseded"] as const)
-      rmSync(this.path(file), { force: true });
-    for (const [file, text] of Object.entries(files)) writeStateFile(join(this.data, "pki", file), text);
+      this.ports.files.remove(this.path(file));
+    for (const [file, text] of Object.entries(files)) this.ports.files.write({ [join(this.data, "pki", file)]: text });
     this.writeMember(member);
   }
 
@@ -88,20 +116,26 @@ export class PkiDirectory {
     throw new ProaError("DATA_FOREIGN", `${this.path(foreign)} was not created by proa`, { hint: "move it elsewhere" });
   }
 
+  /** Null if the file does not exist. */
+  read(file: PkiFile): string | null {
+    return this.ports.files.read(this.path(file));
+  }
+
   write(file: PkiFile, text: string): void {
-    writeStateFile(this.path(file), text);
+    this.ports.files.write({ [this.path(file)]: text });
   }
 
   /** Null until this node has the key of the CA. */
   authority(): KeyPair | null {
-    const key = readStateFile(this.path("ca.key"));
-    const cert = key === null ? undefined : this.trusted().find((pem) => isKeyOf(key, pem, this.path("ca.crt")));
+    const key = this.read("ca.key");
+    const cert =
+      key === null ? undefined : this.trusted().find((pem) => this.cryptography.isKeyOf(key, pem, this.path("ca.crt")));
     return key === null || cert === undefined ? null : { cert, key };
   }
 
   /** The certificates in `ca.crt`. */
   trusted(): readonly string[] {
-    return splitPem(readStateFile(this.path("ca.crt")) ?? "");
+    return splitPem(this.read("ca.crt") ?? "");
   }
 
   /**
@@ -109,7 +143,7 @@ export class PkiDirectory {
    * files that a node can start with.
    */
   adopt({ cert, key, previous }: Authority): void {
-    if (previous === undefined) rmSync(this.path("cross.crt"), { force: true });
+    if (previous === undefined) this.ports.files.remove(this.path("cross.crt"));
     else this.write("cross.crt", previous.crossCert);
     if (this.authority()?.key === key) return;
     this.trustOnly([cert, ...this.trusted()]);
@@ -117,28 +151,33 @@ export class PkiDirectory {
   }
 
   trustOnly(certs: readonly string[]): void {
-    this.write("ca.history", [...new Set([...this.history(), ...certs.map(fingerprintOf)])].join("\n") + "\n");
+    this.write(
+      "ca.history",
+      [...new Set([...this.history(), ...certs.map(this.cryptography.fingerprintOf)])].join("\n") + "\n",
+    );
     this.write("ca.crt", certs.join(""));
   }
 
   /** From now on, `cert` is trusted only for clients. */
   supersede(cert: string): void {
-    this.write("ca.superseded", `${keyIdOf(cert)}\n`);
+    this.write("ca.superseded", `${this.cryptography.keyIdOf(cert)}\n`);
   }
 
   /** The trusted CAs that are valid for nodes; null if all are. The CA that this node signs with is always valid. */
   memberCas(): readonly string[] | null {
-    const superseded = readStateFile(this.path("ca.superseded"))?.trim();
+    const superseded = this.read("ca.superseded")?.trim();
     const trusted = this.trusted();
     if (superseded === undefined || trusted.length < 2) return null;
-    const valid = trusted.filter((cert) => keyIdOf(cert) !== superseded || cert === this.authority()?.cert);
+    const valid = trusted.filter(
+      (cert) => this.cryptography.keyIdOf(cert) !== superseded || cert === this.authority()?.cert,
+    );
     return valid.length < trusted.length ? valid : null;
   }
 
   /** The fingerprints of the present and former CAs. */
   history(): readonly string[] {
-    const former = readStateFile(this.path("ca.history"))?.match(/\w+/g) ?? [];
-    return [...former, ...this.trusted().map(fingerprintOf)];
+    const former = this.read("ca.history")?.match(/\w+/g) ?? [];
+    return [...former, ...this.trusted().map(this.cryptography.fingerprintOf)];
   }
 
   /**
@@ -149,35 +188,42 @@ export class PkiDirectory {
     const authority = this.authority();
     if (authority === null) return false;
     const { cert: path, key: keyPath } = this.pathsOf(name);
-    const [[leaf], existingKey] = [splitPem(readStateFile(path) ?? ""), readStateFile(keyPath)];
-    const cross = readStateFile(this.path("cross.crt")) ?? "";
-    const chain = cross !== "" && isKeyOf(authority.key, cross, this.path("cross.crt")) ? cross : "";
+    const { cryptography } = this;
+    const now = new Date(this.ports.wallTime());
+    const [leaf] = splitPem(this.read(`${name}.crt`) ?? "");
+    const existingKey = this.read(`${name}.key`);
+    const cross = this.read("cross.crt") ?? "";
+    const chain = cross !== "" && cryptography.isKeyOf(authority.key, cross, this.path("cross.crt")) ? cross : "";
     const isUsable =
       leaf !== undefined &&
       existingKey !== null &&
-      isKeyOf(existingKey, leaf, path) &&
-      hasSigned(parseCertificate(authority.cert, this.path("ca.crt")), parseCertificate(leaf, path));
-    if (isUsable && isCurrent(parseCertificate(leaf, path), subject, lifetimeMs)) {
+      cryptography.isKeyOf(existingKey, leaf, path) &&
+      cryptography.hasSigned(authority.cert, leaf);
+    if (isUsable && isCurrent(cryptography.detailsOf(leaf, path), subject, lifetimeMs, now)) {
       this.write(`${name}.crt`, leaf + chain);
       return false;
     }
-    const key = isUsable ? existingKey : newPrivateKey();
-    const { signPublicKey } = await import("../../net/tls/issue.ts");
+    const key = isUsable ? existingKey : cryptography.newPrivateKey();
     const kind = name === "node" ? "node" : "client";
-    const cert = await signPublicKey(authority, publicKeyOf(key), { kind, subject, validity: validFor(lifetimeMs) });
-    writeStateFiles({ [keyPath]: key, [path]: cert + chain });
+    const validity = validFor(lifetimeMs, now);
+    const cert = await cryptography.signPublicKey(authority, cryptography.publicKeyOf(key), {
+      kind,
+      subject,
+      validity,
+    });
+    this.ports.files.write({ [keyPath]: key, [path]: cert + chain });
     return true;
   }
 }
 
-function isKeyOf(key: string, cert: string, path: string): boolean {
-  return parseCertificate(cert, path).checkPrivateKey(parseKey(key, path.replace(/crt$/, "key")));
-}
-
-function isCurrent(certificate: X509Certificate, { commonName, hosts = [] }: Subject, lifetimeMs: number): boolean {
-  const { name, from, until, alternativeNames } = certificateDetails(certificate);
-  if (from.getTime() > Date.now()) return false;
-  const remainingMs = until.getTime() - Date.now();
+function isCurrent(
+  { name, from, until, alternativeNames }: ReturnType<Cryptography["detailsOf"]>,
+  { commonName, hosts = [] }: Subject,
+  lifetimeMs: number,
+  now: Date,
+): boolean {
+  if (from > now) return false;
+  const remainingMs = until.getTime() - now.getTime();
   // More than a lifetime remains if the setting was lowered or the clock was set back.
   if (name !== commonName || remainingMs < lifetimeMs / 2 || remainingMs > lifetimeMs) return false;
   return hosts.map(certificateHost).map(alternativeNameOf).join() === alternativeNames.join();

@@ -3,7 +3,7 @@ import { rootRole } from "../../auth/rules.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type ListenAddress, listenAt } from "../../api/listen_address.ts";
-import { memberSubject, certificateLifetimeMsDefault } from "../../net/tls/member_certificate.ts";
+import { isMemberName, memberSubject, certificateLifetimeMsDefault } from "../../net/tls/member_certificate.ts";
 import type { NodeService, Node } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
@@ -22,14 +22,21 @@ import type { BackgroundTask } from "../background_task.ts";
 import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
 import type { NodeSettings } from "../settings.ts";
 import { isWildcard } from "../../lib/hosts.ts";
-import { invalidityOf } from "../../net/tls/checks.ts";
-import { keyIdOf, parseCertificate } from "../../net/tls/inspect.ts";
-import type { NodeTls } from "../../net/tls/node_tls.ts";
+import type { Disposals } from "../../lib/disposals.ts";
+import type { OpenConnections } from "../../net/tls/open_connections.ts";
+import { splitPem } from "../../net/tls/pem.ts";
+import type { WatchedFiles } from "../../net/tls/watched_files.ts";
 import type { CaFiles } from "../../service/access/ca_trust.ts";
 import { adoptionChanges, isOldCaSuperseded } from "../../service/join/ca_adoption.ts";
 import { finishRotation } from "../../service/join/ca_rotation.ts";
 import type { Call } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
+
+/** The certificates that a node has loaded, and the connections that they have authenticated. */
+export interface RunningTls {
+  readonly credentials: Pick<WatchedFiles, "current" | "reloadIfChanged">;
+  readonly connections: Pick<OpenConnections, "closeUntrusted">;
+}
 
 const requestTimeoutMs = 5000;
 
@@ -50,11 +57,18 @@ export class PkiMaintenance {
     private readonly member: MemberFile,
     /** The addresses in the member file. They differ from those in `member` until a move reaches the log. */
     private recorded: Server,
-    private readonly settings: NodeSettings,
+    private readonly settings: Pick<NodeSettings, "tlsSan" | "certLifetime" | "managed">,
     private readonly logger: Logger,
   ) {
     this.caFiles = caFilesIn(pki);
     this.enforcedCas = this.caFiles.memberCas?.join("");
+  }
+
+  /** Call it when the node serves. Follows the log until `running` ends, and returns the background tasks. */
+  start(tls: RunningTls, context: ServiceContext, running: Disposals): readonly BackgroundTask[] {
+    // Closes the connections of an ended CA at once. The rotation task repeats a failed attempt, and reports its error.
+    running.defer(context.node.onChange(() => void this.followApplied(tls, context).catch(() => undefined)));
+    return [this.rotationTask(tls), this.joinTask(), this.renewalTask(), this.removalTask()];
   }
 
   /** Needs no other node, so it also works for certificates that expired while the whole cluster was down. */
@@ -73,10 +87,16 @@ export class PkiMaintenance {
       await this.renew();
       const wanted = [authority.cert, ...(authority.previous === undefined ? [] : [authority.previous.cert])];
       // A copy that was signed again for this clock is kept.
-      pki.trustOnly(wanted.map((cert) => pki.trusted().find((one) => isSameCa(one, cert)) ?? cert));
+      pki.trustOnly(wanted.map((cert) => pki.trusted().find((one) => this.isSameCa(one, cert)) ?? cert));
       this.caFiles = caFilesIn(pki);
-      return before.some((cert) => !wanted.some((one) => isSameCa(one, cert)));
+      return before.some((cert) => !wanted.some((one) => this.isSameCa(one, cert)));
     });
+  }
+
+  /** Compares the keys, because a CA may have been signed again. */
+  private isSameCa(a: string, b: string): boolean {
+    const { keyIdOf } = this.pki.cryptography;
+    return keyIdOf(a) === keyIdOf(b);
   }
 
   private inTurn<T>(work: () => Promise<T>): Promise<T> {
@@ -107,8 +127,8 @@ export class PkiMaintenance {
     const { pki, logger } = this;
     const authority = pki.authority();
     let trusted = pki.trusted();
-    if (authority !== null && invalidityOf(parseCertificate(authority.cert, pki.path("ca.crt"))) !== null) {
-      const cert = await (await import("../../net/tls/issue.ts")).signAuthority(authority, authority.cert);
+    if (authority !== null && !isValidNow(authority.cert, pki)) {
+      const cert = await pki.cryptography.signAuthority(authority, authority.cert);
       trusted = trusted.map((one) => (one === authority.cert ? cert : one));
       const hint = "check the clock; if it is right, replace the CA with proa cert rotate";
       logger.log("warn", "the CA is not valid at this time, so this node has signed it again", { hint });
@@ -118,7 +138,7 @@ export class PkiMaintenance {
   }
 
   /** Follows the steps of a rotation, and completes it on the leader. */
-  rotationTask(tls: NodeTls): BackgroundTask {
+  private rotationTask(tls: RunningTls): BackgroundTask {
     let followed: number | undefined;
     return {
       failure: "cannot follow the rotation of the CA",
@@ -138,7 +158,7 @@ export class PkiMaintenance {
   }
 
   /** Follows the newest record of the CA, and then records that. Returns the revision of the record. */
-  private async adopt(call: Call, tls: NodeTls): Promise<number | undefined> {
+  private async adopt(call: Call, tls: RunningTls): Promise<number | undefined> {
     const { context } = call;
     const records = await newestRecords(call); // a node that replays its log must not return to an old CA
     const revision = records.get(caRecord)?.revision;
@@ -150,22 +170,23 @@ export class PkiMaintenance {
   }
 
   /** Follows the applied record without asking a leader, if the record is certainly newer than the files. */
-  async followApplied(tls: NodeTls, context: ServiceContext): Promise<void> {
+  private async followApplied(tls: RunningTls, context: ServiceContext): Promise<void> {
     const { records } = context.node;
     const revision = records.get(caRecord)?.revision;
     if (revision === undefined || revision === this.comparedRevision) return;
     const authority = requireAuthority(records);
     const { ownCa } = this.caFiles;
     const hasOverlapEnded =
-      authority.previous === undefined && isSameCa(authority.cert, ownCa) && this.pki.trusted().length > 1;
-    const isNewer = hasOverlapEnded || replacedKeyIds(authority).includes(keyIdOf(ownCa));
+      authority.previous === undefined && this.isSameCa(authority.cert, ownCa) && this.pki.trusted().length > 1;
+    const { cryptography } = this.pki;
+    const isNewer = hasOverlapEnded || replacedKeyIds(authority, cryptography).includes(cryptography.keyIdOf(ownCa));
     if (isNewer && !context.node.view(0).removed) await this.switchTo(authority, tls, context);
     this.comparedRevision = revision;
   }
 
   private async switchTo(
     authority: Authority,
-    tls: NodeTls,
+    tls: RunningTls,
     { router }: ServiceContext,
     { isSuperseded = false } = {},
   ): Promise<void> {
@@ -175,10 +196,21 @@ export class PkiMaintenance {
     const enforced = this.enforcedCas;
     this.enforcedCas = memberCas;
     const isRestricted = memberCas !== undefined && memberCas !== enforced;
-    if (isRestricted || hasEnded) tls.connections.closeUntrusted(memberCas);
+    if (isRestricted || hasEnded) this.closeUntrusted(tls);
     // A reconnection interrupts forwarded requests, so it happens once in a rotation.
     if (isRestricted || (hasEnded && enforced === undefined)) router.reconnect();
     if (hasEnded) this.logger.log("info", "the old CA has ended");
+  }
+
+  /** Keeps a connection only if a trusted CA has signed its certificate directly. For a node, that CA must be valid for nodes. */
+  private closeUntrusted({ credentials, connections }: RunningTls): void {
+    const { cryptography } = this.pki;
+    const cas = splitPem(credentials.current().ca);
+    const memberCas = this.caFiles.memberCas ?? cas;
+    connections.closeUntrusted((cert) => {
+      const isNode = isMemberName(cryptography.detailsOf(cert, "a connection").name);
+      return (isNode ? memberCas : cas).some((ca) => cryptography.hasSigned(ca, cert));
+    });
   }
 
   /** Records the node's addresses once its log has them, so that a mistyped address does not outlast the process. */
@@ -218,7 +250,7 @@ export class PkiMaintenance {
   }
 
   /** Members accept no messages from a removed node, so a node that missed its removal must ask them. */
-  removalTask(): BackgroundTask {
+  private removalTask(): BackgroundTask {
     return {
       failure: "cannot check whether this node is still a member",
       intervalMs: 2000,
@@ -237,7 +269,7 @@ export class PkiMaintenance {
     };
   }
 
-  renewalTask(): BackgroundTask {
+  private renewalTask(): BackgroundTask {
     return {
       failure: "cannot renew the certificates",
       intervalMs: Math.min(60_000, (this.settings.certLifetime ?? Infinity) / 10),
@@ -250,7 +282,7 @@ export class PkiMaintenance {
   }
 
   /** Completes a join. Each step can be repeated, so the node may be restarted at any point. */
-  joinTask(): BackgroundTask {
+  private joinTask(): BackgroundTask {
     const { pki, member } = this;
     const { id, replicate, service } = member.self;
     return {
@@ -277,12 +309,13 @@ export class PkiMaintenance {
   }
 }
 
+function isValidNow(ca: string, pki: PkiDirectory): boolean {
+  const { from, until } = pki.cryptography.detailsOf(ca, pki.path("ca.crt"));
+  const now = pki.ports.wallTime();
+  return from.getTime() <= now && now <= until.getTime();
+}
+
 /** A joining node has no CA key yet, and trusts one CA. */
 function caFilesIn(pki: PkiDirectory): CaFiles {
   return { ownCa: pki.authority()?.cert ?? pki.trusted()[0] ?? "", memberCas: pki.memberCas() };
-}
-
-/** Compares the keys, because a CA may have been signed again. */
-function isSameCa(a: string, b: string): boolean {
-  return keyIdOf(a) === keyIdOf(b);
 }

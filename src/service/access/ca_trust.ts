@@ -4,10 +4,9 @@
  */
 import { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate } from "../../net/http/client_connection.ts";
-import { chainLeadsTo } from "../../net/tls/checks.ts";
-import { keyIdOf } from "../../net/tls/inspect.ts";
 import { parseMemberName } from "../../net/tls/member_certificate.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
+import type { Cryptography } from "../join/cryptography.ts";
 import { type Authority, authorityIn, caRecord, replacedKeyIds } from "../join/join_records.ts";
 import { type Credentials, hasPassword } from "./caller.ts";
 
@@ -45,12 +44,14 @@ export class CaTrust {
     readonly files: () => CaFiles,
     /** Whether the certificate belongs to a member that was removed. */
     private readonly isRevoked: (certificate: ClientCertificate) => boolean,
+    private readonly cryptography: Cryptography,
   ) {}
 
   statusOf(certificate: ClientCertificate): CertificateStatus {
     const { state } = this;
     let status = state.statuses.get(certificate);
-    if (status === undefined) state.statuses.set(certificate, (status = statusIn(state, certificate)));
+    if (status === undefined)
+      state.statuses.set(certificate, (status = statusIn(state, certificate, this.cryptography)));
     return status;
   }
 
@@ -97,8 +98,10 @@ export class CaTrust {
     )
       return this.cached;
     const authority = authorityIn(records);
+    const { keyIdOf } = this.cryptography;
     const isRecordBehind =
-      authority !== null && ![keyIdOf(authority.cert), ...replacedKeyIds(authority)].includes(keyIdOf(files.ownCa));
+      authority !== null &&
+      ![keyIdOf(authority.cert), ...replacedKeyIds(authority, this.cryptography)].includes(keyIdOf(files.ownCa));
     return (this.cached = { revision, files, authority, isRecordBehind, statuses: new WeakMap() });
   }
 }
@@ -108,7 +111,11 @@ export function isMemberCertificate(certificate: ClientCertificate | undefined):
   return certificate !== undefined && parseMemberName(certificate) !== null;
 }
 
-function statusIn({ authority, files, isRecordBehind }: TrustState, certificate: ClientCertificate): CertificateStatus {
+function statusIn(
+  { authority, files, isRecordBehind }: TrustState,
+  certificate: ClientCertificate,
+  { chainLeadsTo }: Cryptography,
+): CertificateStatus {
   const { ownCa, memberCas } = files;
   const { chain } = certificate;
   if (memberCas !== null && !memberCas.some((ca) => chainLeadsTo(chain, ca))) {

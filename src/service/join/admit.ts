@@ -2,7 +2,6 @@
 import { type JoinToken, parseJoinToken, proofOf } from "../../auth/join_token.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { isLoopbackName } from "../../lib/hosts.ts";
-import { publicKeyOf } from "../../net/tls/keys.ts";
 import { certificateLifetimeMsDefault, memberSubject, validFor } from "../../net/tls/member_certificate.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { ownCaller } from "../access/access.ts";
@@ -10,6 +9,7 @@ import { auditChange } from "../access/audit.ts";
 import type { Call } from "../call.ts";
 import { changeMembers } from "../cluster/members.ts";
 import { newestRecords } from "../cluster/records.ts";
+import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
 import { requireLeader } from "../operation.ts";
 import { isOwnAddress } from "./host_lookup.ts";
@@ -50,7 +50,7 @@ export async function admitHost(call: Call, request: Json<"joinRequest">): Promi
   const token = parseJoinToken(request.token);
   await checkToken(call, token);
   requireLeader(call);
-  checkRequest(node, request);
+  checkRequest(call.context, request);
   if (admitting.has(node)) throw new ProaError("MEMBERSHIP_BUSY", `Cannot ${action} yet: another host is joining`);
   admitting.add(node);
   try {
@@ -73,14 +73,14 @@ function noLeader(): ProaError {
   return new ProaError("NO_LEADER", `Cannot ${action} yet: it has no leader. ${remedy}`);
 }
 
-function checkRequest(node: NodeService, request: Json<"joinRequest">): void {
+function checkRequest({ node, platform }: ServiceContext, request: Json<"joinRequest">): void {
   const { kind, key } = node.status(groupZero).transport;
   if (request.transport !== kind) throw invalidRequest(action, `it uses ${kind}`, `add --transport ${kind}`);
   if (request.cluster_key !== key)
     throw invalidRequest(action, "the cluster keys differ", "use the same --cluster-key-file on all nodes, or none");
   if (request.replicate.port === request.service.port) throw invalidRequest(action, "the two ports must differ");
   try {
-    publicKeyOf(request.public_key);
+    platform.cryptography.publicKeyOf(request.public_key);
   } catch {
     throw invalidRequest(action, "public_key is not a public key in PEM format");
   }
@@ -88,7 +88,7 @@ function checkRequest(node: NodeService, request: Json<"joinRequest">): void {
 
 /** The join token is the credential. The joining host is no user, so the leader changes the members in its own name. */
 async function addLearner(call: Call, request: Json<"joinRequest">, token: JoinToken): Promise<Json<"joinGrant">> {
-  const { node } = call.context;
+  const { node, platform } = call.context;
   const own = { ...call, caller: ownCaller };
   const peerHost = request.replicate.host ?? (await hostOfCaller(call, request.hostname));
   const serviceHost = request.service.host ?? peerHost;
@@ -102,12 +102,12 @@ async function addLearner(call: Call, request: Json<"joinRequest">, token: JoinT
 
   const { cluster, cluster_id: clusterId, members } = node.status(groupZero);
   const id = 1 + Math.max(...members.voters, ...members.outgoing, ...members.learners, ...members.retired);
-  const { signPublicKey } = await import("../../net/tls/issue.ts");
+  const { cryptography } = platform;
   const authority = requireAuthority(node.records);
-  const leaf = await signPublicKey(authority, publicKeyOf(request.public_key), {
+  const leaf = await cryptography.signPublicKey(authority, cryptography.publicKeyOf(request.public_key), {
     kind: "node",
     subject: memberSubject({ id, clusterId }, [peerHost, serviceHost]),
-    validity: validFor(certificateLifetimeMsDefault),
+    validity: validFor(certificateLifetimeMsDefault, new Date(platform.wallTime())),
   });
   const certificate = leaf + (authority.previous?.crossCert ?? "");
   const server = { id, ...addresses };

@@ -8,7 +8,6 @@ import { operation } from "../operation.ts";
 import { catchUp, afterChange, awaitApplied, type Call } from "../call.ts";
 import type { Json } from "../../api/types.ts";
 import { newestRecords, changeRecords } from "../cluster/records.ts";
-import { fingerprintOf } from "../../auth/join_token.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
 import { featureLevels, type RecordChange } from "../../wire/mod.ts";
 import {
@@ -51,6 +50,7 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
   audit: ({ replace, overlap_ms = 0, force = false }) => ({ event: "ca_rotation", replace, overlap_ms, force }),
   async run(call, { replace, overlap_ms: overlapMs = 0, force: isForced = false }) {
     const { node, platform } = call.context;
+    const { fingerprintOf } = platform.cryptography;
     for (;;) {
       const records = await newestRecords(call);
       const current = authorityToRotate(node);
@@ -83,7 +83,7 @@ export async function finishRotation(call: Call): Promise<void> {
   const exposedBy = waiting.filter((id) => hasCertificate(records, id));
   const authority = requireAuthority(records);
   const { cert, key, unknownTo = [] } = authority;
-  const ended = replacedKeyIds(authority).slice(0, endedCasMax);
+  const ended = replacedKeyIds(authority, context.platform.cryptography).slice(0, endedCasMax);
   // One entry, so that no node signs a delegation token for the old CA with the new secret.
   await endAccessTokens(call, [
     { name: rotationRecord, value: null, ifRevision: records.get(rotationRecord)?.revision ?? 0 },
@@ -93,6 +93,7 @@ export async function finishRotation(call: Call): Promise<void> {
 
 async function caStatus(context: ServiceContext): Promise<Json<"caStatus">> {
   const { node } = context;
+  const { fingerprintOf } = context.platform.cryptography;
   const unconfirmed = await membersToAdopt(context);
   const { cert, previous, unknownTo = [], missedBy = [], exposedBy = [] } = authorityToRotate(node);
   // The other members cannot confirm before these have their certificates.
@@ -123,16 +124,16 @@ function authorityToRotate({ records }: NodeService): Authority {
 async function successorOf(current: Authority, { node, platform }: ServiceContext): Promise<Authority> {
   const { cluster, members } = node.status(groupZero);
   const unknownTo = members.retired;
-  const { newAuthority, signAuthority } = await import("../../net/tls/issue.ts");
+  const { cryptography } = platform;
   // The name differs from that of the old CA, because verifiers take a certificate with its issuer's name for a root.
-  const next = await newAuthority(
+  const next = await cryptography.newAuthority(
     `${Array.from(cluster).slice(0, 50).join("")}-${Buffer.from(platform.randomBytes(4)).toString("hex")}`,
   );
   return {
     ...next,
     unknownTo,
     ended: current.ended ?? [],
-    previous: { cert: current.cert, crossCert: await signAuthority(current, next.cert) },
+    previous: { cert: current.cert, crossCert: await cryptography.signAuthority(current, next.cert) },
   };
 }
 

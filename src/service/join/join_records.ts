@@ -4,7 +4,7 @@ import { invalidRequest, proa } from "../../lib/errors.ts";
 import type { KeyPair } from "../../net/tls/issue.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { RecordChange } from "../../wire/mod.ts";
-import { keyIdOf } from "../../net/tls/inspect.ts";
+import type { Cryptography } from "./cryptography.ts";
 
 export type Records = NodeService["records"];
 
@@ -61,7 +61,7 @@ export function authorityIn(records: Records): Authority | null {
 }
 
 /** The key ids of the CAs that `authority` is known to succeed, newest first. */
-export function replacedKeyIds({ previous, ended = [] }: Authority): readonly string[] {
+export function replacedKeyIds({ previous, ended = [] }: Authority, { keyIdOf }: Cryptography): readonly string[] {
   return previous === undefined ? ended : [keyIdOf(previous.cert), ...ended];
 }
 

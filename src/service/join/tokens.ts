@@ -1,9 +1,11 @@
 /** Creates, lists, revokes and checks join tokens. */
-import { isSameSecret, type JoinToken, newJoinToken } from "../../auth/join_token.ts";
+import { isSameSecret, type JoinToken, joinTokenPrefix, parseJoinToken } from "../../auth/join_token.ts";
 import { proa, ProaError } from "../../lib/errors.ts";
+import { randomHex } from "../../runtime/platform.ts";
 import { type Call, deny } from "../call.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
 import { operation } from "../operation.ts";
+import type { ServicePlatform } from "../platform.ts";
 import { requireAuthority, type StoredToken, tokenChange, tokenRecordPrefix, tokensIn } from "./join_records.ts";
 
 /** An expired token is kept for this long, so that a late host gets the error "expired" instead of "unknown". */
@@ -18,9 +20,18 @@ export async function createToken(
 ): Promise<JoinToken & StoredToken> {
   const { cert } = requireAuthority(await newestRecords(call));
   const expiresAt = ttlMs === 0 ? null : call.context.platform.wallTime() + ttlMs;
-  const token = { ...(preShared ?? newJoinToken(cert)), expiresAt, clusterId: call.context.node.clusterId };
+  const token = {
+    ...(preShared ?? newJoinToken(cert, call.context.platform)),
+    expiresAt,
+    clusterId: call.context.node.clusterId,
+  };
   await storeToken(call, token);
   return token;
+}
+
+/** Generates a token that pins the CA certificate `ca`. */
+export function newJoinToken(ca: string, platform: ServicePlatform): JoinToken {
+  return parseJoinToken(`${joinTokenPrefix}${platform.cryptography.fingerprintOf(ca)}-${randomHex(platform, 16)}`);
 }
 
 const storeToken = operation<StoredToken>({

@@ -1,0 +1,47 @@
+/** The cryptography of a cluster's own CA. It decides nothing about trust, so the simulator replaces it and runs the policy. */
+import { fingerprintOf } from "../../auth/join_token.ts";
+import { chainLeadsTo, hasSigned } from "../../net/tls/checks.ts";
+import {
+  type CertificateDetails,
+  certificateDetails,
+  keyIdOf,
+  parseCertificate,
+  parseKey,
+} from "../../net/tls/inspect.ts";
+import type { CertificateRequest, KeyPair } from "../../net/tls/issue.ts";
+import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
+
+/** Certificates and keys are PEM text. A corrupt text causes TLS_FAILED, which names `path` as its source. */
+export interface Cryptography {
+  readonly keyIdOf: typeof keyIdOf;
+  readonly fingerprintOf: typeof fingerprintOf;
+  readonly chainLeadsTo: typeof chainLeadsTo;
+  readonly newPrivateKey: typeof newPrivateKey;
+  readonly publicKeyOf: typeof publicKeyOf;
+  detailsOf(cert: string, path: string): Pick<CertificateDetails, "name" | "from" | "until" | "alternativeNames">;
+  isKeyOf(key: string, cert: string, path: string): boolean;
+  /** Whether `ca` has signed `cert` directly. */
+  hasSigned(ca: string, cert: string): boolean;
+  newAuthority(name: string): Promise<KeyPair>;
+  /** A certificate for the name and key of the CA `cert`, signed by `ca`. */
+  signAuthority(ca: KeyPair, cert: string): Promise<string>;
+  signPublicKey(ca: KeyPair, publicKey: string, request: CertificateRequest): Promise<string>;
+}
+
+/** The library that issues certificates is large, so it loads on first use. */
+const loadIssuer = () => import("../../net/tls/issue.ts");
+
+export const x509Cryptography: Cryptography = {
+  keyIdOf,
+  fingerprintOf,
+  chainLeadsTo,
+  newPrivateKey,
+  publicKeyOf,
+  detailsOf: (cert, path) => certificateDetails(parseCertificate(cert, path)),
+  isKeyOf: (key, cert, path) =>
+    parseCertificate(cert, path).checkPrivateKey(parseKey(key, path.replace(/crt$/, "key"))),
+  hasSigned: (ca, cert) => hasSigned(parseCertificate(ca, "the CA"), parseCertificate(cert, "a certificate")),
+  newAuthority: async (name) => (await loadIssuer()).newAuthority(name),
+  signAuthority: async (ca, cert) => (await loadIssuer()).signAuthority(ca, cert),
+  signPublicKey: async (ca, publicKey, request) => (await loadIssuer()).signPublicKey(ca, publicKey, request),
+};
