@@ -7,8 +7,10 @@ import {
   type StreamGrpcCall,
   type GrpcReceiver,
 } from "../../../net/http2/mod.ts";
-import { type ClientConnection, PlainClient } from "../../../net/http/client_connection.ts";
+import type { ClientConnection } from "../../../net/http/client_connection.ts";
 import { assert } from "../../../lib/assert.ts";
+import { asProaError } from "../../../lib/errors.ts";
+import { checkClient } from "../../../service/access/tls.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import type { ScheduledEvent } from "../../world/timeline.ts";
 
@@ -19,6 +21,8 @@ export interface StreamListener<Message = Uint8Array> {
 }
 
 export interface ClientStream<Message = Uint8Array> {
+  /** Starts the call on the node before its first message. */
+  sendHeaders(): void;
   send(message: Message): void;
   cancel(): void;
   /** Closes the channel, as a client does whose pings get no response. */
@@ -32,8 +36,11 @@ const notConnected = { code: grpcCodes.unavailable, message: "no connection" };
 
 export class SimChannel {
   private readonly client: ConnectionEnd;
-  private readonly identity: ClientConnection;
-  private server: { readonly end: ConnectionEnd; readonly listener: Listener } | null = null;
+  private server: {
+    readonly end: ConnectionEnd;
+    readonly listener: Listener;
+    readonly identity: ClientConnection;
+  } | null = null;
   private readonly unsent: (() => void)[] = [];
   /** The open calls with their timers. */
   private readonly listeners = new Map<StreamListener, ScheduledEvent | null>();
@@ -45,9 +52,8 @@ export class SimChannel {
     process: SimProcess,
     endpoint: string,
   ) {
-    this.identity = new PlainClient(() => process.address);
-    this.client = new Connection(sockets, process, endpoint, (end, listener) => {
-      this.server = { end, listener };
+    this.client = new Connection(sockets, process, endpoint, (end, listener, identity) => {
+      this.server = { end, listener, identity };
       end.onClose = () => {
         for (const cancel of this.cancellations.values()) cancel();
         this.cancellations.clear();
@@ -79,6 +85,7 @@ export class SimChannel {
       else this.client.send(bytes, arrive);
     };
     return {
+      sendHeaders: () => send(0, () => (receive ??= this.serve(path, metadata, listener))),
       send: (message) => send(message.length, () => (receive ??= this.serve(path, metadata, listener))(message)),
       cancel: () => {
         if (!this.remove(listener)) return;
@@ -128,7 +135,7 @@ export class SimChannel {
       if (unreadBytes === 0 && cancellations.has(listener)) receiver?.drained?.();
     };
     const call: UnaryGrpcCall & StreamGrpcCall = {
-      client: this.identity,
+      client: server.identity,
       metadata: (name) => metadata[name] ?? null,
       get unreadBytes() {
         return unreadBytes;
@@ -171,6 +178,13 @@ export class SimChannel {
       },
     };
 
+    try {
+      const { tls } = server.end.process;
+      if (tls !== null) checkClient(server.identity, "/", tls.service);
+    } catch (error) {
+      call.end({ code: grpcCodes.unauthenticated, message: asProaError(error).message });
+      return () => undefined;
+    }
     cancellations.set(listener, () => cancel?.());
     if (method.kind === "unary") return (message) => void (cancel = method.call(message, call));
     receiver = method.open(call);

@@ -5,7 +5,8 @@ import type { SingleRequest } from "../../../runtime/fetch_once.ts";
 import type { FetchResponse, ClientSocket } from "../../../runtime/platform.ts";
 import { bodyBytesOf, reportBodyError, ServerResponse } from "../../../net/http/response.ts";
 import { detach } from "../../../net/http/failure_boundary.ts";
-import { PlainClient } from "../../../net/http/client_connection.ts";
+import type { ClientConnection } from "../../../net/http/client_connection.ts";
+import type { WebSocketOptions } from "../../../runtime/web_socket.ts";
 
 /** The approximate size of the headers of a request or response. */
 const headBytes = 150;
@@ -24,8 +25,8 @@ export function simFetch(
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
     let fail: (error: unknown) => void = reject;
-    const respond = async (server: ConnectionEnd, { options }: Listener): Promise<void> => {
-      const response = await options.fetch(serverRequest(process, { method, path, headers, body }), notUpgraded);
+    const respond = async (server: ConnectionEnd, { options }: Listener, identity: ClientConnection): Promise<void> => {
+      const response = await options.fetch(serverRequest(identity, { method, path, headers, body }), notUpgraded);
       if (response.status < 400) sockets.onServed(method, path);
       if (response.body instanceof ReadableStream) {
         let output: ReadableStreamDefaultController<Uint8Array> | undefined;
@@ -50,8 +51,13 @@ export function simFetch(
         resolve(clientResponse(response, bytes));
       });
     };
-    const { client } = new Connection(sockets, process, endpoint, (server, listener) =>
-      client.send(headBytes + (body?.length ?? 0), () => detach(respond(server, listener))),
+    const { client } = new Connection(
+      sockets,
+      process,
+      endpoint,
+      (server, listener, identity) =>
+        client.send(headBytes + (body?.length ?? 0), () => detach(respond(server, listener, identity))),
+      request.tls,
     );
     client.onClose = (code) => fail(Object.assign(new Error(code), { code }));
     const abort = (): void => {
@@ -102,7 +108,7 @@ function clientResponse(
 }
 
 function serverRequest(
-  from: SimProcess,
+  client: ClientConnection,
   {
     method,
     path,
@@ -116,7 +122,7 @@ function serverRequest(
     url: `http://proa${path}`,
     headers: { get: (name) => fields.get(name) ?? null, has: (name) => fields.has(name) },
     body: body === null || body.length === 0 ? null : chunksOf(body),
-    client: new PlainClient(() => from.address),
+    client,
   };
 }
 
@@ -144,13 +150,14 @@ export class SimWebSocket implements ClientSocket {
     process: SimProcess,
     endpoint: string,
     path: string,
-    headers: Readonly<Record<string, string>>,
+    { headers = {}, tls }: WebSocketOptions,
   ) {
     sockets.onServed("GET", path);
-    const handshake = serverRequest(process, { method: "GET", path, headers, body: null });
-    this.client = new Connection(sockets, process, endpoint, (server, { options }) =>
-      this.client.send(headBytes, () => detach(this.accept(server, options, handshake))),
-    ).client;
+    const onOpen = (server: ConnectionEnd, { options }: Listener, identity: ClientConnection): void => {
+      const handshake = serverRequest(identity, { method: "GET", path, headers, body: null });
+      this.client.send(headBytes, () => detach(this.accept(server, options, handshake)));
+    };
+    this.client = new Connection(sockets, process, endpoint, onOpen, tls).client;
     this.client.onClose = () => {
       this.readyState = readyStates.closed;
       this.onclose?.({ reason: this.closeReason });

@@ -7,6 +7,9 @@ import type { Timeline } from "../../world/timeline.ts";
 import type { SimNetwork } from "../../world/network.ts";
 import type { ServeOptions } from "../../../net/http/types.ts";
 import type { GrpcMethod } from "../../../net/http2/mod.ts";
+import { type ClientConnection, PlainClient } from "../../../net/http/client_connection.ts";
+import type { ClientMaterial } from "../../../net/tls/credentials.ts";
+import type { ServiceTls } from "../../../service/access/tls.ts";
 import { LinkSet, type Link } from "../../world/links.ts";
 import type { Plan } from "../../run/plan.ts";
 import { streamOf, happens, between } from "../../run/random_draws.ts";
@@ -17,6 +20,10 @@ export class SimProcess {
   /** The open ports. */
   readonly ports = new Map<number, Listener>();
   isAlive = true;
+  /** The certificates for the connections that specify none; null for plain connections. */
+  material: () => ClientMaterial | null = () => null;
+  /** Null if its ports have no TLS. */
+  tls: TlsServer | null = null;
 
   constructor(
     /** The id of its machine. */
@@ -31,6 +38,18 @@ export class SimProcess {
 export interface Listener {
   readonly options: ServeOptions;
   methods?: ReadonlyMap<string, GrpcMethod>;
+}
+
+export interface TlsServer {
+  readonly service: ServiceTls;
+  /** Runs a handshake, and may close `connection` later. Null if the client does not trust the server. */
+  acceptClient(client: ClientMaterial, address: string, connection: Closable): ClientConnection | null;
+}
+
+export interface Closable {
+  readonly isClosed: boolean;
+  /** Closes the connection, and notifies the code at both ends. */
+  destroy(): void;
 }
 
 const retransmitMs = 200;
@@ -85,7 +104,7 @@ export class Sockets {
 }
 
 /** One end of a connection. */
-export class ConnectionEnd {
+export class ConnectionEnd implements Closable {
   /** Called once if the other end closes or resets the connection. */
   onClose: (code: "ECONNRESET" | "ECONNREFUSED" | "ENOTFOUND") => void = () => undefined;
   isClosed = false;
@@ -119,6 +138,11 @@ export class ConnectionEnd {
     this.process.connections.delete(this.connection);
   }
 
+  destroy(): void {
+    this.close();
+    this.process.deliver(() => this.onClose("ECONNRESET"));
+  }
+
   fail(code: Parameters<ConnectionEnd["onClose"]>[0]): void {
     if (this.isClosed || !this.process.isAlive) return;
     this.isClosed = true;
@@ -148,7 +172,8 @@ export class Connection {
     readonly sockets: Sockets,
     process: SimProcess,
     endpoint: string,
-    onOpen: (server: ConnectionEnd, listener: Listener) => void,
+    onOpen: (server: ConnectionEnd, listener: Listener, identity: ClientConnection) => void,
+    material: ClientMaterial | null = null,
   ) {
     const { timeline } = sockets;
     const client = (this.client = new ConnectionEnd(this, process));
@@ -162,8 +187,17 @@ export class Connection {
       const listener = target.ports.get(Number(port));
       if (listener === undefined) return client.fail("ECONNREFUSED");
       const server = new ConnectionEnd(this, target);
+      const presented = material ?? process.material();
+      const identity =
+        target.tls === null || presented === null
+          ? new PlainClient(() => process.address)
+          : target.tls.acceptClient(presented, process.address, server);
+      if (identity === null) {
+        server.close();
+        return client.fail("ECONNREFUSED");
+      }
       [client.peer, server.peer] = [server, client];
-      process.deliver(() => client.isClosed || onOpen(server, listener));
+      process.deliver(() => client.isClosed || onOpen(server, listener, identity));
     };
     timeline.after(2 * sockets.latencyMs(), dial);
   }
