@@ -1,6 +1,7 @@
 /** All deliberate bugs, each of which the simulator or a test must find. */
 import { answersMutants } from "./answers.ts";
 import { clientMutants } from "./clients.ts";
+import { certificateMutants } from "./certificates.ts";
 import { datagramsMutants } from "./datagrams.ts";
 import { diskMutants } from "./disk.ts";
 import { electionsMutants } from "./elections.ts";
@@ -41,6 +42,7 @@ export const mutants: readonly Mutant[] = [
   ...datagramsMutants,
   ...transactionsMutants,
   ...usersMutants,
+  ...certificateMutants,
   ...groupsMutants,
   ...historyMutants,
   ...keyLeasesMutants,

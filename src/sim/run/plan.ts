@@ -62,6 +62,7 @@ const faultModes = {
   lags: "whole", // one replica receives no entries, but keeps its leader
   "client-pauses": "whole", // a client freezes for up to three seconds
   restores: "whole", // at the end, a cluster that is restored from a backup takes over the addresses
+  rotations: "whole", // afterwards, a cluster with its own CA replaces that CA while old credentials try to get in
 } as const;
 
 export type FaultName = keyof typeof faultModes;

@@ -14,7 +14,6 @@ import { libraryMethods } from "./library_methods.ts";
 
 /** What no run can reach, by the reason. Tests on real processes cover it. */
 const unsimulated: Readonly<Record<string, RegExp>> = {
-  "needs TLS and the cluster's own CA": /^\w+ \/v1\/(ca|join$|join\/tokens)/,
   "controls a demo on real processes": /^\w+ \/v1\/(faults|demo)/,
   "chooses a client port that the simulated machine does not have": /^etcd Cluster\/MemberAdd/,
   "loads a module, which takes real time": /^GET \/v1\/openapi/,

@@ -16,10 +16,15 @@ const shares: Partial<Record<FaultName, number>> = {
   "segment-rot": 0.2,
 };
 
+/** The seed number selects the runs with rotations, so that any range of seeds has its share. */
+const rotationPeriod = 3;
+
 export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
   const random = streamOf(seed, "whole plan");
   const chance = pick(random, [0, 0.05, 0.05, 0.1, 0.1, 0.15, 0.25]);
-  const drawn = wholeFaultNames.filter((name) => happens(random, shares[name] ?? chance));
+  const drawn = wholeFaultNames.filter((name) =>
+    name === "rotations" ? seed % rotationPeriod === 0 : happens(random, shares[name] ?? chance),
+  );
   const nodes = pick(random, [1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5]);
   const electionTimeoutMs = pick(random, [300, 400, 400, 500, defaultLimits.electionTimeoutMs]);
   const faultsMs = electionTimeoutMs * between(random, 3, 9);

@@ -18,6 +18,8 @@ import { LeaseTimes, leasePollMs } from "./checks/lease_times.ts";
 import { Coverage, etcdMethodName } from "./coverage.ts";
 import { loadBackupDownload } from "../../client/admin.ts";
 import { observeLibrary } from "./library_methods.ts";
+import { ManagedCluster } from "./certificates/managed_cluster.ts";
+import { rotationPlanOf, Rotations } from "./certificates/rotations.ts";
 import { checkRestore } from "./restore.ts";
 import { wallEpochMs } from "./world/platform.ts";
 import { defaultSpace, supportedLevel } from "../../wire/mod.ts";
@@ -43,6 +45,7 @@ export async function runWholeSeed(
   await loadBackupDownload();
   const stopObserving = observeLibrary((name) => coverage.add("library", name));
   await runInVirtualTime(cluster, () => runCluster(cluster));
+  if (cluster.failure === null && plan.faults.has("rotations")) await runRotations(cluster, write);
   stopObserving();
   Object.assign(simulation, usual);
   for (const { reference } of cluster.groups.all)
@@ -90,6 +93,18 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await workload.checkScheduledBackups();
   await availability.checkLeaks();
   if (plan.faults.has("restores")) await checkRestore(cluster);
+}
+
+/** Runs the second cluster of the seed, and adds its trace and its failure to those of `first`. */
+async function runRotations(first: WholeCluster, write: ((line: string) => void) | null): Promise<void> {
+  write?.("a new cluster with its own CA starts");
+  const cluster = new ManagedCluster(rotationPlanOf(first.plan), write);
+  cluster.sockets.onServed = first.sockets.onServed;
+  await runInVirtualTime(cluster, () => new Rotations(cluster).run());
+  cluster.trace.end();
+  for (const dispose of cluster.sockets.disposals) first.sockets.disposals.add(dispose);
+  first.trace.note(cluster.trace.hash, () => "the cluster with its own CA stops");
+  first.failure = cluster.failure;
 }
 
 /** The checks that no client makes. */

@@ -202,7 +202,7 @@ export async function fetchBackup(session: Session): Promise<{ bytes: Uint8Array
 }
 
 /** Other clients make these calls, or `policyCall` does. */
-const madeElsewhere = /^(Watch|Lock|Election)\/|^Auth\/|^GET \/(rpc|readyz)/;
+const madeElsewhere = /^(Watch|Lock|Election)\/|^Auth\/|^GET \/(rpc|readyz|v1\/(ca|join$|join\/tokens))/;
 
 export function drawAdminCall(draw: Draws): Call | readonly Call[] {
   if (hasFault(draw, "rules") && draw.chance(0.15)) return policyCall(draw, drawPolicyChange(draw));

@@ -36,6 +36,8 @@ export interface SessionOptions {
   readonly space: string;
   readonly timeoutMs: number;
   readonly usesToken?: boolean;
+  /** A token that the client has from the start. */
+  readonly token?: string;
   /** The option of the library. */
   readonly repeatUnknown?: boolean;
   /** Whether generated HTTP requests go through the client of the commands. */
@@ -49,7 +51,7 @@ export class Session {
   readonly space: string;
   identity: Identity;
   readonly machine: ClientMachine;
-  private token: string | null = null;
+  private token: string | null;
   private client: Client | null = null;
   private readonly channels = new Map<WholeNode | Host, SimChannel>();
 
@@ -60,6 +62,7 @@ export class Session {
   ) {
     this.machine = cluster.newClient(name);
     this.random = this.machine.random;
+    this.token = options.token ?? null;
     this.space = options.space;
     cluster.sockets.disposals.add(() => this.client?.close());
     this.identity = { user: options.usesToken === true ? null : options.user, password: this.currentPassword };

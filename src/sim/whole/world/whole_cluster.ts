@@ -7,9 +7,10 @@ import type { Platform } from "../../../runtime/platform.ts";
 import type { FaultName, Plan } from "../../run/plan.ts";
 import { SimProcess, Sockets } from "./sockets.ts";
 import type { Random } from "../../../lib/random.ts";
+import type { Logger } from "../../../lib/logger.ts";
 import { Ledger } from "../checks/ledger.ts";
 import { CallChecker } from "../checks/calls.ts";
-import { type MachineState, WholeNode } from "./whole_node.ts";
+import { type MachineState, type SimSecurity, WholeNode } from "./whole_node.ts";
 import { streamOf, happens, pick } from "../../run/random_draws.ts";
 import { defaultSpace, supportedLevel } from "../../../wire/mod.ts";
 import { assert } from "../../../lib/assert.ts";
@@ -29,7 +30,7 @@ import { Mix } from "../plan.ts";
 export const recoveryMs = 30_000;
 /** The ids of client machines begin here, above those of nodes. */
 const firstClientId = 100;
-const harmlessFaults: readonly FaultName[] = ["rules", "spaces", "backup-target"];
+const harmlessFaults: readonly FaultName[] = ["rules", "spaces", "backup-target", "rotations"];
 
 export interface ClientMachine {
   readonly process: SimProcess;
@@ -97,6 +98,11 @@ export class WholeCluster extends Cluster {
   /** Null while the machine is down. */
   wholeNodeOf(host: Host): WholeNode | null {
     return this.nodes.get(host) ?? null;
+  }
+
+  /** Null: the node has no TLS. */
+  newSecurity(_host: Host, _logger: Logger): SimSecurity | null {
+    return null;
   }
 
   etcdMethod(name: string): Rpc {

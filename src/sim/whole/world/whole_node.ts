@@ -3,11 +3,15 @@ import type { Node, NodeConfig, NodePorts } from "../../../store/groups/mod.ts";
 import { type Transport, ClusterKey } from "../../../transport/mod.ts";
 import type { Message, Server } from "../../../raft/mod.ts";
 import type { Host } from "../../world/host.ts";
-import { type Listener, SimProcess, type Sockets } from "./sockets.ts";
+import { type Listener, SimProcess, type Sockets, type TlsServer } from "./sockets.ts";
 import type { Floors } from "../checks/calls.ts";
 import { type AssembledNode, assembleNode, type Assembly, healthInMemory } from "../../../server/assemble_node.ts";
 import { Disposals } from "../../../lib/disposals.ts";
 import type { Service } from "../../../server/service_port.ts";
+import type { Logger } from "../../../lib/logger.ts";
+import type { BackgroundTask } from "../../../server/background_task.ts";
+import type { ServiceContext } from "../../../service/context.ts";
+import { type Cryptography, x509Cryptography } from "../../../service/join/cryptography.ts";
 import { serverOf } from "../../world/incarnation.ts";
 import { simPlatform, simHasher } from "./platform.ts";
 import type { ServicePlatform } from "../../../service/platform.ts";
@@ -46,12 +50,25 @@ export interface MachineState {
   tokenExpiries?: readonly TokenExpiry[];
 }
 
+/** What a cluster with its own CA adds to a node. */
+export interface SimSecurity extends TlsServer {
+  readonly cryptography: Cryptography;
+  /** Runs before any port opens. */
+  prepare(node: Node, platform: ServicePlatform): Promise<void>;
+  start(context: ServiceContext, running: Disposals): readonly BackgroundTask[];
+  /** Whether a connection to `peer` is open, or a handshake succeeds now. */
+  connectsTo(peer: number): boolean;
+  /** Whether the connection of the sender may deliver `message`. */
+  admits(message: Message): boolean;
+}
+
 /** What a node needs of the simulated cluster. */
 interface NodeWorld extends Pick<Cluster, "plan">, TargetWorld {
   readonly serviceLimits: Partial<ServiceLimits>;
   readonly sockets: Sockets;
   readonly etcdOptions: EtcdOptions;
   readonly etcdMethods: Map<string, Rpc>;
+  newSecurity(host: Host, logger: Logger): SimSecurity | null;
   stateOf(host: Host): MachineState;
   areConnected(a: number, b: number): boolean;
   kill(host: Host, end?: () => void): void;
@@ -68,6 +85,7 @@ export class WholeNode {
   service: Service | null = null;
   isStopping = false;
   private readonly running: Disposals;
+  private readonly security: SimSecurity | null;
 
   constructor(
     private readonly cluster: NodeWorld,
@@ -80,7 +98,9 @@ export class WholeNode {
     const machine = cluster.stateOf(host);
     this.process = new SimProcess(host.id, machine.address, (callback) => host.input(callback));
     sockets.machines.set(machine.address, this.process);
-    const peerPort = new PeerPort(ports.transport, machine, (id) => cluster.areConnected(host.id, id));
+    this.security = cluster.newSecurity(host, logger);
+    this.process.tls = this.security;
+    const peerPort = new PeerPort(ports.transport, machine, this.security, (id) => cluster.areConnected(host.id, id));
     this.running = new ProcessDisposals(this.process);
     const servers = machine.joined === null ? config.bootstrap.servers : [serverOf(host.id)];
     const own = { servers, clusterKey: clusterKey.fingerprint, knownLevel: machine.level, etcd: `n${host.id}:3` };
@@ -90,6 +110,7 @@ export class WholeNode {
       ...base,
       wallTime,
       passwords: simHasher(clock),
+      cryptography: this.security?.cryptography ?? x509Cryptography,
       residentBytes: () => (machine.isMemoryFull ? gibibyte : 0),
       resolveHost: (name) => Promise.resolve([sockets.names.get(name) ?? []].flat()),
       openBackupTarget: (address) => Promise.resolve(memoryTarget(address, cluster, clock)),
@@ -97,7 +118,7 @@ export class WholeNode {
     const acceptsConnections = (address: string): Promise<boolean> =>
       Promise.resolve(servers.some(({ id, replicate }) => replicate === address && cluster.areConnected(host.id, id)));
     const assembly: Assembly = {
-      config: { ...config, ...own },
+      config: { ...config, ...own, ...(this.security !== null && { transportKind: "tcp" }) },
       ports: { ...ports, transport: peerPort, wallTime },
       health: { ...healthOf(machine, cache, platform), process: random.integer(1, 2 ** 30) },
       founding: cluster.plan.faults.has("levels") ? null : { acceptsConnections },
@@ -141,12 +162,23 @@ export class WholeNode {
     };
     const hostname = `n${this.host.id}`;
     const machine = this.cluster.stateOf(this.host);
+    const { security } = this;
+    if (security !== null) await security.prepare(this.node, platform);
+    const tls = security?.service ?? null;
     const listening = await assembled.listen({
       runtime,
       platform,
       hostname,
       port: 2,
-      etcd: { start: startEtcdServer, hostname, port: 3, address: `${hostname}:3`, settings: this.cluster.etcdOptions },
+      tls,
+      etcd: {
+        start: startEtcdServer,
+        hostname,
+        port: 3,
+        tls,
+        address: `${hostname}:3`,
+        settings: this.cluster.etcdOptions,
+      },
       limits: { ...serviceLimitsFor(gibibyte), ...this.cluster.serviceLimits },
       tokenStorage: {
         load: () => machine.tokenExpiries ?? [],
@@ -160,7 +192,7 @@ export class WholeNode {
     for (const rpc of rpcs) this.cluster.etcdMethods.set(etcdMethodName(rpc.path), rpc);
     for (const [port, listener] of listeners) this.process.ports.set(port, { ...listener, methods });
     this.running.defer(discovery.start(service.context.router.http));
-    listening.serve();
+    listening.serve((context) => security?.start(context, this.running) ?? []);
     this.service = service;
     this.cluster.onListening(this.host);
   }
@@ -205,11 +237,16 @@ class PeerPort implements Transport {
   constructor(
     private readonly inner: Transport,
     machine: MachineState,
+    private readonly security: SimSecurity | null,
     private readonly isReachable: (peer: number) => boolean,
   ) {
     this.counters = inner.counters;
     const isLagging = ({ kind, group }: Message): boolean => kind === "AppendEntries" && group === machine.laggingGroup;
-    inner.onMessage = (message) => this.peers.has(message.from) && !isLagging(message) && this.onMessage(message);
+    inner.onMessage = (message) =>
+      this.peers.has(message.from) &&
+      security?.admits(message) !== false &&
+      !isLagging(message) &&
+      this.onMessage(message);
     inner.onPeerDown = (peer) => this.onPeerDown?.(peer);
   }
 
@@ -218,11 +255,11 @@ class PeerPort implements Transport {
   }
 
   send(messages: readonly Message[]): void {
-    this.inner.send(messages.filter(({ to }) => this.peers.has(to)));
+    this.inner.send(messages.filter(({ to }) => this.peers.has(to) && this.security?.connectsTo(to) !== false));
   }
 
   connected(peer: number): boolean {
-    return this.peers.has(peer) && this.isReachable(peer);
+    return this.peers.has(peer) && this.isReachable(peer) && this.security?.connectsTo(peer) !== false;
   }
 
   close(): void {

@@ -1,0 +1,90 @@
+/** Faults that strike a node at a step of a rotation. The steps take milliseconds, so faults at random times miss them. */
+import type { Random } from "../../../lib/random.ts";
+import { adoptedRecordPrefix } from "../../../service/join/join_records.ts";
+import type { Store } from "../../../store/mod.ts";
+import { between, happens, pick } from "../../run/random_draws.ts";
+import type { Host } from "../../world/host.ts";
+import { linksBetween } from "../../world/links.ts";
+import type { ManagedCluster } from "./managed_cluster.ts";
+
+/** Each begins an outage, and returns the function that ends it. */
+const outages = {
+  "is cut off": cutOff,
+  "restarts alone"(cluster, host) {
+    if (host.isUp) host.crash();
+    cluster.restart(host);
+    return cutOff(cluster, host);
+  },
+  "is down"(cluster, host) {
+    cluster.switchedOff.add(host);
+    if (host.isUp) cluster.kill(host);
+    return () => {
+      cluster.switchedOff.delete(host);
+      cluster.restart(host);
+    };
+  },
+  "gets no entries"(cluster, host) {
+    cluster.stateOf(host).laggingGroup = 0;
+    return () => (cluster.stateOf(host).laggingGroup = undefined);
+  },
+} satisfies Record<string, (cluster: ManagedCluster, host: Host) => () => void>;
+
+/** A node changes about this many files in one rotation. */
+const writesPerRotation = 12;
+
+/** Schedules one outage of `host` for the rotation that begins now. */
+export function planOutage(cluster: ManagedCluster, random: Random, host: Host, durationMs: number): void {
+  const { timeline } = cluster;
+  const name = pick(random, [
+    "is cut off",
+    "is cut off",
+    "is cut off",
+    "restarts alone",
+    "restarts alone",
+    "is down",
+    "gets no entries",
+  ] as const);
+  const begin = (): void => {
+    cluster.trace.note(host.id, () => `fault: n${host.id} ${name} for ${Math.round(durationMs)} ms`);
+    timeline.after(durationMs, outages[name](cluster, host));
+  };
+  let reportsLeft = pick(random, [0, 1, 1, 2, 2, 2]);
+  if (reportsLeft === 0) return void timeline.after(between(random, 0, 10 * cluster.plan.delayMs), begin);
+  let reported: number | undefined;
+  const onEntry = ({ records }: Store): void => {
+    const own = records.list(`${adoptedRecordPrefix}${host.id}`).length;
+    reportsLeft -= Math.max(0, own - (reported ?? own));
+    reported = own;
+    if (reportsLeft > 0) return;
+    cluster.entryListeners.delete(onEntry);
+    timeline.after(0, begin);
+  };
+  cluster.entryListeners.add(onEntry);
+}
+
+/** At one of the next changes of its files, `host` loses power, or its disk becomes full for a while. */
+export function planWriteFailure(cluster: ManagedCluster, random: Random, host: Host): void {
+  const { timeline, writeGuards } = cluster;
+  const isPowerCut = happens(random, 0.5);
+  let writesLeft = random.integer(1, writesPerRotation);
+  const end = (): void => {
+    writeGuards.delete(permits);
+    if (isPowerCut && host.isUp) host.crash();
+  };
+  const permits = (writer: Host): boolean => {
+    if (writer !== host) return true;
+    if (--writesLeft === 0) timeline.after(isPowerCut ? 0 : between(random, 0, 1000), end);
+    return writesLeft > 0;
+  };
+  writeGuards.add(permits);
+}
+
+/** Clients still reach the node. */
+function cutOff({ network, sockets, machines }: ManagedCluster, host: Host): () => void {
+  const links = linksBetween(
+    [host.id],
+    machines.map(({ id }) => id),
+  );
+  const undos = [network.cuts.add(links), sockets.blocked.add(links)];
+  return () => undos.forEach((undo) => undo());
+}
