@@ -158,7 +158,8 @@ export function deny({ context, caller, label }: Omit<Call, "deadline">, error: 
 /** The check that a stream runs before each chunk. It returns the denial once the caller no longer has `need`. */
 export function streamGuard(call: Call, need: AccessRequirement): () => ProaError | null {
   return () => {
-    const denial = call.context.access.authorizeNeed(call.caller, need);
+    const { access } = call.context;
+    const denial = access.trust?.checkRemoval(call.caller.credentials) ?? access.authorizeNeed(call.caller, need);
     return denial === null ? null : deny(call, denial);
   };
 }

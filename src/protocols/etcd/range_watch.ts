@@ -173,7 +173,10 @@ export class RangeWatch implements Subscriber, Recipient {
     if (!spaces.has(group)) throw spaces.unknown(space);
     const query = { ...this.range, from, extended: node.hosts(group) || level.isAgreed };
     const reader = await store.read((writer) => writeChanges(writer, query), 1, "stale").catch(asProaError);
-    return reader instanceof ProaError ? reader : changesOrError(reader.bytes(reader.remaining));
+    if (reader instanceof ProaError) return reader;
+    // A read in flight may outlast the removal of its node, but a watch may not.
+    const { service, user } = this.owner.context;
+    return service.access.trust?.checkRemoval(user.credentials) ?? changesOrError(reader.bytes(reader.remaining));
   }
 
   private finish(events: Uint8Array[], next: number): "noRoom" | null {

@@ -70,8 +70,12 @@ export class CaTrust {
 
   /** Why an open connection may start no request. The requests in flight of a removed member may still complete. */
   admit(credentials: Credentials): ProaError | null {
-    const { certificate } = credentials;
-    if (certificate === undefined || !this.isRevoked(certificate)) return this.authorize(credentials);
+    return this.checkRemoval(credentials) ?? this.authorize(credentials);
+  }
+
+  /** The error for a connection of a removed member; null for any other connection. */
+  checkRemoval({ certificate }: Credentials): ProaError | null {
+    if (certificate === undefined || !this.isRevoked(certificate)) return null;
     return new ProaError("NO_LEADER", "Cannot serve this connection: its certificate belongs to a removed node");
   }
 
