@@ -11,7 +11,6 @@ import type { Cryptography } from "../../service/join/cryptography.ts";
 
 export class CertificatePolicy {
   readonly trust: CaTrust;
-  private removed: readonly number[] = [];
 
   constructor(
     private readonly clusterId: string,
@@ -84,8 +83,6 @@ export class CertificatePolicy {
 
   private isRevoked({ id, clusterId }: MemberName): boolean {
     // A removal that is not committed can still be undone, and the removed leader may be needed to commit it.
-    const { memberships, commitIndex } = this.node().inspect(0).log;
-    if (memberships.changedIndex <= commitIndex) this.removed = memberships.current.retired;
-    return clusterId === this.clusterId && this.removed.includes(id);
+    return clusterId === this.clusterId && this.node().inspect(0).hasLeft(id);
   }
 }
