@@ -42,10 +42,13 @@ const testEnvironment = {
 /** The folder of a test says when it runs. `npm test` runs all other folders. */
 const longTests = ["test/long/", "test/e2e/"];
 const browserTests = "test/browser/";
+const tidyTests = "test/tidy/"; // `npm run check` runs them
 const nightlyTests = ["test/nightly/", "test/platforms/"];
 const [verb, ...rest] = process.argv.slice(2);
 const hasFiles = rest.some((word) => word.includes("test/"));
-const ignored = [...longTests, browserTests, ...nightlyTests].map((path) => `--path-ignore-patterns=${path}**`);
+const ignored = [...longTests, browserTests, tidyTests, ...nightlyTests].map(
+  (path) => `--path-ignore-patterns=${path}**`,
+);
 const startedBy = ancestors();
 
 switch (verb) {

@@ -295,7 +295,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   C5: { tests: [["test/long/sim/seeds_test.ts", "4 seeds"]], mutants: ["memory sorts a failed condition as done"] },
   X1: {
     tests: [
-      ["test/long/tidy_test.ts", "the repository is tidy"],
+      ["test/tidy/tidy_test.ts", "the repository is tidy"],
       ["test/long/sim/seeds_test.ts", "a three-node cluster survives each fault on its own"],
     ],
   },

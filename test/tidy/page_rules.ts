@@ -2,7 +2,7 @@
 import { posix } from "node:path";
 import type { Project, Violation } from "./project.ts";
 
-const pages = /^([A-Z]+\.md|docs\/.+\.md)$/;
+const pages = /^((bench\/)?[A-Z]+\.md|docs\/.+\.md)$/;
 /** Paths from the root; what stands before them shows that they are no part of an address or of another path. */
 const fromRoot = /(?<![\w./-])(?:src|cli|test|scripts|bench|docs)\/[\w./-]*\w/g;
 /** Links of Markdown, without their anchors; relative to the page. */
@@ -10,6 +10,14 @@ const links = /\]\((?!https?:)([^)#]+)(?:#[^)]*)?\)/g;
 
 /** Files beside a mod.ts, as its tour names them. */
 const beside = /`([a-z_0-9/]+\.ts)`/g;
+
+/** The files of bench that its index omits. */
+export function checkBenchIndex(project: Project): readonly Violation[] {
+  const index = project.get("bench/README.md") ?? "";
+  return [...project.keys()]
+    .filter((path) => /^bench\/\w+\.(ts|sh)$/.test(path) && !index.includes(`](${posix.basename(path)})`))
+    .map((path) => `${path}: bench/README.md does not list this file`);
+}
 
 /** Every path that a page or a tour names and that does not exist. */
 export function checkPages(project: Project): readonly Violation[] {

@@ -2,13 +2,13 @@
 import { describe, expect, test } from "bun:test";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { checkCode } from "../tidy/code_rules.ts";
-import { checkFiles } from "../tidy/file_rules.ts";
-import { checkCircles } from "../tidy/import_circles.ts";
-import { checkImports } from "../tidy/import_rules.ts";
-import { checkMessages, checkRepositoryPaths } from "../tidy/message_rules.ts";
-import { checkPages } from "../tidy/page_rules.ts";
-import { parseSources, readProject, type Project, type Violation } from "../tidy/project.ts";
+import { checkCode } from "./code_rules.ts";
+import { checkFiles } from "./file_rules.ts";
+import { checkCircles } from "./import_circles.ts";
+import { checkImports } from "./import_rules.ts";
+import { checkMessages, checkRepositoryPaths } from "./message_rules.ts";
+import { checkBenchIndex, checkPages } from "./page_rules.ts";
+import { parseSources, readProject, type Project, type Violation } from "./project.ts";
 
 function check(project: Project, sources = parseSources(project)): readonly Violation[] {
   return [
@@ -18,6 +18,7 @@ function check(project: Project, sources = parseSources(project)): readonly Viol
     ...checkRepositoryPaths(project, sources),
     ...checkFiles(project, sources),
     ...checkPages(project),
+    ...checkBenchIndex(project),
   ];
 }
 
@@ -381,6 +382,11 @@ describe("violations of repository rules", () => {
     expect(violations({ "src/raft/mod.ts": tour("log.ts") })).toEqual([
       "src/raft/mod.ts:1: names a file that does not exist: src/raft/log.ts",
     ]);
+  });
+
+  test("reports a benchmark that the index omits", () => {
+    const bench = { "bench/README.md": "[a](a.ts)", "bench/a.ts": "", "bench/b.ts": "" };
+    expect(violations(bench)).toEqual(["bench/b.ts: bench/README.md does not list this file"]);
   });
 
   test("reports a registry URL in the lockfile or the README", () => {
