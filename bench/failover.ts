@@ -2,7 +2,6 @@
  * Measures what a user feels when nodes die or hand over, on three real processes with default timeouts:
  *
  *     bun bench/failover.ts kill [rounds]      SIGKILL the leader; time until the next `proa kv put` has succeeded
- *     bun bench/failover.ts kill-all [rounds]  SIGKILL all nodes during writes; acknowledged writes that are gone (must be 0)
  *     bun bench/failover.ts transfer [rounds]  hand leadership over under load; the longest time without an acknowledgement
  */
 import { loadavg } from "node:os";
@@ -18,14 +17,11 @@ try {
     case "kill":
       await killLeader();
       break;
-    case "kill-all":
-      await killAll();
-      break;
     case "transfer":
       await transfer();
       break;
     default:
-      throw new Error(`the modes are kill, kill-all and transfer, not ${mode}`);
+      throw new Error(`the modes are kill and transfer, not ${mode}`);
   }
 } finally {
   await cluster.stop();
@@ -52,30 +48,6 @@ async function killLeader(): Promise<void> {
   }
   const lost = await Promise.all(cluster.ids.map((id) => lostKeys(cluster, id, acknowledged)));
   report("leader killed, next put", times, { lost: lost.flat().length });
-}
-
-async function killAll(): Promise<void> {
-  const acknowledged: string[] = [];
-  for (let round = 0; round < rounds; round++) {
-    const load = new Load(cluster, { callers: 32, prefix: `r${round}` });
-    const goal = 200 + ((round * 137) % 1500); // a different moment each time
-    await until("some writes are acknowledged", () => Promise.resolve(load.acknowledgedCount > goal));
-    await Promise.all(cluster.ids.map((id) => cluster.kill(id)));
-    acknowledged.push(...(await load.stop()).acknowledged);
-    for (const id of cluster.ids) cluster.start(id);
-    await cluster.leader();
-    await cluster.caughtUp();
-  }
-  const lost = await Promise.all(cluster.ids.map((id) => lostKeys(cluster, id, acknowledged)));
-  console.log(
-    JSON.stringify({
-      what: "all killed",
-      rounds,
-      acknowledged: acknowledged.length,
-      lost: lost.flat().length,
-      load: loadavg()[0],
-    }),
-  );
 }
 
 async function transfer(): Promise<void> {

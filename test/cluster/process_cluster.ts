@@ -269,7 +269,7 @@ export async function withLogs(
 }
 
 /**
- * Where nodes have only one protocol to talk by, drops what the other one sends to `port`: bench/end_to_end_over.ts runs
+ * Where nodes have only one protocol to talk by, drops what the other one sends to `port`: scripts/end_to_end_over.ts runs
  * all of these tests so, in a network namespace.
  */
 function silence(port: number): void {

@@ -1,8 +1,8 @@
 /**
  * Runs the end-to-end tests with clusters that have one protocol to talk by, in a network namespace (as root):
  *
- *     bun bench/end_to_end_over.ts udp [test files]
- *     bun bench/end_to_end_over.ts tcp [test files]
+ *     bun scripts/end_to_end_over.ts udp [test files]
+ *     bun scripts/end_to_end_over.ts tcp [test files]
  *
  * Every packet of the other protocol to a replicate port is dropped. Default: all files of test/browser, test/e2e
  * and test/long that start real nodes as ProcessCluster does. Ends with the status of the tests.
