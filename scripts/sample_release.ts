@@ -7,16 +7,16 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { ProcessCluster } from "../test/cluster/process_cluster.ts";
-import { isReleased, releasedBinary, releasedCommits } from "../test/helpers/released_build.ts";
+import { allReleases, isReleased, releasedBinary } from "../test/helpers/released_build.ts";
 import { run } from "../test/helpers/run.ts";
 
 const [commit = ""] = process.argv.slice(2);
-if (!isReleased(commit))
-  throw new Error(`Cannot make samples of ${commit}: it is none of ${releasedCommits.join(", ")}`);
+if (!isReleased(commit)) throw new Error(`Cannot make samples of ${commit}: it is none of ${allReleases.join(", ")}`);
 const program = releasedBinary(commit);
-const knowsUsers = releasedCommits.indexOf(commit) >= releasedCommits.indexOf("beb5d7d");
-const knowsSpaces = releasedCommits.indexOf(commit) >= releasedCommits.indexOf("618c0cf");
-const comparesRanges = releasedCommits.indexOf(commit) >= releasedCommits.indexOf("7f61497");
+const knowsUsers = allReleases.indexOf(commit) >= allReleases.indexOf("beb5d7d");
+const knowsSpaces = allReleases.indexOf(commit) >= allReleases.indexOf("618c0cf");
+const comparesRanges = allReleases.indexOf(commit) >= allReleases.indexOf("7f61497");
+const hasSegments = allReleases.indexOf(commit) >= allReleases.indexOf("5222e1e4");
 const directory = join(dirname(dirname(fileURLToPath(import.meta.url))), "test", "released", commit);
 mkdirSync(directory, { recursive: true });
 const sample = (name: string): string => join(directory, name);
@@ -34,7 +34,8 @@ try {
   // Two nodes stop cleanly. The third leaves its write-ahead log behind.
   for (const id of cluster.ids) await cluster.kill(id, id < 3 ? "SIGTERM" : "SIGKILL");
   const nodes = cluster.ids.map((id) => `n${id}`);
-  const tar = spawnSync("tar", ["-czf", sample("nodes.tar.gz"), "--owner=0", "--group=0", ...nodes], {
+  const options = ["--owner=0", "--group=0", "--exclude=raft.db-reserve"]; // 10 MiB of random bytes, which a start recreates
+  const tar = spawnSync("tar", ["-czf", sample("nodes.tar.gz"), ...options, ...nodes], {
     cwd: cluster.directory,
     encoding: "utf8",
   });
@@ -70,11 +71,14 @@ async function writeFirst(): Promise<void> {
   await proa(["space", "rm", "removed", "--yes"]);
   if (!comparesRanges) return;
   await proa(["kv", "txn", "--must"], "if none jobs/\nthen put jobs/1 ada\n");
+  if (!hasSegments) return;
+  await proa(["kv", "put", "large/checkpoint", "-"], "c".repeat(2000));
 }
 
 /** Sequential requests, so that each entry records the commit index before it. */
 async function writeMore(): Promise<void> {
   for (let n = 1; n <= 20; n++) await proa(["kv", "put", `more/key${n}`, `value ${n}`]);
+  if (hasSegments) await proa(["kv", "put", "large/log", "-"], "l".repeat(40_000));
   await proa(["kv", "incr", "counter"]);
   if (knowsSpaces) for (let n = 1; n <= 40; n++) await proa(["kv", "put", "--space", "team", `key${n}`, `value ${n}`]);
 }

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 
-/** What a cluster may be upgraded from, and go back to until all of it is upgraded; the newest is the last. */
+/** The builds of version 0.1.0, from the oldest to the newest. */
 export const releasedCommits = ["f3a0b72", "157292b", "beb5d7d", "618c0cf", "7f61497", "92a8347", "33df7d8"] as const;
 
 /** Version 0.2.0. */
@@ -15,17 +15,18 @@ export const release020 = "f0320a97";
 /** Version 0.3.0, the last without segments. */
 export const release030 = "f19bdd1e";
 
-/** A test that needs the behaviour of one version names that version instead. */
-export const latestRelease = release030;
+/** Version 0.4.0. */
+export const release040 = "5222e1e4";
 
-export const allReleases = [...releasedCommits, release020, latestRelease] as const;
+/** A test that needs the behaviour of one version names that version instead. */
+export const latestRelease = release040;
+
+export const allReleases = [...releasedCommits, release020, release030, release040] as const;
 
 export type Release = (typeof allReleases)[number];
 
-export type ReleasedCommit = (typeof releasedCommits)[number];
-
-export function isReleased(commit: string): commit is ReleasedCommit {
-  return (releasedCommits as readonly string[]).includes(commit);
+export function isReleased(commit: string): commit is Release {
+  return (allReleases as readonly string[]).includes(commit);
 }
 
 /** Why the released builds cannot be made here; null where they can. */

@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { runsAllSetups, variants } from "../helpers/all_setups.ts";
+import { nightlyTest, runsAllSetups } from "../helpers/all_setups.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { expectDocumentedOutput } from "../helpers/guide_examples.ts";
 import {
@@ -58,47 +58,51 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
     600_000,
   );
 
-  test("the examples in the released guides print their documented output", async () => {
-    const guides = new Map(
-      releases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
-    );
-    for (const examples of guides.values()) await expectDocumentedOutput(examples);
-  }, 600_000);
-
-  test.each(variants([latestRelease], { nightly: [release020] }))(
-    "the examples of proa/raft in %s run",
-    (release) =>
-      inTempDirectory(async (cwd) => {
-        const example = (name: string): string => join(releasedFiles(release), "examples", "raft", name);
-        const [replicate, service, http] = await freePorts(3);
-        const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service}`;
-        // raft_examples_test.ts runs the current simulation example in every run.
-        if (runsAllSetups) {
-          const simulated = await run(process.execPath, [example("ledger_simulation.ts")]);
-          expect([simulated.stderr, JSON.parse(simulated.stdout).rejected > 0]).toEqual(["", true]);
-        }
-
-        const stdin = "deposit alice 100\ntransfer alice bob 70\nbalance bob\n";
-        const ledger = await run(process.execPath, [example("ledger_replica.ts"), "1", servers], { cwd, stdin });
-        expect(ledger.stdout).toEndWith("\n70\n");
-
-        const counter = spawn(process.execPath, [example("counter.ts"), "1", String(http), servers], {
-          cwd,
-          stdio: "ignore",
-        });
-        const exited = once(counter, "exit");
-        try {
-          const call = async (method: string): Promise<unknown> =>
-            (await fetch(`http://127.0.0.1:${http}`, { method })).json();
-          await until("the counter serves", async () => (await call("GET").catch(() => null)) === 0);
-          expect(await call("POST")).toMatchObject({ status: "applied", result: 1 });
-        } finally {
-          counter.kill("SIGKILL");
-          await exited;
-        }
-      }),
+  // released_step_test.ts runs the guide of the newest release in every run.
+  nightlyTest(
+    "the examples in the released guides print their documented output",
+    async () => {
+      const guides = new Map(
+        releases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
+      );
+      for (const examples of guides.values()) await expectDocumentedOutput(examples);
+    },
     600_000,
   );
+
+  // raft_examples_test.ts runs the current examples in every run.
+  for (const release of allReleases.slice(allReleases.indexOf(release020)))
+    nightlyTest(
+      `the examples of proa/raft in ${release} run`,
+      () =>
+        inTempDirectory(async (cwd) => {
+          const example = (name: string): string => join(releasedFiles(release), "examples", "raft", name);
+          const [replicate, service, http] = await freePorts(3);
+          const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service}`;
+          const simulated = await run(process.execPath, [example("ledger_simulation.ts")]);
+          expect([simulated.stderr, JSON.parse(simulated.stdout).rejected > 0]).toEqual(["", true]);
+
+          const stdin = "deposit alice 100\ntransfer alice bob 70\nbalance bob\n";
+          const ledger = await run(process.execPath, [example("ledger_replica.ts"), "1", servers], { cwd, stdin });
+          expect(ledger.stdout).toEndWith("\n70\n");
+
+          const counter = spawn(process.execPath, [example("counter.ts"), "1", String(http), servers], {
+            cwd,
+            stdio: "ignore",
+          });
+          const exited = once(counter, "exit");
+          try {
+            const call = async (method: string): Promise<unknown> =>
+              (await fetch(`http://127.0.0.1:${http}`, { method })).json();
+            await until("the counter serves", async () => (await call("GET").catch(() => null)) === 0);
+            expect(await call("POST")).toMatchObject({ status: "applied", result: 1 });
+          } finally {
+            counter.kill("SIGKILL");
+            await exited;
+          }
+        }),
+      600_000,
+    );
 });
 
 test("the comparison of declarations reports breaking changes and accepts additions", () =>

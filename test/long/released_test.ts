@@ -5,8 +5,8 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
-import { runsAllSetups } from "../helpers/all_setups.ts";
-import { type ReleasedCommit, releasedCommits } from "../helpers/released_build.ts";
+import { nightlyTest, runsAllSetups } from "../helpers/all_setups.ts";
+import { latestRelease } from "../helpers/released_build.ts";
 import { withBackup } from "../../src/recovery/backup_reader.ts";
 import { readSurvivors, storeOf } from "../../src/recovery/survivor.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
@@ -28,7 +28,7 @@ interface Sample {
 
 const users = [{ name: "ada", roles: ["app"] }];
 const team = { name: "team", keys: 40 };
-const samples: Readonly<Record<ReleasedCommit, Sample>> = {
+const samples: Readonly<Record<string, Sample>> = {
   f3a0b72: { snapshot: { keys: 45, revision: 49 }, committedIndex: 81 }, // what its snapshot covers
   "157292b": { snapshot: { keys: 37, revision: 40 }, committedIndex: 37 }, // all of it, as its note says
   beb5d7d: { snapshot: { keys: 37, revision: 40 }, committedIndex: 41, users },
@@ -36,20 +36,24 @@ const samples: Readonly<Record<ReleasedCommit, Sample>> = {
   "7f61497": { snapshot: { keys: 38, revision: 41 }, committedIndex: 48, users, space: team },
   "92a8347": { snapshot: { keys: 38, revision: 41 }, committedIndex: 46, users, space: team },
   "33df7d8": { snapshot: { keys: 38, revision: 41 }, committedIndex: 46, users, space: team },
+  "5222e1e4": { snapshot: { keys: 39, revision: 42 }, committedIndex: 48, users, space: team },
 };
 
 /** One node, whose store and directory each sample replaces. */
 const onLoneNode = shareCluster(1);
 
-/** The first build of 0.1.0, the first with users, and the last. The nightly run adds the others. */
-const openedCommits = runsAllSetups ? releasedCommits : (["f3a0b72", "beb5d7d", "33df7d8"] as const);
+/** The first build of 0.1.0, the first with users, its last, and the newest release. The nightly run adds the others. */
+const openedCommits = runsAllSetups ? Object.keys(samples) : ["f3a0b72", "beb5d7d", "33df7d8", latestRelease];
 
-describe.each([...openedCommits])("data written by release %s", (commit) => {
+describe.each(openedCommits)("data written by release %s", (commit) => {
   const sample = (name: string): string => join(import.meta.dirname, "..", "released", commit, name);
   const exported = readFileSync(sample("export.jsonl"), "utf8");
   const revision = (JSON.parse(exported.slice(0, exported.indexOf("\n"))) as { revision: number }).revision;
+  // Every run reads each directory offline. Only the nightly run starts nodes on all of them.
+  const clusterTest = ["33df7d8", latestRelease].includes(commit) ? test : nightlyTest;
+  const restoreTest = ["f3a0b72", latestRelease].includes(commit) ? test : nightlyTest;
 
-  test("data directories open with every key, revision, version and lease", async () => {
+  clusterTest("data directories open with every key, revision, version and lease", async () => {
     const cluster = await ProcessCluster.start(3, ["--cluster", "released"], {
       fill: (directory) => unpack(sample("nodes.tar.gz"), directory),
     });
@@ -95,7 +99,7 @@ describe.each([...openedCommits])("data written by release %s", (commit) => {
     }),
   );
 
-  test(
+  restoreTest(
     "a snapshot and an export are restored and imported completely",
     onLoneNode(async (lone) => {
       await lone.proa(["kv", "del", "--prefix", ""]);

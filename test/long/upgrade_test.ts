@@ -7,7 +7,13 @@ import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { connect, UnknownOutcomeError } from "../../src/mod.ts";
 import { variants } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { latestRelease, obstacleToReleasedBuilds, releasedBinary, release020 } from "../helpers/released_build.ts";
+import {
+  latestRelease,
+  obstacleToReleasedBuilds,
+  releasedBinary,
+  release020,
+  release030,
+} from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { freePorts } from "../helpers/free_port.ts";
@@ -16,7 +22,7 @@ import { supportedLevel } from "../../src/wire/mod.ts";
 const obstacle = obstacleToReleasedBuilds();
 if (obstacle !== null) console.error(`the upgrade of a cluster is not tested: ${obstacle}`);
 
-test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [release020] }))(
+test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [release020, release030] }))(
   "a cluster of %s with TLS and users is upgraded under writes, and all three nodes return to that release",
   (release) =>
     inTempDirectory(async (directory) => {

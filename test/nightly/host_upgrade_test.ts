@@ -5,13 +5,19 @@ import { join } from "node:path";
 import { supportedLevel } from "../../src/wire/mod.ts";
 import { withHosts } from "../e2e/host.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { latestRelease, obstacleToReleasedBuilds, release020, releasedBinary } from "../helpers/released_build.ts";
+import {
+  latestRelease,
+  obstacleToReleasedBuilds,
+  release020,
+  release030,
+  releasedBinary,
+} from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
 
 /** Large enough to move into a segment when the feature level rises. */
 const value = "v".repeat(2000);
 
-for (const release of [latestRelease, release020] as const) {
+for (const release of [latestRelease, release030, release020] as const) {
   test.skipIf(obstacleToReleasedBuilds() !== null)(
     `a cluster that ${release} created with --init keeps every write and a held lock during a rolling upgrade`,
     withHosts(async (a, b, c) => {

@@ -1,7 +1,7 @@
-/** A rotation of the CA in a cluster with a member of the last release. */
+/** A rotation of the CA in a cluster with a member of version 0.4.0. */
 import { expect, test } from "bun:test";
 import { pki, withHosts } from "../e2e/host.ts";
-import { latestRelease, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
+import { release040, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 
 const mixedTest = test.skipIf(obstacleToReleasedBuilds() !== null);
 
@@ -10,7 +10,7 @@ mixedTest(
   withHosts(async (a, b) => {
     await a.start(`proa node start --init --advertise ${a.at}`);
     const join = `node start --join ${a.service} --advertise ${b.at} --learner`;
-    const command = `PROA_JOIN_TOKEN=${await a.token()} ${releasedBinary(latestRelease)} ${join}`;
+    const command = `PROA_JOIN_TOKEN=${await a.token()} ${releasedBinary(release040)} ${join}`;
     await b.start(command, "administrator context saved");
     await a.ok("proa cert rotate --overlap 1h");
     await b.kill();
@@ -23,7 +23,7 @@ mixedTest(
 mixedTest(
   "an older leader waits until newer members have superseded the old CA, including one that joins meanwhile",
   withHosts(async (a, b, c) => {
-    await a.start(`${releasedBinary(latestRelease)} node start --init --advertise ${a.at}`, "context saved");
+    await a.start(`${releasedBinary(release040)} node start --init --advertise ${a.at}`, "context saved");
     for (const host of [b, c]) {
       const join = `proa node start --join ${a.service} --advertise ${host.at} --learner`;
       await host.start(`PROA_JOIN_TOKEN=${await a.ok("proa token create")} ${join}`, "administrator context saved");

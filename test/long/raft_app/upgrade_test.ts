@@ -9,6 +9,7 @@ import {
   latestRelease,
   obstacleToReleasedBuilds,
   release020,
+  release030,
   type Release,
   releasedSources,
 } from "../../helpers/released_build.ts";
@@ -51,7 +52,12 @@ async function expectForms(replicas: readonly current.Replica[], ...forms: strin
   for (const replica of replicas) expect(await replica.read(undefined, patient)).toEqual(forms);
 }
 
-for (const [release, form] of variants([[latestRelease, exact]], { nightly: [[release020, plain]] })) {
+for (const [release, form] of variants([[latestRelease, exact]], {
+  nightly: [
+    [release020, plain],
+    [release030, exact],
+  ],
+})) {
   test.skipIf(reason !== null)(
     `commands keep their form in an upgrade from ${release} and a rollback${leftOut(reason)}`,
     () =>
