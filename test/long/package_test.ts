@@ -1,6 +1,6 @@
 /**
- * What npm packs, in a project outside of the checkout. Needs the package registry for the dependencies, and micromamba
- * for other versions of Node.js. test/nightly/packaged_test.ts has the slower checks.
+ * The npm package in a project outside of the checkout. Needs micromamba for other versions of Node.js. The nightly run
+ * installs it with npm, which needs the package registry. test/nightly/packaged_test.ts has the slower checks.
  */
 import { expect, test } from "bun:test";
 import { runsAllSetups, variants } from "../helpers/all_setups.ts";
@@ -24,9 +24,18 @@ import {
   sourceOf,
   withConsumerServers,
 } from "./consumers.ts";
-import { inProject, modulesIn, npm, obstacleToRegistry, quiet, root, withPackedPackage } from "./project.ts";
+import {
+  inLinkedProject,
+  inProject,
+  modulesIn,
+  npm,
+  obstacleToRegistry,
+  quiet,
+  root,
+  withPackedPackage,
+} from "./project.ts";
 
-const obstacle = missing(["micromamba"]) ?? (await obstacleToRegistry());
+const obstacle = missing(["micromamba"]) ?? (runsAllSetups ? await obstacleToRegistry() : null);
 if (obstacle !== null) console.error(`the npm package is not tested: ${obstacle}`);
 
 const program = `
@@ -90,21 +99,20 @@ interface Scene {
 
 test.skipIf(obstacle !== null)(
   `the npm package runs as a command, by import and by require${runsAllSetups ? ", in bundles and on every runtime" : ""}`,
-  () =>
-    withPackedPackage(async (packed) => {
-      const nodes = {
-        oldestClient: await nodeBuild(nodeVersions.oldestClient),
-        oldestNode: await nodeBuild(nodeVersions.oldestNode),
-        ...(runsAllSetups && { recent: await nodeBuild(nodeVersions.recent) }),
-      };
-      const check = async (scene: Scene): Promise<void> => {
-        const checks = [commandRuns, entryPointsRun, ...(runsAllSetups ? [programsRun, bundlesRun] : [])];
-        const results = await Promise.allSettled(checks.map((check) => check(scene)));
-        expect(results.flatMap((result) => (result.status === "rejected" ? String(result.reason) : []))).toEqual([]);
-      };
-      const use = (project: string) => withConsumerServers((runConsumer) => check({ project, nodes, runConsumer }));
-      await inProject(packed, use);
-    }),
+  async () => {
+    const nodes = {
+      oldestClient: await nodeBuild(nodeVersions.oldestClient),
+      oldestNode: await nodeBuild(nodeVersions.oldestNode),
+      ...(runsAllSetups && { recent: await nodeBuild(nodeVersions.recent) }),
+    };
+    const check = async (scene: Scene): Promise<void> => {
+      const checks = [commandRuns, entryPointsRun, ...(runsAllSetups ? [programsRun, bundlesRun] : [])];
+      const results = await Promise.allSettled(checks.map((check) => check(scene)));
+      expect(results.flatMap((result) => (result.status === "rejected" ? String(result.reason) : []))).toEqual([]);
+    };
+    const use = (project: string) => withConsumerServers((runConsumer) => check({ project, nodes, runConsumer }));
+    await (runsAllSetups ? withPackedPackage((packed) => inProject(packed, use)) : inLinkedProject(use));
+  },
   1_200_000,
 );
 
@@ -116,12 +124,12 @@ const expectedTypeErrors = [
 ];
 
 // The old types are no development dependencies, because `deno check` would prefer them to the current types.
-for (const [subject, config, version] of variants(
-  [["the client and simulate() use", "tsconfig.client.json", "20.19.0"]],
-  {
-    nightly: [["nodes and commands use", "tsconfig.node.json", "22.13.17"]],
-  },
-)) {
+for (const [subject, config, version] of variants([], {
+  nightly: [
+    ["the client and simulate() use", "tsconfig.client.json", "20.19.0"],
+    ["nodes and commands use", "tsconfig.node.json", "22.13.17"],
+  ],
+})) {
   test.skipIf(obstacle !== null)(
     `${subject} only APIs that @types/node ${version} declares`,
     () =>
@@ -186,11 +194,14 @@ async function entryPointsRun({ project, nodes, runConsumer }: Scene): Promise<v
     ["cjs", "consumer.cjs", "cjs", "require", "--no-experimental-require-module"],
   ] as const) {
     const modules = modulesIn(join(project, "node_modules", "proa", "dist", "npm", folder));
+    const mainEntryConsumer = { ...clientConsumer, imports: { proaClient: "proa" } };
+    const clients =
+      format === "esm"
+        ? variants([mainEntryConsumer, simulationConsumer], { nightly: [clientConsumer] })
+        : variants([clientConsumer], { nightly: [mainEntryConsumer, simulationConsumer] });
     for (const [node, consumer, paths] of [
       [nodes.oldestNode, serverConsumer, modules],
-      [nodes.oldestClient, clientConsumer, []],
-      [nodes.oldestClient, simulationConsumer, []],
-      [nodes.oldestClient, { ...clientConsumer, imports: { proaClient: "proa" } }, []],
+      ...clients.map((client) => [nodes.oldestClient, client, []] as const),
     ] as const) {
       const source = `${sourceOf(consumer, format)}
         const required = process.getBuiltinModule("node:module").createRequire(process.argv[1]);

@@ -1,8 +1,8 @@
 /** Projects outside of the checkout that install the npm package. Needs the package registry for what it depends on. */
 import { expect } from "bun:test";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import manifest from "../../package.json" with { type: "json" };
 import { installerEnvironment } from "../helpers/child_process.ts";
@@ -49,6 +49,27 @@ export async function inProject(
   } finally {
     rmSync(project, { recursive: true, force: true });
   }
+}
+
+/**
+ * Builds the package, and lays out a project as npm would, in a fraction of the time of `npm pack` and `npm install`. Only
+ * the declared dependencies resolve there.
+ */
+export function inLinkedProject(use: (project: string) => Promise<void>): Promise<void> {
+  return inTempDirectory(async (project) => {
+    const built = await run("node", ["scripts/package.mjs"], { cwd: root, env: installerEnvironment });
+    expect(built).toMatchObject({ status: 0 });
+    const modules = join(project, "node_modules");
+    const link = (name: string, target: string): void => {
+      mkdirSync(dirname(join(modules, name)), { recursive: true });
+      symlinkSync(target, join(modules, name));
+    };
+    for (const path of ["package.json", ...manifest.files.filter((path) => !path.startsWith("!"))])
+      cpSync(join(root, path), join(modules, "proa", path), { recursive: true });
+    for (const name of Object.keys(manifest.dependencies)) link(name, join(root, "node_modules", name));
+    link(".bin/proa", join(modules, "proa", manifest.bin));
+    await use(project);
+  });
 }
 
 /** The modules that Node.js may load: all but the CLI's entry point and the adapters for other runtimes. */

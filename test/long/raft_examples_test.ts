@@ -4,6 +4,7 @@ import { spawnSync } from "../helpers/child_process.ts";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { followCounterTutorial } from "../helpers/counter_tutorial.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
@@ -29,7 +30,8 @@ test("the ledger rejects an overdraft and keeps its balances across a restart", 
     expect(session("balance alice\nbalance bob\n")).toBe("30\n70\n");
   }));
 
-test("the ledger passes its simulation", async () => {
+// raft_app/simulate_test.ts simulates a correct machine in every run.
+nightlyTest("the ledger passes its simulation", async () => {
   const { status, stdout } = await run(process.execPath, [example("ledger_simulation.ts")]);
   expect(status).toBe(0);
   expect(JSON.parse(stdout).rejected).toBeGreaterThan(0);
