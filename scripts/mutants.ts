@@ -41,6 +41,9 @@ interface Options {
   readonly chosen: readonly Mutant[];
 }
 
+/** The runs of scenarios on the original sources. Many mutants share a generated test, which takes minutes to pass. */
+const baselines = new Map<string, Promise<Finished>>();
+
 process.exitCode = await main();
 
 async function main(): Promise<number> {
@@ -108,7 +111,10 @@ async function runBun(directory: string, args: readonly string[], env: Scenario[
 /** The scenario must pass on the original sources, and fail on the copy that has the bug. */
 async function testScenario(directory: string, { file, title, env }: Scenario): Promise<Outcome> {
   const args = ["test", `--timeout=${patienceMs}`, `./${file}`, "-t", RegExp.escape(title)];
-  const [, original, status] = await runBun(dirname(import.meta.dirname), args, env);
+  const key = JSON.stringify([args, env]);
+  const baseline = baselines.get(key) ?? runBun(dirname(import.meta.dirname), args, env);
+  baselines.set(key, baseline);
+  const [, original, status] = await baseline;
   if (status !== 0 || !/^ 1 pass$/m.test(original)) return { kind: "broken", message: original.trim() };
   return outcomeOfTests(await runBun(directory, args, env), 0);
 }
