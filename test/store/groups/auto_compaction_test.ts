@@ -2,24 +2,20 @@
 import { expect, test } from "bun:test";
 import { Store } from "../../../src/store/mod.ts";
 import { defaultLimits } from "../../../src/store/groups/mod.ts";
-import { StoreMachine } from "../../../src/store/groups/store_machine.ts";
 import { DiskStore } from "../disk_store.ts";
-import { apply, put } from "../driver.ts";
+import { apply, encodeCommands, put } from "../driver.ts";
+import { TestCluster } from "./cluster.ts";
 import { Compactor, type HistoryPressure } from "../../../src/store/groups/compactor.ts";
 import { decodeCompact } from "../../../src/wire/mod.ts";
 
-test("a leader proposes a compaction only if automatic compaction is on", () => {
+test("a leader compacts the history only if automatic compaction is on", () => {
   for (const autoCompaction of [true, false]) {
-    const store = new Store();
-    apply(store, { kind: "set", settings: { history_revisions: 1 } }, put("a", "1"), put("a", "2"), put("a", "3"));
-    const proposed: unknown[] = [];
-    const machine = new StoreMachine(
-      store,
-      { ...defaultLimits, autoCompaction },
-      { now: () => 0, wallTime: () => 0, clusterLevel: () => 0, propose: (request) => void proposed.push(request) },
-    );
-    machine.onAppliedAsLeader(0);
-    expect(proposed).toHaveLength(autoCompaction ? 1 : 0);
+    const cluster = new TestCluster({ nodes: 1, limits: { autoCompaction } });
+    const leader = cluster.leader();
+    cluster.write(leader, encodeCommands([{ kind: "set", settings: { history_revisions: 1 } }]));
+    for (const value of ["1", "2", "3"]) cluster.put(leader, "a", value);
+    cluster.advance(1000);
+    expect(leader.storeOf(0).compactedRevision > 1).toBe(autoCompaction);
   }
 });
 
