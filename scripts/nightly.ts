@@ -1,9 +1,9 @@
 /**
- * Explores what the other tests repeat: new seeds in both modes of the simulator, all mutants, longer fuzzing, the
- * randomized suites, the real programs and the downloads of each platform. Each step runs even if an earlier one has
- * failed. The step `platforms` builds a release, unless `PROA_RELEASE` names the folder of one.
+ * Runs the checks that are too slow for CI, and the randomized tests with new seeds. docs/internals/testing.md lists the
+ * steps. Each step runs even if an earlier one has failed. The step `platforms` builds a release, unless `PROA_RELEASE`
+ * names the folder of one. `--file` limits the step `released` to the test files whose paths contain a word.
  *
- *     npm run nightly [-- [--seed FIRST] [--minutes N] [STEP...]]
+ *     npm run nightly [-- [--seed FIRST] [--minutes N] [--file WORD]... [STEP...]]
  */
 import { spawnSync } from "node:child_process";
 import { availableParallelism } from "node:os";
@@ -12,7 +12,11 @@ import { parseArgs } from "node:util";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { seed: { type: "string" }, minutes: { type: "string", default: "20" } },
+  options: {
+    seed: { type: "string" },
+    minutes: { type: "string", default: "20" },
+    file: { type: "string", multiple: true, default: [] },
+  },
 });
 /** By default, each day has its own million seeds. */
 const seed = Number(values.seed ?? (Math.floor(Date.now() / 86_400_000) % 4000) * 1_000_000);
@@ -20,6 +24,8 @@ const seconds = Math.ceil(60 * Number(values.minutes));
 const jobs = String(availableParallelism());
 const sim = ["dist/proa", "sim", "--seeds", `${seed}..${seed + 999_999}`, "--jobs", jobs, "--timeout", `${seconds}s`];
 const long = ["node", "scripts/run.mjs", "test:long"];
+/** The time limit applies to each test. */
+const newSeeds = { FUZZ_SEED: String(seed), FUZZ_SECONDS: String(Math.ceil(seconds / 2)) };
 
 const steps = new Map<string, { readonly command: readonly string[]; readonly env?: NodeJS.ProcessEnv }>([
   ["core", { command: sim }],
@@ -28,14 +34,11 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
     "fuzz",
     {
       command: [...long, "test/long/fuzz/"],
-      env: {
-        FUZZ_SEED: String(seed),
-        FUZZ_SECONDS: String(Math.ceil(seconds / 2)),
-        FUZZ_FRAMES: "200000",
-        PROA_MODEL_OPERATIONS: "20000",
-      },
+      env: { ...newSeeds, FUZZ_FRAMES: "200000", PROA_MODEL_OPERATIONS: "20000" },
     },
   ],
+  ["generated", { command: [...long, "test/long/generated/"], env: newSeeds }],
+  ["released", { command: [process.execPath, "scripts/released.ts", "--jobs", jobs, ...values.file] }],
   ["suites", { command: [...long, "test/nightly/", "test/long/", "test/e2e/"], env: { ALL_SETUPS: "1" } }],
   ["browser", { command: [...long, "test/browser/"] }],
   ["deno", { command: ["sh", "-c", "npm run check:deno && npm run test:deno"], env: { ALL_SETUPS: "1" } }],
@@ -49,7 +52,9 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
 ]);
 
 if (positionals.some((name) => !steps.has(name)) || !Number.isSafeInteger(seed) || !(seconds > 0)) {
-  console.error(`usage: npm run nightly -- [--seed FIRST] [--minutes N] [${[...steps.keys()].join("|")}]...`);
+  console.error(
+    `usage: npm run nightly -- [--seed FIRST] [--minutes N] [--file WORD]... [${[...steps.keys()].join("|")}]...`,
+  );
   process.exit(2);
 }
 

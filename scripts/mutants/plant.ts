@@ -23,19 +23,18 @@ export async function withMutant<T>(mutant: Mutant, use: (directory: string) => 
     ])
       cpSync(join(root, part), join(directory, part), { recursive: true });
     symlinkSync(join(root, "node_modules"), join(directory, "node_modules"));
-    for (const edit of mutant.edits) plant(directory, edit);
+    for (const edit of mutant.edits) applyEdit(directory, edit);
     return await use(directory);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
-/** Stops everything when the text to replace is not there exactly once: then the mutant is out of date. */
-function plant(directory: string, edit: Edit): void {
+/** Throws unless the text to replace occurs exactly once, because the edit is then out of date. */
+export function applyEdit(directory: string, edit: Edit): void {
   const path = join(directory, edit.file);
   const before = readFileSync(path, "utf8");
   const places = occurrences(edit, before);
-  if (places !== 1)
-    throw new Error(`Cannot plant a bug in ${edit.file}: ${places} places read ${JSON.stringify(edit.find)}`);
+  if (places !== 1) throw new Error(`Cannot edit ${edit.file}: ${places} places read ${JSON.stringify(edit.find)}`);
   writeFileSync(path, before.split(edit.find).join(edit.replace));
 }

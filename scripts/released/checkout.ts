@@ -1,0 +1,73 @@
+/**
+ * A temporary checkout of the newest release in which the executable and the library are those of this clone. The other
+ * released sources stay, because the tests use them as tools: to encode frames, issue certificates or simulate a network.
+ */
+import { execFileSync } from "node:child_process";
+import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { latestRelease } from "../../test/helpers/released_build.ts";
+import { buildBinary } from "../build.ts";
+
+const root = join(import.meta.dirname, "..", "..");
+
+/** The modules that build or start the program. */
+export const programModules = ["scripts/build.ts", "cli/bun.ts", "cli/deno.ts", "cli/node.ts"];
+
+/** The entry points of the npm package. */
+export const libraryModules = ["src/mod.ts", "src/connect.ts", "src/raft_library.ts", "src/raft_testing.ts"];
+
+/** Tests import public classes from these modules, and replace the library's clock and network, so one copy must exist. */
+const sharedModules = [
+  "src/lib/errors.ts",
+  "src/client/client.ts",
+  "src/client/outcomes.ts",
+  "src/runtime/platform.ts",
+];
+
+/** The released dashboard need not be built. */
+const pageModules = ["scripts/build_page.ts", "src/ui/bundle.ts"];
+
+/** Runs `use` with the directory of a new checkout, and removes it afterwards. */
+export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Promise<T> {
+  const checkout = mkdtempSync(join(tmpdir(), "proa-released-"));
+  try {
+    chmodSync(checkout, 0o755); // some tests run as another user
+    execFileSync("git", ["clone", "--quiet", "--shared", "--no-checkout", root, checkout]);
+    execFileSync("git", ["checkout", "--quiet", "--detach", latestRelease], { cwd: checkout });
+    for (const path of [...programModules, ...libraryModules, ...sharedModules, ...pageModules])
+      writeFileSync(join(checkout, path), `export * from ${JSON.stringify(join(root, path))};\n`);
+    // With the released lockfile, `npm test` would reinstall the packages of this clone.
+    for (const path of ["package.json", "package-lock.json"]) copyFileSync(join(root, path), join(checkout, path));
+    symlinkSync(join(root, "node_modules"), join(checkout, "node_modules"));
+    mkdirSync(join(checkout, "dist"));
+    symlinkSync(buildBinary(), join(checkout, "dist", "proa"));
+    assertCurrentProduct(checkout);
+    return await use(checkout);
+  } finally {
+    rmSync(checkout, { recursive: true, force: true });
+  }
+}
+
+/** Throws unless released tests and examples get this clone's executable and exports. A release passes its own tests. */
+export function assertCurrentProduct(checkout: string): void {
+  const probe = `
+    import assert from "node:assert";
+    import { realpathSync } from "node:fs";
+    import manifest from "./package.json";
+    import { PATH, proaBinary } from "./test/helpers/binary.ts";
+    const root = ${JSON.stringify(root)};
+    for (const path of [proaBinary(), Bun.which("proa", { PATH }), "dist/proa"])
+      assert(realpathSync(path) === realpathSync(root + "/dist/proa"), path + " is not the new executable");
+    for (const [entry, conditions] of Object.entries(manifest.exports)) {
+      const source = conditions.import?.bun;
+      if (source === undefined) continue;
+      const current = Object.entries(await import(root + "/" + source));
+      for (const specifier of [entry.replace(".", "proa"), source]) {
+        const seen = await import(specifier);
+        assert(current.every(([name, value]) => seen[name] === value), specifier + " is not the new library");
+      }
+    }`;
+  execFileSync(process.execPath, ["run", "-"], { cwd: checkout, input: probe, stdio: "pipe" });
+}

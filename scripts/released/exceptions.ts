@@ -1,0 +1,50 @@
+/**
+ * The tests of the newest release that expect a wrong result or a security hole. Any other difference from that release is
+ * a bug in this build. A new release begins with an empty table.
+ */
+
+export interface Exception {
+  readonly file: string;
+  /** The whole title of the test, which must fail unchanged. */
+  readonly title: string;
+  /** The wrong result or the hole, as the changelog lists it. */
+  readonly corrects: string;
+  /** The smallest change with which the test passes. `find` occurs exactly once in `path`, by default the test file. */
+  readonly edits: readonly { readonly path?: string; readonly find: string; readonly replace: string }[];
+}
+
+const sharedPeriods = "If jobs with different periods shared a lock, the rarer job was skipped.";
+
+export const exceptions: readonly Exception[] = [
+  {
+    file: "test/client/once_per_test.ts",
+    title: "after the duration has changed, a period runs unless the last run began in it",
+    corrects: `${sharedPeriods} A run now claims only its own period.`,
+    edits: [
+      { find: "await ran(hourMs)]).toEqual([true, false])", replace: "await ran(hourMs)]).toEqual([true, true])" },
+    ],
+  },
+  {
+    file: "test/client/once_per_test.ts",
+    title: "reads the sample of the stored record, and writes the same fields",
+    corrects: `${sharedPeriods} The record has two more fields, for the claims of the other periods.`,
+    edits: [
+      {
+        find: "Object.keys(JSON.parse(sample))",
+        replace: 'Object.keys(JSON.parse(sample)).concat("claims", "complete_after")',
+      },
+    ],
+  },
+  {
+    file: "test/e2e/lock_entries_test.ts",
+    title: "a large range is deleted in one revision around a long queue, without being listed",
+    corrects:
+      "A range delete took etcd's service registrations for locks. It now reads their values, in further requests.",
+    edits: [
+      {
+        find: String.raw`/GET \/v1\/kv/g)?.length).toBe(1)`,
+        replace: String.raw`/GET \/v1\/kv.*limit=10000/g)?.length).toBe(1)`,
+      },
+    ],
+  },
+];

@@ -1,0 +1,58 @@
+/** Runs one released test file, and decides whether its exceptions explain exactly what failed. */
+import { spawn } from "node:child_process";
+import process from "node:process";
+import { text } from "node:stream/consumers";
+import { applyEdit } from "../mutants/plant.ts";
+import { withCheckout } from "./checkout.ts";
+import type { Exception } from "./exceptions.ts";
+
+export interface Verdict {
+  /** The number of tests that passed unchanged. */
+  readonly passed: number;
+  readonly problems: readonly string[];
+  /** What the test runner printed. */
+  readonly output: string;
+}
+
+/** A file with exceptions runs again with their corrections, because a failed assertion hides the rest of its test. */
+export async function judge(checkout: string, file: string, exceptions: readonly Exception[]): Promise<Verdict> {
+  const own = exceptions.filter((exception) => exception.file === file);
+  const titles = own.map(({ title }) => title);
+  const unchanged = await runFile(checkout, file, titles);
+  if (own.length === 0 || unchanged.problems.length > 0) return unchanged;
+  const { problems, output } = await withCheckout((corrected) => {
+    for (const { find, replace, path = file } of own.flatMap(({ edits }) => edits))
+      applyEdit(corrected, { file: path, find, replace });
+    return runFile(corrected, file, []);
+  });
+  return { passed: unchanged.passed, problems: problems.map((problem) => `after the corrections, ${problem}`), output };
+}
+
+/** The release's own script supplies the flags and variables that its tests expect. */
+async function runFile(checkout: string, file: string, excepted: readonly string[]): Promise<Verdict> {
+  const child = spawn("node", ["scripts/run.mjs", "test", `./${file}`], {
+    cwd: checkout,
+    env: { ...process.env, NO_COLOR: "1", FORCE_COLOR: undefined, UPDATE: undefined }, // UPDATE rewrites transcripts
+    stdio: ["ignore", "ignore", "pipe"],
+  });
+  const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
+  return verdictOf({ output: await text(child.stderr), status: await ended }, excepted);
+}
+
+/** Reads the report of `bun test`. The tests whose titles are `excepted` must fail, and all others must pass. */
+export function verdictOf(
+  { output, status }: { readonly output: string; readonly status: number | null },
+  excepted: readonly string[],
+): Verdict {
+  const count = (kind: string): number => Number(output.match(RegExp(`^ +\\d+(?= ${kind}$)`, "gm"))?.at(-1) ?? 0);
+  const failed = new Set([...output.matchAll(/^\(fail\) (.*?)(?: \[[\d.]+m?s\])?$/gm)].map(([, title = ""]) => title));
+  const problems = [
+    ...[...failed].filter((title) => !excepted.includes(title)).map((title) => `"${title}" failed`),
+    ...excepted.filter((title) => !failed.has(title)).map((title) => `"${title}" has an exception, but did not fail`),
+  ];
+  if (count("pass") + count("fail") === 0) problems.push("no test ran");
+  if (count("skip") > 0) problems.push("a test was skipped for a missing prerequisite");
+  if (count("errors?") > 0) problems.push("an error was thrown outside of a test");
+  if (status !== (failed.size === 0 ? 0 : 1)) problems.push(`the test runner exited with ${status ?? "a signal"}`);
+  return { passed: count("pass"), problems, output };
+}
