@@ -22,9 +22,10 @@ const jobs = Number(values.jobs);
 
 process.exitCode = await withCheckout(async (checkout) => {
   const all = blackBoxTests(checkout);
+  const matching = (word: string): string[] => all.filter((file) => file.includes(word));
   const mistakes = [
     ...(Number.isSafeInteger(jobs) && jobs > 0 ? [] : [`--jobs must be a number from 1, not ${values.jobs}`]),
-    ...words.filter((word) => !all.some((file) => file.includes(word))).map((word) => `no file matches ${word}`),
+    ...words.filter((word) => matching(word).length === 0).map((word) => `no file matches ${word}`),
     ...exceptions
       .filter(({ file }) => !all.includes(file))
       .map(({ file }) => `${file} has an exception, but never runs`),
@@ -33,7 +34,7 @@ process.exitCode = await withCheckout(async (checkout) => {
     console.error(mistakes.join("\n"));
     return 2;
   }
-  const files = all.filter((file) => words.length === 0 || words.some((word) => file.includes(word)));
+  const files = words.length === 0 ? all : [...new Set(words.flatMap(matching))];
   if (!values.list) return runFiles(checkout, files);
   console.log(files.join("\n"));
   return 0;

@@ -21,6 +21,7 @@ export const libraryModules = ["src/mod.ts", "src/connect.ts", "src/raft_library
 /** Tests import public classes from these modules, and replace the library's clock and network, so one copy must exist. */
 const sharedModules = [
   "src/lib/errors.ts",
+  "src/client/backup_download.ts", // preloaded, because an import never finishes in virtual time
   "src/client/client.ts",
   "src/client/outcomes.ts",
   "src/runtime/platform.ts",

@@ -36,6 +36,13 @@ export const exceptions: readonly Exception[] = [
     ],
   },
   {
+    file: "test/client/signals_test.ts",
+    title: "the table has every method of the library",
+    corrects:
+      "A watch could miss a write of its own client. The fix added a private method, and the test lists those too.",
+    edits: [{ find: "view.entryOf", replace: "view.entryOf view.statesOf" }],
+  },
+  {
     file: "test/e2e/lock_entries_test.ts",
     title: "a large range is deleted in one revision around a long queue, without being listed",
     corrects:

@@ -6,6 +6,9 @@ import { applyEdit } from "../mutants/plant.ts";
 import { withCheckout } from "./checkout.ts";
 import type { Exception } from "./exceptions.ts";
 
+/** A test that spins in virtual time never reaches its own timeout. */
+const fileTimeoutMs = 30 * 60_000;
+
 export interface Verdict {
   /** The number of tests that passed unchanged. */
   readonly passed: number;
@@ -34,6 +37,7 @@ async function runFile(checkout: string, file: string, excepted: readonly string
     cwd: checkout,
     env: { ...process.env, NO_COLOR: "1", FORCE_COLOR: undefined, UPDATE: undefined }, // UPDATE rewrites transcripts
     stdio: ["ignore", "ignore", "pipe"],
+    timeout: fileTimeoutMs,
   });
   const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
   return verdictOf({ output: await text(child.stderr), status: await ended }, excepted);
