@@ -27,11 +27,11 @@ export const exceptions: readonly Exception[] = [
   {
     file: "test/client/once_per_test.ts",
     title: "reads the sample of the stored record, and writes the same fields",
-    corrects: `${sharedPeriods} The record has two more fields, for the claims of the other periods.`,
+    corrects: `${sharedPeriods} The record has one more field, for the claims of the other periods.`,
     edits: [
       {
         find: "Object.keys(JSON.parse(sample))",
-        replace: 'Object.keys(JSON.parse(sample)).concat("claims", "complete_after")',
+        replace: 'Object.keys(JSON.parse(sample)).concat("claims")',
       },
     ],
   },
