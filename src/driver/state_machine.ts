@@ -1,5 +1,6 @@
 /** The interface between the driver and a replicated state machine. Commands, queries and results are opaque bytes. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
+import type { Waiting } from "../lib/waiting.ts";
 import type { Entry, Index, Millis } from "../raft/mod.ts";
 import type { SnapshotReader } from "../storage/snapshots.ts";
 import type { Propose } from "./requests.ts";
@@ -57,13 +58,6 @@ export interface MachineFiles {
   recordCorruption(text: string | null): void;
   /** Clears {@link corruption}, unless it describes a value. */
   forgetCorruption(): void;
-}
-
-/** Work that is held up by the disk. */
-export interface Waiting {
-  readonly isWaiting: boolean;
-  /** Calls `resume` when the work can continue. Only allowed while it is waiting. */
-  whenReady(resume: () => void): void;
 }
 
 /** Lets the driver verify a snapshot as it arrives, release the old state, and only then load the snapshot from disk. */

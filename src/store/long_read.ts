@@ -5,7 +5,7 @@
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { Index } from "../raft/mod.ts";
 import { type ReadStatus, QueryExecutor, type ReadOptions, type ReadSource } from "./query_executor.ts";
-import type { Waiting } from "../driver/mod.ts";
+import type { Waiting } from "../lib/waiting.ts";
 import type { ValueLoad } from "./memory/mod.ts";
 import { summarizeStore, PriorStore } from "./prior_store.ts";
 import type { StoreState } from "./store_state.ts";

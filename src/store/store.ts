@@ -4,7 +4,8 @@
  */
 import { Rules } from "../auth/rules.ts";
 import { assert, unreachable } from "../lib/assert.ts";
-import type { PendingQuery, Waiting } from "../driver/mod.ts";
+import type { PendingQuery } from "../driver/mod.ts";
+import type { Waiting } from "../lib/waiting.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { release } from "../lib/release.ts";

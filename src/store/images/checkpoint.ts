@@ -7,6 +7,7 @@ import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import { readExactly } from "../../lib/read_exactly.ts";
 import { pageSize } from "../../lib/simulation.ts";
+import { ReadyListeners } from "../../lib/waiting.ts";
 import type { Index } from "../../raft/mod.ts";
 import type { SnapshotReader } from "../../storage/mod.ts";
 import type { Extent, LargeValues, ValueReference } from "../memory/mod.ts";
@@ -38,7 +39,7 @@ export class Checkpoint implements ImageSource {
   isWaiting = false;
   private readonly stream: ImageStream;
   private isSyncStarted = false;
-  private resume: () => void = () => undefined;
+  private readonly listeners = new ReadyListeners(this);
 
   constructor(
     state: StoreState,
@@ -54,7 +55,7 @@ export class Checkpoint implements ImageSource {
   }
 
   whenReady(resume: () => void): void {
-    this.resume = resume;
+    this.listeners.add(resume);
   }
 
   next(bytesMax: number): Uint8Array | null {
@@ -62,7 +63,7 @@ export class Checkpoint implements ImageSource {
     const slice = this.stream.next(bytesMax);
     const onReady = (): void => {
       this.isWaiting = false;
-      this.resume();
+      this.listeners.resume();
     };
     if (slice === null && !this.isSyncStarted) {
       this.isSyncStarted = this.isWaiting = true;

@@ -37,7 +37,8 @@ export class ImageStream implements ImageSource {
   }
 
   whenReady(resume: () => void): void {
-    this.load?.whenReady(resume);
+    assert(this.load !== null, "a listener was registered for an image that loads no value");
+    this.load.whenReady(resume);
   }
 
   /** Throws {@link CorruptError} if a value is corrupt. */

@@ -1,5 +1,5 @@
 /** The memory that the stores of one node share for large values. Evicts with one CLOCK hand over all of them. */
-import { RingQueue } from "../../lib/ring_queue.ts";
+import { ReadyListeners, type Waiting } from "../../lib/waiting.ts";
 
 export interface CacheMember {
   /** Moves its hand until `bytes` are evicted or the hand has reached the end. Returns the evicted bytes. */
@@ -13,7 +13,7 @@ const loadingBytesMax = 16 * 1024 * 1024;
 /** On a full disk, dirty values may exceed the limit of the cache by this factor. */
 const overflowFactor = 1.2;
 
-export class ValueCache {
+export class ValueCache implements Waiting {
   /** The disk space that remains if every group takes a checkpoint. Copies of values must fit into it. */
   spareDiskBytes = Infinity;
   /** The size of the large values in memory. Below feature level 7 they cannot be evicted. */
@@ -23,8 +23,7 @@ export class ValueCache {
   /** The member with the hand comes first. */
   readonly members = new Set<CacheMember>();
   private loadingBytes = 0;
-  private isResuming = false;
-  private readonly waiting = new RingQueue<() => void>();
+  private readonly listeners = new ReadyListeners(this);
 
   /** The default lasts until a node has measured its memory, and suits offline tools. Call {@link trim} after a change. */
   constructor(public bytesMax = 32 * 1024 * 1024) {}
@@ -52,16 +51,12 @@ export class ValueCache {
   }
 
   whenReady(resume: () => void): void {
-    this.waiting.push(resume);
+    this.listeners.add(resume);
   }
 
   /** Counts a response that begins, or with a negative size ends, its wait for the disk. */
   addLoading(bytes: number): void {
     this.loadingBytes += bytes;
-    // A load that ends at once must not resume another read inside its own, because reads share a buffer.
-    if (bytes >= 0 || this.isResuming) return;
-    this.isResuming = true;
-    while (!this.isWaiting && this.waiting.length > 0) this.waiting.shift()?.();
-    this.isResuming = false;
+    if (bytes < 0) this.listeners.resume();
   }
 }

@@ -5,6 +5,7 @@
 import { crc32 } from "../../lib/checksum.ts";
 import type { CorruptError } from "../../lib/errors.ts";
 import { release } from "../../lib/release.ts";
+import { ReadyListeners, type Waiting } from "../../lib/waiting.ts";
 import type { SegmentPosition, SegmentRange, Segments } from "../../storage/mod.ts";
 
 /** A value in a segment, with its CRC-32. */
@@ -31,7 +32,7 @@ const runBytesMax = 256 * 1024;
 /** As many as the disk runs at once. With more, the gets of other clients would queue behind a scan. */
 const runsInFlightMax = 8;
 
-export class ValueLoad {
+export class ValueLoad implements Waiting {
   /** Set if a value is missing or does not match its checksum. The buffer must then be discarded. */
   error: CorruptError | null = null;
   /** The value that `error` refers to. */
@@ -41,7 +42,7 @@ export class ValueLoad {
   private readonly runs: Run[];
   private inFlight = 0;
   private isStarting = false;
-  private resume: () => void = () => undefined;
+  private readonly listeners = new ReadyListeners(this);
 
   /** The segments of `holes` must exist until `onEnd` is called. */
   constructor(
@@ -54,9 +55,8 @@ export class ValueLoad {
     this.startRuns();
   }
 
-  /** Calls `resume` when {@link isWaiting} ends, instead of an earlier listener. */
   whenReady(resume: () => void): void {
-    this.resume = resume;
+    this.listeners.add(resume);
   }
 
   private startRuns(): void {
@@ -76,7 +76,7 @@ export class ValueLoad {
     if (this.inFlight > 0) return;
     this.isWaiting = false;
     this.onEnd(this);
-    this.resume();
+    this.listeners.resume();
   }
 
   private fill({ range, holes }: Run, bytes: Uint8Array | null): void {
