@@ -5,6 +5,12 @@ import { ProaError } from "./errors.ts";
 const utf8 = new TextEncoder();
 const noBuffer = new Uint8Array(0);
 
+/** A range of a writer whose bytes arrive later. */
+export interface Hole {
+  readonly at: number;
+  readonly length: number;
+}
+
 export class ByteWriter {
   private buffer: Uint8Array<ArrayBuffer>;
   private end = 0;
@@ -12,6 +18,8 @@ export class ByteWriter {
    * The size of the buffer that {@link take} gave away. It is reallocated on the next write, which often never comes.
    */
   private takenCapacity = 0;
+  /** Null if there is no hole. Otherwise the written bytes cannot be read. */
+  private unfilled: Set<Hole> | null = null;
 
   constructor(capacityBytes = 256) {
     this.buffer = new Uint8Array(capacityBytes);
@@ -66,10 +74,35 @@ export class ByteWriter {
     this.end += length;
   }
 
-  /** Appends `length` arbitrary bytes, which the caller overwrites later. */
-  skip(length: number): void {
-    this.reserve(length);
-    this.end += length;
+  /** Appends a range that {@link fillHole} must fill before the writer can be read. */
+  hole(hole: Hole): void {
+    assert(hole.at === this.end, "a hole does not begin at the end of its writer");
+    this.reserve(hole.length);
+    this.end += hole.length;
+    (this.unfilled ??= new Set()).add(hole);
+  }
+
+  get hasHoles(): boolean {
+    return this.unfilled !== null;
+  }
+
+  get holes(): readonly Hole[] {
+    return [...(this.unfilled ?? [])];
+  }
+
+  fillHole(hole: Hole, bytes: Uint8Array): void {
+    assert(this.unfilled?.has(hole) === true, "a hole was filled twice, or after it was discarded");
+    assert(bytes.length === hole.length, "a hole was filled with bytes of another length");
+    this.buffer.set(bytes, hole.at);
+    this.forget(hole);
+  }
+
+  /** A writer with the same bytes and holes. */
+  clone(): ByteWriter {
+    const clone = new ByteWriter(this.end);
+    clone.bytes(this.buffer.subarray(0, this.end));
+    clone.unfilled = this.unfilled && new Set(this.unfilled);
+    return clone;
   }
 
   /** The UTF-8 form of `text`, without a length. */
@@ -91,13 +124,21 @@ export class ByteWriter {
     setWord(this.buffer, offset, value | 0);
   }
 
+  /** Overwrites one byte written before, at `offset`. */
+  patchU8(offset: number, value: number): void {
+    assert(offset < this.end, "patch beyond the end");
+    this.buffer[offset] = value;
+  }
+
   /** What was written, without a copy: valid until the next write or reset. */
   peek(): Uint8Array<ArrayBuffer> {
+    assert(this.unfilled === null, "bytes were read before their holes were filled");
     return this.buffer.subarray(0, this.end);
   }
 
   /** A copy of what was written. */
   copied(): Uint8Array<ArrayBuffer> {
+    assert(this.unfilled === null, "bytes were read before their holes were filled");
     return this.buffer.slice(0, this.end);
   }
 
@@ -106,6 +147,7 @@ export class ByteWriter {
    * unused.
    */
   take(): Uint8Array<ArrayBuffer> {
+    assert(this.unfilled === null, "bytes were read before their holes were filled");
     const wasteful = this.end * 2 < this.buffer.length;
     const taken = wasteful ? this.buffer.slice(0, this.end) : this.buffer.subarray(0, this.end);
     if (!wasteful) {
@@ -118,6 +160,7 @@ export class ByteWriter {
 
   /** Discards the written bytes and keeps the buffer. */
   reset(): void {
+    this.unfilled = null;
     this.end = 0;
   }
 
@@ -125,11 +168,18 @@ export class ByteWriter {
   truncate(length: number): void {
     assert(length <= this.end, "truncation beyond the end");
     this.end = length;
+    if (this.unfilled === null) return;
+    for (const hole of this.holes) if (hole.at >= length) this.forget(hole);
   }
 
   /** Makes room for `bytes` more, so that writing them does not grow the buffer step by step. */
   reserve(bytes: number): void {
     if (this.end + bytes > this.buffer.length) this.grow(this.end + bytes);
+  }
+
+  private forget(hole: Hole): void {
+    this.unfilled?.delete(hole);
+    if (this.unfilled?.size === 0) this.unfilled = null;
   }
 
   private grow(needed: number): void {

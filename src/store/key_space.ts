@@ -436,7 +436,7 @@ export class KeySpace {
     for (const key of table.all()) {
       const checksum = crc32(table.bytes(key));
       for (let row = table.newest(key); row !== noRow; row = rows.previous(row))
-        hash.add(recordHash(checksum, versions.state(row), versions.absentChecksum(row) ?? undefined));
+        hash.add(recordHash(checksum, versions.show(row), versions.absentChecksum(row) ?? crc32(versions.value(row))));
     }
     return hash.with([this.revision, this.history.compactedRevision]);
   }

@@ -75,8 +75,7 @@ export class LongRead {
       isUnlimited ? { ...options, budget: new WorkBudget(Infinity) } : options,
     );
     const isPaused = outcome === "unfinished" || (outcome === "unsettled" && !isFirst && executor.isAtLeaseQuery);
-    if (outcome !== "answered" && !isPaused) large?.discardHoles();
-    const load = large?.fill(attempt.responses) ?? null;
+    const load = outcome === "answered" || isPaused ? (large?.fill(attempt.responses) ?? null) : null;
     if (load !== null) this.loading = { load, outcome: isPaused ? "unfinished" : outcome };
     if (outcome === "unsettled" && !isFirst) return isPaused ? "unfinished" : this.restart();
     // Most reads end long before their revision is compacted, so only a later attempt delays compaction.

@@ -1,7 +1,7 @@
 /** Serves gets and key history queries, at the current revision or an older one. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { successor } from "../lib/key_order.ts";
-import type { CountQuery, GetQuery, HistoryQuery, KeyState } from "../wire/mod.ts";
+import type { CountQuery, EncodableState, GetQuery, HistoryQuery } from "../wire/mod.ts";
 import {
   countedKeysMax,
   historyItemBytes,
@@ -30,14 +30,14 @@ export function serveHistory(keys: ReadableKeys, query: HistoryQuery, responses:
   const { compactedRevision } = keys.history;
   const { versions } = keys;
   const newest = keys.newest(query.key);
-  const pageVersions: KeyState[] = [];
+  const pageVersions: EncodableState[] = [];
   let bytes = 0;
   let more = false;
   let row = below === null ? newest : versions.at(newest, below - 1);
   for (; row !== noRow; row = versions.rows.previous(row)) {
     const state = versions.state(row);
     if (state.version === 0 && state.modRevision <= compactedRevision) break; // invisible at any readable revision
-    bytes += historyItemBytes(state.value.length);
+    bytes += historyItemBytes(versions.rows.length(row));
     more = pageVersions.length === limit || (pageVersions.length > 0 && bytes > rangeResponseBytesMax);
     if (more) break;
     pageVersions.push(state);

@@ -3,7 +3,6 @@
  * of order, so stores that reach the same state by different paths agree, and a record is removed by subtraction. It
  * detects faults and bugs, not tampering: a value that changed without its revision is missed once in 2^32 times.
  */
-import { crc32 } from "../lib/checksum.ts";
 import type { KeyState } from "../wire/mod.ts";
 
 /** 64 bits as two 32-bit integers. Each covers the whole record, with a different seed. */
@@ -49,8 +48,8 @@ export class StateHash {
   }
 }
 
-/** The hash of a key, given by its CRC-32, with its state. */
-export function recordHash(keyChecksum: number, state: KeyState, valueChecksum = crc32(state.value)): RecordHash {
+/** The hash of a key with its state. The key and the value are given by their CRC-32. */
+export function recordHash(keyChecksum: number, state: Omit<KeyState, "value">, valueChecksum: number): RecordHash {
   const { createRevision, modRevision, version, lease } = state;
   const hashed = { createRevision, modRevision, version, lease, hashHigh: 0, hashLow: 0 };
   setRecordHash(hashed, keyChecksum, valueChecksum);

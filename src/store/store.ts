@@ -6,7 +6,7 @@ import { Rules } from "../auth/rules.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import type { PendingQuery } from "../driver/mod.ts";
 import type { Waiting } from "../lib/waiting.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
+import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { release } from "../lib/release.ts";
 import type { Steps } from "../lib/steps.ts";
@@ -250,26 +250,23 @@ export class Store implements KeyValueStore {
     if (this.released !== null) return "unsettled";
     const { large, lastApplied: servedAt } = this;
     const start = responses.length;
-    try {
-      const status = new QueryExecutor(queries, responses).run(this.readSource(), options);
-      if (status !== "answered" || large?.hasHoles !== true) return status;
-      if (large.storage.cache.isWaiting) return large.storage.cache;
-      const filled = new ByteWriter(responses.length);
-      filled.bytes(responses.peek());
-      responses.truncate(start);
-      const load = large.fill(filled);
-      assert(load !== null, "the holes of a response were lost");
-      const next = (into: ByteWriter): "corrupt" | { readonly servedAt: Index } => {
-        if (load.error !== null) return "corrupt";
-        into.bytes(filled.peek().subarray(start));
-        release(filled.peek());
-        return { servedAt };
-      };
-      if (load.isWaiting) return { waitsFor: load, next };
-      return next(responses) === "corrupt" ? "corrupt" : "answered";
-    } finally {
-      large?.discardHoles();
-    }
+    const status = new QueryExecutor(queries, responses).run(this.readSource(), options);
+    if (large === null || !responses.hasHoles) return status;
+    const { cache } = large.storage;
+    // The caller reuses its writer for other reads while this one waits.
+    const filled = status === "answered" && !cache.isWaiting ? responses.clone() : null;
+    responses.truncate(start);
+    if (filled === null) return status === "answered" ? cache : status;
+    const load = large.fill(filled);
+    assert(load !== null, "the holes of a response were lost");
+    const next = (into: ByteWriter): "corrupt" | { readonly servedAt: Index } => {
+      if (load.error !== null) return "corrupt";
+      into.bytes(filled.peek().subarray(start));
+      release(filled.peek());
+      return { servedAt };
+    };
+    if (load.isWaiting) return { waitsFor: load, next };
+    return next(responses) === "corrupt" ? "corrupt" : "answered";
   }
 
   prefetch(commands: Uint8Array, needsResults = true): ValueLoad | null {

@@ -14,7 +14,14 @@ import { codec, expectEnd } from "../lib/codec.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import type { KeyRange } from "./common_fields.ts";
 import { leaseAlias } from "./lease_alias_codec.ts";
-import { type KeyState, keyVersion, readUnavailableRevision } from "./response_codec.ts";
+import {
+  type EncodableState,
+  type KeyState,
+  keyVersion,
+  readUnavailableRevision,
+  valueLengthOf,
+  writeKeyVersion,
+} from "./response_codec.ts";
 
 /** A reader's position in the change stream. All earlier changes have been read. */
 export interface ChangesPosition {
@@ -35,23 +42,23 @@ export interface ChangesQuery extends KeyRange {
 }
 
 /** One key that was put or deleted. */
-export interface Change {
+export interface Change<State = KeyState> {
   readonly key: Uint8Array;
   /** The new state. Version 0 means that the key was deleted at the mod revision. */
-  readonly state: KeyState;
+  readonly state: State;
   /** The previous state; null if the key did not exist, or that state is compacted or was not requested. */
-  readonly previous: KeyState | null;
+  readonly previous: State | null;
   /** The lease aliases of `state` and `previous`, if the query is extended and either version has one. */
   readonly aliases?: readonly [bigint, bigint];
 }
 
-export interface ChangesResponse {
+export interface ChangesResponse<State = KeyState> {
   /** The revision of the responding store. */
   readonly revision: number;
   /** The position to resume from. If it is past `revision`, the reader is caught up. */
   readonly next: ChangesPosition;
   /** In revision order. */
-  readonly changes: readonly Change[];
+  readonly changes: readonly Change<State>[];
 }
 
 /** A response ends once it reaches this size, even in the middle of a revision. Bytes. */
@@ -109,11 +116,11 @@ function kindFilterOf(flags: number): ChangesQuery["only"] {
 }
 
 /** The approximate encoded size of a change. Bytes. */
-export function changeBytes({ key, state, previous }: Change): number {
-  return 40 + key.length + state.value.length + (previous === null ? 0 : 36 + previous.value.length);
+export function changeBytes({ key, state, previous }: Change<EncodableState>): number {
+  return 40 + key.length + valueLengthOf(state) + (previous === null ? 0 : 36 + valueLengthOf(previous));
 }
 
-export function writeChangesResponse(writer: ByteWriter, response: ChangesResponse): void {
+export function writeChangesResponse(writer: ByteWriter, response: ChangesResponse<EncodableState>): void {
   const start = writer.length;
   writer.u32(0); // patched when the length is known
   writer.u8(statusOk);
@@ -125,8 +132,8 @@ export function writeChangesResponse(writer: ByteWriter, response: ChangesRespon
     writer.u8((previous === null ? 0 : flagPrevious) | (aliases === undefined ? 0 : flagAliases));
     writer.u16(key.length);
     writer.bytes(key);
-    keyVersion.write(writer, state);
-    if (previous !== null) keyVersion.write(writer, previous);
+    writeKeyVersion(writer, state);
+    if (previous !== null) writeKeyVersion(writer, previous);
     if (aliases !== undefined) for (const alias of aliases) leaseAlias.write(writer, alias);
   }
   writer.patchU32(start, writer.length - start - 4);

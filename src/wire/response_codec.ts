@@ -40,12 +40,23 @@ export interface KeyState {
   readonly version: number;
   /** The lease that the key is attached to; 0 for none. */
   readonly lease: number;
-  /** Set by the store for a value on disk. Appends a hole of the value's length, which the store fills later. */
-  readonly writeHole?: ((writer: ByteWriter) => void) | undefined;
 }
 
-/** A key's state as the store holds it, with the value in a shared slab. */
-export interface StoredState extends Omit<KeyState, "value"> {
+/** The state of a key whose value is only on disk. It has no bytes, so it can only be encoded. */
+export interface StateOnDisk extends Omit<KeyState, "value"> {
+  /** The length of the value. */
+  readonly length: number;
+  /** Appends a hole of that length, which the store fills later. Valid until the next command. */
+  readonly writeHole: (writer: ByteWriter) => void;
+}
+
+/** A key's state in a response that is being encoded. */
+export type EncodableState = KeyState | StateOnDisk;
+
+/** A key's state as the store holds it. */
+export type StoredState = StateInSlab | StateOnDisk;
+
+export interface StateInSlab extends Omit<KeyState, "value"> {
   /** The value is the `length` bytes of this slab at `offset`. */
   readonly slab: { readonly bytes: Uint8Array };
   readonly offset: number;
@@ -77,15 +88,18 @@ export interface RangeItem {
 }
 
 /** A key state with its value, which is read as a view. Hand-written, because listings and watches are made of it. */
-export const keyVersion = codec<KeyState>(
-  (writer, state) => {
-    writeKeyState(writer, state);
-    writer.u32(state.value.length);
-    if (state.writeHole === undefined) writer.bytes(state.value);
-    else state.writeHole(writer);
-  },
-  (reader) => readKeyState(reader),
-);
+export const keyVersion = codec<KeyState>(writeKeyVersion, (reader) => readKeyState(reader));
+
+export function writeKeyVersion(writer: ByteWriter, state: EncodableState): void {
+  writeKeyState(writer, state);
+  writer.u32(valueLengthOf(state));
+  if ("value" in state) writer.bytes(state.value);
+  else state.writeHole(writer);
+}
+
+export function valueLengthOf(state: EncodableState): number {
+  return "value" in state ? state.value.length : state.length;
+}
 
 /** The versions of one key, with the store's revision. Version 0 means that the key was deleted at that mod revision. */
 export type HistoryResponse = ValueOf<typeof historyBody> & { readonly revision: number };
@@ -144,7 +158,7 @@ export function writeGetResponse(writer: ByteWriter, revision: number, state: St
 
 /** Appends the bytes of a stored value. */
 export function writeValue(writer: ByteWriter, state: StoredState): void {
-  if (state.writeHole === undefined) writer.copy(state.slab.bytes, state.offset, state.offset + state.length);
+  if ("slab" in state) writer.copy(state.slab.bytes, state.offset, state.offset + state.length);
   else state.writeHole(writer);
 }
 
@@ -192,7 +206,7 @@ export function endRangeResponse(
 ): void {
   writer.patchU32(start, writer.length - start - 4);
   writer.patchU32(start + rangeHeadBytes - 4, count);
-  if (more) writer.peek()[start + rangeHeadBytes - 5] = 1;
+  if (more) writer.patchU8(start + rangeHeadBytes - 5, 1);
 }
 
 /** The encoded size of one version in a history response. */
@@ -210,8 +224,11 @@ export function writeResponse<T>(writer: ByteWriter, revision: number, format: C
   writer.patchU32(start, writer.length - start - 4);
 }
 
-export function writeHistoryResponse(writer: ByteWriter, response: HistoryResponse): void {
-  writeResponse(writer, response.revision, historyBody, response);
+export function writeHistoryResponse(
+  writer: ByteWriter,
+  response: Omit<HistoryResponse, "versions"> & { readonly versions: readonly EncodableState[] },
+): void {
+  writeResponse<Omit<typeof response, "revision">>(writer, response.revision, historyBody, response);
 }
 
 export function writeCountResponse(writer: ByteWriter, { revision, count, next }: CountResponse): void {

@@ -39,3 +39,17 @@ test("integers of every width are big-endian and round-trip", () => {
     }
   }
 });
+
+test("a writer cannot be read until each of its holes is filled or discarded", () => {
+  const writer = new ByteWriter(1);
+  const first = { at: 0, length: 2 };
+  writer.hole(first);
+  writer.hole({ at: 2, length: 3 });
+  const clone = writer.clone();
+  writer.fillHole(first, Uint8Array.of(1, 2));
+  for (const read of ["peek", "copied", "take"]) expect(() => writer[read]()).toThrow("before their holes were filled");
+  writer.truncate(2);
+  expect([writer.take(), clone.holes.length]).toEqual([Uint8Array.of(1, 2), 2]);
+  clone.reset();
+  expect(() => clone.fillHole(first, Uint8Array.of(1, 2))).toThrow("after it was discarded");
+});

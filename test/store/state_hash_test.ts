@@ -55,10 +55,10 @@ describe("the state hash", () => {
 
   test("covers all 53 bits of each number", () => {
     const state = { value: new Uint8Array(), createRevision: 5, modRevision: 6, version: 7, lease: 8 };
-    const hashes = [recordHash(1, state)];
+    const hashes = [recordHash(1, state, 0)];
     for (const name of ["createRevision", "modRevision", "version", "lease"] as const) {
       for (const bit of [2 ** 31, 2 ** 32, 2 ** 52])
-        hashes.push(recordHash(1, { ...state, [name]: state[name] + bit }));
+        hashes.push(recordHash(1, { ...state, [name]: state[name] + bit }, 0));
     }
     expect(new Set(hashes.map((hash) => hash.hashHigh)).size).toBe(hashes.length);
     expect(new Set(hashes.map((hash) => hash.hashLow)).size).toBe(hashes.length);

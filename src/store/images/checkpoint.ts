@@ -10,7 +10,7 @@ import { pageSize } from "../../lib/simulation.ts";
 import { ReadyListeners } from "../../lib/waiting.ts";
 import type { Index } from "../../raft/mod.ts";
 import type { SnapshotReader } from "../../storage/mod.ts";
-import type { Extent, LargeValues, ValueReference } from "../memory/mod.ts";
+import { type Extent, type LargeValues, type ValueReference, writeHole } from "../memory/mod.ts";
 import type { ImageSource } from "../../driver/mod.ts";
 import type { StoreState } from "../store_state.ts";
 import { StoreImage } from "./image.ts";
@@ -90,14 +90,14 @@ export class Checkpoint implements ImageSource {
 export function expandCheckpoint(file: SnapshotReader, large: LargeValues): ImageSource {
   let steps: Generator<undefined, void, () => boolean> | undefined;
   const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
-    if (steps === undefined) (steps = expand(new FileCursor(file), writer, large)).next();
+    if (steps === undefined) (steps = expand(new FileCursor(file), writer)).next();
     return steps.next(isFull).done === true;
   };
   return new ImageStream({ write, close: large.storage.segments.hold() }, large);
 }
 
 /** Only the keys and the changes, which follow the settings, have values. Each step receives its `isFull`. */
-function* expand(file: FileCursor, writer: ByteWriter, large: LargeValues): Generator<undefined, void, () => boolean> {
+function* expand(file: FileCursor, writer: ByteWriter): Generator<undefined, void, () => boolean> {
   let isFull = yield;
   const copySectionHead = (): number => {
     const head = file.bytes(sectionHeadBytes);
@@ -114,7 +114,7 @@ function* expand(file: FileCursor, writer: ByteWriter, large: LargeValues): Gene
       writeVersionMetadata(writer, metadata, metadata.keyLength, metadata.valueLength);
       writer.bytes(file.bytes(metadata.isReference ? metadata.keyLength : rest));
       if (metadata.isReference)
-        large.writeHole(writer, readReference(new ByteReader(file.bytes(referenceBytes)), metadata.valueLength));
+        writeHole(writer, readReference(new ByteReader(file.bytes(referenceBytes)), metadata.valueLength));
       if (isFull()) isFull = yield;
     }
   }

@@ -7,8 +7,6 @@ import type { ReplacedVersion, VersionSink, RestoredChange } from "./restored_ve
 import type { VersionMetadata } from "./image_codec.ts";
 import { keyText } from "../../wire/mod.ts";
 
-const noValue = new Uint8Array(0);
-
 export class HashedVersions implements VersionSink {
   constructor(private readonly keys: KeySpace) {}
 
@@ -28,7 +26,7 @@ export class HashedVersions implements VersionSink {
       this.add(key, replaced);
     if (!isDelete) return;
     this.keys.restoreHash(
-      recordHash(crc32(key), { createRevision: 0, modRevision: revision, version: 0, lease: 0, value: noValue }),
+      recordHash(crc32(key), { createRevision: 0, modRevision: revision, version: 0, lease: 0 }, 0),
     );
   }
 
@@ -36,6 +34,6 @@ export class HashedVersions implements VersionSink {
 
   private add(key: Uint8Array, { metadata, value }: ReplacedVersion): void {
     assert(value instanceof Uint8Array, "a checkpoint was received");
-    this.keys.restoreHash(recordHash(crc32(key), { ...metadata, value }));
+    this.keys.restoreHash(recordHash(crc32(key), metadata, crc32(value)));
   }
 }

@@ -52,7 +52,7 @@ export interface ResponseHead extends Omit<SessionItem, "session" | "answer"> {
 }
 
 /** The metadata of a version. The key and value follow it. */
-export interface VersionMetadata extends Omit<KeyState, "value" | "writeHole"> {
+export interface VersionMetadata extends Omit<KeyState, "value"> {
   readonly keyLength: number;
   readonly valueLength: number;
   readonly isReference: boolean;

@@ -74,11 +74,8 @@ export class ImageStream implements ImageSource {
     this.returnedBytes = 0;
     this.checkedBytes = writer.length;
     const isFull = (): boolean =>
-      writer.length >= bytesMax && (large?.hasHoles !== true || writer.length >= pageSize(readAheadBytes));
-    try {
-      this.isEncoded = this.encoder.write(writer, isFull);
-    } finally {
-      this.load = large?.fill(writer) ?? null;
-    }
+      writer.length >= bytesMax && (!writer.hasHoles || writer.length >= pageSize(readAheadBytes));
+    this.isEncoded = this.encoder.write(writer, isFull);
+    this.load = large?.fill(writer) ?? null;
   }
 }

@@ -9,8 +9,8 @@
  *               tombstone, whose version is 0. Versions writes the rows. The contents of a version never change.
  *     value     a slot in a slab (ValueSlabs), a buffer of equal slots; each size class has its own slabs. A value
  *               larger than 16 KiB gets a whole slab, and an empty value needs none.
- *     extent    for a value of 512 bytes or more: its checksum and its position in a segment on disk (LargeValues). The
- *               slot of such a value is a cache (ValueCache). A read of an evicted value leaves a hole (ValueLoad).
+ *     extent    for a value of 512 bytes or more: its checksum and its position in a segment on disk. LargeValues
+ *               describes the life of such a value.
  *
  * Example: key `a` is put with the value `hello` in revision 2, and with `hi` in revision 3.
  *
@@ -43,7 +43,7 @@ export { KeyBatch, batchKeysMax } from "./key_batch.ts";
 export { type KeyLocation, KeyTable, lowerBound, upperBound } from "./key_table.ts";
 export type { Extent, LargeValues, ValueStorage } from "./large_values.ts";
 export { ValueCache } from "./value_cache.ts";
-export type { ValueLoad, ValueReference } from "./value_load.ts";
+export { holesOf, type ValueLoad, type ValueReference, writeHole } from "./value_load.ts";
 export { PrefetchBatch } from "./prefetch_batch.ts";
 export { prefetchFor } from "./command_prefetch.ts";
 export { type OrderedKeys, compareStrings, newOrderedKeys, orderedKeysOf, scanUnion } from "./ordered_keys.ts";

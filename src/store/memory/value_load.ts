@@ -1,7 +1,6 @@
-/**
- * Reads values from segments into the holes of a buffer, and checks each of them. A response is encoded at once, from
- * one state, and is released only when its holes are filled (rule V2).
- */
+/** Reads values from segments into the holes of a writer, and checks each of them (rule V2). */
+import { assert } from "../../lib/assert.ts";
+import type { ByteWriter, Hole } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { CorruptError } from "../../lib/errors.ts";
 import { release } from "../../lib/release.ts";
@@ -13,17 +12,17 @@ export interface ValueReference extends SegmentRange {
   readonly checksum: number;
 }
 
-export interface Hole extends ValueReference {
-  /** Where the value belongs in the buffer. */
-  readonly at: number;
+export interface ValueRequest extends ValueReference {
   /** Receives the checked value, which is valid during the call. */
-  readonly onLoaded?: (value: Uint8Array) => void;
+  readonly onLoaded?: ((value: Uint8Array) => void) | undefined;
 }
+
+export type ValueHole = ValueRequest & Hole;
 
 /** Values that one system call reads. */
 interface Run {
   readonly range: { segment: number; offset: number; length: number };
-  readonly holes: Hole[];
+  readonly holes: ValueHole[];
 }
 
 /** Reading a gap of this size is cheaper than another call. Bytes. */
@@ -33,7 +32,7 @@ const runBytesMax = 256 * 1024;
 const runsInFlightMax = 8;
 
 export class ValueLoad implements Waiting {
-  /** Set if a value is missing or does not match its checksum. The buffer must then be discarded. */
+  /** Set if a value is missing or does not match its checksum. Its hole then stays, so the writer cannot be read. */
   error: CorruptError | null = null;
   /** The value that `error` refers to. */
   failed: SegmentPosition | null = null;
@@ -47,8 +46,8 @@ export class ValueLoad implements Waiting {
   /** The segments of `holes` must exist until `onEnd` is called. */
   constructor(
     private readonly segments: Segments,
-    private readonly target: Uint8Array | null,
-    holes: Hole[],
+    private readonly target: ByteWriter | null,
+    holes: ValueHole[],
     private readonly onEnd: (load: ValueLoad) => void,
   ) {
     this.runs = runsOf(holes).reverse();
@@ -80,21 +79,35 @@ export class ValueLoad implements Waiting {
   }
 
   private fill({ range, holes }: Run, bytes: Uint8Array | null): void {
-    for (const { offset, length, checksum, at, onLoaded } of holes) {
+    for (const hole of holes) {
+      const { offset, length, checksum, onLoaded } = hole;
       const value = bytes?.subarray(offset - range.offset, offset - range.offset + length);
       if (value === undefined || crc32(value) !== checksum) {
         this.failed ??= { segment: range.segment, offset };
         this.error ??= this.segments.corruptionOf("the value", this.failed, value === undefined);
         continue;
       }
-      this.target?.set(value, at);
+      this.target?.fillHole(hole, value);
       onLoaded?.(value);
     }
     if (bytes !== null) release(bytes);
   }
 }
 
-function runsOf(holes: Hole[]): Run[] {
+/** Appends a hole for a value on disk. */
+export function writeHole(writer: ByteWriter, { segment, offset, length, checksum, onLoaded }: ValueRequest): void {
+  const hole: ValueHole = { at: writer.length, segment, offset, length, checksum, onLoaded };
+  writer.hole(hole);
+}
+
+/** The holes that {@link writeHole} has left in `writer`. */
+export function holesOf({ holes }: ByteWriter): ValueHole[] {
+  const found = holes.filter((hole): hole is ValueHole => "segment" in hole);
+  assert(found.length === holes.length, "a hole names no value");
+  return found;
+}
+
+function runsOf(holes: ValueHole[]): Run[] {
   const runs: Run[] = [];
   for (const hole of holes.sort((a, b) => a.segment - b.segment || a.offset - b.offset)) {
     const { segment, offset, length } = hole;

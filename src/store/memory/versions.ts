@@ -4,7 +4,7 @@
  */
 import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/checksum.ts";
-import type { KeyState, StoredState } from "../../wire/mod.ts";
+import type { EncodableState, KeyState, StateInSlab, StoredState } from "../../wire/mod.ts";
 import { LargeValues, type ReadKind, type ValueStorage } from "./large_values.ts";
 import type { PrefetchBatch } from "./prefetch_batch.ts";
 import { type KeyNumber, type Row, type RowData, Rows, noRow } from "./rows.ts";
@@ -31,16 +31,14 @@ export interface PutState {
 const versionOverheadBytes = 84;
 
 const noValue = new Uint8Array(0);
-/** Stands for the values that are on disk, where only their length counts. Its pages are never touched. */
-let placeholder = noValue;
 
 /** The metadata of a version. */
-export type VersionMetadata = Omit<KeyState, "value" | "writeHole">;
+export type VersionMetadata = Omit<KeyState, "value">;
 
 const zeroMetadata: VersionMetadata = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
 
 /** A mutable stored state, reused for each version. */
-type MutableStoredState = { -readonly [Name in keyof StoredState]: StoredState[Name] };
+type MutableStoredState = { -readonly [Name in keyof StateInSlab]: StateInSlab[Name] };
 
 export class Versions {
   private skipped = 0;
@@ -48,15 +46,21 @@ export class Versions {
   private readonly slabs = new ValueSlabs(this.rows);
   /** Reused for each version. */
   private readonly data: RowData = {
-    ...{ key: 0, previous: noRow, ...zeroMetadata },
-    ...{ hashHigh: 0, hashLow: 0, slab: 0, offset: 0, length: 0, extent: 0 },
+    key: 0,
+    previous: noRow,
+    ...zeroMetadata,
+    hashHigh: 0,
+    hashLow: 0,
+    slab: 0,
+    offset: 0,
+    length: 0,
+    extent: 0,
   };
   private readonly scratchState: MutableStoredState = {
     ...zeroMetadata,
     slab: { bytes: noValue },
     offset: 0,
     length: 0,
-    writeHole: undefined,
   };
   /** Null without storage: all values then stay in memory. */
   readonly large: LargeValues | null;
@@ -140,18 +144,23 @@ export class Versions {
     }
   }
 
-  /** The state of `row`. Its value is a view, valid until the next command, or a placeholder if it has `writeHole`. */
-  state(row: Row): KeyState {
-    const { createRevision, modRevision, version, lease, length, writeHole } = this.show(row);
-    if (writeHole === undefined) return { createRevision, modRevision, version, lease, value: this.value(row) };
-    if (placeholder.length < length) placeholder = new Uint8Array(2 * length);
-    return { createRevision, modRevision, version, lease, value: placeholder.subarray(0, length), writeHole };
+  /** The state of `row`, valid until the next command. */
+  state(row: Row): EncodableState {
+    const state = this.show(row);
+    if (!("slab" in state)) return state;
+    const { createRevision, modRevision, version, lease, slab, offset, length } = state;
+    return { createRevision, modRevision, version, lease, value: slab.bytes.subarray(offset, offset + length) };
   }
 
-  /** Like {@link state}, but allocates nothing. Valid until the next call. */
+  /** Like {@link state}, but allocates nothing for a value in memory. Valid until the next call. */
   show(row: Row, kind: ReadKind = "scan"): StoredState {
     const { scratchState } = this;
     const data = this.read(row);
+    const writeHole = data.extent === 0 ? undefined : this.large?.read(data.extent, kind);
+    if (writeHole !== undefined) {
+      const { createRevision, modRevision, version, lease, length } = data;
+      return { createRevision, modRevision, version, lease, length, writeHole };
+    }
     scratchState.createRevision = data.createRevision;
     scratchState.modRevision = data.modRevision;
     scratchState.version = data.version;
@@ -159,7 +168,6 @@ export class Versions {
     scratchState.slab = this.slabs.slab(data.slab);
     scratchState.offset = data.offset;
     scratchState.length = data.length;
-    scratchState.writeHole = data.extent === 0 ? undefined : this.large?.read(data.extent, kind);
     return scratchState;
   }
 
@@ -176,7 +184,8 @@ export class Versions {
 
   /** A view, valid until the next command. The value must be in memory. */
   value(row: Row): Uint8Array {
-    const { slab, offset, length } = this.read(row);
+    const { slab, offset, length, extent } = this.read(row);
+    assert(extent === 0 || this.large?.isCached(extent) === true, "a value on disk was read as if it were in memory");
     return this.slabs.slab(slab).bytes.subarray(offset, offset + length);
   }
 
