@@ -88,7 +88,7 @@ export const valueMutants: readonly Mutant[] = [
   }),
   fast("a checkpoint is sent with the size of its file", {
     file: "src/driver/snapshotter.ts",
-    find: "this.imageBytes += sink.externalBytes ?? 0;",
+    find: " + (sink.externalBytes ?? 0)",
     replace: "",
   }),
   fast("segments are enabled below level 7", {
