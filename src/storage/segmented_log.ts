@@ -6,6 +6,7 @@
  * With entries of 512 KiB, segments write 1.04 bytes for each byte stored, where SQLite alone writes 2.15 and takes
  * twice as long. At 32 KiB the second fsync costs as much as SQLite's copies, so smaller payloads stay in SQLite.
  */
+import { assert } from "../lib/assert.ts";
 import { entryChecksum } from "../lib/checksum.ts";
 import { decodeStart, encode, fields, u8, u32, unused } from "../lib/codec.ts";
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist } from "../raft/mod.ts";
@@ -137,7 +138,8 @@ export class SegmentedLog implements Storage {
   }
 
   reader(group: GroupId, wake?: () => void): LogReader {
-    const [log, segments] = [this.log.reader(group), this.segments.of(group)];
+    const log = this.log.reader(group);
+    const segments = this.segments.of(group);
     const batches = new Map<string, Batch>();
     const storedIn = (range: Parameters<LogReader["entries"]>[0]): readonly Entry[] => {
       const stored = log.entries({ ...range, to: Math.min(range.to, range.from + entriesPerReadMax - 1) });
@@ -192,10 +194,12 @@ export class SegmentedLog implements Storage {
       length: entry.payload.length,
       checksum: entry.checksum,
     });
+    assert(payload.length === referenceBytes, "a reference would not be recognized when it is read");
     return { ...entry, payload, checksum: entryChecksum({ ...entry, payload }) };
   }
 
   private inOrder(call: () => void): void {
+    assert(this.isSyncing || this.waiting.length === 0, "a write waits although no sync runs");
     if (!this.isSyncing && this.unsynced.size === 0) return call();
     this.waiting.push(call);
     if (!this.isSyncing) this.syncWaiting();
@@ -203,7 +207,9 @@ export class SegmentedLog implements Storage {
 
   /** One sync covers all waiting writes. It runs while the log syncs the writes before them. */
   private syncWaiting(): void {
-    const [calls, groups] = [this.waiting, [...this.unsynced]];
+    assert(!this.isSyncing, "two syncs of payloads overlap, so writes could overtake each other");
+    const calls = this.waiting;
+    const groups = [...this.unsynced];
     this.waiting = [];
     this.unsynced.clear();
     this.isSyncing = true;

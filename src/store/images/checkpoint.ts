@@ -2,6 +2,7 @@
  * A checkpoint is an image in which each large value is a reference to a segment, so writing or loading it costs only the
  * index. It never leaves its node: {@link expandCheckpoint} turns it into the image that every node would write.
  */
+import { assert } from "../../lib/assert.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";
@@ -46,6 +47,7 @@ export class Checkpoint implements ImageSource {
     appliedIndex: Index,
     private readonly large: LargeValues,
   ) {
+    assert(large.storage.segments.isEnabled, "a checkpoint began although segments are not allowed");
     const image = new StoreImage(state, appliedIndex, (extent) => this.referenceOf(extent));
     const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
       const writtenBytesMax = large.writtenBytes + pageSize(dirtyBytesMax);
@@ -61,7 +63,9 @@ export class Checkpoint implements ImageSource {
   next(bytesMax: number): Uint8Array | null {
     const { writtenBytes, storage } = this.large;
     const slice = this.stream.next(bytesMax);
+    assert(slice === null || !this.isSyncStarted, "a checkpoint grew after the sync of its values began");
     const onReady = (): void => {
+      assert(this.isWaiting, "a checkpoint was resumed twice");
       this.isWaiting = false;
       this.listeners.resume();
     };
@@ -81,6 +85,7 @@ export class Checkpoint implements ImageSource {
 
   private referenceOf(extent: Extent): ValueReference {
     const reference = this.large.referenceOf(extent);
+    assert(reference.segment !== 0, "a checkpoint refers to a value that was not written");
     this.externalBytes += reference.length - referenceBytes;
     return reference;
   }

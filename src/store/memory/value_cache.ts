@@ -1,4 +1,5 @@
 /** The memory that the stores of one node share for large values. Evicts with one CLOCK hand over all of them. */
+import { assert } from "../../lib/assert.ts";
 import { ReadyListeners, type Waiting } from "../../lib/waiting.ts";
 
 export interface CacheMember {
@@ -57,6 +58,7 @@ export class ValueCache implements Waiting {
   /** Counts a response that begins, or with a negative size ends, its wait for the disk. */
   addLoading(bytes: number): void {
     this.loadingBytes += bytes;
+    assert(this.loadingBytes >= 0, "more loads ended than began");
     if (bytes < 0) this.listeners.resume();
   }
 }

@@ -66,6 +66,7 @@ export class ValueLoad implements Waiting {
       if (run === undefined) break;
       this.inFlight++;
       this.segments.load(run.range, (bytes) => {
+        assert(this.inFlight > 0, "more reads ended than began");
         this.inFlight--;
         this.fill(run, bytes);
         this.startRuns();
@@ -73,14 +74,19 @@ export class ValueLoad implements Waiting {
     }
     this.isStarting = false;
     if (this.inFlight > 0) return;
+    assert(this.isWaiting, "a load ended twice");
+    assert(this.error !== null || this.target?.hasHoles !== true, "a load succeeded but left a hole");
     this.isWaiting = false;
     this.onEnd(this);
     this.listeners.resume();
   }
 
   private fill({ range, holes }: Run, bytes: Uint8Array | null): void {
+    assert(bytes === null || bytes.length === range.length, "a read returned a part of its range");
     for (const hole of holes) {
       const { offset, length, checksum, onLoaded } = hole;
+      assert(offset >= range.offset, "a value begins before the range that was read");
+      assert(offset + length <= range.offset + range.length, "a value ends after the range that was read");
       const value = bytes?.subarray(offset - range.offset, offset - range.offset + length);
       if (value === undefined || crc32(value) !== checksum) {
         this.failed ??= { segment: range.segment, offset };
