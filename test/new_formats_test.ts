@@ -8,10 +8,11 @@ import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/s
 import { hasCertificate } from "../src/service/join/ca_adoption.ts";
 import { lineageField } from "../src/service/cluster/lineage.ts";
 import { authorityIn, replacedKeyIds } from "../src/service/join/join_records.ts";
-import { MemorySegments, SegmentStore } from "../src/storage/mod.ts";
+import { SegmentStore } from "../src/storage/mod.ts";
 import { fieldsOf } from "../src/wire/message_codec.ts";
 import { packFields } from "../src/wire/msgpack.ts";
 import { hexOf } from "./wire/damage.ts";
+import { MemoryDisk } from "./storage/memory_disk.ts";
 
 const recordsWith = (name: string, value: string) => ({
   get: (wanted: string) => (wanted === name ? { value } : null),
@@ -24,7 +25,7 @@ test("a request for a repair is encoded as false and true after the heartbeat's 
 });
 
 test("the marker of a pending repair applies to its group", () => {
-  const disk = new MemorySegments(true);
+  const disk = new MemoryDisk(true);
   disk.append("3.corrupt", 0, new TextEncoder().encode("3-1.segment is corrupt"));
   const segments = new SegmentStore(disk);
   expect([segments.of(0).corruption, segments.of(3).corruption]).toEqual([null, "3-1.segment is corrupt"]);

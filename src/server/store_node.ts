@@ -20,6 +20,7 @@ import {
   readQuarantine,
   SegmentedLog,
   SegmentFiles,
+  systemFolder,
   segmentsDirectory,
   SegmentStore,
   writeQuarantine,
@@ -97,7 +98,7 @@ async function attachStore(
         });
   const transport = faultInjection?.transport ?? network;
   const nodeConfig: Writable<NodeConfig> = { ...config, limits: settings.limits };
-  const files = new SegmentFiles(join(data, segmentsDirectory), storage, threadPoolSize(runtime));
+  const files = new SegmentFiles(systemFolder(join(data, segmentsDirectory), threadPoolSize(runtime)), storage);
   running.defer(() => files.close());
   const segments = new SegmentStore(files, { ...defaultSegmentLimits, segmentBytes: segmentBytesFor(settings) });
   const cache = new ValueCache();

@@ -19,23 +19,48 @@ import { fileOfBytes } from "./files.ts";
 export class MemorySnapshots implements SnapshotStore {
   /** Called around each step of writing a snapshot. It may throw to simulate a crash at that point. */
   onStep: () => void = () => undefined;
+  /** Decides when a background sync of a file or of the directory completes. By default, at once. */
+  scheduleSync: (complete: () => void) => void = (complete) => complete();
+  onCommitted: (name: string) => void = () => undefined;
   /** The committed files. Only {@link corrupt} modifies them. */
   private readonly files = new Map<string, Uint8Array>();
   /** The files removed since the last directory sync. Each commit syncs the directory. */
   private readonly removed = new Map<string, Uint8Array>();
   private usable = true;
 
-  create(meta: SnapshotMeta): SnapshotWriter {
+  create(meta: SnapshotMeta, wake?: () => void): SnapshotWriter {
     this.assertUsable();
     this.onStep();
     const file = new ByteWriter();
-    const commit = (): void => {
+    let isCommitting = false;
+    let isAborted = false;
+    let isAwaited = false;
+    const rename = (): void => {
       this.assertUsable();
       this.files.set(snapshotName(meta), file.take());
       this.removed.clear();
+      this.onCommitted(snapshotName(meta));
+    };
+    const commit = (): void => {
+      if (wake === undefined) return rename();
+      isCommitting = true;
+      this.scheduleSync(() => {
+        if (isAborted) return;
+        rename();
+        this.scheduleSync(() => {
+          isCommitting = false;
+          if (isAwaited) wake();
+        });
+      });
+      isAwaited = true;
     };
     const append = (bytes: Uint8Array): void => file.bytes(bytes);
-    const writer = encodingWriter(meta, { append, commit, isWaiting: () => false, abort: () => undefined });
+    const writer = encodingWriter(meta, {
+      append,
+      commit,
+      isWaiting: () => isCommitting,
+      abort: () => void (isAborted = true),
+    });
     return {
       ...writer,
       get bytes() {

@@ -24,7 +24,7 @@ export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspect
 export { checkDirectory, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
 export * from "./files.ts";
-export { MemorySegments } from "./memory_segments.ts";
+export { type FolderOperation, MemoryFolder } from "./memory_folder.ts";
 export { DiscardedSegments, OfflineSegments } from "./offline_segments.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
 export { checkWal, databaseFile, pageSizes } from "./sqlite_database.ts";
@@ -40,7 +40,14 @@ export {
   isNodeFile,
 } from "./restored_directory.ts";
 export * from "./saved_snapshot.ts";
-export { SegmentFiles, segmentDescriptorsMax, segmentsDirectory } from "./segment_files.ts";
+export { systemFolder } from "./segment_folder.ts";
+export {
+  defaultSegmentFileLimits,
+  type SegmentFileLimits,
+  SegmentFiles,
+  segmentDescriptorsMax,
+  segmentsDirectory,
+} from "./segment_files.ts";
 export { payloadRangeOf, SegmentedLog } from "./segmented_log.ts";
 export {
   defaultSegmentLimits,

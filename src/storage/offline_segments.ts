@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { wrapTemporaryFileErrors } from "../lib/system_errors.ts";
 import { createDirectory, createUnnamedFile, linkOrCopy, namesIn, syncTree } from "./files.ts";
 import { SegmentFiles, segmentsDirectory } from "./segment_files.ts";
+import { systemFolder } from "./segment_folder.ts";
 import { type SegmentDisk, type SegmentRange, SegmentStore } from "./segments.ts";
 
 type UnnamedFile = ReturnType<typeof createUnnamedFile>;
@@ -53,7 +54,7 @@ export class OfflineSegments extends DiscardedSegments {
   ) {
     super();
     this.path = join(directory, segmentsDirectory);
-    this.files = new SegmentFiles(this.path, { hasSegments: true, enableSegments: () => undefined });
+    this.files = new SegmentFiles(systemFolder(this.path), { hasSegments: true, enableSegments: () => undefined });
     this.groups = new SegmentStore(this);
   }
 

@@ -48,3 +48,5 @@ export {
   mayRenew,
 } from "./lease_permissions.ts";
 export { imageHeader, imageHeaderBytes } from "./images/mod.ts";
+export { referencesIn } from "./images/mod.ts";
+export type { LargeValues } from "./memory/mod.ts";

@@ -2,16 +2,11 @@
 import { expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
 import { encodeQuery } from "../../src/sim/workload/queries.ts";
-import type { MemorySegments } from "../../src/storage/mod.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
 
 const values = { cacheBytes: 0, limits: { segmentBytes: 4000, payloadBytesMin: 500, valueBytesMin: 100 } };
 const valueOf = (key: string): string => key.padEnd(1000, ".");
-
-function segmentsOf(host: VirtualNode): MemorySegments {
-  return (host.disk as unknown as { readonly segments: MemorySegments }).segments;
-}
 
 /** Stores the keys, drops their log, and corrupts the first value on `host`. Returns the name of its segment. */
 async function corrupt({ cluster, client }: Scene, host: VirtualNode, keys = ["a", "b"]): Promise<string> {
@@ -19,14 +14,14 @@ async function corrupt({ cluster, client }: Scene, host: VirtualNode, keys = ["a
   await cluster.caughtUp();
   host.node.compactLog(0);
   await cluster.world.sleep(500);
-  const [name = ""] = segmentsOf(host).list().keys();
+  const [name = ""] = host.disk.folder.list().keys();
   host.disk.hasCorruptValues = true;
-  segmentsOf(host).corrupt(name, 500);
+  host.disk.folder.corrupt(name, 500);
   return name;
 }
 
 async function expectRepaired({ cluster }: Scene, host: VirtualNode, name: string): Promise<void> {
-  const names = (): readonly string[] => [...segmentsOf(host).list().keys()];
+  const names = (): readonly string[] => [...host.disk.folder.list().keys()];
   await until("the segment and the marker are gone", () => !names().includes(name) && !names().includes("0.corrupt"));
   await cluster.agreedLeader();
   expect(await (await cluster.fetch(host.id, "/v1/kv/a?consistency=stale")).text()).toBe(valueOf("a"));
@@ -98,9 +93,9 @@ test("a replica without a leader rejects a stale read that waits for a corrupt e
     await world.sleep(500);
     await client.put("b", ""); // its write records durably that the first one is committed
     await cluster.caughtUp();
-    const [name = ""] = segmentsOf(follower).list().keys();
+    const [name = ""] = follower.disk.folder.list().keys();
     follower.disk.hasCorruptValues = true;
-    segmentsOf(follower).corrupt(name, 500);
+    follower.disk.folder.corrupt(name, 500);
     await cluster.isolate(follower.id);
     cluster.kill(follower.id);
     cluster.start(follower.id);

@@ -1,19 +1,20 @@
 /** A request that needs values from a slow disk delays no other client. */
 import { expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
-import { MemorySegments, SegmentStore } from "../../src/storage/mod.ts";
+import { SegmentStore } from "../../src/storage/mod.ts";
 import { ValueCache } from "../../src/store/mod.ts";
 import { written } from "../../src/lib/byte_writer.ts";
 import { writeGet, writeTxn, writeTxnQuery } from "../../src/wire/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { until } from "../helpers/until.ts";
+import { MemoryDisk } from "../storage/memory_disk.ts";
 
 const cold = "c".repeat(1000);
 const swap = { if: [{ key: "cold", value: cold }], then: [{ put: "order", value: "transaction" }] };
 
 /** The key `cold` is only on disk, and loads end when the test calls `release`. */
 function withColdValue(body): Promise<void> {
-  const [disk, cache, loads] = [new MemorySegments(), new ValueCache(0), []];
+  const [disk, cache, loads] = [new MemoryDisk(), new ValueCache(0), []];
   disk.schedule = (operation, complete) => (operation === "load" ? loads.push(complete) : complete());
   return withSingleNode({ values: { segments: new SegmentStore(disk).of(0), cache } }, async (node) => {
     await node.client.put("cold", cold);
@@ -98,7 +99,7 @@ test.each([
   ["reads it", { then: [{ get: "cold" }, { put: "a", value: "" }] }],
 ])("the only voter rejects a transaction on a corrupt value that %s, and keeps running", (_, txn) =>
   withColdValue(async ({ client, disk, release, waiting }) => {
-    disk.corrupt("0-1.segment", 7);
+    disk.memory.corrupt("0-1.segment", 7);
     const failure = client.txn(txn).catch(({ code, applied }) => [code, applied]);
     await waiting(1);
     release();

@@ -11,7 +11,7 @@ import { silentLogger } from "../../src/lib/logger.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
 import { startOptionsOf } from "../../src/server/library_options.ts";
 import { startStoreNode } from "../../src/server/store_node.ts";
-import { MemorySegments, namesIn, openSnapshotFiles, SegmentStore, snapshotName } from "../../src/storage/mod.ts";
+import { namesIn, openSnapshotFiles, SegmentStore, snapshotName } from "../../src/storage/mod.ts";
 import { payloadRangeOf } from "../../src/storage/segmented_log.ts";
 import { openSqliteStorage } from "../../src/storage/sqlite.ts";
 import { Store, ValueCache } from "../../src/store/mod.ts";
@@ -23,6 +23,7 @@ import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { type CrashState, crashStatesDuring, writeImage } from "./traced_process.ts";
 import { threeVoters } from "./writes.ts";
+import { MemoryDisk } from "./memory_disk.ts";
 
 /** A payload that goes to a segment, and a value that reaches one only in a checkpoint. Bytes. */
 const [large, medium] = [40_000, 3000];
@@ -104,7 +105,7 @@ function referencedSegments(directory: string): ReadonlySet<string> {
   const { references = [], snapshot } = log.load(0, threeVoters);
   log.close();
   const numbers = references.map((entry) => payloadRangeOf(entry).segment);
-  const segments = new SegmentStore(new MemorySegments(true)).of(0);
+  const segments = new SegmentStore(new MemoryDisk(true)).of(0);
   if (snapshot.index > 0) {
     const store = new Store(0, { segments, cache: new ValueCache(Infinity) });
     const reader = openSnapshotFiles(join(directory, "snapshots")).open(snapshotName({ group: 0, ...snapshot }));

@@ -4,8 +4,9 @@ import { readdirSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { entryChecksum } from "../../src/lib/checksum.ts";
 import { newMembership } from "../../src/raft/mod.ts";
-import { MemorySegments, MemoryStorage, SegmentedLog, SegmentFiles, SegmentStore } from "../../src/storage/mod.ts";
+import { MemoryStorage, SegmentedLog, SegmentFiles, SegmentStore, systemFolder } from "../../src/storage/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { MemoryDisk } from "./memory_disk.ts";
 
 const limits = { segmentBytes: 1000, payloadBytesMin: 100, valueBytesMin: 20 };
 const membership = newMembership({ voters: [1] });
@@ -30,7 +31,7 @@ function open(disk, memory = new MemoryStorage({ autoComplete: true })) {
 }
 
 test("V1 the log stores an entry, and those after it, only once its payload is durable", () => {
-  const disk = new MemorySegments(true);
+  const disk = new MemoryDisk(true);
   const syncs: (() => void)[] = [];
   disk.schedule = (_, complete) => syncs.push(complete);
   const { memory, confirmed, write } = open(disk);
@@ -47,26 +48,26 @@ test("V1 the log stores an entry, and those after it, only once its payload is d
 });
 
 test("entries are read back whole after a restart, within the size limit and up to a corrupt payload", () => {
-  const first = open(new MemorySegments(true));
+  const first = open(new MemoryDisk(true));
   const entries = [600, 10, 600, 600, 600].map((bytes, at) => entryOf(at + 1, bytes));
   first.write(...entries);
   const disk = first.segments.disk.crash();
   const { read, segments } = open(disk, first.memory.crash());
   segments.of(0).supersede(new Map())(0);
   expect([read(1, 5), read(1, 5, 1300), read(4, 5, 1)]).toEqual([entries, entries.slice(0, 3), [entries[3]]]);
-  disk.corrupt("0-2.segment", 5);
+  disk.memory.corrupt("0-2.segment", 5);
   expect([read(1, 5), read(4, 5), read(5, 5)]).toEqual([entries.slice(0, 3), [], [entries[4]]]);
 });
 
 test("V5 payloads stay in the log while segments are not allowed", () => {
-  const { write, memory, segments } = open(new MemorySegments(false));
+  const { write, memory, segments } = open(new MemoryDisk(false));
   write(entryOf(1, 500));
   expect(memory.reader(0).entries({ from: 1, to: 1, bytesMax: 1 })).toEqual([entryOf(1, 500)]);
   expect(segments.disk.list().size).toBe(0);
 });
 
 test("the segments of a dropped group are deleted, also after an interrupted drop", () => {
-  const disk = new MemorySegments(true);
+  const disk = new MemoryDisk(true);
   disk.append("7-1.segment", 0, new Uint8Array(5));
   const { log, write } = open(disk);
   write(entryOf(1, 500));
@@ -76,7 +77,7 @@ test("the segments of a dropped group are deleted, also after an interrupted dro
 });
 
 test("a reader of a dropped group deletes no segment of its successor", () => {
-  const disk = new MemorySegments(true);
+  const disk = new MemoryDisk(true);
   const store = new SegmentStore(disk, limits);
   store.of(7).append("values", new Uint8Array(5));
   const release = store.of(7).hold();
@@ -89,7 +90,7 @@ test("a reader of a dropped group deletes no segment of its successor", () => {
 test("segment files return what was appended, and null for what is missing, with few descriptors", () =>
   inTempDirectory(async (directory) => {
     const folder = join(directory, "segments");
-    const files = new SegmentFiles(folder, { hasSegments: true });
+    const files = new SegmentFiles(systemFolder(folder), { hasSegments: true });
     const segments = new SegmentStore(files, { ...limits, segmentBytes: 30_000 }).of(3);
     const descriptors = () => (process.platform === "linux" ? readdirSync("/proc/self/fd").length : 0);
     const before = descriptors();
@@ -98,6 +99,7 @@ test("segment files return what was appended, and null for what is missing, with
       ...segments.append(at % 3 === 0 ? "log" : "values", value),
       length: value.length,
     }));
+    segments.hold();
     const load = (range) => new Promise((resolve) => segments.load(range, resolve));
     expect(await Promise.all(ranges.map(load))).toEqual(values);
     await new Promise((resolve) => segments.sync("all", resolve));

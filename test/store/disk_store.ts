@@ -2,9 +2,10 @@
 import { expect } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import type { Entry } from "../../src/raft/mod.ts";
-import { MemorySegments, MemorySnapshots, SegmentStore } from "../../src/storage/mod.ts";
+import { MemorySnapshots, SegmentStore } from "../../src/storage/mod.ts";
 import { Store, ValueCache } from "../../src/store/mod.ts";
 import { nextEntry, payloadOf, type TestCommand } from "./driver.ts";
+import { MemoryDisk } from "../storage/memory_disk.ts";
 
 export const tinyLimits = { segmentBytes: 2000, payloadBytesMin: 300, valueBytesMin: 20 };
 export const readOptions = { clock: null, responsesBytesMax: Infinity };
@@ -18,7 +19,7 @@ export class DiskStore {
   loads = 0;
 
   constructor(
-    readonly disk = new MemorySegments(true),
+    readonly disk = new MemoryDisk(true),
     cacheBytes = 0,
   ) {
     disk.schedule = (operation, complete) => {

@@ -4,12 +4,12 @@ import { SnapshotReaders } from "../../src/driver/snapshot_readers.ts";
 import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { MemorySegments } from "../../src/storage/mod.ts";
 import { Store, WorkBudget } from "../../src/store/mod.ts";
 import { featureLevels, writeGet, writeRange } from "../../src/wire/mod.ts";
 import { DiskStore, readOptions, tinyLimits } from "./disk_store.ts";
 import { bytes, compact, del, delRange, nextEntry, payloadOf, put, type TestCommand } from "./driver.ts";
 import { queriesAbout } from "./slices.ts";
+import { MemoryDisk } from "../storage/memory_disk.ts";
 
 const valueOf = (seed: number, length = 100): Uint8Array => Uint8Array.from({ length }, (_, at) => seed + at * at);
 const getOf = (key: string): Uint8Array => written(writeGet, bytes(key));
@@ -125,7 +125,7 @@ test("a scan and an image leave the values of gets in the cache", () => {
 });
 
 test("V2 a corrupt or missing value is not served, compared, or copied into an image", () => {
-  for (const spoil of [(disk) => disk.corrupt("0-1.segment", 150), (disk) => disk.remove("0-1.segment")]) {
+  for (const spoil of [(disk) => disk.memory.corrupt("0-1.segment", 150), (disk) => disk.remove("0-1.segment")]) {
     const subject = filled(30);
     spoil(subject.disk);
     expect(subject.beginRead(getOf("k29"))()).toBeInstanceOf(Uint8Array);
@@ -244,7 +244,7 @@ test("segments stay below 1.4 times the live values under random overwrites, apa
 });
 
 test("V5 nothing is written and snapshots stay plain until the feature level allows segments", () => {
-  const subject = new DiskStore(new MemorySegments(false));
+  const subject = new DiskStore(new MemoryDisk(false));
   subject.apply(put("a", valueOf(1, 400)));
   subject.store.onLevel(featureLevels.segments - 1);
   const { files } = subject.store;

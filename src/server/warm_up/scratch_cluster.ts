@@ -14,10 +14,11 @@ import { serviceLimitsFor } from "../../service/limits.ts";
 import { type ServicePlatform, systemServicePlatform } from "../../service/platform.ts";
 import {
   defaultSegmentLimits,
-  MemorySegments,
+  MemoryFolder,
   MemorySnapshots,
   MemoryStorage,
   SegmentedLog,
+  SegmentFiles,
   SegmentStore,
 } from "../../storage/mod.ts";
 import { type Clock, defaultLimits } from "../../store/groups/mod.ts";
@@ -103,7 +104,8 @@ export class ScratchCluster {
       replicate: `${hostOf(member)}:${ports.peer}`,
       service: `${hostOf(member)}:${ports.service}`,
     }));
-    const segments = new SegmentStore(new MemorySegments(), defaultSegmentLimits);
+    const folder = new MemoryFolder();
+    const segments = new SegmentStore(new SegmentFiles(folder, folder), defaultSegmentLimits);
     const cache = new ValueCache();
     return {
       config: {

@@ -40,10 +40,11 @@ export const diskFaults = {
     });
   },
   // The node must repair itself. Corruption can stay unnoticed, so the majority never includes a disk that had any.
-  "segment-rot": ({ cluster, random, intervalMs, repeat }) => {
+  "segment-rot": ({ cluster, random, intervalMs, repeat, undoAfter }) => {
     // The operator of whole nodes removes members and moves spaces without regard to their disks.
     const { isWhole, faults } = cluster.plan;
     if (isWhole && faults.has("members")) return;
+    for (const host of cluster.machines) undoAfter(Infinity, () => host.disk.folder.unreadable.clear());
     repeat(intervalMs / 3, () => {
       const victim = cluster.victim(random);
       const groups = isWhole ? [0] : Array.from(cluster.groups.all, ({ group }) => group);

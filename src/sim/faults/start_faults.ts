@@ -3,6 +3,7 @@ import type { ReplicaLimits } from "../../driver/mod.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
+import { churnFaults } from "./churn_faults.ts";
 import { diskFaults } from "./disk_faults.ts";
 import { replayFaults } from "./replay_faults.ts";
 import type { Fault } from "./fault.ts";
@@ -20,6 +21,7 @@ export const coreFaults: Readonly<Record<CoreFaultName, Fault>> = {
   ...networkFaults,
   ...machineFaults,
   ...diskFaults,
+  ...churnFaults,
   ...leadershipFaults,
   ...memberFaults,
   ...replayFaults,

@@ -2,7 +2,7 @@
  * The parameters of one run. A plan depends only on its seed and the caller's overrides, and a run only on its plan.
  */
 import type { Millis } from "../../raft/mod.ts";
-import type { SegmentLimits } from "../../storage/mod.ts";
+import type { SegmentFileLimits, SegmentLimits } from "../../storage/mod.ts";
 import type { NodeLimits } from "../../store/groups/mod.ts";
 import type { DatagramLimits, DatagramPath } from "../../transport/mod.ts";
 
@@ -34,7 +34,8 @@ const faultModes = {
   "hung-disk": "both",
   "disk-errors": "fast", // full disks, and failed writes and syncs
   "bit-rot": "fast",
-  "segment-rot": "both", // on a minority, a segment gets a flipped bit, is truncated or disappears
+  "segment-rot": "both", // on a minority, a segment gets a flipped bit, is truncated, disappears or cannot be read
+  churn: "both", // hot values are overwritten and compacted during slow loads and checkpoints
   wipes: "fast", // a disk is replaced
   pauses: "both",
   busy: "both", // CPU starvation and slow writes, which alone must cause almost no elections
@@ -106,6 +107,12 @@ export interface ValuePlan {
   readonly loadMs: Millis;
   /** Multiplies the size of each load, so that a few loads reach the limit for those in flight. */
   readonly loadWeight: number;
+  /** By default, the limits of a real node. */
+  readonly files?: SegmentFileLimits & {
+    readonly loadsMax: number;
+    /** The share of reads and writes that transfer only a part of their bytes. */
+    readonly partialShare: number;
+  };
 }
 
 export interface Plan {

@@ -3,7 +3,7 @@
  * that no single mix would.
  */
 import type { Random } from "../../lib/random.ts";
-import { defaultSegmentLimits } from "../../storage/mod.ts";
+import { defaultSegmentFileLimits, defaultSegmentLimits } from "../../storage/mod.ts";
 import { defaultLimits, type NodeLimits } from "../../store/groups/mod.ts";
 import { defaultDatagramLimits } from "../../transport/mod.ts";
 import { between, happens, pick, streamOf } from "./random_draws.ts";
@@ -54,25 +54,44 @@ export function drawPlan(seed: number, overrides: PlanOverrides, names: readonly
     powerCutAtWrite: overrides.powerCutAtWrite ?? null,
     faults,
     limits,
-    values: drawValues(seed, drawn),
+    values: drawValues(seed, { ...drawn, faults }),
     datagrams: drawDatagrams(seed, electionTimeoutMs),
   };
 }
 
 /** Usually most values are large, a segment holds a few of them, and the cache holds few or none. */
-export function drawValues(seed: number, plan: Pick<Plan, "valueBytesMax" | "writeMs" | "delayMs">): ValuePlan {
+export function drawValues(
+  seed: number,
+  plan: Pick<Plan, "valueBytesMax" | "writeMs" | "delayMs" | "faults">,
+): ValuePlan {
   const random = streamOf(seed, "values");
   const { valueBytesMax: bytes, writeMs, delayMs } = plan;
+  const hasChurn = plan.faults.has("churn"); // it needs values on disk
   const tiny = {
-    segmentBytes: bytes * pick(random, [2, 8, 8, 50]),
-    payloadBytesMin: pick(random, [1, bytes, 30 + bytes, defaultSegmentLimits.payloadBytesMin]),
+    segmentBytes: bytes * pick(random, hasChurn ? [4, 8, 12, 20] : [2, 8, 8, 50]),
+    payloadBytesMin: pick(random, [
+      1,
+      30 + bytes,
+      hasChurn ? 100 + 3 * bytes : bytes,
+      defaultSegmentLimits.payloadBytesMin,
+    ]),
     valueBytesMin: pick(random, [1, 4, bytes / 2]),
   };
+  const loadsMax = pick(random, [2, 8, 8]);
+  const syncsMax = pick(random, [2, 4]);
   return {
-    limits: happens(random, 0.15) ? defaultSegmentLimits : tiny,
-    cacheBytes: bytes * pick(random, [0, 0, 1, 4, 1e6]),
+    limits: happens(random, 0.2) && !hasChurn ? defaultSegmentLimits : tiny,
+    cacheBytes: bytes * pick(random, [0, 0, 1, 4, hasChurn ? 2 : 1e6]),
     loadMs: pick(random, [0, 0.1, 1, 1]) * (writeMs === 0 ? delayMs : writeMs),
     loadWeight: pick(random, [1, 1, 2 ** 24]),
+    files: {
+      loadsMax,
+      syncsMax,
+      descriptorsMax: loadsMax + syncsMax + pick(random, [1, 4]),
+      bufferBytesMax: pick(random, [2 * bytes, defaultSegmentFileLimits.bufferBytesMax]),
+      bufferedAppendBytesMax: pick(random, [0.75 * bytes, 30 + bytes, defaultSegmentFileLimits.bufferedAppendBytesMax]),
+      partialShare: pick(random, [0, 0.2]),
+    },
   };
 }
 
@@ -96,6 +115,7 @@ const shares: Partial<Record<FaultName, number>> = {
   spaces: 0.25,
   "slow-loads": 0.3,
   "segment-rot": 0.25,
+  churn: 0.35,
 };
 
 /** The share of runs whose only faults delay, reorder and repeat frames, so that overtaken messages do arrive. */

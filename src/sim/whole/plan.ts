@@ -14,6 +14,7 @@ const shares: Partial<Record<FaultName, number>> = {
   lags: 0.2,
   "slow-loads": 0.2,
   "segment-rot": 0.2,
+  churn: 0.4,
 };
 
 /** The seed number selects the runs with rotations, so that any range of seeds has its share. */

@@ -6,6 +6,7 @@
 import { assert } from "../../lib/assert.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
+import { TaskQueue } from "../../lib/task_queue.ts";
 import type {
   DirectoryNumber,
   EntryId,
@@ -18,12 +19,11 @@ import type {
   Term,
 } from "../../raft/mod.ts";
 import {
-  MemorySegments,
+  defaultSegmentFileLimits,
+  type FolderOperation,
+  MemoryFolder,
   MemorySnapshots,
-  payloadRangeOf,
-  type SegmentDisk,
   SegmentedLog,
-  segmentName,
   type SegmentStore,
   type RestoredGroup,
   restoredLogOf,
@@ -32,6 +32,9 @@ import {
   type SnapshotStore,
   type Storage,
 } from "../../storage/mod.ts";
+import { SegmentReferences } from "../checks/segment_references.ts";
+import type { ValuePlan } from "../run/plan.ts";
+import { ObservedSegments } from "./observed_segments.ts";
 import { happens, pick, waitMs } from "../run/random_draws.ts";
 import type { Timeline } from "./timeline.ts";
 import { check } from "../run/violation.ts";
@@ -84,8 +87,17 @@ export class SimDisk {
   hasBitRot = false;
   /** Whether a segment was ever corrupted. The node must recover from its peers. */
   hasCorruptValues = false;
-  /** Set while a check reads values. */
-  loadsAtOnce = false;
+  /** The additional mean latency of each load, removal and commit of a snapshot. */
+  backgroundMs: Millis = 0;
+  /** Called after a snapshot was committed. */
+  onSnapshot: (() => void) | null = null;
+  /** The directory of the segments. */
+  folder = new MemoryFolder();
+  private readonly references = new SegmentReferences((name) =>
+    this.hasCorruptValues ? Infinity : this.folder.durableBytesOf(name),
+  );
+  /** The groups that an item of {@link pending} drops. */
+  private readonly drops = new WeakMap<readonly Persist[], readonly GroupId[]>();
   /**
    * The durable state of each group. A dropped group keeps its last state, because its acknowledgements stay binding.
    */
@@ -96,9 +108,8 @@ export class SimDisk {
   private readonly pending: (readonly Persist[])[] = [];
   private memory = new MemoryStorage();
   private snapshots = new MemorySnapshots();
-  private segments = new MemorySegments();
-  /** When each load or sync of a segment will be done. They complete in any order. */
-  private readonly segmentCalls = new Map<() => void, number>();
+  /** When each background operation on a segment or a snapshot will be done. They complete in any order. */
+  private readonly backgroundCalls = new Map<() => void, number>();
   /** Used to ignore completions that were scheduled for an earlier incarnation. */
   private incarnation = 0;
   /** When the newest of the writes in flight will be done. */
@@ -138,7 +149,9 @@ export class SimDisk {
       loadAll: (groups) => groups.map(({ group, bootstrap }) => storage.load(group, bootstrap)),
       drop: (groups, at, done) => {
         memory.drop(groups, at, done);
-        this.scheduleSync([]);
+        const noWrites: readonly Persist[] = [];
+        this.drops.set(noWrites, groups);
+        this.scheduleSync(noWrites);
       },
       deleteLeftovers: () => memory.deleteLeftovers(),
       reader: (group) => memory.reader(group),
@@ -156,35 +169,66 @@ export class SimDisk {
     return log;
   }
 
-  /** Opens the segments for a new incarnation. `loadMs` is the mean time of a load; 0: it completes at once. */
-  openSegments(loadMs: number): SegmentDisk {
-    const { segments, segmentCalls, options } = this;
-    segments.onStep = () => this.step();
-    segments.onRemoved = () => options.watcher.onRemoved?.();
-    segments.schedule = (operation, complete) => {
-      if (this.segments !== segments) return; // a request of an ended incarnation
-      if (this.loadsAtOnce) return complete();
-      const latencyMs =
-        operation === "load" ? loadMs * this.latencyFactor + this.stallMs() : options.writeMs * this.latencyFactor;
-      if (latencyMs === 0 && !this.isHung) return complete();
-      const doneAt = options.timeline.now + waitMs(options.random, latencyMs);
-      segmentCalls.set(complete, doneAt);
-      this.completeAt(doneAt, () => segmentCalls.delete(complete) && complete());
+  /** Opens the segments for a new incarnation. */
+  openSegments({ loadMs, files }: ValuePlan): ObservedSegments {
+    const { folder } = this;
+    const { random, watcher, writeMs } = this.options;
+    const isCurrent = (): boolean => this.folder === folder; // the requests of an ended incarnation may still run
+    const latencyOf = (operation: FolderOperation): Millis => {
+      if (operation === "load") return loadMs * this.latencyFactor + this.stallMs() + this.backgroundMs;
+      if (operation === "sync") return writeMs * this.latencyFactor;
+      return operation === "remove" ? writeMs / 4 + this.backgroundMs : writeMs / 4;
     };
-    return segments;
+    folder.fails = () => isCurrent() && this.fails();
+    folder.onRemoved = (name) => {
+      if (!isCurrent()) return;
+      this.references.onRemoved(name);
+      watcher.onRemoved?.();
+    };
+    folder.schedule = (operation, complete) => {
+      if (!isCurrent()) return;
+      const latencyMs = latencyOf(operation);
+      if (latencyMs === 0 && !this.isHung && operation !== "defer") complete();
+      else this.inBackground(latencyMs, complete);
+    };
+    if (files !== undefined) {
+      folder.loads = new TaskQueue(files.loadsMax);
+      folder.transferred = (length) => (happens(random, files.partialShare) ? random.integer(1, length) : length);
+    }
+    return new ObservedSegments(folder, files ?? defaultSegmentFileLimits, () => isCurrent() && !this.hasCorruptValues);
+  }
+
+  private inBackground(meanMs: Millis, complete: () => void): void {
+    const doneAt = this.options.timeline.now + waitMs(this.options.random, meanMs);
+    const call = (): void => {
+      this.backgroundCalls.delete(call);
+      complete();
+    };
+    this.backgroundCalls.set(call, doneAt);
+    this.completeAt(doneAt, call);
   }
 
   /** Opens the snapshot store for a new incarnation. Snapshot writes may fail too; a committed snapshot is durable. */
   openSnapshots(): SnapshotStore {
-    this.snapshots.onStep = () => this.step();
-    return this.snapshots;
+    const { snapshots } = this;
+    snapshots.onStep = () => {
+      if (this.fails()) throw new ProaError("DISK_FAILED", "Cannot write: input/output error");
+    };
+    snapshots.scheduleSync = (complete) =>
+      this.backgroundMs === 0 ? complete() : this.inBackground(this.backgroundMs / 2, complete);
+    snapshots.onCommitted = (name) => {
+      if (this.folder.hasSegments) this.references.onSnapshot(snapshots.open(name));
+      this.onSnapshot?.();
+    };
+    return snapshots;
   }
 
-  /** One system call on a snapshot or a segment. It may fail, and so may the power. */
-  private step(): void {
+  /** Whether one system call on a snapshot or a segment fails. The power may fail instead. */
+  private fails(): boolean {
     const { random, watcher } = this.options;
-    if (happens(random, this.failure)) throw new ProaError("DISK_FAILED", "Cannot write: input/output error");
+    if (happens(random, this.failure)) return true;
     watcher.onWritten();
+    return false;
   }
 
   /** The names of the stored snapshots. */
@@ -202,7 +246,8 @@ export class SimDisk {
    *   unreadable.
    * - Each removed snapshot may reappear, independently, until the directory is synced.
    * - A partly written snapshot is lost, because its file gets a snapshot name only after all its blocks are synced.
-   * - Each removed segment may reappear, and the unsynced end of a segment is lost or has wrong contents.
+   * - Until the directory is synced, a new segment may vanish and a removed one may reappear. The unsynced end of a
+   *   segment is lost or torn.
    */
   crash(): void {
     const { random, cuts } = this.options;
@@ -215,8 +260,8 @@ export class SimDisk {
     this.memory = this.memory.crash({ unconfirmed, survivingNote: noteLeft });
     const losesRemovals = happens(cuts, 0.3); // usually the OS has already written them back
     this.snapshots = this.snapshots.crash(() => losesRemovals && happens(cuts, 0.5));
-    this.segments = this.segments.crash((max) => cuts.integer(0, max));
-    this.segmentCalls.clear();
+    this.folder = this.folder.crash((max) => cuts.integer(0, max));
+    this.backgroundCalls.clear();
     this.accepted = new Map([...this.durableState].map(([group, logState]) => [group, copyOf(logState)]));
     this.incarnation++;
     this.doneAt = 0;
@@ -226,14 +271,14 @@ export class SimDisk {
 
   /** Whether nothing is in flight. */
   get isIdle(): boolean {
-    return this.pending.length + this.segmentCalls.size === 0;
+    return this.pending.length + this.backgroundCalls.size === 0;
   }
 
   /** The time until all writes in flight are done. */
   get backlogMs(): Millis {
     return this.isIdle
       ? 0
-      : Math.max(0, Math.max(this.doneAt, ...this.segmentCalls.values()) - this.options.timeline.now);
+      : Math.max(0, Math.max(this.doneAt, ...this.backgroundCalls.values()) - this.options.timeline.now);
   }
 
   /** Flips a bit of some entry that is durable, if there is one. */
@@ -244,17 +289,20 @@ export class SimDisk {
     this.memory.corrupt(0, { index: compacted.index + random.integer(1, count), bit: random.integer(0, 31) });
   }
 
-  /** Flips a bit of a segment of one of `groups`, truncates that segment or deletes it. */
+  /** Flips a bit of a segment of one of `groups`, truncates or deletes it, or makes several unreadable until a restart. */
   corruptSegment(random: Random, groups: readonly GroupId[]): void {
     const isTarget = ([name, bytes]: [string, number]): boolean =>
       bytes > 0 && name.endsWith(".segment") && groups.includes(Number.parseInt(name));
-    const files = [...this.segments.list()].filter(isTarget);
+    const files = [...this.folder.list()].filter(isTarget);
     if (files.length === 0) return;
     const [name, bytes] = pick(random, files);
     const offset = random.integer(0, bytes - 1);
     this.hasCorruptValues = true;
-    if (happens(random, 0.85)) this.segments.corrupt(name, offset);
-    else this.segments.truncate(name, pick(random, [offset, null]));
+    const kind = pick(random, ["bit", "bit", "bit", "bit", "end", "file", "EIO", "EACCES"] as const);
+    if (kind === "bit") this.folder.corrupt(name, offset);
+    else if (kind === "end" || kind === "file") this.folder.truncate(name, kind === "end" ? offset : null);
+    else
+      for (const [other] of files) if (other === name || happens(random, 0.5)) this.folder.unreadable.set(other, kind);
   }
 
   /** From now on nothing becomes durable, until {@link release}. */
@@ -280,11 +328,7 @@ export class SimDisk {
 
   private persist(writes: readonly Persist[]): void {
     const { random, watcher } = this.options;
-    for (const { group, entries } of this.hasCorruptValues ? [] : writes)
-      for (const range of entries.map(payloadRangeOf)) {
-        const isDurable = range === null || this.segments.isDurable(segmentName(group, range.segment), range);
-        check(isDurable, "V1", () => `a log entry of group ${group} is written before its payload is durable`);
-      }
+    for (const write of writes) this.references.onWrite(write);
     const fails = happens(random, this.failure);
     // A full disk stores none of the write. After a failed sync, the write may have been stored anyway.
     if (fails && happens(random, 0.5)) throw new ProaError("DISK_FAILED", "Cannot write: no space left on the device");
@@ -327,7 +371,9 @@ export class SimDisk {
   }
 
   private store(writes: readonly Persist[]): void {
+    for (const group of this.drops.get(writes) ?? []) this.references.onDropped(group);
     for (const write of writes) {
+      this.references.onDurable(write);
       const { watcher } = this.options;
       const { group } = write;
       const logState = logStateOf(this.durableState, group);

@@ -36,6 +36,7 @@ export class ObservedStore extends Store {
 
   override applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean {
     if (!this.isApplying) {
+      if (this.files !== null) this.values.checkValues(this.files.large);
       this.before = this.visibleContents();
       this.observer.onApplying(entry);
     }

@@ -1,15 +1,21 @@
-/** The large values of one incarnation: the real segments and cache, and the check that neither leaks (I14). */
+/** The large values of one incarnation: the real segments and cache, and the checks of their contents and for leaks (I14). */
+import { crc32 } from "../../lib/checksum.ts";
 import { SegmentStore } from "../../storage/mod.ts";
 import type { Node } from "../../store/groups/mod.ts";
-import { ValueCache } from "../../store/mod.ts";
+import { type LargeValues, ValueCache } from "../../store/mod.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { encodeQuery } from "../workload/queries.ts";
 import type { Plan } from "../run/plan.ts";
+import { check } from "../run/violation.ts";
 import type { SimDisk } from "./disk.ts";
+import type { ObservedSegments } from "./observed_segments.ts";
 
 export class SimValues extends ValueCache {
   readonly segments: SegmentStore;
+  private readonly files: ObservedSegments;
+  /** For each extent of a state, a hash of where its value was at the last check. */
+  private readonly checked = new WeakMap<LargeValues, number[]>();
   private loads = 0;
   private isInspected = false;
 
@@ -18,7 +24,8 @@ export class SimValues extends ValueCache {
     private readonly plan: Plan,
   ) {
     super(plan.values.cacheBytes);
-    this.segments = new SegmentStore(disk.openSegments(plan.values.loadMs), plan.values.limits);
+    this.files = disk.openSegments(plan.values);
+    this.segments = new SegmentStore(this.files, plan.values.limits);
   }
 
   /** A whole node sizes its cache from a memory budget that no run fills, so the plan lowers the result. */
@@ -37,6 +44,27 @@ export class SimValues extends ValueCache {
     super.addLoading(bytes * this.plan.values.loadWeight);
   }
 
+  /** Checks that each value that has moved matches its checksum, in the cache and at its position, before any read does. */
+  checkValues(large: LargeValues): void {
+    const checked = this.checked.get(large) ?? [0];
+    this.checked.set(large, checked);
+    for (let extent = 1; extent < large.end; extent++) {
+      const checksum = large.checksumOf(extent);
+      const segment = large.segmentOf(extent);
+      const isCached = large.isCached(extent);
+      const hash = checksum ^ (segment << 20) ^ (large.offsetOf(extent) << 1) ^ Number(isCached);
+      if (checked[extent] === hash) continue;
+      checked[extent] = hash;
+      check(!isCached || crc32(large.cachedValueOf(extent)) === checksum, "V2", () => "the cache holds a wrong value");
+      if (segment === 0 || this.disk.hasCorruptValues) continue;
+      const name = large.storage.segments.nameOf(segment);
+      const reference = large.referenceOf(extent);
+      const stored = this.files.expected(name, reference);
+      const isIntact = stored !== null && crc32(stored) === checksum;
+      check(isIntact, "I14", () => `a value is not at its position, offset ${reference.offset} of ${name}`);
+    }
+  }
+
   /** Runs a check that reads values at once, and leaves the cache as it is. Skips it if the read could fail. */
   inspect<T>(read: () => T): T | null {
     return this.disk.hasCorruptValues ? null : this.atOnce(read);
@@ -44,11 +72,13 @@ export class SimValues extends ValueCache {
 
   private atOnce<T>(read: () => T): T {
     const { bytesMax } = this;
-    [this.isInspected, this.disk.loadsAtOnce, this.bytesMax] = [true, true, 0];
+    this.isInspected = this.files.loadsAtOnce = true;
+    this.bytesMax = 0;
     try {
       return read();
     } finally {
-      [this.isInspected, this.disk.loadsAtOnce, this.bytesMax] = [false, false, bytesMax];
+      this.isInspected = this.files.loadsAtOnce = false;
+      this.bytesMax = bytesMax;
     }
   }
 
@@ -59,14 +89,16 @@ export class SimValues extends ValueCache {
       return { group, ...memory, cached: files?.large.cachedBytes ?? 0 };
     });
     const sumOf = (field: "cached" | "segments"): number => stores.reduce((sum, store) => sum + store[field], 0);
-    const fileBytes = [...this.segments.disk.list().values()].reduce((sum, bytes) => sum + bytes, 0);
+    const { bytes: fileBytes, leak } = this.files;
+    if (leak !== null) return leak;
     if (this.loads > 0) return `${this.loads} loads`;
     if (this.bytes !== sumOf("cached")) return `${this.bytes} bytes of cache for values of ${sumOf("cached")} bytes`;
     if (fileBytes !== sumOf("segments") && !this.disk.hasCorruptValues)
       return `${fileBytes} bytes of files for segments of ${sumOf("segments")} bytes`;
     for (const { group, evictable } of stores.filter((store) => groups.includes(store.group))) {
       if (node.corruptionOf(group) !== null || !this.scrub(node, group)) return `corrupt data in group ${group}`;
-      const [segments, { log, snapshot, role }] = [this.segments.of(group), node.inspect(group)];
+      const segments = this.segments.of(group);
+      const { log, snapshot, role } = node.inspect(group);
       // A transfer to a silent follower stays open for as long as the log could continue it.
       const transfers =
         role.kind === "leader" ? [...role.progress.values()].flatMap(({ sending }) => sending ?? []) : [];
@@ -74,7 +106,8 @@ export class SimValues extends ValueCache {
       if (segments.isHeld && !isSending) return `a reader of the segments of group ${group}`;
       if (segments.compactedIndex !== log.compacted.index) return `the segments of the compacted log of group ${group}`;
       if (segments.hasObsolete) continue; // the reclaimer waits for that transfer
-      let [garbage, dead] = [0, 0];
+      let garbage = 0;
+      let dead = 0;
       for (const { number, bytes } of segments.settled()) {
         const live = node.storeOf(group).files?.large.liveBytes.get(number) ?? 0;
         if (live === 0) dead += bytes;

@@ -4,14 +4,14 @@
  */
 import { assert } from "../../lib/assert.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
-import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import { readExactly } from "../../lib/read_exactly.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import { ReadyListeners } from "../../lib/waiting.ts";
 import type { Index } from "../../raft/mod.ts";
 import type { SnapshotReader } from "../../storage/mod.ts";
-import { type Extent, type LargeValues, type ValueReference, writeHole } from "../memory/mod.ts";
+import { type Extent, holesOf, type LargeValues, type ValueReference, writeHole } from "../memory/mod.ts";
 import type { ImageSource } from "../../driver/mod.ts";
 import type { StoreState } from "../store_state.ts";
 import { StoreImage } from "./image.ts";
@@ -19,6 +19,7 @@ import {
   changeHeadBytes,
   imageHeader,
   imageHeaderBytes,
+  isCheckpoint,
   newVersionMetadata,
   readReference,
   readVersionMetadata,
@@ -99,6 +100,15 @@ export function expandCheckpoint(file: SnapshotReader, large: LargeValues): Imag
     return steps.next(isFull).done === true;
   };
   return new ImageStream({ write, close: large.storage.segments.hold() }, large);
+}
+
+/** The values that a stored snapshot refers to. For verification: it takes as much memory as the whole image. */
+export function referencesIn(file: SnapshotReader): readonly ValueReference[] {
+  if (!isCheckpoint(file.read({ offset: 0, bytesMax: 4 }))) return [];
+  const writer = new ByteWriter();
+  const steps = expand(new FileCursor(file), writer);
+  while (steps.next(() => false).done !== true);
+  return holesOf(writer);
 }
 
 /** Only the keys and the changes, which follow the settings, have values. Each step receives its `isFull`. */

@@ -4,6 +4,7 @@ import type { ByteWriter, Hole } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { CorruptError } from "../../lib/errors.ts";
 import { release } from "../../lib/release.ts";
+import { pageSize } from "../../lib/simulation.ts";
 import { ReadyListeners, type Waiting } from "../../lib/waiting.ts";
 import type { SegmentPosition, SegmentRange, Segments } from "../../storage/mod.ts";
 
@@ -61,7 +62,7 @@ export class ValueLoad implements Waiting {
   private startRuns(): void {
     if (this.isStarting) return;
     this.isStarting = true;
-    while (this.inFlight < runsInFlightMax && this.error === null) {
+    while (this.inFlight < pageSize(runsInFlightMax) && this.error === null) {
       const run = this.runs.pop();
       if (run === undefined) break;
       this.inFlight++;
@@ -119,7 +120,11 @@ function runsOf(holes: ValueHole[]): Run[] {
     const { segment, offset, length } = hole;
     const run = runs.at(-1);
     const start = run?.range.segment === segment ? run.range.offset : -Infinity;
-    if (run === undefined || offset - start > run.range.length + gapBytesMax || offset + length - start > runBytesMax)
+    if (
+      run === undefined ||
+      offset - start > run.range.length + pageSize(gapBytesMax) ||
+      offset + length - start > runBytesMax
+    )
       runs.push({ range: { segment, offset, length }, holes: [hole] });
     else {
       run.range.length = Math.max(run.range.length, offset + length - start);

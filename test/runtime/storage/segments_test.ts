@@ -8,7 +8,7 @@ import { orNull } from "../../../src/lib/system_errors.ts";
 import { currentRuntime } from "../../../src/runtime/current.ts";
 import { startOptionsOf } from "../../../src/server/library_options.ts";
 import { startStoreNode } from "../../../src/server/store_node.ts";
-import { SegmentFiles } from "../../../src/storage/mod.ts";
+import { SegmentFiles, systemFolder } from "../../../src/storage/mod.ts";
 import { freePorts } from "../../helpers/free_port.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { until } from "../../helpers/until.ts";
@@ -88,7 +88,7 @@ test("a read continues after a short result", () =>
     if (!existsSync(source)) return;
     const expected = new Uint8Array(readFileSync(source).subarray(0, 20_000));
     symlinkSync(source, join(directory, "0-1.segment"));
-    const files = new SegmentFiles(directory, { hasSegments: true });
+    const files = new SegmentFiles(systemFolder(directory), { hasSegments: true });
     const range = { segment: 1, offset: 0, length: expected.length };
     expect(files.read("0-1.segment", range)).toEqual(expected);
     expect(await new Promise((resolve) => files.load("0-1.segment", range, resolve))).toEqual(expected);

@@ -1,11 +1,11 @@
 /** What the cache, the history and the alarms do as memory and disk run out. */
 import { expect, test } from "bun:test";
 import { Capacity } from "../../../src/server/health/capacity.ts";
-import { MemorySegments } from "../../../src/storage/mod.ts";
 import { ValueCache } from "../../../src/store/mod.ts";
 import { DiskStore } from "../../store/disk_store.ts";
 import { compact, del, put } from "../../store/driver.ts";
 import { TestCluster } from "../../store/groups/cluster.ts";
+import { MemoryDisk } from "../../storage/memory_disk.ts";
 
 const mebibyte = 2 ** 20;
 
@@ -61,7 +61,7 @@ test("the memory alarm counts keys and the index, but no value that can be evict
 });
 
 test("below feature level 7 every value counts, and the alarm names the upgrade", () => {
-  const machine = new Machine(new DiskStore(new MemorySegments(false))).fill(20, 20_000);
+  const machine = new Machine(new DiskStore(new MemoryDisk(false))).fill(20, 20_000);
   expect(machine.measure()).toEqual(["data_too_large"]);
   expect(machine.capacity.alarms[0].message).toContain("proa cluster upgrade");
   machine.subject.store.onLevel(7);

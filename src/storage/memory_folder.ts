@@ -1,0 +1,219 @@
+/** A directory in memory, for the simulator, the warm-up and tests. Simulates delays, errors, power failures and corruption. */
+import { assert } from "../lib/assert.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
+import { TaskQueue } from "../lib/task_queue.ts";
+import type { SegmentFormat } from "./segment_files.ts";
+import { loadsMax, type OpenFlags, type SegmentFolder } from "./segment_folder.ts";
+
+export type FolderOperation = "load" | "sync" | "syncNames" | "remove" | "defer";
+
+class MemoryFile {
+  readonly content = new ByteWriter();
+  syncedBytes = 0;
+  /** Whether its name is durable. */
+  isLinked = false;
+  isSyncing = false;
+  /** Whether it has disappeared. Its writer does not notice, as if that descriptor had stayed open. */
+  isLost = false;
+
+  constructor(readonly name: string) {}
+}
+
+interface Descriptor {
+  readonly file: MemoryFile;
+  readonly flags: OpenFlags;
+  /** The operations in flight. */
+  users: number;
+}
+
+export class MemoryFolder implements SegmentFolder, SegmentFormat {
+  readonly path = "segments";
+  loads = new TaskQueue(loadsMax);
+  /** Decides when a background operation completes. By default, at once. */
+  schedule: (operation: FolderOperation, complete: () => void) => void = (_, complete) => complete();
+  /** Called before each change. Returns whether the change fails, or throws to simulate a crash at that point. */
+  fails: () => boolean = () => false;
+  /** Called after each removal. It may throw too. */
+  onRemoved: (name: string) => void = () => undefined;
+  /** How many of `length` bytes one read or write transfers. */
+  transferred: (length: number) => number = (length) => length;
+  /** The files that cannot be opened for reading, or whose reads fail. */
+  readonly unreadable = new Map<string, "EACCES" | "EIO">();
+  private readonly files = new Map<string, MemoryFile>();
+  /** The files whose removal is not durable. */
+  private readonly removed = new Set<MemoryFile>();
+  private readonly descriptors = new Map<number, Descriptor>();
+
+  constructor(public hasSegments = false) {}
+
+  enableSegments(): void {
+    this.hasSegments = true;
+  }
+
+  list(): ReadonlyMap<string, number> {
+    const files = [...this.files.values()].filter(({ isLost }) => !isLost);
+    return new Map(files.map(({ name, content }) => [name, content.length]));
+  }
+
+  open(name: string, flags: OpenFlags): number {
+    if (flags === "w+") {
+      assert(this.hasSegments, "a segment was written to a directory that older builds must be able to open");
+      assert(!this.files.has(name), "a segment was overwritten");
+      if (this.fails()) throw systemError("ENOSPC");
+      this.files.set(name, new MemoryFile(name));
+    }
+    const file = this.files.get(name);
+    if (file === undefined || (flags === "r" && file.isLost)) throw systemError("ENOENT");
+    if (flags === "r" && this.unreadable.get(name) === "EACCES") throw systemError("EACCES");
+    let descriptor = 0;
+    while (this.descriptors.has(descriptor)) descriptor++;
+    this.descriptors.set(descriptor, { file, flags, users: 0 });
+    return descriptor;
+  }
+
+  close(descriptor: number): void {
+    assert(this.opened(descriptor).users === 0, "a descriptor was closed while an operation uses it");
+    this.descriptors.delete(descriptor);
+  }
+
+  write(descriptor: number, bytes: Uint8Array, position: number): number {
+    const { file, flags } = this.opened(descriptor);
+    const { content } = file;
+    assert(flags !== "r", "a descriptor for reading was written to");
+    assert(position >= content.length, "bytes of a segment were overwritten");
+    if (this.fails()) throw systemError("ENOSPC");
+    if (position > content.length) content.bytes(new Uint8Array(position - content.length));
+    const count = this.transferred(bytes.length);
+    content.copy(bytes, 0, count);
+    return count;
+  }
+
+  read(descriptor: number, into: Uint8Array, position: number): number {
+    const { name, content } = this.opened(descriptor).file;
+    if (this.unreadable.get(name) === "EIO") throw systemError("EIO");
+    const bytes = content.peek().subarray(position, position + this.transferred(into.length));
+    into.set(bytes);
+    return bytes.length;
+  }
+
+  /** Reads at once, which is the earliest that a thread could: later writes only add bytes. */
+  load(
+    descriptor: number,
+    into: Uint8Array,
+    position: number,
+    done: (error: Error | null, count: number) => void,
+  ): void {
+    const error = this.unreadable.get(this.opened(descriptor).file.name) === "EIO" ? systemError("EIO") : null;
+    const count = error === null ? this.read(descriptor, into, position) : 0;
+    this.inBackground("load", descriptor, () => done(error, count));
+  }
+
+  sync(descriptor: number, done: (error: Error | null) => void): void {
+    const { file, flags } = this.opened(descriptor);
+    const bytes = file.content.length;
+    assert(flags !== "r", "a descriptor for reading was synced, which fails on Windows");
+    assert(!file.isSyncing, "two syncs of a file overlap, so only one would report a write error");
+    file.isSyncing = true;
+    this.inBackground("sync", descriptor, () => {
+      file.isSyncing = false;
+      if (this.fails()) return done(systemError("EIO"));
+      file.syncedBytes = bytes;
+      done(null);
+    });
+  }
+
+  syncNames(done: (error: Error | null) => void): void {
+    const created = [...this.files.values()];
+    const removed = [...this.removed];
+    this.schedule("syncNames", () => {
+      if (this.fails()) return done(systemError("EIO"));
+      for (const file of created) file.isLinked = true;
+      for (const file of removed) this.removed.delete(file);
+      done(null);
+    });
+  }
+
+  remove(name: string, done?: () => void): void {
+    if (this.fails()) throw systemError("EIO");
+    const file = this.files.get(name);
+    if (file !== undefined) this.removed.add(file);
+    this.files.delete(name);
+    this.onRemoved(name);
+    if (done !== undefined) this.schedule("remove", done);
+  }
+
+  defer(callback: () => void): void {
+    this.schedule("defer", callback);
+  }
+
+  /** The file of each open descriptor. */
+  get openNames(): readonly string[] {
+    return Array.from(this.descriptors.values(), ({ file }) => file.name);
+  }
+
+  /** A view of a file; null if it does not exist. */
+  contentOf(name: string): Uint8Array | null {
+    return this.files.get(name)?.content.peek() ?? null;
+  }
+
+  /** How much of a file survives any power failure. */
+  durableBytesOf(name: string): number {
+    const file = this.files.get(name);
+    return file?.isLinked === true ? file.syncedBytes : 0;
+  }
+
+  /**
+   * Simulates a power failure, and returns the directory that the next start finds. `draw` returns an integer from 0 to
+   * its argument. Each unsynced creation or removal may be undone. An unsynced tail has any length, and a range of zeros.
+   */
+  crash(draw: (max: number) => number = () => 0): MemoryFolder {
+    const restarted = new MemoryFolder(this.hasSegments);
+    const reappeared = [...this.removed].filter(() => draw(1) === 1);
+    for (const { name, content, syncedBytes, isLinked, isLost } of [...reappeared, ...this.files.values()]) {
+      if (isLost || (!isLinked && draw(1) === 0)) continue;
+      const intactBytes = Math.min(syncedBytes, content.length);
+      const tailBytes = draw(content.length - intactBytes);
+      const file = new MemoryFile(name);
+      file.content.copy(content.peek(), 0, intactBytes + tailBytes);
+      file.content.peek().fill(0, intactBytes + draw(tailBytes), intactBytes + draw(2 * tailBytes));
+      file.syncedBytes = file.content.length;
+      file.isLinked = true;
+      restarted.files.set(name, file);
+    }
+    return restarted;
+  }
+
+  /** Flips the lowest bit at `offset` of the file. */
+  corrupt(name: string, offset: number): void {
+    const bytes = this.contentOf(name);
+    assert(bytes !== null && offset < bytes.length, "the offset is outside the file");
+    bytes[offset] = (bytes[offset] ?? 0) ^ 1;
+  }
+
+  /** Loses the end of the file, or with null the whole file. A later append leaves a gap of zeros. */
+  truncate(name: string, bytes: number | null): void {
+    const file = this.files.get(name);
+    assert(file !== undefined, "the file does not exist");
+    if (bytes === null) file.isLost = true;
+    else file.content.truncate(bytes);
+  }
+
+  private inBackground(operation: FolderOperation, descriptor: number, complete: () => void): void {
+    const opened = this.opened(descriptor);
+    opened.users++;
+    this.schedule(operation, () => {
+      opened.users--;
+      complete();
+    });
+  }
+
+  private opened(descriptor: number): Descriptor {
+    const opened = this.descriptors.get(descriptor);
+    assert(opened !== undefined, "a closed descriptor was used");
+    return opened;
+  }
+}
+
+function systemError(code: string): Error {
+  return Object.assign(new Error(`${code}: simulated error`), { code });
+}
