@@ -4,7 +4,14 @@ import { readdirSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { entryChecksum } from "../../src/lib/checksum.ts";
 import { newMembership } from "../../src/raft/mod.ts";
-import { MemoryStorage, SegmentedLog, SegmentFiles, SegmentStore, systemFolder } from "../../src/storage/mod.ts";
+import {
+  MemoryFolder,
+  MemoryStorage,
+  SegmentedLog,
+  SegmentFiles,
+  SegmentStore,
+  systemFolder,
+} from "../../src/storage/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { MemoryDisk } from "./memory_disk.ts";
 
@@ -85,6 +92,29 @@ test("a reader of a dropped group deletes no segment of its successor", () => {
   const position = store.of(7).append("values", Uint8Array.of(1));
   release();
   expect(store.of(7).read({ ...position, length: 1 })).toEqual(Uint8Array.of(1));
+});
+
+test("P7 a failed write of buffered values stops the node, even if a client's read caused the write", () => {
+  const folder = new MemoryFolder(true);
+  const deferred: (() => void)[] = [];
+  folder.schedule = (operation, complete) => (operation === "defer" ? deferred.push(complete) : complete());
+  const files = new SegmentFiles(folder, folder);
+  const name = "0-1.segment";
+  const ended: string[] = [];
+  files.append(name, 0, Uint8Array.of(1));
+  files.sync(name, () => undefined);
+  files.append(name, 1, Uint8Array.of(2));
+  folder.fails = () => true;
+  try {
+    files.load(name, { segment: 1, offset: 1, length: 1 }, () => ended.push("load"));
+  } catch {
+    // The service turns an error in a request into a response, and continues.
+  }
+  folder.fails = () => false;
+  expect(() => files.sync(name, () => ended.push("sync"))).toThrow("ENOSPC");
+  expect(() => files.append(name, 2, Uint8Array.of(3))).toThrow("ENOSPC");
+  expect(() => deferred.forEach((call) => call())).toThrow("ENOSPC");
+  expect(ended).toEqual([]);
 });
 
 test("segment files return what was appended, and null for what is missing, with few descriptors", () =>
