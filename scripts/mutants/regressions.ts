@@ -185,7 +185,7 @@ export const regressionMutants: readonly Mutant[] = [
   ),
   regression(
     "a read is resumed inside another read",
-    { file: "src/store/memory/value_cache.ts", find: " || this.isResuming", replace: "" },
+    { file: "src/lib/waiting.ts", find: "this.isResuming || ", replace: "" },
     { file: slowDiskTests, title: "get their own values" },
   ),
   regression(

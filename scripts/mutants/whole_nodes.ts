@@ -55,8 +55,8 @@ export const wholeNodeMutants: readonly Mutant[] = [
     replace: "null;",
   }),
   mutant("a snapshot transfer restarts for ever", {
-    file: "src/driver/snapshotter.ts",
-    find: "return bytes <= this.imageBytes;",
+    file: "src/driver/trailing_log.ts",
+    find: "return bytes <= imageBytes;",
     replace: "return bytes < 0;",
   }),
   mutant("a change of members depends on a voter that has just crashed", {
