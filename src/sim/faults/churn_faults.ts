@@ -15,6 +15,7 @@ import type { FaultContext, Faults } from "./fault.ts";
 /** No client writes these keys or values. */
 const hotKeys = { start: "hot/", end: "hot0" };
 const firstValueId = 0x7f00_0000;
+const commandsMax = 8;
 
 export const churnFaults = {
   churn: (context) => new Churn(context).startBurst(),
@@ -32,57 +33,61 @@ class Churn {
 
   startBurst(): void {
     const { cluster, random, timeoutMs, after, undoAfter } = this.context;
-    after(between(random, 0, 2 * timeoutMs), () => {
+    after(between(random, 0, timeoutMs), () => {
       if (cluster.leader === null || cluster.groups.of(0).level < featureLevels.segments) return this.startBurst();
       const steps = random.integer(10, 20);
+      const snapshotShare = pick(random, [0.03, 0.2]);
       const burstMs = steps * this.stepMs;
       for (const { disk } of cluster.hosts) {
         disk.backgroundMs = this.stepMs * pick(random, [1, 2, 3]);
         undoAfter(burstMs, () => (disk.backgroundMs = 0));
       }
-      for (let step = 0; step < steps; step++) after(between(random, 0, burstMs), () => this.step());
+      for (let step = 0; step < steps; step++) after(between(random, 0, burstMs), () => this.step(snapshotShare));
       if (happens(random, 0.4)) after(between(random, 0.5, 1) * burstMs, () => this.crashAfterSnapshot());
       after(burstMs + cluster.plan.faultsMs / 2, () => this.startBurst());
     });
   }
 
-  private step(): void {
+  private step(snapshotShare: number): void {
     const { cluster, random } = this.context;
     cluster.leader?.propose((writer, node) => this.writeCommands(writer, node.view(0).revision));
     for (const host of cluster.up) {
-      if (happens(random, 0.6)) this.read(host);
+      for (let reads = random.integer(0, 3); reads > 0; reads--) this.read(host);
       // A node does both when its disk is nearly full.
-      if (happens(random, 0.15)) host.input(() => host.node?.compactLog(0));
+      if (happens(random, snapshotShare)) host.input(() => host.node?.compactLog(0));
       if (happens(random, 0.3)) host.input(() => host.node?.storeOf(0).files?.reclaimer.hurry());
     }
   }
 
   private writeCommands(writer: ByteWriter, revision: number): number {
     const { cluster, random } = this.context;
-    const compacts = happens(random, 0.7);
-    if (compacts) {
-      cluster.groups.of(0).reference.requestedCompactions.add(revision);
-      writeCompact(writer, { revision, retain: false });
+    const { valueBytesMax } = cluster.plan;
+    const count = random.integer(1, commandsMax);
+    for (let left = count; left > 0; left--) {
+      if (happens(random, 0.25)) {
+        // A revision in the future stands for the newest one, so a version may be dropped by the entry that replaces it.
+        const target = revision + random.integer(0, 2 * commandsMax);
+        cluster.groups.of(0).reference.requestedCompactions.push({ from: target, to: target });
+        writeCompact(writer, { revision: target, retain: false });
+      } else {
+        const length = pick(random, [valueBytesMax, random.integer(valueIdBytes, valueBytesMax)]);
+        const value = valueBytes({ value: this.nextValueId++, length });
+        writePut(writer, { key: keyBytes(drawKey(random)), value, ifRevision: null });
+      }
     }
-    const puts = random.integer(1, 6);
-    for (let put = 0; put < puts; put++) {
-      const { valueBytesMax } = cluster.plan;
-      const length = pick(random, [valueBytesMax, random.integer(valueIdBytes, valueBytesMax)]);
-      const value = valueBytes({ value: this.nextValueId++, length });
-      writePut(writer, { key: keyBytes(drawKey(random)), value, ifRevision: null });
-    }
-    return puts + (compacts ? 1 : 0);
+    return count;
   }
 
   private read(host: Host): void {
     const { cluster, random } = this.context;
     const key = drawKey(random);
-    const query = pick<ReadQuery>(random, [
-      { kind: "get", key },
-      { kind: "get", key, revision: Math.max(1, host.node?.storeOf(0).compactedRevision ?? 0) },
-      { kind: "history", key, below: null, limit: null },
-      { kind: "range", ...hotKeys },
-    ]);
+    const query: ReadQuery = happens(random, 0.6)
+      ? { kind: "get", key }
+      : pick<ReadQuery>(random, [
+          { kind: "get", key, revision: Math.max(1, host.node?.storeOf(0).compactedRevision ?? 0) },
+          { kind: "history", key, below: null, limit: null },
+          { kind: "range", ...hotKeys },
+        ]);
     const { reference } = cluster.groups.of(0);
     host.request((node, onResponse) =>
       node.read(0, { queries: encodeQuery(query), count: 1, consistency: "stale" }, (outcome) => {

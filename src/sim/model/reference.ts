@@ -212,7 +212,9 @@ export class Reference {
       "compaction",
       () => `compacted to ${revision} of ${this.store.revision}, which retains less than the settings require`,
     );
-    this.step((store) => (store.compactedRevision = Math.max(store.compactedRevision, revision)));
+    this.step(
+      (store) => (store.compactedRevision = Math.max(store.compactedRevision, Math.min(revision, store.revision))),
+    );
   }
 
   private execute(command: Command | null): void {

@@ -68,7 +68,7 @@ export function drawValues(
   const { valueBytesMax: bytes, writeMs, delayMs } = plan;
   const hasChurn = plan.faults.has("churn"); // it needs values on disk
   const tiny = {
-    segmentBytes: bytes * pick(random, hasChurn ? [4, 8, 12, 20] : [2, 8, 8, 50]),
+    segmentBytes: bytes * pick(random, hasChurn ? [4, 12, 50, 50] : [2, 8, 8, 50]),
     payloadBytesMin: pick(random, [
       1,
       30 + bytes,
