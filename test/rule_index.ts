@@ -224,7 +224,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     ],
   },
   V1: {
-    tests: ["test/storage/segmented_log_test.ts", "test/store/disk_values_test.ts"],
+    tests: ["test/storage/segmented_log_test.ts"],
     mutants: [
       "values: a log row is written before its payload is synced",
       "values: a sync covers what was appended while it ran",

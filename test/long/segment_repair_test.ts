@@ -152,7 +152,7 @@ const samples = variants(
 );
 
 for (const [fault, name] of samples) {
-  for (const role of ["follower", "leader"]) {
+  for (const role of variants(["leader"], { nightly: ["follower"] })) {
     test(`a ${role} in ${name} serves a read of a ${fault} value from a peer, and is repaired under writes`, () =>
       withSpace(name, async (space) => {
         await space.compactLog();

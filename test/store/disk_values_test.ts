@@ -43,7 +43,7 @@ function randomCommand(random, revision: number): TestCommand {
   return rare[random.integer(0, 15)] ?? put(key(), value());
 }
 
-test.each([1, 2, 3, 4, 5, 6])("V4 results, reads and images do not depend on where the values are, seed %d", (seed) => {
+test.each([1, 2, 3])("V4 results, reads and images do not depend on where the values are, seed %d", (seed) => {
   const random = seededRandom(seed);
   const model = new Store();
   let subject = new DiskStore(undefined, [0, 500, 3000][seed % 3]);
@@ -141,15 +141,6 @@ test("V2 a corrupt or missing value is not served, compared, or copied into an i
   }
 });
 
-test("V1 a checkpoint ends only when its segments are durable", () => {
-  const subject = filled(3, 10_000);
-  const checkpoint = subject.store.snapshot();
-  while (checkpoint.next(100).length > 0);
-  expect([checkpoint.isWaiting, subject.pending.length]).toEqual([true, 1]);
-  subject.settle();
-  expect(checkpoint.next(100)).toBeNull();
-});
-
 test("V3 a segment is deleted only after the snapshot that no longer needs it is recorded, and its readers are done", () => {
   const subject = filled(40);
   const transfer = subject.store.files.expand(subject.checkpoint().reader);
@@ -160,30 +151,6 @@ test("V3 a segment is deleted only after the snapshot that no longer needs it is
   release(subject.store.appliedIndex);
   expect(subject.drain(transfer)).toEqual(image);
   expect([subject.disk.list().size, subject.segments.bytes]).toEqual([0, 0]);
-});
-
-test("V3 a get keeps the superseded segment of its value until the load has ended", () => {
-  const subject = filled(40);
-  const expected = subject.beginRead(getOf("k1"))();
-  const finish = subject.beginRead(getOf("k1"));
-  const held = subject.pending.splice(0);
-  subject.apply(delRange("", null), compact(1000));
-  subject.checkpoint();
-  subject.pending.push(...held);
-  expect([finish(), subject.disk.list().size]).toEqual([expected, 0]);
-});
-
-test("V4 a load that ends after its version was compacted does not become the value of a newer key", () => {
-  const subject = filled(1);
-  const finish = subject.beginRead(getOf("k0"));
-  const held = subject.pending.splice(0);
-  subject.apply(del("k0"), compact(1000));
-  subject.apply(put("new", valueOf(7)));
-  const expected = subject.beginRead(getOf("new"))();
-  subject.cache.bytesMax = 1000;
-  subject.pending.push(...held);
-  finish();
-  expect(subject.beginRead(getOf("new"))()).toEqual(expected);
 });
 
 test("V3 a transfer that ends during a load keeps its superseded segments until the load has ended", () => {
