@@ -22,6 +22,7 @@ import { slicesMutants } from "./slices.ts";
 import { snapshotsMutants } from "./snapshots.ts";
 import { transactionsMutants } from "./transactions.ts";
 import { usersMutants } from "./users.ts";
+import { segmentMutants } from "./segments.ts";
 import { valueMutants } from "./values.ts";
 import { waitMutants } from "./waits.ts";
 import { wholeNodeMutants } from "./whole_nodes.ts";
@@ -34,6 +35,7 @@ export const mutants: readonly Mutant[] = [
   ...snapshotsMutants,
   ...repairMutants,
   ...valueMutants,
+  ...segmentMutants,
   ...offlineMutants,
   ...slicesMutants,
   ...leaseMutants,
