@@ -67,6 +67,11 @@ export class SimClock implements Clock {
     this.rearm();
   }
 
+  /** The timers that have neither fired nor been cancelled. */
+  get timerCount(): number {
+    return this.timers.size;
+  }
+
   /** Cancels all timers, because the node that set them is gone. */
   clear(): void {
     for (const timer of this.timers) timer.scheduled?.cancel();
