@@ -26,6 +26,7 @@ import { segmentMutants } from "./segments.ts";
 import { valueMutants } from "./values.ts";
 import { waitMutants } from "./waits.ts";
 import { wholeNodeMutants } from "./whole_nodes.ts";
+import { routingMutants } from "./routing.ts";
 
 export const mutants: readonly Mutant[] = [
   ...electionsMutants,
@@ -51,6 +52,7 @@ export const mutants: readonly Mutant[] = [
   ...regressionMutants,
   ...wholeNodeMutants,
   ...clientMutants,
+  ...routingMutants,
   ...periodMutants,
   ...waitMutants,
   ...restartMutants,

@@ -51,6 +51,7 @@ const faultModes = {
   rules: "both", // changes of users and roles
   spaces: "both", // up to three further spaces are created, moved and removed
   silence: "whole", // connections stop delivering, and do not close
+  disconnects: "whole", // connections break under requests, many of which go through followers and nodes outside their space
   ports: "whole", // some nodes and clients cannot reach a node's client ports
   moves: "whole", // a machine vanishes, and its name moves to another address
   "slow-links": "whole", // a node receives 40 kB/s

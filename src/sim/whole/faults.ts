@@ -2,6 +2,7 @@
 import type { Host } from "../world/host.ts";
 import type { FaultContext, Faults } from "../faults/fault.ts";
 import type { WholeCluster } from "./world/whole_cluster.ts";
+import { breakConnections } from "./forwarding.ts";
 import { coreFaults } from "../faults/start_faults.ts";
 import { reportDown } from "../faults/lease_faults.ts";
 import { happens, between, pick } from "../run/random_draws.ts";
@@ -35,6 +36,8 @@ export function wholeFaults(
           connection.isSilent ||= happens(random, 0.5);
       });
     },
+    disconnects: ({ cluster, random, strength, undoAfter }) =>
+      undoAfter(Infinity, breakConnections(cluster, random, 0.2 * strength)),
     ports: (context) => {
       const { cluster, random } = context;
       lasting(context, ({ id }) => {

@@ -7,7 +7,7 @@ import { drawPlan, drawValues } from "../run/swarm.ts";
 /** The shares of runs with the faults that are too important to leave to the mix. */
 const shares: Partial<Record<FaultName, number>> = {
   rules: 0.6,
-  spaces: 0.3,
+  spaces: 0.35,
   members: 0.2,
   restores: 0.1,
   blackouts: 0.15,
@@ -26,6 +26,8 @@ export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
   const drawn = wholeFaultNames.filter((name) =>
     name === "rotations" ? seed % rotationPeriod === 0 : happens(random, shares[name] ?? chance),
   );
+  // Requests have the most paths where a node does not host their space.
+  if (drawn.includes("spaces") && chance > 0) drawn.push("disconnects");
   const nodes = pick(random, [1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5]);
   const electionTimeoutMs = pick(random, [300, 400, 400, 500, defaultLimits.electionTimeoutMs]);
   const faultsMs = electionTimeoutMs * between(random, 3, 9);

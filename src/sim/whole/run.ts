@@ -7,6 +7,8 @@ import { failureOf } from "../run/violation.ts";
 import { Availability } from "./checks/availability.ts";
 import { startFaults } from "../faults/start_faults.ts";
 import { wholeFaults } from "./faults.ts";
+import { ForwardedCalls } from "./forwarding.ts";
+import { checkGracefulStop, checkIdleRouters } from "./graceful_stop.ts";
 import { healthyConditions } from "../world/network.ts";
 import { runInVirtualTime } from "./world/virtual_time.ts";
 import { Workload } from "./clients/workload.ts";
@@ -75,6 +77,8 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   workload.startKeyClients();
   workload.startOtherClients();
   const endFaults = startFaults(cluster, plan, wholeFaults(workload.operate.bind(workload)));
+  const forwardedCalls = plan.faults.has("disconnects") ? new ForwardedCalls(cluster) : null;
+  forwardedCalls?.start();
   await cluster.sleep(plan.faultsMs);
 
   endFaults();
@@ -88,11 +92,14 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await availability.checkLastingFault();
 
   await workload.stop();
+  await forwardedCalls?.finish();
   await availability.checkCatchUp();
   await workload.checkResults();
   await workload.checkScheduledBackups();
   await availability.checkLeaks();
+  await checkIdleRouters(cluster);
   if (plan.faults.has("restores")) await checkRestore(cluster);
+  else await checkGracefulStop(cluster);
 }
 
 /** Runs the second cluster of the seed, and adds its trace and its failure to those of `first`. */

@@ -181,6 +181,9 @@ export class Operator {
   private drawVoters(): readonly number[] | null {
     const { random } = this;
     const { voters } = this.cluster.safety.configurations.current.membership;
+    // Leaves a node that must forward, and if possible gives it several hosts to try.
+    if (this.cluster.plan.faults.has("disconnects") && voters.length > 1 && happens(random, 0.9))
+      return sample(random, voters, voters.length - 1);
     return happens(random, 0.5) ? null : sample(random, voters, random.integer(1, voters.length));
   }
 
