@@ -3,7 +3,16 @@
  * released sources stay, because the tests use them as tools: to encode frames, issue certificates or simulate a network.
  */
 import { execFileSync } from "node:child_process";
-import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  chmodSync,
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
@@ -42,13 +51,21 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
     // With the released lockfile, `npm test` would reinstall the packages of this clone.
     for (const path of ["package.json", "package-lock.json"]) copyFileSync(join(root, path), join(checkout, path));
     symlinkSync(join(root, "node_modules"), join(checkout, "node_modules"));
-    mkdirSync(join(checkout, "dist"));
-    symlinkSync(buildBinary(), join(checkout, "dist", "proa"));
+    installExecutable(checkout);
     assertCurrentProduct(checkout);
     return await use(checkout);
   } finally {
     rmSync(checkout, { recursive: true, force: true });
   }
+}
+
+/** The transcripts also audit the internal modules of an executable in `dist`. They treat any other as a black box. */
+function installExecutable(checkout: string): void {
+  const path = join(checkout, "bin", "proa");
+  for (const folder of ["bin", "dist"]) mkdirSync(join(checkout, folder));
+  copyFileSync(buildBinary(), path);
+  symlinkSync(path, join(checkout, "dist", "proa")); // for the commands of the README
+  appendFileSync(join(checkout, "scripts", "build.ts"), `export const buildBinary = () => ${JSON.stringify(path)};\n`);
 }
 
 /** Throws unless released tests and examples get this clone's executable and exports. A release passes its own tests. */
@@ -59,8 +76,9 @@ export function assertCurrentProduct(checkout: string): void {
     import manifest from "./package.json";
     import { PATH, proaBinary } from "./test/helpers/binary.ts";
     const root = ${JSON.stringify(root)};
-    for (const path of [proaBinary(), Bun.which("proa", { PATH }), "dist/proa"])
-      assert(realpathSync(path) === realpathSync(root + "/dist/proa"), path + " is not the new executable");
+    const programs = [proaBinary(), Bun.which("proa", { PATH }), "dist/proa"].map((path) => realpathSync(path));
+    for (const path of new Set(programs))
+      assert(Bun.spawnSync(["cmp", path, root + "/dist/proa"]).success, path + " is not the new executable");
     for (const [entry, conditions] of Object.entries(manifest.exports)) {
       const source = conditions.import?.bun;
       if (source === undefined) continue;
