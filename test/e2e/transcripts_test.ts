@@ -12,8 +12,8 @@ import { play, stepsOf, transcripts } from "./transcript.ts";
 
 const binary = proaBinary();
 
-/** The executable contains these modules but cannot load them: Bun has its own bcrypt, and only the library has `backup()`. */
-const unreachable = ["node_modules/bcryptjs/index.js", "src/client/backup_download.ts"];
+/** The executable contains these modules but cannot load them: Bun has its own bcrypt. */
+const unreachable = ["node_modules/bcryptjs/index.js"];
 /** The AWS SDK loads its credential providers itself. test/long/server/warm_up_test.ts waits for the warm-up. */
 const exemptModule = /^node_modules\/@(aws-sdk|smithy)\/|^src\/server\/warm_up\//;
 const formatOptions: Readonly<Record<string, string>> = { "kv import": "from", "kv export": "format" };
