@@ -29,7 +29,7 @@ test(
         try {
           for (let round = 0; round < rounds; round++) {
             await someWrites();
-            const first = random.pick(cluster.ids);
+            const first = random.integer(1, cluster.ids.length);
             const victims = cluster.ids.filter((id) => id === first || random.next() < 0.4);
             await Promise.all(victims.map(kill));
             if (victims.length === 1) await someWrites();
