@@ -7,16 +7,16 @@ import { withBackup } from "../src/recovery/backup_reader.ts";
 import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
 import { hasCertificate } from "../src/service/join/ca_adoption.ts";
 import { lineageField } from "../src/service/cluster/lineage.ts";
+import { x509Cryptography } from "../src/service/join/cryptography.ts";
 import { authorityIn, replacedKeyIds } from "../src/service/join/join_records.ts";
 import { SegmentStore } from "../src/storage/mod.ts";
+import { Records } from "../src/store/mod.ts";
 import { fieldsOf } from "../src/wire/message_codec.ts";
 import { packFields } from "../src/wire/msgpack.ts";
 import { hexOf } from "./wire/damage.ts";
 import { MemoryDisk } from "./storage/memory_disk.ts";
 
-const recordsWith = (name: string, value: string) => ({
-  get: (wanted: string) => (wanted === name ? { value } : null),
-});
+const recordsWith = (name: string, value: string) => Records.none.after([{ name, value }]) as Records;
 
 test("a request for a repair is encoded as false and true after the heartbeat's fields", () => {
   const envelope = { group: 0, from: 1, to: 2, term: 9, directory: 8 };
@@ -33,7 +33,10 @@ test("the marker of a pending repair applies to its group", () => {
 
 test("the backup of a single space has the level of its cluster", async () => {
   const path = fileURLToPath(new URL("released/space_level_7.snapshot", import.meta.url));
-  const facts = await withBackup({ path, name: "the sample" }, { proa: ({ main }) => main.facts, etcd: () => null });
+  const facts = await withBackup(
+    { path, name: "the sample", identities: [] },
+    { proa: ({ main }) => main.facts, etcd: () => null },
+  );
   expect(facts).toMatchObject({ space: "team", keys: 1, level: 7 });
 });
 
@@ -53,14 +56,12 @@ test("the result of a scheduled backup has the revision of the records", () => {
 
 test("the record of the CA lists the CAs that have ended", () => {
   const authority = authorityIn(recordsWith("join/ca", '{"cert":"","key":"","ended":["0b","0a"]}'));
-  expect(replacedKeyIds(authority)).toEqual(["0b", "0a"]);
+  expect(replacedKeyIds(authority, x509Cryptography)).toEqual(["0b", "0a"]);
 });
 
 test("the records of a rotation name the members that have new certificates, or that expose the new key", () => {
-  const records = new Map([
-    ["join/ca", { revision: 7, value: '{"cert":"","key":"","unknownTo":[],"missedBy":[3],"exposedBy":[3]}' }],
-    ["join/adopted/2/certificate", { revision: 8, value: "7" }],
-  ]);
+  const authority = recordsWith("join/ca", '{"cert":"","key":"","unknownTo":[],"missedBy":[3],"exposedBy":[3]}');
+  const records = authority.after([{ name: "join/adopted/2/certificate", value: "1" }]) as Records;
   expect([1, 2].map((id) => hasCertificate(records, id))).toEqual([false, true]);
   expect(authorityIn(records)?.exposedBy).toEqual([3]);
 });

@@ -14,7 +14,7 @@ import { lockDirectory } from "../../src/storage/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
-import { openSqlite } from "../helpers/runtime.ts";
+import { bunRuntime } from "../../src/runtime/bun.ts";
 import { until } from "../helpers/until.ts";
 import { Terminal, withDemo, type LocalDemo } from "./local_demo.ts";
 import { missing } from "../helpers/tools.ts";
@@ -131,7 +131,7 @@ for (const [signal, status] of [
 
 test("a start waits for a node of a killed demo that has removed node.json but still holds its data", async () => {
   await withDemo(async (demo) => {
-    const runtime = { self: [proaBinary()] as const, openSqlite };
+    const runtime = { ...bunRuntime, self: [proaBinary()] as const };
     const cluster = new LocalCluster(demo.directory, runtime);
     const directory = cluster.layout.nodeDirectory(1);
     mkdirSync(directory, { recursive: true });
@@ -226,7 +226,7 @@ test("an invalid PROA_DEMO_PORT is reported", async () => {
 test("a node whose port was taken by another demo is not mistaken for a running node", async () => {
   await withDemo(async (demo) => {
     expect((await demo.proa("demo up --nodes 1")).status).toBe(0);
-    const runtime = { self: [proaBinary()] as const, openSqlite };
+    const runtime = { ...bunRuntime, self: [proaBinary()] as const };
     const { servers } = new LocalCluster(demo.directory, runtime).file() ?? { servers: [] };
     const late = new LocalCluster(join(demo.home, "late"), runtime);
     const lock = late.tryLock();

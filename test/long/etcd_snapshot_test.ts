@@ -132,7 +132,11 @@ async function fill(ctl, url) {
 /** Corrupts bytes near the start of each page. Each result must be read or rejected, never crash the reader. */
 function rejectedCorruptions(bytes) {
   let rejected = 0;
-  const file = { size: bytes.length, read: ({ position, length }) => bytes.subarray(position, position + length) };
+  const file = {
+    size: bytes.length,
+    read: ({ position, length }) => bytes.subarray(position, position + length),
+    close() {},
+  };
   for (let page = 0; page + 4096 < bytes.length; page += 4096) {
     for (let at = page + ((page / 4096) % 13); at < page + 130; at += 13) {
       bytes[at] ^= 0xff;

@@ -5,6 +5,7 @@ import { systemClock } from "../../src/runtime/system_clock.ts";
 import { defaultServiceLimits, serviceLimitsFor } from "../../src/service/limits.ts";
 import { ReadThrottle } from "../../src/service/routing/read_throttle.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
+import { VirtualClock } from "../helpers/virtual_clock.ts";
 
 test("budgets shrink with the memory limit, and never exceed their defaults", () => {
   expect(outputLimitsFor(512e6)).toMatchObject({ totalBytesMax: 64e6, stalledBytesMax: 32e6 });
@@ -28,16 +29,11 @@ test("large reads in one event loop turn share the free memory", async () => {
 });
 
 test("large reads follow each other quickly while a full cache leaves room for their copies", () => {
-  let now = 0;
-  const platform = {
-    ...systemServicePlatform,
-    clock: { now: () => now, defer: (run) => deferred.push(run) },
-    residentBytes: () => 350e6,
-  };
-  const [throttle, deferred] = [new ReadThrottle(platform, () => 500e6), []];
+  const clock = new VirtualClock();
+  const throttle = new ReadThrottle({ ...systemServicePlatform, clock, residentBytes: () => 350e6 }, () => 500e6);
   const admitsAt = (time: number): boolean => {
-    now = time;
-    for (const run of deferred.splice(0)) run();
+    clock.advance(time - clock.now());
+    clock.runDeferred();
     return throttle.admits(8e6);
   };
   expect([0, 49, 50, 60].map(admitsAt)).toEqual([true, false, true, false]);

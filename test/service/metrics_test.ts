@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
+import { machineOf } from "../../src/runtime/host_statistics.ts";
 import { createService } from "../../src/server/service_port.ts";
 import { defaultServiceLimits } from "../../src/service/limits.ts";
 import { acceptedFormat } from "../../src/service/metrics/scrape.ts";
@@ -158,6 +159,7 @@ test("failure tolerance uses the weaker majority and counts a node that lost dat
 test("a hung disk omits only the disk metrics", async () => {
   const figures = { runtime: "bun 1", startedAt: 1, cpuSeconds: 2, residentBytes: 3, virtualBytes: null };
   const machine = {
+    ...machineOf({ name: "bun", version: "1" }, { directory: ".", snapshots: "." }),
     process: () => Promise.resolve({ ...figures, openDescriptors: 4, descriptorsMax: null }),
     data: () => new Promise<never>(() => undefined),
   };

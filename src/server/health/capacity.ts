@@ -61,7 +61,7 @@ export class Capacity {
   private uncachedBytesMin = 0;
 
   constructor(
-    private readonly node: Node,
+    private readonly node: Pick<Node, "id" | "hostedGroups" | "snapshottingGroups" | "storeOf" | "compactLog">,
     private readonly resources: Resources,
   ) {
     this.memoryLimitBytes = resources.readMemoryLimit();

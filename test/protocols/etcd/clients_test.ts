@@ -1,5 +1,6 @@
 /** The cache of etcd clients, which any client can add to before it has authenticated. */
 import { expect, test } from "bun:test";
+import { PlainClient } from "../../../src/net/http/client_connection.ts";
 import { Clients } from "../../../src/protocols/etcd/clients.ts";
 import { etcdSettings } from "../../../src/protocols/etcd/settings.ts";
 import { basic, enableUsers } from "../../service/users.ts";
@@ -9,9 +10,12 @@ test("a token is cached, but an oversized token and a password are not", () =>
   withSingleNode(async (single) => {
     const { context } = single.service;
     await enableUsers(single);
-    const { contextOf } = new Clients(context, { settings: etcdSettings({}) });
+    const { contextOf } = new Clients(context, { settings: etcdSettings({}), level: { isAgreed: true } });
     const isCached = (token: string): boolean => {
-      const call = { metadata: (name: string) => (name === "token" ? token : null), client: { address: "127.0.0.1" } };
+      const call = {
+        metadata: (name: string) => (name === "token" ? token : null),
+        client: new PlainClient(() => "127.0.0.1"),
+      };
       return contextOf(call) === contextOf(call);
     };
     expect(["t".repeat(1024), "t".repeat(1025), basic("root").authorization].map(isCached)).toEqual([

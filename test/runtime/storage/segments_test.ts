@@ -88,7 +88,7 @@ test("a read continues after a short result", () =>
     if (!existsSync(source)) return;
     const expected = new Uint8Array(readFileSync(source).subarray(0, 20_000));
     symlinkSync(source, join(directory, "0-1.segment"));
-    const files = new SegmentFiles(systemFolder(directory), { hasSegments: true });
+    const files = new SegmentFiles(systemFolder(directory), { hasSegments: true, enableSegments() {} });
     const range = { segment: 1, offset: 0, length: expected.length };
     expect(files.read("0-1.segment", range)).toEqual(expected);
     expect(await new Promise((resolve) => files.load("0-1.segment", range, resolve))).toEqual(expected);

@@ -9,6 +9,13 @@ import { MemoryDisk } from "../../storage/memory_disk.ts";
 
 const mebibyte = 2 ** 20;
 
+const unmeasuredDisk = {
+  measure: () => null,
+  usage: () => ({ log: 0, snapshots: 0, partialSnapshots: 0 }),
+  ensureReserve() {},
+  shrinkReserveIfFull() {},
+};
+
 /** A store on a machine whose resident memory is the cache and `otherBytes`. A limit of 1,000,000 allows 296,296 bytes. */
 class Machine {
   limit = 1e6;
@@ -164,7 +171,8 @@ test("an early compaction also drops the entries that trail a current snapshot",
 test("garbage is collected before resident memory raises the alarm, once for each step of growth", () => {
   const process = { live: 0, garbage: 0, collections: 0 };
   const capacity = new Capacity(new TestCluster({ nodes: 1 }).leader(), {
-    disk: { measure: () => null },
+    disk: unmeasuredDisk,
+    shrinkLog() {},
     cache: new ValueCache(),
     readMemoryLimit: () => 1e9,
     residentBytes: () => process.live + process.garbage,
@@ -188,9 +196,10 @@ test("the history yields to other resident memory before that raises the alarm",
   const store = { memory: { pinnedData: 1e7, pinnedHistory: 3e8, names: 0, cached: 0, keyCount: 0, largeCount: 0 } };
   const historyAllowedAt = (residentBytes: number) => {
     const capacity = new Capacity(
-      { hostedGroups: [0], storeOf: () => store },
+      { id: 1, hostedGroups: [0], snapshottingGroups: [], storeOf: () => store, compactLog: () => false },
       {
-        disk: { measure: () => null },
+        disk: unmeasuredDisk,
+        shrinkLog() {},
         cache: new ValueCache(),
         readMemoryLimit: () => 1e9,
         residentBytes: () => residentBytes,
