@@ -83,21 +83,22 @@ async function checkEmptyCluster(cluster: WholeCluster): Promise<void> {
   const { library } = new Session(cluster, "mirror", { ...asRoot, timeoutMs: recoveryMs });
   const prefix = "/mirrored/";
   const registration = await library.register("/registered", "here", { ttlMs: 4500 });
-  const wait = library.waitFor({ prefix }).catch(asProaError);
+  await library.lock("queue", { ttlMs: 4500 });
+  const queued = Promise.withResolvers();
+  const waits = [library.waitFor({ prefix }), library.lock("queue", { ttlMs: 4500, onWaiting: queued.resolve })];
+  await queued.promise;
   const iterators = [
     library.mirror({ prefix }),
     library.prefix(prefix).follow(),
     library.election("mirrored").observe(),
   ];
   await Promise.all(iterators.map((states) => states.next()));
-  await library.revision(); // the wait has read its first state by now
-  let running = iterators.length + 1;
+  let running = iterators.length + waits.length;
   const onEnd = (outcome: unknown): void => {
     check(isOtherCluster(outcome), "U15", () => `a follower did not reject a new cluster: ${show(outcome)}`);
     running--;
   };
-  for (const next of [wait, ...iterators.map((states) => states.next().catch(asProaError))])
-    cluster.spawn(next.then(onEnd));
+  for (const next of [...waits, ...iterators.map((states) => states.next())]) cluster.spawn(next.then(onEnd, onEnd));
   cluster.refound(cluster.clusterId, await stopCluster(cluster));
   cluster.start();
   await cluster.eventually(

@@ -74,6 +74,7 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
     () => "a new cluster has not reached its feature level",
   );
   await workload.operator.setUp();
+  await workload.startEpisodes();
   workload.startKeyClients();
   workload.startOtherClients();
   const endFaults = startFaults(cluster, plan, wholeFaults(workload.operate.bind(workload)));

@@ -144,6 +144,7 @@ export const adminMethodCalls: Readonly<Record<keyof Admin, CallDraw>> = {
       to: (to: string | null) => draw.session.cluster.ledger.backupTargets.has(to),
     }),
   saveBackup,
+  // This cluster has no CA of its own. The runs with rotations make these calls on a cluster that has.
   joinTokens: (draw) => returning(draw, "GET /v1/join/tokens", (admin) => admin.joinTokens(), { tokens: [] }),
   createJoinToken: (draw) => returning(draw, "POST /v1/join/tokens", (admin) => admin.createJoinToken(), never),
   revokeJoinToken: (draw) =>

@@ -125,7 +125,7 @@ function drawView(draw: Draws, fixedPrefix?: string): DrawnView {
     of(client) {
       if (format === "schema") return client.json(listSchema).prefix(prefix);
       const view = client.prefix(prefix.slice(0, 1)).prefix(prefix.slice(1));
-      return format === "json" ? view.json() : (view as View<unknown>);
+      return format === "json" ? view.json() : view;
     },
     decode(stored) {
       if (format === "text") return utf8Text(valueBytes(stored)) ?? invalid;

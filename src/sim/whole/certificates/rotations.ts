@@ -111,6 +111,9 @@ export class Rotations {
     const haveJoined = (): boolean =>
       cluster.membership.voters.length === voters && cluster.hosts.every((host) => cluster.pkiOf(host).has("root.crt"));
     await cluster.eventually(haveJoined, "U19", () => "a node has not finished joining");
+    const { tokens } = await administrator.insist("list the join tokens", ({ library }) => library.admin.joinTokens());
+    const isListed = tokens.some((one) => one.id === id && !one.expired);
+    check(isListed, "U1", () => "a valid join token is not listed");
     if (happens(random, 0.3)) {
       await administrator.insist("revoke the join token", ({ library }) => library.admin.revokeJoinToken(id));
       await this.checkEndedToken(token);

@@ -49,6 +49,11 @@ export class WatchCheck {
     this.startMax = from ?? Infinity;
   }
 
+  /** The check of an equal watch that begins now. */
+  twin(): WatchCheck {
+    return new WatchCheck(this.client, this.filter, this.hasPosition ? this.from : undefined, this.eventOf);
+  }
+
   /** Whether the client knows where to resume. */
   get hasPosition(): boolean {
     return this.startMax === this.from;

@@ -164,6 +164,7 @@ export class EtcdWatches {
   readonly open = new Map<unknown, Watch>();
   /** `oldest` returns the revision that the node had applied at the request. */
   private readonly requested: { readonly watch: Watch; readonly oldest: () => number }[] = [];
+  private readonly cancelled = new Set<Watch>();
   private readonly stream: ClientStream<object>;
 
   constructor(
@@ -194,8 +195,9 @@ export class EtcdWatches {
     });
   }
 
-  /** Does nothing until the node has created the watch. */
+  /** The request waits until the node has created the watch. */
   cancel(watch: Watch): void {
+    this.cancelled.add(watch);
     for (const [id, other] of this.open)
       if (other === watch) this.stream.send({ cancel_request: { watch_id: Number(id) } });
   }
@@ -223,6 +225,7 @@ export class EtcdWatches {
     check(isExpected, "U5", () => `${this.draw.session.name} did not expect the watch ID ${id}`);
     if (request !== undefined) {
       open.set(id, watch);
+      if (this.cancelled.has(watch)) this.cancel(watch);
       if (!watch.check.hasPosition) watch.check.onCreated({ revision, oldest: request.oldest() });
     } else if (canceled) {
       open.delete(id);

@@ -39,6 +39,7 @@ export class Workload {
   private readonly watchers: (Watcher | Follower)[] = [];
   private readonly operations: Promise<void>[] = [];
   private readonly operationsEnd = Promise.withResolvers<undefined>();
+  private readonly counter = new Counter();
   private running = 0;
   private isOperating = true;
   private isOver = false;
@@ -46,6 +47,18 @@ export class Workload {
   constructor(private readonly cluster: WholeCluster) {
     this.random = streamOf(cluster.plan.seed, "workload");
     this.operator = new Operator(new Session(cluster, "operator", asRoot));
+  }
+
+  /** Plays the episodes that precede the faults, and schedules the others. */
+  async startEpisodes(): Promise<void> {
+    const { cluster } = this;
+    const episodes = drawEpisodes(cluster, this.counter);
+    // Nodes that simulate older builds reject some calls from the start.
+    cluster.isBeforeFaults = !cluster.plan.faults.has("levels");
+    for (const { delayMs, play } of episodes) if (delayMs === null) this.run(play());
+    await this.awaitCalls();
+    cluster.isBeforeFaults = false;
+    for (const { delayMs, play } of episodes) if (delayMs !== null) this.run(cluster.sleep(delayMs).then(play));
   }
 
   startKeyClients(): void {
@@ -65,17 +78,14 @@ export class Workload {
 
   startOtherClients(): void {
     const { cluster, random, operator } = this;
-    if (happens(random, 0.3))
-      this.startContest(pick(random, ["lock", "lock", "semaphore", "lease", "etcd", "etcd"] as const));
+    if (happens(random, 0.25)) this.startContest(pick(random, ["lock", "semaphore", "lease", "etcd", "etcd"] as const));
     if (happens(random, 0.08)) this.startContest("period");
-    const counter = new Counter();
-    for (const episode of drawEpisodes(cluster, counter)) this.run(episode());
     if (happens(random, 0.05)) {
       for (const name of ["counter 1", "counter 2"])
-        this.run(counter.run(this.newSession(name, asRoot), () => !this.isOperating));
+        this.run(this.counter.run(this.newSession(name, asRoot), () => !this.isOperating));
     }
     const administrators = [
-      { share: 0.6, call: drawAdminCall, options: { triesAllNodes: happens(random, 0.2) }, pauseMs: 120 },
+      { share: 0.45, call: drawAdminCall, options: { triesAllNodes: happens(random, 0.2) }, pauseMs: 120 },
       {
         share: 0.3,
         call: adminRouteCalls["POST /v1/compact"],
@@ -131,6 +141,10 @@ export class Workload {
 
   async stop(): Promise<void> {
     this.isOver = true;
+    await this.awaitCalls();
+  }
+
+  private async awaitCalls(): Promise<void> {
     await this.cluster.eventually(
       () => this.running === 0,
       "U8",

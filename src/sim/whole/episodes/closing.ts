@@ -26,7 +26,7 @@ const activities: Readonly<Record<string, (program: Program) => Promise<unknown>
       program,
       await program.client.lock("closed", { ttlMs, onWaiting: program.callback, onRenewed: program.callback }),
     ),
-  tryLock: async (program) => hold(program, await program.client.tryLock("closed", { ttlMs })),
+  tryLock: async (program) => hold(program, await program.client.tryLock("closed try", { ttlMs })),
   campaign: async (program) =>
     hold(program, await program.client.election("closed").campaign("v", { ttlMs, onWaiting: program.callback })),
   register: ({ client, prefix }) => client.register(`${prefix}registered`, "v", { ttlMs }),
@@ -75,7 +75,7 @@ export async function closeInMidCall(stage: Stage): Promise<void> {
   };
   const callback = (): void => {
     check(phase !== "silent", "U8", () => `${name} ran a callback after it was closed`);
-    if (draw.chance(0.2)) cluster.spawn(close());
+    if (draw.chance(0.1)) cluster.spawn(close());
   };
   const program: Program = { client, prefix, callback, onLease: (id, ended) => void leases.set(id, ended) };
   const start = async ([activity, run]: [string, (typeof activities)[string]]): Promise<void> => {
@@ -92,12 +92,14 @@ export async function closeInMidCall(stage: Stage): Promise<void> {
       () => `${activity} of a closed client failed with ${outcome.code}: ${outcome.message}`,
     );
   };
+  hold(program, await client.tryLock("closed", { ttlMs }));
   const soon = (): Promise<void> => Promise.race([session.sleep(draw.roundTripsMs(2)), closed.promise]);
   for (const activity of sample(stage.random, Object.entries(activities), 6))
     cluster.spawn(soon().then(() => start(activity)));
-  const calls = draw.some(2, 2, () => soon().then(() => callUntilClosed(new Draws(session))));
-  cluster.spawn(session.sleep(draw.roundTripsMs(draw.of([3, 8]))).then(close));
-  await Promise.all([closed.promise, ...calls]);
+  await Promise.race([session.sleep(draw.roundTripsMs(draw.of([2, 8, 12]))), closed.promise]);
+  const calls = draw.some(3, 3, () => callUntilClosed(new Draws(session)));
+  await session.sleep(draw.roundTripsMs(0.7));
+  await Promise.all([close(), closed.promise, ...calls]);
   for (const again of closings) await again(client);
   // A client that was paused runs its timers first.
   for (let turns = 0; turns < 3; turns++) await session.sleep(1);
@@ -119,9 +121,9 @@ async function iterate(steps: AsyncIterator<unknown>, body: () => void): Promise
   check(false, "U8", () => "a loop has ended without an error");
 }
 
-function namesClose({ code, message, tried }: ProaError): boolean {
-  const isNamed = [message, ...tried].some((text) => text.includes("the client was closed"));
-  return isNamed && ["STOPPING", "OUTCOME_UNKNOWN", "LOCK_LOST"].includes(code);
+/** A close rejects a call, interrupts a write that was sent, or ends a session that has just begun. */
+function namesClose({ code }: ProaError): boolean {
+  return ["STOPPING", "OUTCOME_UNKNOWN", "LOCK_LOST", "LEASE_LOST"].includes(code);
 }
 
 /** A write that the close rejects as not applied must have no effect (U3). */

@@ -1,5 +1,5 @@
 /**
- * An episode is a short and dense scene of a few clients, at a random moment among the faults. It produces the races
+ * An episode is a short and dense scene of a few clients, before or among the faults. It produces the races
  * within a few round trips that the steady clients of a run meet too rarely.
  */
 import { asProaError } from "../../../lib/errors.ts";
@@ -21,8 +21,14 @@ import { watchInCrowd } from "./watch_crowd.ts";
 /** An episode runs in one of `every` consecutive seeds, so that its share of any range of seeds is certain. */
 type Episode = readonly [name: string, every: number, play: (stage: Stage) => Promise<unknown>];
 
+export interface PlannedEpisode {
+  /** Counts from the start of the faults. Null: before the faults, when every call must succeed without delay. */
+  readonly delayMs: number | null;
+  readonly play: () => Promise<unknown>;
+}
+
 /** The episodes of a seed. */
-export function drawEpisodes(cluster: WholeCluster, counter: Counter): readonly (() => Promise<void>)[] {
+export function drawEpisodes(cluster: WholeCluster, counter: Counter): readonly PlannedEpisode[] {
   const { seed, faultsMs } = cluster.plan;
   const episodes: readonly Episode[] = [
     ["tour", 1, tour],
@@ -40,10 +46,12 @@ export function drawEpisodes(cluster: WholeCluster, counter: Counter): readonly 
   ];
   return episodes
     .filter(([, every], at) => (seed + at) % every === 0)
-    .map(([name, , play]) => async () => {
+    .map(([name, , play]) => {
       const stage = new Stage(cluster, name);
-      await cluster.sleep(happens(stage.random, 0.5) ? 0 : between(stage.random, 0, 0.7 * faultsMs));
-      await play(stage).catch(asProaError);
+      // The tour needs keys, and waiting for leases would only postpone the faults.
+      const isAmongFaults = play === tour || play === raceWithLeases;
+      const delayMs = !isAmongFaults && happens(stage.random, 0.5) ? null : between(stage.random, 0, 0.7 * faultsMs);
+      return { delayMs, play: () => play(stage).catch(asProaError) };
     });
 }
 
@@ -71,7 +79,7 @@ async function compactRepeatedly(stage: Stage): Promise<void> {
   const session = await stage.signIn();
   const draw = new Draws(session);
   const compaction = draw.of([etcdCompaction, etcdCompaction, httpCompaction]);
-  for (let count = 0; count < 3 && stage.hasTime; count++)
+  for (let count = 0; count < 3; count++)
     await makeCall(session, (next) => compaction(next, next.store.compactedRevision + next.of([0, 0, 0, 1])));
 }
 

@@ -1,5 +1,6 @@
 /** Contenders that start together, of which one may freeze between any two of its requests (U6). */
 import { asProaError } from "../../../lib/errors.ts";
+import { check } from "../../run/violation.ts";
 import { Draws } from "../calls/draws.ts";
 import { Follower } from "../clients/follower.ts";
 import { holdLock, keepLease, keepRegistered, leaderView } from "../clients/lock_holders.ts";
@@ -12,6 +13,7 @@ interface Race {
   readonly calls: number;
   /** The longest freeze. The oracles must not take it for a fault. */
   readonly freezeMsMax: number;
+  readonly freezeShare: number;
   readonly contend: (draw: Draws) => Promise<void>;
 }
 
@@ -21,15 +23,18 @@ export async function raceForLock(stage: Stage): Promise<void> {
   const rivals = await Promise.all([stage.connect(), stage.connect()]);
   const draw = new Draws(rivals[0]);
   const name = "raced";
-  const contest = {
-    name,
-    holders: draw.of([1, 1, 1, 1, 2, 3]),
-    tryShare: draw.of([0.2, 0.8, 1, 1]),
-    holdMs: draw.roundTripsMs(2),
-  };
+  const holders = draw.of([1, 1, 1, 1, 2, 3]);
   const observer = new Follower(draw.session, leaderView(draw.session, name));
   if (draw.chance(0.3)) stage.cluster.spawn(observer.run());
-  await race(rivals, { calls: 2, freezeMsMax: 100, contend: (next) => holdLock(next, contest) });
+  for (const tryShare of [0.9, 0.1]) {
+    const contest = { name, holders, tryShare, holdMs: draw.roundTripsMs(2) };
+    await race(rivals, {
+      calls: holders > 1 || tryShare > 0.5 ? 2 : 1,
+      freezeMsMax: 100,
+      freezeShare: 0.3,
+      contend: (next) => holdLock(next, contest),
+    });
+  }
   observer.stop();
 }
 
@@ -37,20 +42,29 @@ export async function raceForPeriod(stage: Stage): Promise<void> {
   const rivals = await Promise.all([stage.connect(), stage.connect()]);
   const jobs = new PeriodicJobs("periodic", 5000);
   const draw = new Draws(rivals[0]);
-  for (const periodMs of [draw.of([1000, 60_000, 60_000]), draw.of([60_000, 3_600_000, 3_600_000])]) {
+  const first = draw.of([1000, 60_000, 60_000]);
+  for (const periodMs of [first, draw.of([60_000, 3_600_000, 3_600_000]), ...(draw.chance(0.5) ? [first] : [])]) {
     const contend = (next: Draws) => jobs.call(next, { periodMs, jobMs: next.roundTripsMs(1), wait: next.chance(0.3) });
-    if (stage.hasTime) await race(rivals, { calls: 1, freezeMsMax: 1000, contend });
+    await race(rivals, { calls: 1, freezeMsMax: 1000, freezeShare: 0.8, contend });
   }
 }
 
 export async function raceWithLeases(stage: Stage): Promise<void> {
   const session = await stage.connect();
   const draw = new Draws(session);
-  const keepers = [keepLease, keepLease, keepLease, keepRegistered, keepRegistered];
+  const keepers = [keepLease, keepLease, keepLease, keepRegistered, keepRegistered, updateOnLease];
   await Promise.all(keepers.map((keep) => keep(draw, draw.roundTripsMs(2)).catch(asProaError)));
 }
 
-async function race([steady, frozen]: Rivals, { calls, freezeMsMax, contend }: Race): Promise<void> {
+async function updateOnLease(draw: Draws): Promise<void> {
+  const { library, reference } = draw.session;
+  const key = "/expiring";
+  const { lease = 0 } = await library.put(key, "1", { ttlMs: 600_000 });
+  await (draw.chance(0.5) ? library.incr(key) : library.update(key, () => "2"));
+  check(reference.store.keys.get(key)?.lease === lease, "U1", () => `an update has detached ${key} from its lease`);
+}
+
+async function race([steady, frozen]: Rivals, { calls, freezeMsMax, freezeShare, contend }: Race): Promise<void> {
   const { cluster } = steady;
   const draw = new Draws(frozen);
   const start = (session: Session): Promise<unknown> =>
@@ -62,5 +76,5 @@ async function race([steady, frozen]: Rivals, { calls, freezeMsMax, contend }: R
     await Promise.race([leading, cluster.sleep(freezeMsMax)]);
     resume();
   };
-  await Promise.all([leading, start(frozen), ...(draw.chance(0.8) ? [freeze()] : [])]);
+  await Promise.all([leading, start(frozen), ...(draw.chance(freezeShare) ? [freeze()] : [])]);
 }

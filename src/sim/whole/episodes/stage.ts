@@ -8,9 +8,12 @@ import { Session, type SessionOptions } from "../clients/session.ts";
 import { deliveryMs } from "../clients/watch_protocols.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
 
-export const letters = [..."abcdefghijklmnopqrstuvwxyz"];
+export const letters = "abcdefghijklmnopqrstuvwxyz".split("");
 /** The values of an episode are few, so that a client can wait for one. */
 export const values = ["one", "two", "six", "ten"];
+
+/** With more failures, an episode ends early. */
+const failedWritesMax = 3;
 
 export class Stage {
   readonly random: Random;
@@ -19,6 +22,7 @@ export class Stage {
   readonly prefix: string;
   readonly keys: readonly string[];
   private sessions = 0;
+  private failedWrites = 0;
 
   constructor(
     readonly cluster: WholeCluster,
@@ -58,7 +62,7 @@ export class Stage {
     const { library } = session;
     const draw = new Draws(session);
     const kind = draw.of(["put", "txn", "txn", "txn", "txn", "txn", "delete", "deleteRange"]);
-    const keys = sample(draw.random, this.keys, draw.random.integer(2, this.keys.length));
+    const keys = sample(draw.random, this.keys, draw.random.integer(4, this.keys.length));
     const stepOf = (key: string, at: number) =>
       at > 0 && draw.chance(0.3) ? { delete: key } : { put: key, value: draw.of(values) };
     const send: () => Promise<{ readonly revision: number; readonly deleted?: number }> = {
@@ -68,6 +72,7 @@ export class Stage {
       deleteRange: () => library.deleteRange({ prefix: this.prefix }),
     }[kind];
     const result = await send().catch(nullIfFailed);
+    if (result === null) this.failedWrites++;
     return result === null || result.deleted === 0 ? null : result.revision;
   }
 
@@ -82,6 +87,6 @@ export class Stage {
 
   /** Whether an episode may begin another round. Timeouts in each of many rounds would prolong the run. */
   get hasTime(): boolean {
-    return !this.cluster.haveFaultsEnded;
+    return this.failedWrites <= failedWritesMax;
   }
 }

@@ -13,6 +13,7 @@ import {
   checkWatchError,
   drawWatch,
   EtcdWatches,
+  type Watch,
   type WatcherKind,
   watchHttp,
   watchLibrary,
@@ -29,12 +30,17 @@ interface Member {
 
 /** The watches at the start, and how many come and go in a round. A watch on a shared stream costs least. */
 const crowds = {
-  etcd: { size: 30, rounds: 12, arrivals: 6, departures: 8 },
+  etcd: { size: 32, rounds: 14, arrivals: 7, departures: 8 },
   library: { size: 4, rounds: 5, arrivals: 2, departures: 1 },
   rest: { size: 3, rounds: 3, arrivals: 1, departures: 1 },
 };
 
 export async function watchInCrowd(stage: Stage, kind: WatcherKind): Promise<void> {
+  if (!(await playRounds(stage, kind))) await playRounds(stage, kind);
+}
+
+/** Returns false if the shared stream has failed. */
+async function playRounds(stage: Stage, kind: WatcherKind): Promise<boolean> {
   const { size, rounds, arrivals, departures } = crowds[kind];
   const session = kind === "etcd" ? await stage.signIn() : stage.newSession();
   const { host } = new Draws(session);
@@ -57,6 +63,7 @@ export async function watchInCrowd(stage: Stage, kind: WatcherKind): Promise<voi
   await stage.settle([...members], () => failures.length > 0);
   if (stream === null) for (const member of members) member.stop();
   else stream.disconnect();
+  return failures.length === 0;
 }
 
 /** The ranges nest, overlap, touch and repeat. */
@@ -82,7 +89,16 @@ function etcdMember(stage: Stage, draw: Draws, stream: EtcdWatches): Member {
 }
 
 function watchMember(stage: Stage, draw: Draws, kind: WatcherKind): Member {
-  const watch = drawWatch(draw, kind, draw.chance(0.5) ? allKeys(stage) : drawKeys(stage, draw), 0.25);
+  const watch = drawWatch(draw, kind, draw.chance(0.5) ? allKeys(stage) : drawKeys(stage, draw), 0.4);
+  if (kind === "library" && draw.chance(0.7)) {
+    // Equal watches share their requests.
+    const twin = startWatch(stage, draw, kind, { ...watch, check: watch.check.twin() });
+    stage.cluster.timeline.after(draw.roundTripsMs(draw.of([0.5, 0.5, 6])), () => twin.stop());
+  }
+  return startWatch(stage, draw, kind, watch);
+}
+
+function startWatch(stage: Stage, draw: Draws, kind: WatcherKind, watch: Watch): Member {
   const abort = new AbortController();
   let hasEnded = false;
   const onEnd = (error: ProaError | null): void => {

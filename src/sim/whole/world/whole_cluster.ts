@@ -56,6 +56,7 @@ export class WholeCluster extends Cluster {
   readonly targetFaults = new Set<TargetFault>();
   /** The first exception of asynchronous code, which ends the run. */
   failure: { readonly error: unknown } | null = null;
+  isBeforeFaults = false;
   haveFaultsEnded = false;
   serviceLimits: Partial<ServiceLimits> = {};
   checksRetention = false;
@@ -111,9 +112,12 @@ export class WholeCluster extends Cluster {
     return rpc;
   }
 
-  /** Whether no fault of the run can keep the nodes from serving `space`. */
+  /** Whether no fault of the run so far can keep the nodes from serving `space`. */
   isCalm(space: string): boolean {
-    return space === defaultSpace && this.plan.faults.keys().every((name) => harmlessFaults.includes(name));
+    return (
+      space === defaultSpace &&
+      (this.isBeforeFaults || this.plan.faults.keys().every((name) => harmlessFaults.includes(name)))
+    );
   }
 
   /** A machine that never fails, and whose clock is exact. */
