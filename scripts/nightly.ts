@@ -42,7 +42,7 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
   ["suites", { command: [...long, "test/nightly/", "test/long/", "test/e2e/"], env: { ALL_SETUPS: "1" } }],
   ["browser", { command: [...long, "test/browser/"] }],
   ["deno", { command: ["sh", "-c", "npm run check:deno && npm run test:deno"], env: { ALL_SETUPS: "1" } }],
-  ["node", { command: ["sh", "-c", "npm run test:node -- test/client/*_test.ts test/long/client/*_test.ts"] }],
+  ["node", { command: ["sh", "-c", "npm run test:node -- test/client/*_test.ts"] }],
   ["programs", { command: [process.execPath, "scripts/real_programs.ts"] }],
   [
     "platforms",

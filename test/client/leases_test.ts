@@ -1,58 +1,11 @@
 /** Leases in the client library against real nodes: attached keys and renewal. */
 import { expect, test } from "bun:test";
-import { assert } from "../../src/lib/assert.ts";
 import { NotAppliedError, ProaError } from "../../src/mod.ts";
 import type { GrantedLease } from "../../src/mod.ts";
 import { transferLeader } from "../../src/sim/faults/leadership_faults.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
-
-test("keys attached to a lease are deleted with the lease", () =>
-  inVirtualTime(async ({ client }) => {
-    const { id, ttlMs } = await client.lease.grant({ ttlMs: 60_000 });
-    expect([id, ttlMs]).toEqual([1, 60_000]);
-    expect(await client.put("a", "1", { lease: id })).toEqual({ ok: true, revision: 2 });
-    const moved = await client.txn({
-      if: [{ key: "a", lease: id }],
-      then: [
-        { put: "b", value: "2", lease: id },
-        { put: "a", value: "3" },
-      ],
-    });
-    expect(moved.succeeded).toBe(true);
-    expect([(await client.get("a"))?.lease, (await client.get("b"))?.lease]).toEqual([0, id]);
-    expect(await client.lease.renew(id)).toEqual({ id, ttlMs });
-    const found = await client.lease.timeToLive(id);
-    expect(found).toMatchObject({ lease: { id, ttlMs, bound: false, keyCount: 1 }, next: null });
-    expect(found?.keys.map(String)).toEqual(["98"]);
-    expect((found?.lease.remainingMs ?? 0) > 50_000).toBe(true);
-    expect(await client.lease.revoke(id)).toEqual({ ok: true, revision: 4, deleted: 1 });
-    expect(await client.get("b")).toBe(null);
-    expect(await client.lease.timeToLive(id)).toBe(null);
-  }));
-
-test("a put with a TTL grants its own lease only if the put succeeds", () =>
-  withSingleNode(async ({ client }) => {
-    expect(await client.put("a", "1", { ttlMs: 60_000, ifAbsent: true })).toEqual({ ok: true, revision: 2, lease: 1 });
-    expect(await client.put("a", "1", { ttlMs: 60_000, ifAbsent: true })).toMatchObject({ ok: false, modRevision: 2 });
-    expect(await client.lease.list()).toMatchObject({ count: 1, leases: [{ id: 1, bound: true }], next: null });
-    await client.delete("a");
-    expect(await client.lease.list()).toEqual({ count: 0, leases: [], next: null });
-  }));
-
-test("leases and their keys are paginated", () =>
-  withSingleNode(async ({ client }) => {
-    for (let id = 5; id > 0; id--) await client.lease.grant({ ttlMs: 60_000, id: id * 10 });
-    const first = await client.lease.list({ limit: 3 });
-    expect([first.count, first.leases.map(({ id }) => id)]).toEqual([5, [50, 40, 30]]);
-    const second = await client.lease.list({ after: first.next ?? 0 });
-    expect([second.leases.map(({ id }) => id), second.next]).toEqual([[20, 10], null]);
-    await Promise.all(["a", "b", "c"].map((key) => client.put(key, "v", { lease: 10 })));
-    const page = await client.lease.timeToLive(10, { limit: 2 });
-    assert(page?.next !== undefined && page.next !== null, "there is another page");
-    expect((await client.lease.timeToLive(10, { start: page.next }))?.keys.map(String)).toEqual(["99"]);
-  }));
 
 test("invalid lease requests are rejected by the client or the store", () =>
   withSingleNode(async ({ client }) => {

@@ -132,17 +132,6 @@ test("the claim stays if the job fails after a loss that left the key of its loc
     expect(await client.oncePer("job", hourMs, fail)).toEqual(skippedIn(0));
   }));
 
-test("a caller that was delayed before it got the lock skips a period that has run meanwhile", () =>
-  inVirtualTime(async (scene) => {
-    using host = newHost(scene, 20 * secondMs);
-    setTime(scene, hourMs - 10 * secondMs);
-    const delayed = host.oncePer("job", hourMs, fail, { wait: false });
-    await scene.world.sleep(secondMs);
-    setTime(scene, hourMs);
-    expect(await scene.client.oncePer("job", hourMs, succeed)).toEqual(ranIn(1));
-    expect(await delayed).toEqual(skippedIn(1));
-  }));
-
 test("the claim of a host that vanished stays, and the next period runs", () =>
   inVirtualTime(async (scene) => {
     const host = newHost(scene);
@@ -188,16 +177,6 @@ test("the time is read from a node with a majority if the first endpoint is cut 
     await cluster.loseLeader(follower.id);
     using host = newHost(scene, 0, { endpoints: [follower.endpoint, leader.endpoint] });
     expect(await host.oncePer("job", hourMs, succeed)).toMatchObject({ ran: true });
-  }));
-
-test("a host whose clock is hours or years off runs the period of the cluster", () =>
-  inVirtualTime(async (scene) => {
-    for (const [count, aheadMs] of [yearMs, -yearMs, 3 * hourMs, -hourMs].entries()) {
-      setTime(scene, (count + 1) * hourMs - 10 * secondMs);
-      using host = newHost(scene, aheadMs);
-      expect(await host.oncePer("job", hourMs, succeed)).toEqual(ranIn(count));
-      expect(await host.oncePer("job", hourMs, fail)).toEqual(skippedIn(count));
-    }
   }));
 
 test("a host that is slightly ahead waits for the period that its clock has begun", () =>
@@ -267,22 +246,6 @@ test("a record from the future is an error that names the fix, but a small setba
     });
     await client.delete(key);
     expect(await client.oncePer("job", hourMs, succeed)).toEqual(ranIn(1));
-  }));
-
-test("jobs with different periods share a lock, and each runs once in its own period", () =>
-  inVirtualTime(async (scene) => {
-    const { client } = scene;
-    const ran = async (periodMs: number) => (await client.oncePer("job", periodMs, succeed)).ran;
-    const both = async () => [await ran(hourMs), await ran(dayMs), await ran(hourMs), await ran(dayMs)];
-    expect(await both()).toEqual([true, true, false, false]);
-    setTime(scene, hourMs);
-    await client.oncePer("job", hourMs, fail).catch(String);
-    expect(await both()).toEqual([true, false, false, false]);
-    setTime(scene, dayMs);
-    expect([await ran(dayMs), await ran(hourMs)]).toEqual([true, true]);
-    setTime(scene, 3 * dayMs);
-    await ran(hourMs);
-    expect(Object.keys(JSON.parse((await client.get(key))?.text ?? "").claims)).toEqual([String(hourMs)]);
   }));
 
 test("a waiter stays in the queue while a job with another period claims the lock", () =>

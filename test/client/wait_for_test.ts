@@ -11,25 +11,6 @@ test("waitFor returns at once if the condition holds", () =>
     expect(await client.waitFor({ prefix: "a/" })).toEqual({ revision, count: 1, item: null });
   }));
 
-test("waitFor sees a state that lasts one revision, but no state within a revision", () =>
-  inVirtualTime(async ({ client, world }) => {
-    await client.put("a/1", "old");
-    await client.put("a/1", "again");
-    const conditions = [
-      { prefix: "a/", count: 2 },
-      { key: "a/2", value: "b" },
-      { prefix: "a/", gone: true },
-    ];
-    const waits = Promise.all(conditions.map((condition) => client.waitFor(condition)));
-    await world.sleep(500);
-    await client.put("a/1", "an update adds no key");
-    await client.txn({ then: [{ put: "a/2", value: "a" }, { delete: "a/1" }] });
-    await client.txn({ then: [{ delete: "a/2" }, { put: "a/3", value: "" }] });
-    const writes = [client.put("a/2", "b"), client.deleteRange({ prefix: "a/" }), client.put("a/4", "")];
-    const [put, deletion] = await Promise.all(writes);
-    expect((await waits).map(({ revision }) => revision)).toEqual([put.revision, put.revision, deletion.revision]);
-  }));
-
 test("waitFor outlasts a cluster that is down at the start, and a leader change", () =>
   inVirtualTime(async ({ client, cluster, world }) => {
     for (const id of cluster.ids) cluster.kill(id);

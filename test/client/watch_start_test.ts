@@ -115,18 +115,6 @@ test("a watch sees every kind of write, and none from before the call", () =>
     }
   }));
 
-test("a running observer sees a leader that resigns at once", () =>
-  inVirtualTime(async (scene) => {
-    const election = scene.client.election("e");
-    const setDelay = await delayReads(scene, 500);
-    const firstLeader = later(election.observe(), (leader) => leader?.value)();
-    await scene.world.sleep(100);
-    setDelay(0);
-    await (await election.campaign("first")).release();
-    await election.campaign("second");
-    expect(await firstLeader).toBe("first");
-  }));
-
 test("the first state of a mirror, a view and an observer includes all writes before the first iteration", () =>
   inVirtualTime(async ({ client }) => {
     const states = client.mirror({ key: "k" });

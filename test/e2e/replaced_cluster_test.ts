@@ -8,6 +8,7 @@ import { withCluster } from "../cluster/process_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { rejection } from "../helpers/errors.ts";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 
 const ttlMs = 600_000;
@@ -53,7 +54,7 @@ function startCommand(cluster, ...args) {
   return command;
 }
 
-test("mirrors, waits, lock waiters and registrations reject three empty nodes with the same cluster id", () =>
+nightlyTest("mirrors, waits, lock waiters and registrations reject three empty nodes with the same cluster id", () =>
   withCluster(async (cluster) => {
     using client = clientOf(cluster);
     await client.put("app/a", "old");
@@ -77,7 +78,8 @@ test("mirrors, waits, lock waiters and registrations reject three empty nodes wi
     await held.release();
     expect((await client.range({})).items).toEqual([]);
     expect(await client.put("app/b", "a new call uses the new cluster")).toEqual({ ok: true, revision: 2 });
-  }));
+  }),
+);
 
 test("a cursor and a batch reject a new cluster that has passed their revision", () =>
   withCluster(async (cluster) => {

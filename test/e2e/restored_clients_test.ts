@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
 
@@ -55,7 +56,7 @@ async function expectFenced(client, old) {
   return next;
 }
 
-test("a restore issues no lease id or revision again, in any space", () =>
+nightlyTest("a restore issues no lease id or revision again, in any space", () =>
   withCluster(async (cluster) => {
     await succeed(cluster, "space", "create", "team");
     using main = clientOf(cluster);
@@ -71,7 +72,8 @@ test("a restore issues no lease id or revision again, in any space", () =>
     await restore(cluster);
     await work(main);
     expect(await codeOf(main.lease.renew(first.lease))).toBe("LEASE_NOT_FOUND");
-  }, 1));
+  }, 1),
+);
 
 test("after a restore, the holder and the waiter of a lock remove their saved entries", () =>
   withCluster(async (cluster) => {
