@@ -53,6 +53,7 @@ export async function startStoreNode(
   environment: NodeEnvironment,
 ): ReturnType<typeof startServer<StoreNode>> {
   const managed = new ManagedNode(environment);
+  let mayHaveLostPki = false;
   try {
     return await startServer(options, environment, {
       pageBytes: pageSizes.small, // large payloads go to segments
@@ -61,6 +62,7 @@ export async function startStoreNode(
       async check(settings, planned) {
         await managed.check(settings, planned);
         const { log, isOpen } = planned;
+        mayHaveLostPki = settings.tls === null && settings.insecure !== true && log !== null && mentionsUsers(log);
         const mayExposeUsers = isOpen && settings.insecure !== true && settings.managed?.init !== true;
         if (mayExposeUsers && log !== null && mentionsUsers(log) && readCommitted(log, hasUsersWithoutCa) === true)
           throw openPeerPortError(settings.id);
@@ -70,7 +72,7 @@ export async function startStoreNode(
       get certificatePolicy() {
         return managed.certificatePolicy;
       },
-      attach: (settings, parts) => attachStore(settings, parts, managed, environment),
+      attach: (settings, parts) => attachStore(settings, parts, { managed, mayHaveLostPki }, environment),
     });
   } catch (error) {
     if (!(error instanceof StartAgain)) throw error;
@@ -81,7 +83,7 @@ export async function startStoreNode(
 async function attachStore(
   settings: NodeSettings,
   { identity, config, storage, snapshots, transport: network, secure, running }: NodeParts,
-  managed: ManagedNode,
+  { managed, mayHaveLostPki }: { readonly managed: ManagedNode; readonly mayHaveLostPki: boolean },
   environment: NodeEnvironment,
 ): Promise<AttachedApplication<StoreNode>> {
   const { id, data, allowFaults: directory } = settings;
@@ -133,6 +135,7 @@ async function attachStore(
     member,
     async beforeListening(self) {
       nodeConfig.etcd = etcdAddressOf(self, settings);
+      if (mayHaveLostPki) await waitForReplay(node); // the CA may be in the log, and in no snapshot yet
       await managed.beforeListening(node, settings, secure);
       if (settings.insecure !== true) await rejectOpenPeerPort(node, running);
       if (settings.etcdMember !== undefined) lockOutEtcd(data);
@@ -205,21 +208,28 @@ function publish({ data, tls }: NodeSettings, { self, bound, sharedPort }: Ports
 /** A node that cannot apply its log, for example after a downgrade, must still open its ports to report that. */
 const replayTimeoutMs = 10_000;
 
+function isReplaying(node: NodeService): boolean {
+  return node.view(0).appliedIndex < node.status(0).commit_index;
+}
+
+async function waitForReplay(node: NodeService): Promise<void> {
+  const deadline = performance.now() + replayTimeoutMs;
+  while (isReplaying(node) && performance.now() < deadline) await sleep(10);
+}
+
 /**
  * Throws USAGE if the local log enables users, which anyone could bypass through an open peer port. Call it before the
  * port opens. A node that learns of users later, such as a joining node, ends with the same error as an uncaught exception.
  */
 async function rejectOpenPeerPort(node: NodeService, running: Disposals): Promise<void> {
   if (!node.status(0).accepts_strangers) return;
-  const isReplaying = (): boolean => node.view(0).appliedIndex < node.status(0).commit_index;
   const check = (): void => {
     if (node.rules(0).enabled) throw openPeerPortError(node.id);
   };
-  for (const deadline = performance.now() + replayTimeoutMs; isReplaying() && performance.now() < deadline;)
-    await sleep(10);
+  await waitForReplay(node);
   check();
   const timer = setInterval(() => {
-    if (node.view(0).ready && !isReplaying()) check();
+    if (node.view(0).ready && !isReplaying(node)) check();
   }, 1000);
   running.defer(() => clearInterval(timer));
 }
