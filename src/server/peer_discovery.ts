@@ -24,7 +24,7 @@ const timeoutMs = 2000;
 const roundsBeforeWarning = 15;
 
 export interface DiscoveryOptions {
-  readonly settings: Pick<NodeSettings, "cluster" | "clusterKey" | "join" | "joined" | "etcdMember">;
+  readonly settings: Pick<NodeSettings, "cluster" | "clusterKey" | "join" | "joined" | "etcdMember" | "managed">;
   /** More addresses to ask, besides those of `join`. */
   readonly contacts?: readonly string[];
   readonly clock: Clock;
@@ -38,7 +38,9 @@ export interface DiscoveryOptions {
 
 type Contact = Peer & Partial<Pick<Server, "replicate">>;
 
-interface ClusterView extends Pick<NodeReport, "cluster" | "cluster_id"> {
+interface ClusterView
+  extends Pick<NodeReport, "cluster" | "cluster_id">, Partial<Pick<NodeReport, "last_index" | "commit_index">> {
+  readonly members?: { readonly retired?: readonly NodeId[] };
   readonly servers: readonly Server[];
   /** The address that has responded. */
   readonly source: Peer;
@@ -52,6 +54,8 @@ export class PeerDiscovery {
   private logged: readonly Server[];
   private isMoving: boolean;
   private moveFailure = "no member responds";
+  /** The end of a member's log when that member first listed this node as removed. Infinite once that is reported. */
+  private removalIndex: number | null = null;
   /** Null before the start and after the stop. */
   private api: PeerApi | null = null;
 
@@ -138,6 +142,7 @@ export class PeerDiscovery {
     if (view.cluster_id !== clusterId)
       return isFirst && peer.id !== 0 ? this.reportOtherCluster(peer, view) : undefined;
     this.add(view.servers);
+    this.reportRemoval(view);
     const unreached = view.servers.filter(({ id }) => isCutOff && id !== self.id && !transport.connected(id));
     const following = Promise.all(unreached.map((server) => this.follow(server)));
     const known = addressIn(view.servers, self.id);
@@ -178,6 +183,18 @@ export class PeerDiscovery {
   private async ownAddressAt(server: Server, limitMs?: number): Promise<Server | undefined> {
     const view = await this.viewOf(server, limitMs);
     return view?.cluster_id === this.options.clusterId ? addressIn(view.servers, server.id) : undefined;
+  }
+
+  /** A removed voter is notified when it campaigns. A learner never campaigns, and the leader no longer contacts it. */
+  private reportRemoval({ members, last_index: lastIndex, commit_index: commitIndex = 0 }: ClusterView): void {
+    const { self, settings, logger } = this.options;
+    if (lastIndex === undefined || members?.retired?.includes(self.id) !== true) return;
+    this.removalIndex ??= lastIndex;
+    if (commitIndex < this.removalIndex || this.state.isRemoved) return;
+    this.removalIndex = Infinity;
+    const hint = "to add this host again, stop the node and join with a new id and an empty data directory";
+    logger.log("error", "this node was removed from the cluster", { hint });
+    settings.managed?.onRemoved?.();
   }
 
   /** Nodes of different clusters reject each other's messages with any transport and key. */

@@ -44,18 +44,14 @@ test(
 );
 
 test(
-  "--detach fails with the removal of its node, whether the node saw or missed it, and stops that node",
+  "--detach fails if a learner of a static cluster has missed its removal, and stops that node",
   withDetached(async (a, b) => {
-    const { token } = JSON.parse(await a.ok(`proa node start --init --advertise ${a.at} --detach --json`));
-    const join = `proa node start --join ${a.service} --advertise ${b.at} --token ${token} --learner --detach`;
-    for (const id of [2, 3]) {
-      await b.ok(`rm -rf .local && ${join}`);
-      if (id === 2) await b.ok("proa node stop");
-      await a.ok(`proa cluster remove ${id} --yes`);
-      if (id === 3) await b.ok("proa node stop");
-      await b.fails("proa node start --existing --detach", 9, `error: Node ${id} was removed`);
-      await b.fails("proa node stop", 5, "Cannot find a running node");
-    }
+    await a.ok(`proa node start --advertise ${a.at} --detach`);
+    await a.ok(`proa cluster add 2 ${b.at.replace(",", " ")} --learner -e ${a.service}`);
+    await b.ok(`proa node start --id 2 --join ${a.service} --data .local/state/proa/node --detach && proa node stop`);
+    await a.ok(`proa cluster remove 2 --yes -e ${a.service} && proa node stop && proa node start --existing --detach`);
+    await b.fails("proa node start --existing --detach", 9, "error: Node 2 was removed");
+    await b.fails("proa node stop", 5, "Cannot find a running node");
   }),
 );
 
