@@ -45,8 +45,9 @@ export async function checkClientFiles({ data, auditLog, etcdMember }: NodeSetti
     if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) closeSync(openSync(path, "a"));
     accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
   };
-  wrapWriteErrors(`the audit log ${path}`, check, auditHint);
-  if (!existsSync(path)) rejectObstacles([auditFileError({ directory: data }, path)]);
+  const obstacle = auditFileError({ directory: data }, path);
+  wrapWriteErrors(`the audit log ${path}`, check, obstacle?.hint ?? auditHint);
+  if (!existsSync(path)) rejectObstacles([obstacle]);
 }
 
 const auditHint = "create its directory, or specify another file with --audit-log";

@@ -210,12 +210,18 @@ function createIdentity(storage: SqliteStorage, directory: string, owner: Owner)
 
 /** The error for a directory that has an identity, but has lost its Raft state. */
 export function missingStoreError(directory: string): ProaError {
+  // Until the first checkpoint of a new database, all of its tables are in the write-ahead log.
+  const hasDatabase = sizeOf(join(directory, databaseFile)) > 0;
+  const cause = hasDatabase
+    ? `${databaseFile} exists but holds no log, as after the loss of ${databaseFile}-wal: `
+    : "";
+  const lost = hasDatabase ? "the pair of files" : databaseFile;
   return new ProaError(
     "DATA_CORRUPT",
     `Cannot open ${directory}: ${databaseFile} is missing, and with it this node's votes`,
     {
       hint:
-        `put ${databaseFile} back. If it is lost, keep the directory. With a quorum of other voters, replace the node ` +
+        `${cause}put ${lost} back. If it is lost, keep the directory. With a quorum of other voters, replace the node ` +
         "by one with a new id and an empty directory. Otherwise, restore a backup, or save the data of another " +
         "member: proa backup save FILE --data DIR",
     },

@@ -11,11 +11,12 @@ import { PkiDirectory } from "../managed/pki_directory.ts";
 
 const usedFiles = /^(member\.json|ca\.(history|superseded)|(ca|cross|node|root)\.(crt|key))$/;
 
-/** Throws if the node may not read a file. */
+/** Throws if the node may not read a file, or if its CA is corrupt. */
 export function checkPkiAccess(checked: CheckedDirectory): void {
   const folder = join(checked.directory, "pki");
   const names = namesIn(folder).filter((name) => usedFiles.test(name));
   rejectObstacles(names.flatMap((name) => accessError(checked, join(folder, name), "read") ?? []));
+  withHint(caHintFor(folder), () => new PkiDirectory(checked.directory).authority());
 }
 
 /** Throws unless the node has a usable certificate, or can issue one. */
@@ -23,10 +24,8 @@ export function checkPki(checked: CheckedDirectory): void {
   checkPkiAccess(checked);
   const folder = join(checked.directory, "pki");
   const pki = new PkiDirectory(checked.directory);
-  const caHint =
-    "copy pki/ca.crt and pki/ca.key from another member. If this node is the only member, move " +
-    `${quoteWord(folder)} elsewhere and start the node with --init, which restores the CA from its data`;
-  if (withHint(caHint, () => pki.authority()) === null) {
+  const caHint = caHintFor(folder);
+  if (pki.authority() === null) {
     const paths = pki.pathsOf("node");
     withHint(caHint, () => new NodeTls({ ...paths, mode: "required", clientCertificates: "required" }, silentLogger));
     return;
@@ -44,6 +43,13 @@ export function checkPki(checked: CheckedDirectory): void {
       withHint(hint, () => parseCertificate(leaf, paths.cert).checkPrivateKey(parseKey(key, paths.key)));
     if (!isPair) rejectObstacles([accessError(checked, folder, "folder")]); // the renewal replaces both files
   }
+}
+
+function caHintFor(folder: string): string {
+  return (
+    "copy pki/ca.crt and pki/ca.key from another member. If this node is the only member, move " +
+    `${quoteWord(folder)} elsewhere and start the node with --init, which restores the CA from its data`
+  );
 }
 
 /** Replaces the hints of the TLS readers, which assume certificates that the operator manages. */
