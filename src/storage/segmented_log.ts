@@ -106,7 +106,8 @@ export class SegmentedLog implements Storage {
   storedGroups(): StoredGroups {
     const stored = this.log.storedGroups();
     const groups = new Set(stored.groups);
-    this.segments.drop((group) => !groups.has(group)); // interrupted drop
+    // Completes an interrupted drop. Without a drop, such files are newer than the log, and a rescue may need them.
+    if (stored.droppedAt > 0) this.segments.drop((group) => !groups.has(group));
     return stored;
   }
 

@@ -78,8 +78,9 @@ test("the segments of a dropped group are deleted, also after an interrupted dro
   disk.append("7-1.segment", 0, new Uint8Array(5));
   const { log, write } = open(disk);
   write(entryOf(1, 500));
-  expect([...disk.list().keys()]).toEqual(["0-1.segment"]);
   log.drop([0], 1, () => undefined);
+  expect([...disk.list().keys()]).toEqual(["7-1.segment"]); // no drop had preceded the start
+  log.storedGroups();
   expect(disk.list().size).toBe(0);
 });
 

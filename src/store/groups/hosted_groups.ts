@@ -86,8 +86,9 @@ export class HostedGroups {
     const stored = storage.storedGroups();
     this.droppedAt = stored.droppedAt;
     const others = stored.groups.filter((group) => group !== groupZero);
-    for (const group of snapshots.groups())
-      if (group !== groupZero && !others.includes(group)) snapshots.removeAllBut(group, []); // interrupted drop
+    // Completes an interrupted drop. Without a drop, such files are newer than the log, and a rescue may need them.
+    for (const group of stored.droppedAt > 0 ? snapshots.groups() : [])
+      if (group !== groupZero && !others.includes(group)) snapshots.removeAllBut(group, []);
     this.zero = this.make(groupZero, storage.load(groupZero, config.bootstrap), ports.clock.now());
     this.groups.set(groupZero, this.zero);
     this.open(others.map((group) => ({ group, bootstrap: noMembership })));
