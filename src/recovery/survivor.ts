@@ -16,6 +16,7 @@ import {
   decodeIdentity,
   encodeIdentity,
   inspectDirectory,
+  intactSnapshotOf,
   OfflineSegments,
   openSnapshotFiles,
   parseSnapshotName,
@@ -87,7 +88,10 @@ export function readSurvivors(
   return closingOnError(segments, () =>
     inspectDirectory({ runtime, directory, scratch: scratchDirectory(), segments, isLocked }, (log) => {
       const survivor = readGroup(log, 0, options);
-      const wanted = survivor.store.spaces.list.filter((space) => isWanted(space) && log.state(space.id) !== null);
+      // A log that has lost its end may be older than a space, which then has only a snapshot.
+      const hasData = ({ id }: Space): boolean =>
+        log.state(id) !== null || intactSnapshotOf(directory, id) !== undefined;
+      const wanted = survivor.store.spaces.list.filter((space) => isWanted(space) && hasData(space));
       const spaces = wanted.map((space) => ({ space, survivor: readGroup(log, space.id, options) }));
       return { survivor, spaces, segments };
     }),
@@ -117,6 +121,15 @@ export function valueProblemsOf(snapshot: SnapshotReader, segments: Segments): r
   const storage = { segments, cache: new ValueCache() };
   if (new Store(0, storage).files?.isCheckpoint(snapshot) !== true) return [];
   return storeOf(snapshot, storage, true).dropCorruptValues().map(corruptValueText);
+}
+
+/** Throws a {@link CorruptError} if an entry of the log needs a corrupt value. */
+export function checkReplay(log: StoredLog, group: GroupId): void {
+  const reader = new SurvivorReader(log, group, { segments: log.segments.of(group), cache: new ValueCache() });
+  reader.restore(join(log.directory, snapshotsDirectory));
+  const failed = reader.replay(null);
+  if (failed !== null)
+    throw new CorruptError(`cannot apply entry ${failed.index} of group ${group}: ${failed.problem}`);
 }
 
 function corruptValueText({ key, revision, replacedAt, problem }: CorruptValue): string {

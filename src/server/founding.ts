@@ -22,6 +22,7 @@ import type { PeerApi } from "../service/routing/peer_api.ts";
 import { detach } from "../net/http/failure_boundary.ts";
 import type { Server } from "../raft/mod.ts";
 import { canonicalPath } from "../lib/same_file.ts";
+import { orNull } from "../lib/system_errors.ts";
 import { pause } from "../lib/sleep.ts";
 
 /** How the first leader reaches the other founding members. */
@@ -66,8 +67,7 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
     });
   if (managed?.init === false && managed.token !== null) return;
   if (!servers.some((server) => server.id === id)) throw notListed(id, servers);
-  const paths = membersDirectory ? recordPaths(membersDirectory, data).filter((path) => existsSync(path)) : [];
-  const [record] = paths.flatMap((path) => hostRecord.safeParse(readJsonObject(path)).data ?? []);
+  const { paths, record } = readHostRecord(membersDirectory, data);
   if (record === undefined) return;
   // On the same file system, explicit flags may mean that the operator has wiped all members and starts again. If the
   // cluster still runs, it rejects a listed member that has lost its data (rule P13).
@@ -79,6 +79,20 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
   throw new ProaError("USAGE", `Cannot create a cluster: ${data} is empty, but this host ran ${member}, from it`, {
     hint: `${check}. If the data is lost, replace the member by joining again, with a new id or a join token. To create a separate cluster, delete ${paths.join(" and ")}`,
   });
+}
+
+/** How many other members this host has recorded for the node in `data`. */
+export function recordedPeersOf(membersDirectory: NodeEnvironment["membersDirectory"], data: string): number {
+  return orNull(() => readHostRecord(membersDirectory, data))?.record?.peers.length ?? 0;
+}
+
+function readHostRecord(
+  membersDirectory: NodeEnvironment["membersDirectory"],
+  data: string,
+): { readonly paths: readonly string[]; readonly record: z.infer<typeof hostRecord> | undefined } {
+  const paths = membersDirectory ? recordPaths(membersDirectory, data).filter((path) => existsSync(path)) : [];
+  const [record] = paths.flatMap((path) => hostRecord.safeParse(readJsonObject(path)).data ?? []);
+  return { paths, record };
 }
 
 /** Returns the function that updates the host's record. Call it when the node serves, and when its members change. */

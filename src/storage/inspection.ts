@@ -139,6 +139,11 @@ export class StoredLog {
     return groups.includes(0) || this.end(0, sql.lastEntry) === null ? groups : [0, ...groups];
   }
 
+  /** Whether the node has ever dropped a group. */
+  get hasDroppedGroups(): boolean {
+    return this.first(sql.selectMeta, "dropped_at") !== null;
+  }
+
   get hasGroups(): boolean {
     return this.loadedGroups.length > 0;
   }

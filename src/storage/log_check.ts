@@ -44,18 +44,21 @@ const issuesMax = 100;
 
 /**
  * Reads the whole directory. `validatePayload` validates an entry's payload and returns the problem, or null.
- * `checkValues` returns the problems of the values that a snapshot refers to. Throws like {@link inspectDirectory}.
+ * `checkValues` returns the problems of the values that a snapshot refers to. If there are any, `checkReplay` throws
+ * unless a sole voter can apply its log without them. Throws like {@link inspectDirectory}.
  */
 export function checkDirectory(
   location: InspectionOptions & CheckedDirectory & { readonly rules: ContentRules },
   validatePayload: (entry: Entry) => string | null,
   checkValues: ValueCheck = () => [],
+  checkReplay: (log: StoredLog, group: GroupId) => void = () => undefined,
 ): LogReport {
   const { directory } = location;
   const issues: string[] = [];
   let corruptValues = 0;
   const { groups, obstacles } = inspectDirectory(location, (log) => {
-    const { ofDatabase, ofFiles } = checkStoredLog(log, location, location.rules);
+    const { ofDatabase, ofFiles, soleVoterGroups } = checkStoredLog(log, location, location.rules);
+    const ofReplay: Obstacle[] = [];
     const frame = log.corruptFrame;
     if (frame !== null)
       issues.push(`${databaseFile}-wal: frame ${frame} is corrupt, and the acknowledged data after it was not checked`);
@@ -77,10 +80,13 @@ export function checkDirectory(
         const problems = checkSnapshot(log, group, checkValues);
         corruptValues += problems.length;
         for (const problem of problems) issues.push(`group ${group}: ${problem}`);
+        if (problems.length === 0 || !soleVoterGroups.includes(group)) return;
+        for (const obstacle of obstaclesOf(() => checkReplay(log, group))) ofReplay.push(obstacle);
       });
       report(failures);
     }
-    return { groups: checked, obstacles: [...ofDatabase, ...ofFiles] };
+    report(ofReplay);
+    return { groups: checked, obstacles: [...ofDatabase, ...ofFiles, ...ofReplay] };
   });
   const snapshots = storedSnapshots(directory).list().length;
   const hasOnlyCorruptValues = corruptValues === issues.length;

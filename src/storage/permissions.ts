@@ -11,6 +11,8 @@ export interface CheckedDirectory {
   readonly directory: string;
   /** The user that runs the node. Default: the user of this process. */
   readonly user?: { readonly uid: number; readonly gid: number } | undefined;
+  /** How many other members the host has recorded for this node, outside the directory. */
+  readonly recordedPeers?: number;
 }
 
 /** A node reads a file, also writes it, only writes it, manages the files of a folder, or only creates a file in a folder. */

@@ -2,14 +2,14 @@
  * The rules that decide whether a node can start on a data directory. The start, `proa log verify` and the doctor share
  * them. They only read. Corrupt values are no obstacle, because a running node repairs or reports them.
  */
-import { statSync } from "node:fs";
+import { constants, statSync } from "node:fs";
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import type { Progress } from "../lib/progress_log.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
 import { errorCode, orNull } from "../lib/system_errors.ts";
 import type { Entry, GroupId, NodeId } from "../raft/mod.ts";
-import { commitFile } from "./commit_note.ts";
+import { commitFile, readCommitFile } from "./commit_note.ts";
 import { checkOwner } from "./data_directory.ts";
 import { lockFile } from "./directory_lock.ts";
 import { accessError, type CheckedDirectory, type FileUse, uidOf } from "./permissions.ts";
@@ -48,6 +48,7 @@ export interface LogVerdict {
   /** Problems of the files that the database refers to. */
   readonly ofFiles: readonly Obstacle[];
   readonly groups: ReadonlyMap<GroupId, VerifiedLog>;
+  readonly soleVoterGroups: readonly GroupId[];
 }
 
 const fileUses: Readonly<Record<string, FileUse>> = {
@@ -65,15 +66,18 @@ const fileUses: Readonly<Record<string, FileUse>> = {
   [segmentsDirectory]: "folder",
 };
 
-/** A node can run while these are read-only, so only another owner counts as a mistake. */
+/** A node can run while these are read-only, so only another owner or a folder that it cannot enter is a mistake. */
 const optionalUses: Readonly<Record<string, FileUse>> = { [commitFile]: "write", pki: "folder" };
 
 /** Checks the access to the files with fixed names. Needs no lock. */
 export function accessObstacles(checked: CheckedDirectory): readonly ProaError[] {
   const pathOf = (name: string): string => join(checked.directory, name);
   const uid = uidOf(checked) ?? 0;
-  const isForeign = (name: string): boolean => uid !== 0 && orNull(() => statSync(pathOf(name)).uid !== uid) === true;
-  const uses = [...Object.entries(fileUses), ...Object.entries(optionalUses).filter(([name]) => isForeign(name))];
+  const isMistake = (name: string): boolean => {
+    const status = uid === 0 ? null : orNull(() => statSync(pathOf(name)));
+    return status !== null && (status.uid !== uid || (status.isDirectory() && (status.mode & constants.S_IXUSR) === 0));
+  };
+  const uses = [...Object.entries(fileUses), ...Object.entries(optionalUses).filter(([name]) => isMistake(name))];
   return uses.flatMap(([name, use]) => {
     const error = accessError(checked, pathOf(name), use);
     return error === null || (name in optionalUses && errorCode(error.cause) === "EROFS") ? [] : error;
@@ -107,7 +111,8 @@ export function checkStoredLog(
   });
   const files = new GroupFiles(log, checked, rules);
   const ofFiles = [...groups.values()].flatMap((verified) => obstaclesOf(() => files.check(verified, id)));
-  return { ofDatabase, ofFiles, groups };
+  const soleVoterGroups = [...groups].filter(([, verified]) => rules.isSoleVoter(verified, id)).map(([group]) => group);
+  return { ofDatabase, ofFiles, groups, soleVoterGroups };
 }
 
 /** The error that `check` throws, if any. A bug propagates. */
@@ -134,6 +139,14 @@ export function openRecordedSnapshot(
 ): SnapshotReader {
   rejectObstacles([accessError(checked, join(checked.directory, snapshotsDirectory, name), "read")]);
   return store.open(name);
+}
+
+/** The name of a snapshot of the group that can be read whole. */
+export function intactSnapshotOf(directory: string, group: GroupId): string | undefined {
+  const store = storedSnapshots(directory);
+  return store
+    .list()
+    .find((name) => parseSnapshotName(name)?.group === group && obstaclesOf(() => store.verify(name)).length === 0);
 }
 
 /** The snapshots and segments of all groups. Files that no group refers to are left over from a crash, and do not count. */
@@ -190,7 +203,11 @@ class GroupFiles {
    * A sole voter commits only durable entries and receives no snapshot, so no crash leaves another file ahead of its log.
    * A start would lose acknowledged writes, and delete the files that still hold them.
    */
-  private rejectOutdatedLog({ row: { group, snapshot }, last }: VerifiedLog): void {
+  private rejectOutdatedLog(verified: VerifiedLog): void {
+    const {
+      row: { group, snapshot },
+      last,
+    } = verified;
     const { directory } = this.log;
     const isAhead = (name: string): boolean =>
       (parseSnapshotName(name)?.index ?? 0) > last.index &&
@@ -198,7 +215,8 @@ class GroupFiles {
     const onlySnapshot = snapshot.index === 0 ? this.snapshotNames.get(group)?.find(isAhead) : undefined;
     const newer = [
       ...(onlySnapshot === undefined ? [] : [join(snapshotsDirectory, onlySnapshot)]),
-      ...(hasLostWal(this.log, group) ? [commitFile] : []),
+      ...(group === 0 ? this.snapshotsOfLostGroups() : []),
+      ...(this.hasLostEnd(verified) ? [commitFile] : []),
     ].join(" and ");
     if (newer === "") return;
     throw new ProaError(
@@ -206,10 +224,30 @@ class GroupFiles {
       `Cannot use the data in ${directory}: the log of group ${group} ends at entry ${last.index}, and is older than ${newer}`,
       {
         hint:
-          `put the current ${databaseFile} and ${databaseFile}-wal back. If they are lost, run proa backup save rescued.snapshot ` +
+          `put the current ${databaseFile} and ${databaseFile}-wal back. If they are lost, and members that joined later have a ` +
+          "quorum, replace this node by one with a new id and an empty directory. Otherwise, run proa backup save rescued.snapshot " +
           `--data ${quoteWord(directory)} and restore that file. To discard the newer writes instead, move ${newer} elsewhere`,
       },
     );
+  }
+
+  /** A copy of a running sole voter may have a newer note too, but that node had neither a later term nor other voters. */
+  private hasLostEnd({ row: { group, hardState }, last }: VerifiedLog): boolean {
+    const { log, checked } = this;
+    const note = readCommitFile(log.directory, log.owner, group);
+    if (note === null || note.index <= last.index) return false;
+    const othersMayLead = group === 0 && (checked.recordedPeers ?? 0) >= 2;
+    return hasLostWal(log, group) || (hardState.term > 0 && note.term > hardState.term) || othersMayLead;
+  }
+
+  /** The log records a group before its first snapshot. Only an interrupted drop leaves a snapshot without a group. */
+  private snapshotsOfLostGroups(): readonly string[] {
+    const { directory, hasDroppedGroups, loadedGroups } = this.log;
+    if (hasDroppedGroups) return [];
+    const known = new Set(loadedGroups);
+    return [...this.snapshotNames.keys()]
+      .flatMap((group) => (group === undefined || known.has(group) ? [] : (intactSnapshotOf(directory, group) ?? [])))
+      .map((name) => join(snapshotsDirectory, name));
   }
 }
 

@@ -5,9 +5,11 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { shortageOf } from "../../../src/lib/file_system_size.ts";
 import { errorCode } from "../../../src/lib/system_errors.ts";
 import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
-import { valueProblemsOf } from "../../../src/recovery/survivor.ts";
+import { checkReplay, valueProblemsOf } from "../../../src/recovery/survivor.ts";
 import { stateFileObstacles } from "../../../src/server/checks/state_files.ts";
 import { storeOrReplicaRules } from "../../../src/server/checks/store_rules.ts";
+import { recordedPeersOf } from "../../../src/server/founding.ts";
+import { membersDirectory } from "../../../src/host/state_paths.ts";
 import {
   accessObstacles,
   checkDirectory,
@@ -36,10 +38,11 @@ interface Report extends LogReport {
 /** Prints the problems of a data directory, if any. */
 export async function verifyLog(
   { directory: typed }: RequestOf<"log verify">,
-  { runtime, output }: Context,
+  { runtime, output, env }: Context,
 ): Promise<void> {
   const directory = resolve(typed);
-  const location = { directory, user: nodeUserOf(directory) };
+  const recordedPeers = recordedPeersOf(membersDirectory(env), directory);
+  const location = { directory, user: nodeUserOf(directory), recordedPeers };
   const remembered = await checkRememberedFiles(location);
   const report = wrapFileErrors(`read ${directory}`, () => reportOf(location, remembered, runtime));
   const { groups, snapshots, problems, obstacles, notes } = report;
@@ -85,12 +88,14 @@ function reportOf(checked: CheckedDirectory, remembered: RememberedFiles, runtim
   let report: LogReport;
   try {
     const location = { ...checked, runtime, scratch: scratchDirectory(), rules: storeOrReplicaRules };
-    report = wrapFileErrors(`read ${directory}`, () => checkDirectory(location, payloadErrorOf, valueProblemsOf));
+    report = wrapFileErrors(`read ${directory}`, () =>
+      checkDirectory(location, payloadErrorOf, valueProblemsOf, checkReplay),
+    );
   } catch (error) {
     if (error instanceof ProaError && error.code === "NOT_FOUND" && hasIdentity(directory))
       throw error.with({ hint: missingStoreError(directory).hintParts });
-    // A denial names the owner and the fix.
-    throw error instanceof ProaError && error.code === "LOCAL_RESOURCE"
+    // A denial names the owner and the fix. The files of an inaccessible directory seem to be missing.
+    throw error instanceof ProaError && (error.code === "LOCAL_RESOURCE" || error.code === "NOT_FOUND")
       ? (denied.find((each) => !isReadOnly(each)) ?? error)
       : error;
   }
