@@ -12,6 +12,7 @@ import { leaseMutants } from "./leases.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { offlineMutants } from "./offline.ts";
+import { operatorMutants } from "./operator.ts";
 import { periodMutants } from "./periods.ts";
 import { regressionMutants } from "./regressions.ts";
 import { repairMutants } from "./repair.ts";
@@ -38,6 +39,7 @@ export const mutants: readonly Mutant[] = [
   ...valueMutants,
   ...segmentMutants,
   ...offlineMutants,
+  ...operatorMutants,
   ...slicesMutants,
   ...leaseMutants,
   ...sessionsMutants,

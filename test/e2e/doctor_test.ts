@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "bun:test";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { faketimeArguments } from "../helpers/faketime.ts";
 import { runFile } from "../helpers/runtime.ts";
@@ -39,7 +40,7 @@ async function found(
   return { list: findings.map(({ check, nodes }) => `${check} ${nodes.join()}`), status };
 }
 
-test("doctor passes a healthy demo, and reports an at-risk or lost quorum with a fix", async () => {
+nightlyTest("doctor passes a healthy demo, and reports an at-risk or lost quorum with a fix", async () => {
   await withDemo(async (demo) => {
     await demo.proa("demo up");
     const healthy = await demo.proa("doctor");

@@ -1,8 +1,9 @@
 /** After a majority and its disks are lost, the exact commands in docs/operating/static.md rebuild a three-node cluster. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { PATH } from "../helpers/binary.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
@@ -42,7 +43,7 @@ function type(line: string, cluster: ProcessCluster): Promise<Finished> {
   });
 }
 
-test("a sole surviving node is recovered into a three-node cluster with all its keys", async () => {
+nightlyTest("a sole surviving node is recovered into a three-node cluster with all its keys", async () => {
   await withCluster(async (cluster) => {
     const load = new Load(cluster, { callers: 4, prefix: "r" });
     await until("something is acknowledged", () => Promise.resolve(load.acknowledgedCount > 50));

@@ -1,4 +1,4 @@
-/** A refused start changes no byte, and the start, `log verify` and the doctor agree about a data directory. */
+/** The checks of a start in situations that the generated operator does not draw, such as several file systems. */
 import { expect, test } from "bun:test";
 import { createServer } from "node:net";
 import { once } from "node:events";
@@ -12,99 +12,6 @@ import { withHosts } from "./host.ts";
 const noRoot = missing(["setpriv", "unshare", "mount"], { root: true });
 const rootTest = (title: string, body: (scene: Scene) => Promise<void>): void =>
   test.skipIf(noRoot !== null)(`${title}${leftOut(noRoot)}`, withScene(body), 900_000);
-
-/** Shell commands that damage the file `$f` in the data directory. */
-const damages = {
-  missing: "rm -r $f",
-  empty: ": > $f",
-  truncated: "truncate -s $(($(stat -c %s $f) / 2)) $f",
-  flipped: "printf '\\1\\2\\3\\4' | dd of=$f bs=1 seek=$(($(stat -c %s $f) / 2)) conv=notrunc",
-  foreign: "chown root:root $f",
-  unreadable: "chmod 0 $f",
-  unwritable: "chmod a-w $f",
-  stale: "rm raft.db*; cp -a ../$f/raft.db* .",
-  dangling: "rm -r $f; ln -s ../unmounted $f",
-  folder: "rm $f; mkdir $f",
-  irreplaceable: "rm $f; chmod 500 $(dirname $f)",
-  leftover: "echo junk > $f; chmod 600 $f",
-} as const;
-
-/** `degraded` starts although `log verify` finds corrupt values. Without a verdict, only the agreement is checked. */
-type Row = readonly [file: string, damage: keyof typeof damages, verdict?: "refused" | "intact" | "degraded"];
-
-function everyDamageOf(...files: readonly string[]): readonly Row[] {
-  const kinds = ["missing", "empty", "truncated", "flipped", "foreign", "unreadable"] as const;
-  return files.flatMap((file) => kinds.map((kind) => [file, kind] as const));
-}
-
-async function expectAgreement(scene: Scene, rows: readonly Row[]): Promise<void> {
-  for (const [file, damage, expected] of rows) {
-    await scene.reset(`for f in ${file}; do ${damages[damage]}; done`);
-    const before = await scene.fingerprint();
-    const verdict = await scene.verdict();
-    const refusal = await scene.refusal();
-    const row = `${file} ${damage}: ${refusal}`;
-    expect([row, verdict]).toEqual([row, expected ?? verdict]);
-    expect([row, refusal !== null]).toEqual([row, verdict === "refused"]);
-    if (refusal !== null) expect([row, await scene.fingerprint()]).toEqual([row, before]);
-    await scene.host.kill();
-  }
-}
-
-rootTest("the start and log verify agree about damaged files, and the hints of a refusal work", async (scene) => {
-  const { host } = scene;
-  await scene.fill();
-  const rows: readonly Row[] = [
-    ["raft.db-wal", "missing", "refused"],
-    ["identity.json", "truncated", "refused"],
-    ["snapshots/1-*", "flipped", "refused"],
-    ["segments", "missing", "refused"],
-    ["snapshots/0-1-1.snapshot segments/0-99.segment", "leftover", "intact"],
-  ];
-  const nightly: readonly Row[] = [
-    ...everyDamageOf("raft.db", "raft.db-wal", "raft.db-committed", "lock", "identity.json", "security.json"),
-    ...everyDamageOf("node.json", "snapshots/0-*", "snapshots/1-*", "segments/0-1.*", "segments/1-*"),
-    ...[".", "snapshots", "segments"].flatMap((folder) =>
-      (["foreign", "unreadable", "unwritable"] as const).map((damage) => [folder, damage, "refused"] as const),
-    ),
-    ["segments", "dangling", "refused"],
-    ["segments/0-1.*", "missing", "degraded"],
-    ["segments/* snapshots/* identity.json", "unwritable", "intact"],
-    ["repair.incomplete", "leftover", "refused"],
-  ];
-  await expectAgreement(scene, variants(rows, { nightly }));
-
-  await scene.reset("rm raft.db-wal");
-  const saved = await host.ok("proa backup save partial.snapshot --data data 2>&1");
-  expect(saved).toContain("missing: the log was committed up to index");
-  expect(saved).not.toContain("nothing follows");
-  await scene.reset("truncate -s 100 snapshots/0-*");
-  expect((await host.run("proa backup save none.snapshot --data data")).stderr).toContain("corrupt or missing");
-
-  for (const [file, hint] of Object.entries({ "identity.json": "put back the", "raft.db": "put raft.db back" })) {
-    await scene.reset(`rm ${file}`);
-    expect((await host.run("proa log verify data")).stderr).toContain(`hint: ${hint}`);
-  }
-
-  await expectAgreement(scene, [["segments/1-1.segment", "foreign", "refused"]]);
-  await host.ok(/run as root: (.*)/.exec(host.log)?.[1] ?? "false");
-  expect(await scene.refusal()).toBeNull();
-  await host.ok("chown root data/segments/0-1.segment; truncate -s 100 data/snapshots/1-*");
-  await host.fails("proa get first0", 9, "0-1.segment");
-  const { stdout } = await host.run("proa doctor");
-  expect(stdout).toMatch(/0-1\.segment: its owner is uid 0, .* → run as root: chown -R 65534/);
-  expect(stdout).toMatch(/cannot use a file that it needs: snapshot 1-/);
-  await host.kill();
-
-  for (const copy of variants(["early"], { nightly: ["blank"] })) {
-    await expectAgreement(scene, [[copy, "stale", "refused"]]);
-    await host.ok(/run (proa backup save .*) and restore/.exec(host.log)?.[1] ?? "false");
-    await host.ok(`rm -r data; proa backup restore rescued.snapshot ${scene.flags}; chown -R 65534 data`);
-    expect(await scene.refusal()).toBeNull();
-    expect(await host.ok("proa get second0")).toHaveLength(100_000);
-    await host.kill();
-  }
-});
 
 rootTest("a start that its flags or ports prevent changes nothing", async (scene) => {
   const { host } = scene;
@@ -123,15 +30,9 @@ rootTest("a start that its flags or ports prevent changes nothing", async (scene
       [`--id 1 --servers 1,127.0.0.1:${port},${host.service}`, "the port is in use"],
       [`--id 1 --servers '1,${host.at};2,127.0.0.1:${port}'`, "the server list names"],
       ["--listen 0.0.0.0", "accepts any sender"],
-      ["--cert data/identity.json", "identity.json"],
     ],
     {
-      nightly: [
-        [`--listen-client 127.0.0.1:${port}`, "the port is in use"],
-        [`--id 2 --servers 2,${host.at}`, "it belongs to node 1"],
-        ["--audit-log absent/audit.log", "the audit log"],
-        ["--mtu 1400", "mtu"],
-      ],
+      nightly: [[`--listen-client 127.0.0.1:${port}`, "the port is in use"]],
     },
   );
   for (const [flags, message] of rows) {
@@ -139,27 +40,6 @@ rootTest("a start that its flags or ports prevent changes nothing", async (scene
     expect([flags, await scene.fingerprint()]).toEqual([flags, before]);
   }
   squatter.close();
-});
-
-rootTest("the start and log verify agree about the certificates of a managed node", async (scene) => {
-  scene.flags = `--data data --init --advertise ${scene.host.at}`;
-  await scene.host.start(scene.startCommand());
-  await scene.keep();
-  scene.flags += " --tls-san renewed.example"; // every start would write a certificate
-  const files = ["ca.crt", "ca.key", "ca.history", "node.crt", "node.key", "root.crt", "root.key", "member.json"];
-  const nightly = everyDamageOf(...files.map((name) => `pki/${name}`));
-  await expectAgreement(scene, variants([["pki/node.crt", "irreplaceable", "refused"]], { nightly }));
-
-  const { host } = scene;
-  scene.flags = "--data data --existing";
-  await expectAgreement(scene, [["pki/node.key", "empty", "refused"]]);
-  await host.ok(/after: (rm .*)/.exec(host.log)?.[1] ?? "false");
-  expect(await scene.refusal()).toBeNull();
-  await host.kill();
-  await expectAgreement(scene, [["pki/ca.crt", "missing", "refused"]]);
-  await host.ok(`mv ${/move (.*) elsewhere/.exec(host.log)?.[1]} old-pki`);
-  expect(await scene.refusal("--data data --init")).toBeNull();
-  await host.ok("cmp data/pki/ca.crt kept/pki/ca.crt");
 });
 
 for (const [folder, filler, alarm, finding] of variants(
@@ -195,20 +75,11 @@ rootTest("the start and log verify refuse a file system without bytes or inodes"
   }
 });
 
-rootTest("log verify passes an intact directory on a read-only mount", async (scene) => {
-  expect(await scene.refusal()).toBeNull();
-  await scene.host.kill();
-  const verify = "mount --bind -o ro data data && proa log verify data 2>&1 && proa log verify data --json";
-  const output = await scene.host.ok(`unshare -m sh -c '${verify}'`);
-  expect(output).toMatch(/a node cannot start here: .* read-only/);
-  expect(output).toMatch(/"ok": ?true,\s*"refuses_start": ?true/);
-});
-
 rootTest("log verify passes root's node in the private folder of another user", async (scene) => {
   await scene.host.ok("install -d -m 700 -o 65534 data");
   await scene.host.start(`proa node start ${scene.flags}`);
   await scene.host.kill();
-  expect(await scene.verdict()).toBe("intact");
+  await scene.host.ok("proa log verify data");
 });
 
 rootTest("the start, log verify and the doctor agree about files outside the directory", async (scene) => {
@@ -217,23 +88,8 @@ rootTest("the start, log verify and the doctor agree about files outside the dir
   await host.ok(restore);
   expect(await scene.refusal(`${scene.flags} --config n.toml --audit-log logs/audit`)).toBeNull();
   expect((await host.run("rm -r logs; proa doctor")).stdout).toContain("Cannot write the audit log");
-  await scene.keep();
+  await host.kill();
   scene.flags = "--data data --existing";
-  const rows: readonly Row[] = [
-    ["../logs", "missing", "refused"],
-    ["../n.toml", "leftover", "refused"],
-  ];
-  const nightly: readonly Row[] = [
-    ["../logs", "foreign", "refused"],
-    ["../logs/audit", "folder", "refused"],
-    ["../n.toml", "unreadable", "refused"],
-    ["../n.toml", "missing", "intact"],
-  ];
-  for (const row of variants(rows, { nightly })) {
-    await host.ok(restore);
-    await expectAgreement(scene, [row]);
-  }
-
   await host.ok(restore);
   const before = await scene.fingerprint();
   const { stderr } = await host.run(

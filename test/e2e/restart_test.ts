@@ -1,5 +1,6 @@
 /** What a restart inherits from the last start of a node. */
 import { expect, test } from "bun:test";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stoppedNodeHint } from "../../cli/client/stopped_node.ts";
@@ -106,7 +107,7 @@ test(
   }),
 );
 
-test(
+nightlyTest(
   "the hints for a single voter and for an empty directory never create a second cluster",
   withHosts(async (a, b) => {
     await a.start(`proa node start --data n --advertise ${a.at} --no-ui`);

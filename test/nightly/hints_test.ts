@@ -5,7 +5,6 @@ import { PATH } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { type LocalDemo, withDemo } from "../e2e/local_demo.ts";
 
 function shellOf(demo: LocalDemo) {
@@ -41,28 +40,6 @@ test(
       await ok("proa space set app --quota 1KiB");
       await follow(`proa put big ${"x".repeat(2000)} --space app`);
     }),
-  120_000,
-);
-
-test(
-  "the command that doctor suggests restarts one node, and all nodes",
-  withHosts(async (a, b) => {
-    const restart = async (host: LocalHost): Promise<void> => {
-      const { stdout } = await a.run("proa doctor");
-      const [, message, command = ""] = /^critical +(.*) → (.*)$/m.exec(stdout) ?? [];
-      expect(message).toEndWith("run this on the node's host, or its usual command under systemd or proa etcd");
-      await host.start(command);
-    };
-    await a.start(`proa node start --init --advertise ${a.at}`);
-    await b.start(
-      `PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} --advertise ${b.at}`,
-      "is a voter",
-    );
-    await Promise.all([a.kill(), b.kill()]);
-    await restart(a);
-    await restart(b);
-    await a.ok("proa put a 1");
-  }),
   120_000,
 );
 
