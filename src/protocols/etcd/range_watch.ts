@@ -1,6 +1,7 @@
 /** One watch. It receives changes from the change feed while it is synced, and reads the history while it is behind. */
 import { nextTurn } from "../../lib/event_loop.ts";
 import { asProaError, ProaError } from "../../lib/errors.ts";
+import { mustConfirmChanges } from "../../service/access/startup_gate.ts";
 import { type ChangeFeed, changesOrError, type Subscriber } from "../../service/watch/change_feed.ts";
 import {
   type Change,
@@ -11,6 +12,7 @@ import {
 } from "../../wire/mod.ts";
 import type { EtcdContext } from "./context.ts";
 import { rangeOf } from "./key_values.ts";
+import { confirmCredentials } from "./permission.ts";
 import type { WatchCreateRequest } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { encodeEvent, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
@@ -99,8 +101,9 @@ export class RangeWatch implements Subscriber, Recipient {
   onChanges(changes: readonly Change[]): void {
     const { outbox, context } = this.owner;
     const { access, space } = context.service;
-    // Reading the history reports and audits a denial.
-    if (outbox.isFull || access.authorizeQuery(context.user, this.range, space) !== null)
+    // Reading the history confirms the credentials, and reports and audits a denial.
+    const mustConfirm = mustConfirmChanges(context.service, context.user.credentials);
+    if (outbox.isFull || mustConfirm || access.authorizeQuery(context.user, this.range, space) !== null)
       return this.onDropped(this.feed?.unsubscribe(this) ?? this.from);
     const events: Uint8Array[] = [];
     for (const change of changes) if (this.wants(change)) events.push(encodeEvent(change, this.range.previous));
@@ -174,8 +177,9 @@ export class RangeWatch implements Subscriber, Recipient {
     const query = { ...this.range, from, extended: node.hosts(group) || level.isAgreed };
     const reader = await store.read((writer) => writeChanges(writer, query), 1, "stale").catch(asProaError);
     if (reader instanceof ProaError) return reader;
-    // A read in flight may outlast the removal of its node, but a watch may not.
     const { service, user } = this.owner.context;
+    if (mustConfirmChanges(service, user.credentials)) await confirmCredentials(this.owner.context);
+    // A read in flight may outlast the removal of its node, but a watch may not.
     return service.access.trust?.checkRemoval(user.credentials) ?? changesOrError(reader.bytes(reader.remaining));
   }
 

@@ -26,9 +26,31 @@ export interface GatedRequest {
   readonly failsFast: boolean;
 }
 
+/** How long the changes for a watch wait for a leader. The watch itself has no deadline. */
+const confirmTimeoutMs = 5000;
+
 /** Whether a request to `group` need not wait. */
 export function isGateOpen({ access }: ServiceContext, group: GroupId | null, credentials: Credentials): boolean {
   return access.freshness.hasCaughtUp(group ?? groupZero) && access.trust?.mayHaveEnded(credentials) !== true;
+}
+
+/**
+ * Whether the changes for a running watch must pass the gate after they were read. The end of a CA is an entry of
+ * `default`, so a node that has missed it may still get the later changes of other spaces.
+ */
+export function mustConfirmChanges({ access, group }: ServiceContext, credentials: Credentials): boolean {
+  return group !== groupZero && access.trust?.mayHaveEnded(credentials) === true;
+}
+
+/** Holds changes of the size `bytes` at the gate. Resolves to null if they may be sent. */
+export function confirmChanges(
+  context: ServiceContext,
+  credentials: Credentials,
+  bytes: number,
+): Promise<ProaError | null> {
+  const groupOf = (): GroupId => context.group;
+  const request = { kind: "read", credentials, groupOf, timeoutMs: confirmTimeoutMs, bytes, failsFast: false } as const;
+  return new Promise((resolve) => void holdUntilCaughtUp(context, request, resolve));
 }
 
 /** Calls `done` once, with null when the node has caught up, or with an error. Returns a function that cancels. */

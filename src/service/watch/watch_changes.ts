@@ -1,5 +1,8 @@
 /** The watch operation of all protocols: validates, authorizes and routes one long poll for changes. */
+import type { ProaError } from "../../lib/errors.ts";
+import { detach } from "../../net/http/failure_boundary.ts";
 import { validateQuery, validationError } from "../../wire/mod.ts";
+import { confirmChanges, mustConfirmChanges } from "../access/startup_gate.ts";
 import { deny } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
 import { failed, type OnOutcome, type WatchPoll } from "../request.ts";
@@ -14,6 +17,15 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
   };
   let isCancelled = false;
   let cancel: (() => void) | undefined;
+  const confirm: OnOutcome = (outcome) => {
+    const { credentials } = caller;
+    if (outcome.kind !== "done" || !mustConfirmChanges(context, credentials)) return end(outcome);
+    const body = new Uint8Array(outcome.body); // the node reuses the buffer of a response
+    const deliver = (error: ProaError | null): void => {
+      if (!isCancelled) end(error === null ? { ...outcome, body } : failed(error));
+    };
+    detach(confirmChanges(context, credentials, body.length).then(deliver));
+  };
   const start = (): void =>
     access.decide(
       caller,
@@ -26,7 +38,7 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
         const onPolled: OnOutcome = (outcome) =>
           outcome.kind === "failed" && outcome.error.code === "UNAUTHORIZED" && access.rules !== rules
             ? start()
-            : end(outcome);
+            : confirm(outcome);
         cancel = node.hosts(group)
           ? spaces.contextOf({ name: space, id: group }).watches.poll(poll, onPolled)
           : router.poll(group, poll, onPolled);

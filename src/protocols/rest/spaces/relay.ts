@@ -1,5 +1,6 @@
 /** Relays a request that only a host of the space can serve, such as a stream, and returns the response unchanged. */
 import { ServerResponse } from "../../../net/http/response.ts";
+import { confirmChanges, mustConfirmChanges } from "../../../service/access/startup_gate.ts";
 import { deny } from "../../../service/call.ts";
 import type { Exchange } from "../request/exchange.ts";
 import { chunkedHeaders } from "../request/responses.ts";
@@ -30,16 +31,29 @@ export async function relayToHost(exchange: Exchange): Promise<ServerResponse> {
   });
   if (error !== null) deny(exchange, error); // the host does not audit forwarded requests
   if (body instanceof Uint8Array) return new ServerResponse(body, { status, headers });
-  return new ServerResponse(relayedBody(body), { status, headers: { ...headers, ...chunkedHeaders } });
+  return new ServerResponse(relayedBody(body, exchange), { status, headers: { ...headers, ...chunkedHeaders } });
 }
 
 /** A broken connection fails the body of a `fetch` with a `TypeError`, which the server would report as a bug. */
-function relayedBody(source: ReadableStream<Uint8Array>): ReadableStream<Uint8Array> {
+function relayedBody(
+  source: ReadableStream<Uint8Array>,
+  { context, caller: { credentials } }: Exchange,
+): ReadableStream<Uint8Array> {
   const reader = source.getReader();
+  const cancel = (): Promise<void> => reader.cancel().catch(() => undefined);
+  // The host sees the certificate of this node, so only this node can notice that the client's certificate has ended.
+  const read = async (): ReturnType<typeof reader.read> => {
+    const next = await reader.read();
+    if (next.done || !mustConfirmChanges(context, credentials)) return next;
+    const error = await confirmChanges(context, credentials, next.value.length);
+    if (error === null) return next;
+    await cancel();
+    throw error;
+  };
   const pull = (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> =>
-    reader.read().then(
+    read().then(
       ({ done, value }) => (done ? controller.close() : controller.enqueue(value)),
       (cause: unknown) => controller.error(new Error("the relayed response was interrupted", { cause })),
     );
-  return new ReadableStream({ pull, cancel: () => reader.cancel().catch(() => undefined) }, { highWaterMark: 0 });
+  return new ReadableStream({ pull, cancel }, { highWaterMark: 0 });
 }
