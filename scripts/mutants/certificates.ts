@@ -19,8 +19,10 @@ export const certificateMutants: readonly Mutant[] = [
   mutant("edge: certificates: an old disk is a peer of a node that missed the end", acceptsOldPeers, confirmsEarly),
   mutant("edge: certificates: a cut-off node serves the open etcd streams of an ended CA", {
     file: "src/protocols/etcd/interceptors.ts",
-    find: "interceptStream(confirmingRequests(rpc),",
-    replace: "interceptStream(rpc,",
+    find: "if (confirmation === null) return",
+    replace: `const isRemoved = call.context.service.access.trust?.checkRemoval(call.context.user.credentials);
+      confirmation?.catch(() => undefined);
+      if (confirmation === null || !isRemoved) return`,
   }),
   mutant("edge: certificates: a removed node keeps its open connections", {
     file: policy,
@@ -102,5 +104,10 @@ export const certificateMutants: readonly Mutant[] = [
     file: "src/service/access/access.ts",
     find: "if (revoked !== null) return revoked;",
     replace: "",
+  }),
+  mutant("certificates: a watch of another space outlasts its CA", {
+    file: "src/service/access/startup_gate.ts",
+    find: "return group !== groupZero &&",
+    replace: "return false &&",
   }),
 ];

@@ -1,12 +1,14 @@
 /** Does what the manual says to set up a secure cluster and to rotate its CA, and checks the results (U18 and U19). */
 import { requestOf } from "../../../api/build_request.ts";
 import type { Json } from "../../../api/types.ts";
+import type { Admin } from "../../../client/admin.ts";
 import type { Client } from "../../../client/client.ts";
 import { asProaError, ProaError } from "../../../lib/errors.ts";
 import { parseJson } from "../../../lib/json.ts";
 import type { Random } from "../../../lib/random.ts";
 import type { KeyPair } from "../../../net/tls/issue.ts";
 import { splitPem } from "../../../net/tls/pem.ts";
+import { defaultSpace } from "../../../wire/mod.ts";
 import { happens, pick } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 import type { Host } from "../../world/host.ts";
@@ -26,6 +28,7 @@ interface Context {
   readonly host: Host;
   readonly session: Session;
   readonly library: Client;
+  readonly admin: Admin;
 }
 
 const pollMs = 200;
@@ -48,7 +51,8 @@ export class Administrator {
       const session = cluster.newSession(`root on n${host.id}`, () => materialIn(cluster.pkiOf(host), "root"), {
         timeoutMs: 1000,
       });
-      contexts.set(host, (context = { host, session, library: cluster.connect(session, host) }));
+      const { admin } = cluster.connect(session, host, defaultSpace);
+      contexts.set(host, (context = { host, session, admin, library: cluster.connect(session, host) }));
     }
     return context;
   }
@@ -91,7 +95,7 @@ export class Administrator {
   }
 
   createJoinToken(): Promise<Json<"newJoinToken">> {
-    return this.insist("create a join token", ({ library }) => library.admin.createJoinToken());
+    return this.insist("create a join token", ({ admin }) => admin.createJoinToken());
   }
 
   /** One attempt of `proa node start --join` on `host`. Rejects with a `ProaError`. */
@@ -130,8 +134,8 @@ export class Administrator {
 
   /** The CA, with the key that a backup holds. */
   readCaFromBackup(): Promise<KeyPair> {
-    return this.insist("save a backup", async ({ session, host, library }) => {
-      const { ca: cert } = await library.admin.ca();
+    return this.insist("save a backup", async ({ session, host, admin }) => {
+      const { ca: cert } = await admin.ca();
       const { body } = await session.http(host, requestOf("GET /v1/snapshot", {}));
       const [key = ""] = privateKeyPattern.exec(Buffer.from(body).toString("latin1")) ?? [];
       check(this.cluster.cryptography.isKeyOf(key, cert), "U14", () => "a backup lacks the key of the current CA");
@@ -145,13 +149,13 @@ export class Administrator {
     revocations.requested = { endsAt: cluster.wallTime() + overlapMs, isForced: force };
     const request = { replace: cluster.cryptography.fingerprintOf(ca), overlap_ms: overlapMs, force };
     const description = `rotate the CA with an overlap of ${overlapMs} ms${force ? " and --force" : ""}`;
-    await this.insist(description, ({ library }) => library.admin.rotateCa(request));
+    await this.insist(description, ({ admin }) => admin.rotateCa(request));
   }
 
   /** Polls as `proa cert rotate` does, and follows its hint to remove a member that will never start. */
   awaitStatus(description: string, isDone: (status: CaStatus) => boolean): Promise<CaStatus> {
     const { cluster } = this;
-    return this.insist(description, async ({ library: { admin } }) => {
+    return this.insist(description, async ({ admin }) => {
       const removed = cluster.membership.retired;
       const status = await admin.ca();
       for (const id of removed) this.checkExposure(cluster.host(id), status);

@@ -51,7 +51,7 @@ export class Intruder {
   ) {
     const { pair, token } = credentials;
     const material = { ...pair, rejectUnauthorized: false };
-    const options = { timeoutMs: 1000, ...(token !== undefined && { token }) };
+    const options = { timeoutMs: 1000, space: cluster.space, ...(token !== undefined && { token }) };
     this.session = cluster.newSession(`intruder ${cluster.clients.length}`, () => material, options);
   }
 
@@ -169,7 +169,7 @@ export class Intruder {
   }
 
   private checkData(source: string, response: unknown): void {
-    const firstValue = this.credentials.revocation()?.firstValue;
+    const firstValue = this.credentials.revocation()?.firstValueAt(this.host);
     if (firstValue !== undefined)
       this.expect(newestValueIn(textOf(response)) < firstValue, `gets later data from ${source}`);
   }

@@ -13,6 +13,7 @@ import type { WatchedGroup } from "../../checks/watched_groups.ts";
 import { pick, streamOf } from "../../run/random_draws.ts";
 import type { Host } from "../../world/host.ts";
 import { serverOf } from "../../world/incarnation.ts";
+import { otherSpace } from "../checks/ledger.ts";
 import { Session, type SessionOptions } from "../clients/session.ts";
 import { wallEpochMs } from "../world/platform.ts";
 import { WholeCluster } from "../world/whole_cluster.ts";
@@ -24,6 +25,8 @@ export class ManagedCluster extends WholeCluster {
   readonly cryptography = new SimCryptography(this.wallTime);
   /** With the short lifetime, renewals overlap with rotations. */
   readonly certLifetime = pick(streamOf(this.plan.seed, "certificate lifetime"), [8000, certificateLifetimeMsDefault]);
+  /** The space in which clients and intruders use keys. */
+  readonly space = this.plan.faults.has("spaces") ? otherSpace : defaultSpace;
   /** Called when the first node has applied an entry of `default`. */
   readonly entryListeners = new Set<(store: Store) => void>();
   /** Called before a running node changes a file. The change fails if one of them returns false. */
@@ -63,7 +66,7 @@ export class ManagedCluster extends WholeCluster {
   }
 
   /** A library client whose calls on keys all go to `host`, even after it has learned of the leader. */
-  connect({ machine, options: { token, timeoutMs, space } }: Session, host: Host): Client {
+  connect({ machine, options: { token, timeoutMs } }: Session, host: Host, space = this.space): Client {
     const credentials = token === undefined ? {} : { credentials: { token } };
     const { service } = serverOf(host.id);
     const platform: Platform = {

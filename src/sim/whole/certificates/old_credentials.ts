@@ -54,7 +54,12 @@ export function credentialsOfRestoredNode(
     pair: cluster.cryptography.issue(ca.key, "node", memberSubject({ id, clusterId: "restored" }, [`n${id}`])),
     token: tokenOf(cluster, "node", rules),
     nodeId: id,
-    revocation: () => ({ invariant: "U17", reason: "it belongs to another cluster", firstValue: 0, binds: () => true }),
+    revocation: () => ({
+      invariant: "U17",
+      reason: "it belongs to another cluster",
+      firstValueAt: () => 0,
+      binds: () => true,
+    }),
   };
 }
 

@@ -4,12 +4,13 @@ import { adoptedRecordPrefix } from "../../../service/join/join_records.ts";
 import type { Store } from "../../../store/mod.ts";
 import { between, happens, pick } from "../../run/random_draws.ts";
 import type { Host } from "../../world/host.ts";
-import { linksBetween } from "../../world/links.ts";
+import { type Link, linksBetween } from "../../world/links.ts";
 import type { ManagedCluster } from "./managed_cluster.ts";
 
 /** Each begins an outage, and returns the function that ends it. */
 const outages = {
   "is cut off": cutOff,
+  "reaches no peer port": (cluster, host) => cluster.network.cuts.add(linksOf(cluster, host)),
   "restarts alone"(cluster, host) {
     if (host.isUp) host.crash();
     cluster.restart(host);
@@ -35,15 +36,7 @@ const writesPerRotation = 12;
 /** Schedules one outage of `host` for the rotation that begins now. */
 export function planOutage(cluster: ManagedCluster, random: Random, host: Host, durationMs: number): void {
   const { timeline } = cluster;
-  const name = pick(random, [
-    "is cut off",
-    "is cut off",
-    "is cut off",
-    "restarts alone",
-    "restarts alone",
-    "is down",
-    "gets no entries",
-  ] as const);
+  const name = pick(random, Object.keys(outages) as readonly (keyof typeof outages)[]);
   const begin = (): void => {
     cluster.trace.note(host.id, () => `fault: n${host.id} ${name} for ${Math.round(durationMs)} ms`);
     timeline.after(durationMs, outages[name](cluster, host));
@@ -80,11 +73,12 @@ export function planWriteFailure(cluster: ManagedCluster, random: Random, host: 
 }
 
 /** Clients still reach the node. */
-function cutOff({ network, sockets, machines }: ManagedCluster, host: Host): () => void {
-  const links = linksBetween(
-    [host.id],
-    machines.map(({ id }) => id),
-  );
-  const undos = [network.cuts.add(links), sockets.blocked.add(links)];
+function cutOff(cluster: ManagedCluster, host: Host): () => void {
+  const undos = [cluster.network.cuts, cluster.sockets.blocked].map((set) => set.add(linksOf(cluster, host)));
   return () => undos.forEach((undo) => undo());
+}
+
+function linksOf({ machines }: ManagedCluster, host: Host): readonly Link[] {
+  const ids = machines.map(({ id }) => id);
+  return linksBetween([host.id], ids);
 }

@@ -3,6 +3,7 @@ import type { NodeId } from "../../../raft/mod.ts";
 import { hasCertificate } from "../../../service/join/ca_adoption.ts";
 import { adoptedRecordPrefix, authorityIn, type Rotation, rotationIn } from "../../../service/join/join_records.ts";
 import type { Store } from "../../../store/mod.ts";
+import { isMajority } from "../../checks/quorums.ts";
 import { check } from "../../run/violation.ts";
 import type { Host } from "../../world/host.ts";
 import type { ManagedCluster } from "./managed_cluster.ts";
@@ -11,8 +12,8 @@ export interface Revocation {
   readonly invariant: "U16" | "U17";
   /** Completes "although …". */
   readonly reason: string;
-  /** The number of the first value that was written afterwards. */
-  readonly firstValue: number;
+  /** The number of the first value that the node must withhold. */
+  firstValueAt(host: Host): number;
   /** Whether the node must reject a request that is sent now. */
   binds(host: Host): boolean;
 }
@@ -37,7 +38,8 @@ export class Revocations {
   onRevoked: () => void = () => undefined;
   /** The CA that is being replaced. */
   private previous: string | undefined;
-  private values = 0;
+  /** For each value, the removals that the nodes knew of when it was written. */
+  private readonly values: ReadonlyMap<Host, readonly NodeId[]>[] = [];
 
   constructor(private readonly cluster: ManagedCluster) {
     cluster.entryListeners.add((store) => this.onEntry(store));
@@ -45,7 +47,8 @@ export class Revocations {
 
   /** A value that can be recognized in the bytes of any response. */
   newValue(): string {
-    return `value-${this.values++}.`;
+    this.values.push(new Map(this.cluster.up.map((host) => [host, host.state.committedMembership.retired])));
+    return `value-${this.values.length - 1}.`;
   }
 
   /** The operator has copied `cas` to a node, which must now reject all other CAs. */
@@ -53,13 +56,13 @@ export class Revocations {
     for (const [ca, { exempt }] of this.endedCas) if (!cas.includes(ca)) exempt.delete(id);
   }
 
-  private onEntry({ records, rules }: Store): void {
+  private onEntry({ records, rules, spaces }: Store): void {
     this.policyRevision = rules.revision;
     for (const id of this.cluster.membership.retired) if (!this.removals.has(id)) this.onRemoved(id);
     const { previous, missedBy = [] } = authorityIn(records) ?? {};
     const isWhole = (previous === undefined) === (rotationIn(records) === null);
     check(isWhole, "U18", () => "the records of the CA and of its rotation disagree");
-    if (this.previous !== undefined && this.previous !== previous?.cert) this.onEnded(this.previous, missedBy);
+    if (this.previous !== undefined && this.previous !== previous?.cert) this.onEnded(this.previous, missedBy, spaces);
     if (previous !== undefined) this.certified = this.cluster.ids.filter((id) => hasCertificate(records, id));
     // The end deletes the reports that the leader had applied. Others were still in flight.
     else if (this.previous !== undefined)
@@ -70,11 +73,15 @@ export class Revocations {
   /** Unlike the end of a CA, a removal takes effect on each node when that node learns of it. */
   private onRemoved(id: NodeId): void {
     const binds = ({ node }: Host): boolean => node?.inspect(0).hasLeft(id) === true;
-    this.removals.set(id, { invariant: "U17", reason: `n${id} was removed`, firstValue: this.values, binds });
+    const firstValueAt = (host: Host): number => {
+      const first = this.values.findIndex((known) => known.get(host)?.includes(id));
+      return first === -1 ? Infinity : first;
+    };
+    this.removals.set(id, { invariant: "U17", reason: `n${id} was removed`, firstValueAt, binds });
     this.onRevoked();
   }
 
-  private onEnded(ca: string, missedBy: readonly NodeId[]): void {
+  private onEnded(ca: string, missedBy: readonly NodeId[], spaces: Store["spaces"]): void {
     const { cluster, requested } = this;
     const reason = `the CA ${cluster.cryptography.keyIdOf(ca)} has ended`;
     cluster.trace.note(missedBy.length, () => `${reason}, without [${missedBy.join()}]`);
@@ -84,11 +91,16 @@ export class Revocations {
       "U18",
       () => `${reason} without n${missedBy[0]}, and without --force`,
     );
+    for (const voters of [cluster.membership.voters, ...spaces.list.map((space) => space.voters ?? [])]) {
+      const keepsMajority = voters.length === 0 || isMajority(voters, (id) => !missedBy.includes(id));
+      check(keepsMajority, "U18", () => `${reason} without a majority of the voters ${voters.join()}`);
+    }
+    const firstValue = this.values.length;
     const exempt = new Set([...missedBy, ...cluster.membership.retired]);
     this.endedCas.set(ca, {
       invariant: "U16",
       reason,
-      firstValue: this.values,
+      firstValueAt: () => firstValue,
       exempt,
       binds: ({ id }) => !exempt.has(id),
     });

@@ -43,6 +43,7 @@ const sharedFaults: readonly FaultName[] = [
   "slow-replays",
   "transfers",
   "lags",
+  "spaces",
 ];
 const longOverlapMs = 3_600_000;
 
@@ -115,11 +116,15 @@ export class Rotations {
     const isListed = tokens.some((one) => one.id === id && !one.expired);
     check(isListed, "U1", () => "a valid join token is not listed");
     if (happens(random, 0.3)) {
-      await administrator.insist("revoke the join token", ({ library }) => library.admin.revokeJoinToken(id));
+      await administrator.insist("revoke the join token", ({ admin }) => admin.revokeJoinToken(id));
       await this.checkEndedToken(token);
     }
-    if (happens(random, 0.4))
-      await administrator.insist("disable users", ({ library }) => library.admin.setAuth(false));
+    if (cluster.plan.faults.has("spaces")) {
+      const some = sample(random, cluster.membership.voters, random.integer(1, voters));
+      const space = { name: cluster.space, voters: pick(random, [null, some]) };
+      await administrator.insist("create a space", ({ admin }) => admin.createSpace(space));
+    }
+    if (happens(random, 0.4)) await administrator.insist("disable users", ({ admin }) => admin.setAuth(false));
     await this.write();
   }
 
@@ -200,7 +205,7 @@ export class Rotations {
     for (const host of sample(random, others, random.integer(1, 2))) this.addIntruder(credentials, host).openStreams();
     await this.write();
     cluster.trace.note(leaving.id, () => `operator: remove n${leaving.id}`);
-    await administrator.pickContext().library.admin.removeMember(leaving.id).catch(asProaError);
+    await administrator.pickContext().admin.removeMember(leaving.id).catch(asProaError);
     await this.write();
     for (const intruder of this.intruders) if (intruder.credentials === credentials) this.intrude(intruder, 2);
     await this.write();
