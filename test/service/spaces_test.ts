@@ -293,3 +293,22 @@ test("a new space has numbers as its counters before its replicas have caught up
     for (const { answer } of [created, await send(cluster.at(1).url, "GET /v1/spaces/a")])
       expect({ ...answer, term: typeof answer.term }).toMatchObject({ term: "number", revision: 1, keys: 0, bytes: 0 });
   }));
+
+test("a client that reaches only a node outside a space finds the leader after an outage", () =>
+  inVirtualTime(async ({ world, leader, follower, other, client, newSession }) => {
+    await client.admin.createSpace({ name: "pair", voters: [follower.id, other.id] });
+    const session = newSession({ space: "pair" });
+    const from = session.machine.process.id;
+    world.sockets.blocked.add([follower, other].map(({ id }) => ({ from, to: id })));
+    const heal = world.network.cuts.add([
+      { from: follower.id, to: other.id },
+      { from: other.id, to: follower.id },
+    ]);
+    const { id: group } = leader.node.spaces.list.find(({ name }) => name === "pair");
+    await until("the node reports no leader", async () => {
+      await session.http(leader, { method: "GET", path: "/v1/kv/k" }, 500).catch(() => null);
+      return leader.service.context.router.viewOf(group).leader === null;
+    });
+    heal();
+    expect(await session.library.put("k", "v")).toMatchObject({ revision: 2 });
+  }));
