@@ -99,7 +99,7 @@ test(
   180_000,
 );
 
-test(
+nightlyTest(
   "a rotation waits for a node that is down, and a node that was left out returns with a copy of the CA",
   withHosts(async (a, b, c) => {
     const commandOf = await startCluster(a, b, c);
