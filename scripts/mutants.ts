@@ -14,6 +14,7 @@ import { parseArgs } from "node:util";
 import { mutants } from "./mutants/list.ts";
 import type { Mutant, Scenario } from "./mutants/mutant.ts";
 import { withMutant } from "./mutants/plant.ts";
+import { simulatorEnvironment } from "./simulator_environment.ts";
 
 /** A bug may make a run that never ends. Milliseconds. */
 const patienceMs = 20 * 60_000;
@@ -132,7 +133,7 @@ function outcomeOfTests([, stderr, status]: Finished, seeds: number): Outcome {
 /** Runs the simulator on a copy of the sources that has the bug. */
 async function simulate(directory: string, seedsMax: number, { isWhole = false }: Mutant): Promise<Outcome> {
   const args = ["cli/bun.ts", "sim", "--seeds", `1..${seedsMax}`, "--first", "--json", ...(isWhole ? ["--whole"] : [])];
-  const [stdout, stderr, status] = await runBun(directory, args);
+  const [stdout, stderr, status] = await runBun(directory, args, isWhole ? simulatorEnvironment : {});
   if (status !== 0 && status !== 7) return { kind: "broken", message: stderr.trim() };
   const { seeds, failures } = JSON.parse(stdout) as {
     seeds: number;

@@ -1,6 +1,7 @@
 /** Runs of whole nodes. `npm run nightly` runs new seeds. */
 import { expect, test } from "bun:test";
 import { readFileSync, readdirSync } from "node:fs";
+import { simulatorEnvironment } from "../../../scripts/simulator_environment.ts";
 import { markNames } from "../../../src/lib/simulation.ts";
 import { libraryClasses } from "../../../src/sim/whole/library_methods.ts";
 import { proaCommand } from "../../cli/proa.ts";
@@ -8,12 +9,14 @@ import { run } from "../../helpers/run.ts";
 import { keyRoutes } from "../../../src/api/key_routes.ts";
 
 test("whole nodes survive 50 seeds, which use every route for keys and every method of the library", async () => {
-  // This process runs long enough to gain from the usual thresholds of the JIT.
-  const env = { BUN_JSC_thresholdForJITAfterWarmUp: undefined, BUN_JSC_thresholdForOptimizeAfterWarmUp: undefined };
   const args = [...proaCommand.slice(1), "sim", "--whole", "--seeds", "1..50", "--json"];
-  const { seeds, failures, unreached } = JSON.parse((await run(proaCommand[0], args, { env })).stdout);
+  const { seeds, failures, unreached } = JSON.parse(
+    (await run(proaCommand[0], args, { env: simulatorEnvironment })).stdout,
+  );
   expect({ seeds, failures }).toEqual({ seeds: 50, failures: [] });
   expect(unreached.filter((name) => name in keyRoutes || name.startsWith("library "))).toEqual([]);
+  expect(unreached).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)");
+  expect(unreached).not.toContain("log command put");
 }, 600_000);
 
 test("the simulator observes every class that the library exports", () => {
