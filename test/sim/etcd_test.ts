@@ -5,7 +5,7 @@ import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 test("a nested transaction whose key keeps changing fails after the request timeout, without effect", () =>
   inVirtualTime(async ({ world, follower, newSession }) => {
-    world.network.conditions = healthyConditions(40); // fewer writes fit into the timeout
+    world.network.conditions = healthyConditions(150); // fewer writes fit into the timeout
     const { library } = newSession();
     let isDone = false;
     const writers = [1, 2, 3].map(async () => {

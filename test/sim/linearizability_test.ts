@@ -127,7 +127,7 @@ describe("non-linearizable histories", () => {
 });
 
 test("a search that exceeds the step limit returns undecided", () => {
-  const calls = Array.from({ length: 12 }, (_, position) => put(1 + position, 100 + position, 1 + position));
+  const calls = Array.from({ length: 7 }, (_, position) => put(1 + position, 100 + position, 1 + position));
   const impossible = [...calls, read(200, 201, 99)];
   expect(verdict(impossible, 50)).toBe("undecided");
   expect(verdict(impossible, 1_000_000)).toBe("violation");

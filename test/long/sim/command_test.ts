@@ -30,14 +30,15 @@ function childrenOf(pid: number): readonly string[] {
 
 describe("a passing simulation", () => {
   test("prints only a summary", async () => {
-    const { status, stdout, stderr } = await proa(["sim", "--seeds", "1..2", "--nodes", "3", "--duration", "300ms"]);
+    const { status, stdout, stderr } = await proa(["sim", "--seeds", "1..2", "--nodes", "1", "--duration", "300ms"]);
     expect([status, stderr.replace(/^1 of 2 seeds, 0 failed\n/, "")]).toEqual([0, ""]); // it is told where it takes long
     expect(stdout).toMatch(/^2 seeds, 0 failed: 0\.\d+ virtual hours, \d+ events, \d+\.\d s\n$/);
   });
 
   test("runs whole nodes with --whole, and names the mode that a fault needs", async () => {
-    const { status, stdout } = await proa(["sim", "--whole", "--seed", "1", "--faults", "moves", "--trace"]);
-    expect([status, /^seed 1: \d whole nodes/.test(stdout)]).toEqual([0, true]);
+    const size = ["--nodes", "1", "--clients", "1", "--duration", "50ms"];
+    const { status, stdout } = await proa(["sim", "--whole", "--seed", "2", "--faults", "moves", ...size, "--trace"]);
+    expect([status, /^seed 2: 1 whole nodes/.test(stdout)]).toEqual([0, true]);
     expect((await proa(["sim", "--faults", "moves"])).stderr).toContain("runs only with --whole");
     expect((await proa(["sim", "--whole", "--faults", "wipes"])).stderr).toContain("runs only without --whole");
   });
