@@ -46,6 +46,12 @@ export const routingMutants: readonly Mutant[] = [
     "if (this.pendingCount === 0) resolve();",
     "if (this.pendingCount === this.countedRequests) resolve();",
   ),
+  mutant(
+    "a lease is checked while another user attaches a key",
+    "src/service/access/lease_guard.ts",
+    "(users.size > 1 || !users.has(user))",
+    "users.size > 1",
+  ),
   inTest(
     mutant(
       "an HTTP request with an unknown outcome goes to the next host",

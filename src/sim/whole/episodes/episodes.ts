@@ -13,6 +13,7 @@ import type { Counter } from "../clients/counter.ts";
 import type { Session } from "../clients/session.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
 import { closeInMidCall } from "./closing.ts";
+import { contestLeases } from "./contested_leases.ts";
 import { fallBehind } from "./lagging_followers.ts";
 import { raceForLock, raceForPeriod, raceWithLeases } from "./races.ts";
 import { Stage } from "./stage.ts";
@@ -43,6 +44,7 @@ export function drawEpisodes(cluster: WholeCluster, counter: Counter): readonly 
     ["compactions", 5, compactRepeatedly],
     ["foreign leases", 3, useForeignLeases],
     ["rest crowd", 10, (stage) => watchInCrowd(stage, "rest")],
+    ["contested leases", 2, contestLeases],
   ];
   return episodes
     .filter(([, every], at) => (seed + at) % every === 0)
