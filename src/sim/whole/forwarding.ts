@@ -18,6 +18,8 @@ interface Caller {
 
 /** The mean number of calls during the faults, and the number of calls on the healed cluster. */
 const callCounts = { duringFaults: 15, healed: 44 };
+/** The next call begins after this time at the latest. */
+const patienceMs = 120;
 /** The other protocols choose a node themselves, which is mostly the leader. */
 const weightedProtocols = [...protocolNames, "rest", "rest", "etcd", "etcd"] as const;
 
@@ -54,21 +56,24 @@ export class ForwardedCalls {
   start(): void {
     const { cluster, random } = this;
     if (cluster.haveFaultsEnded) return;
-    this.startCall();
+    cluster.spawn(this.startCall());
     cluster.timeline.after(waitMs(random, cluster.plan.faultsMs / callCounts.duringFaults), () => this.start());
   }
 
   /** Under other faults, few calls get as far as a leader. The connections therefore break once more in the healed cluster. */
   async finish(): Promise<void> {
     const { cluster, random } = this;
-    const { delayMs, writeMs } = cluster.plan;
     await this.leaveNodeOutside();
     const endFault = breakConnections(cluster, random, 0.15);
-    for (let count = 0; count < callCounts.healed; count++) {
-      if (count === callCounts.healed / 2) this.changeLeader();
-      this.startCall();
-      await cluster.sleep(waitMs(random, 2 * delayMs + writeMs));
-    }
+    let count = 0;
+    // With more calls at once, a single break would end most of them at the same stage.
+    const keepCalling = async (): Promise<void> => {
+      while (count++ < callCounts.healed) {
+        if (count === callCounts.healed / 2) this.changeLeader();
+        await Promise.race([this.startCall(), cluster.sleep(patienceMs)]);
+      }
+    };
+    await Promise.all([keepCalling(), keepCalling(), keepCalling()]);
     await Promise.all(this.calls);
     endFault();
   }
@@ -93,7 +98,7 @@ export class ForwardedCalls {
     leader?.input(() => leader.node?.transferLeader(group, null, () => undefined));
   }
 
-  private startCall(): void {
+  private async startCall(): Promise<void> {
     const { cluster, random } = this;
     const { ledger } = cluster;
     const space = ledger.spaces.includes(otherSpace) && happens(random, 0.8) ? otherSpace : defaultSpace;
@@ -106,6 +111,7 @@ export class ForwardedCalls {
     // A put without a condition shows every repetition.
     const call = makeCall(session, happens(random, 0.7) ? put : pick(random, repertoire), pick(random, hosts));
     this.calls.push(call.then((error) => session.onError(error)).catch((error: unknown) => cluster.fail(error)));
+    await this.calls.at(-1);
   }
 
   private outsidersOf(space: string): readonly Host[] {
