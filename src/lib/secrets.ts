@@ -38,8 +38,11 @@ const searchedLengthMax = 32 * 1024;
 
 /** `text` without the secrets that have a known form, and without the text `secret`. It may truncate a very long text. */
 export function hideSecrets(text: string, secret?: string): string {
+  if (secret === undefined) return hideForms(text);
+  // A password includes its @, so that a short one matches nowhere else in the text.
+  const mark = secret.endsWith("@") ? `${secretMark}@` : secretMark;
   // `secret` comes last, because it may be the part by which a longer secret is recognized.
-  return secret === undefined ? hideForms(text) : hideForms(text).replaceAll(hideForms(secret), secretMark);
+  return hideForms(text).replaceAll(hideForms(secret), mark);
 }
 
 function hideForms(text: string): string {

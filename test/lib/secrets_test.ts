@@ -5,7 +5,7 @@ import { writeToken } from "../../src/auth/tokens.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { readJsonText } from "../../src/lib/json.ts";
 import { jsonLogger, lineLogger } from "../../src/lib/logger.ts";
-import { hideSecrets, secretInPath } from "../../src/lib/secrets.ts";
+import { hideSecrets, quotable, secretInPath } from "../../src/lib/secrets.ts";
 
 const keys = [
   generateKeyPairSync("ec", { namedCurve: "P-256" }),
@@ -40,6 +40,10 @@ test("hides only the password of a URL or of a connection file", () => {
   for (const form of ["s3://id:PW@bucket/a", "1,ada:PW@host:4001", '{"password": "PW"}', "get --user ada:PW"])
     for (const text of [form, JSON.stringify(form)])
       expect(hideSecrets(text.replace("PW", "a/b@c,d"))).toBe(text.replace("PW", "[secret]"));
+});
+
+test("keeps the @ after a hidden password", () => {
+  for (const host of ["host", "host:5001"]) expect(quotable(`ada:a@${host}`)).toBe(`ada:[secret]@${host}`);
 });
 
 test("keeps key names, addresses, fingerprints, examples and ordinary paths", () => {
