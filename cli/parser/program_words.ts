@@ -3,7 +3,7 @@
  * would take `-n 4` from the job in `proa lock deploy ./job -n 4`.
  */
 import { hideSecretArguments } from "../../src/lib/secrets.ts";
-import { type Command, kebabCase, type OptionSpecs } from "./command.ts";
+import { type Command, InvalidValueError, kebabCase, type OptionSpec, type OptionSpecs } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
 import { usageError } from "./usage_error.ts";
@@ -35,7 +35,9 @@ export function checkProgramWords(
   accepts: (argv: readonly string[]) => boolean,
 ): readonly string[] {
   const line = splitAtProgram(argv, table);
-  if (line === null || line.before.some(({ kind }) => kind === "separator")) return [];
+  if (line === null) return [];
+  checkOptionValues(line);
+  if (line.before.some(({ kind }) => kind === "separator")) return [];
   const { command, before, after } = line;
   const short = after.find(({ kind }) => kind === "short");
   if (short !== undefined) {
@@ -71,6 +73,33 @@ function splitAtProgram(argv: readonly string[], table: readonly Command[]): Pro
   if (program === undefined) return null;
   const before = tokens.slice(0, tokens.indexOf(program));
   return before.some(({ kind }) => kind === "unknown") ? null : { command, before, after: tokens.slice(before.length) };
+}
+
+/**
+ * The parser removes global options first. In `--value -v ./job x`, it would take `./job` for the value and run `x`.
+ * Compatibility (0.4.0): before the program, a global option may stand there if it cannot be the value.
+ */
+function checkOptionValues({ command, before, after }: ProgramLine): void {
+  for (const token of [...before, ...after]) {
+    const [name, value = ""] = token.words;
+    const spec = Object.entries(command.options).find(([each]) => `--${kebabCase(each)}` === name)?.[1];
+    const [global] = tokenize([value.startsWith("--") ? value : value.slice(0, 2)], globalOptions);
+    if (spec === undefined || (global?.kind !== "short" && global?.kind !== "long")) continue;
+    if (["-h", "--help"].includes(global.name)) continue; // the parser looks for these last
+    if (!after.includes(token) && !isValueOf(spec, value)) continue;
+    const reason = `${name} needs a value, but is followed by the option ${global.name}`;
+    throw usageError(command.path.join(" "), reason, `write a value that begins with a dash as ${name}=VALUE`);
+  }
+}
+
+function isValueOf(spec: OptionSpec, text: string): boolean {
+  try {
+    spec.read([text]);
+    return true;
+  } catch (error) {
+    if (error instanceof InvalidValueError) return false;
+    throw error;
+  }
 }
 
 /** Groups the words as commander does, for which a negative number is an operand. */
