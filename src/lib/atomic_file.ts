@@ -76,6 +76,17 @@ export function removePath(path: string, temporaryPrefix: string, rollback: Roll
   rollback.atEnd(() => fs.rmSync(temporary, { recursive: true, force: true }));
 }
 
+/** Renames the empty directory that `make` creates to `path`, unless another process was first. Throws system errors. */
+export function createDirectory(path: string, temporaryPrefix: string, make: (temporary: string) => void): void {
+  const { temporary } = newTarget(path, { temporaryPrefix });
+  try {
+    make(temporary);
+    if (!fs.existsSync(path)) orNull(() => renameOver(temporary, path), "ENOTEMPTY");
+  } finally {
+    orNull(() => fs.rmdirSync(temporary));
+  }
+}
+
 /** A file that cannot get a hard link is kept in memory for a rollback, unless it is as large as a backup. */
 const rollbackBytesMax = 64 * 1024 * 1024;
 
