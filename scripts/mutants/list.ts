@@ -7,6 +7,7 @@ import { diskMutants } from "./disk.ts";
 import { electionsMutants } from "./elections.ts";
 import { groupsMutants } from "./groups.ts";
 import { historyMutants } from "./history.ts";
+import { jobMutants } from "./jobs.ts";
 import { keyLeasesMutants } from "./key_leases.ts";
 import { leaseMutants } from "./leases.ts";
 import { membershipMutants } from "./membership.ts";
@@ -55,6 +56,7 @@ export const mutants: readonly Mutant[] = [
   ...wholeNodeMutants,
   ...clientMutants,
   ...routingMutants,
+  ...jobMutants,
   ...periodMutants,
   ...waitMutants,
   ...restartMutants,
