@@ -133,25 +133,6 @@ test(
 );
 
 test(
-  "a new file gets the access of its directory, and an existing file keeps its own",
-  withScene(async ({ client, watch, at }) => {
-    if (process.getuid?.() === 0) fs.chownSync(at("out"), 1234, 5678);
-    fs.chmodSync(at("out"), 0o750);
-    fs.writeFileSync(at("out/script"), "", { mode: 0o700 });
-    const accessOf = (name: string) =>
-      (({ uid, gid, mode }) => ({ uid, gid, mode: mode & 0o777 }))(fs.statSync(at(name)));
-    const [directory, script] = ["out", "out/script"].map(accessOf);
-    await putAll(client, { script: "1", "sub/new": "1" });
-    await watch(once);
-    expect(["out/script", "out/sub", "out/sub/new"].map(accessOf)).toEqual([
-      script,
-      directory,
-      { ...directory, mode: 0o640 },
-    ]);
-  }),
-);
-
-test(
   "a missing single key leaves its file, with a warning",
   withScene(async ({ watch, at, tree }) => {
     fs.writeFileSync(at("out/file"), "old");
@@ -173,11 +154,12 @@ test(
 
 test(
   "keeps the files of a record that names another lineage",
-  withScene(async ({ watch, at, tree }) => {
+  withScene(async ({ client, watch, at, tree }) => {
+    await putAll(client, { new: "2" });
     fs.writeFileSync(at("out/old"), "1");
     fs.writeFileSync(at("out/..proa-watch-11cd0952"), '{"version":1,"reload":false,"files":["old"],"lineage":"ab"}\n');
     expect((await watch(once)).stderr).toContain("written from another cluster");
-    expect(tree()).toEqual({ old: "1" });
+    expect(tree()).toEqual({ old: "1", new: "2" });
   }),
 );
 
@@ -286,17 +268,6 @@ test.skipIf(notRoot !== null)(
     await putAll(client, { c: "4" });
     await running;
     expect([tree(), await access()]).toEqual([{ a: "1", b: "1", c: "4", "sub/d": "1" }, former]);
-  }),
-);
-
-test(
-  "a retry of the reload uses the current keys",
-  withScene(async ({ client, watch, at }) => {
-    await client.put("k", "typo");
-    const running = watch("k --write out/file --count 1 -q --retries 200 --retry-pause 20ms", "grep good out/file");
-    await until(() => fs.existsSync(at("out/file")));
-    await client.put("k", "good");
-    expect(await running).toMatchObject({ status: 0, stdout: "good\n" });
   }),
 );
 

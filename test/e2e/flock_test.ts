@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ProcessCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { moduleProgram, proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -14,6 +15,8 @@ const binary = proaBinary();
 const onDeno = moduleProgram();
 const onCluster = shareCluster(1);
 const isHeld = (name: string): string => `${binary} locks ${name} -q | grep -q held`;
+
+let hasKey: Promise<unknown> | undefined;
 
 const prelude = `
 mkfifo ready go
@@ -49,7 +52,7 @@ for (const [at, { title, script, flock, proa = flock, isLockOnly, needs }] of si
   test.skipIf(reason !== null)(
     `${title}${leftOut(reason)}`,
     onCluster(async (cluster) => {
-      await cluster.proa(["kv", "put", "app/port", "80"]);
+      await (hasKey ??= cluster.proa(["kv", "put", "app/port", "80"]));
       const under = (W: string, IS_HELD = "false") => outputOf(script, cluster, { W, IS_HELD });
       const outputs = await Promise.all([
         under("flock lock", "! flock -n lock true"),
@@ -63,10 +66,11 @@ for (const [at, { title, script, flock, proa = flock, isLockOnly, needs }] of si
 
 /** The situations that do not need the C library, and that the tests of `lock` cover only in the executable. */
 const portable = /^(Exit status|A script without|Ctrl-C|SIGKILL|SIGTERM to the command|A background child|A prompt)/;
+const portableInCi = /^(Exit status|SIGKILL|SIGTERM to the command|A background child)/;
 const noTools = missing(["setsid", "script"]);
 
 for (const [at, { title, script, flock, proa = flock }] of situations.entries()) {
-  if (!portable.test(title)) continue;
+  if (!(runsAllSetups ? portable : portableInCi).test(title)) continue;
   test.skipIf(noTools !== null)(
     `on Deno: ${title}${leftOut(noTools)}`,
     onCluster(async (cluster) => {

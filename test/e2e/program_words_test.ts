@@ -1,10 +1,9 @@
-/** Which words of a command line reach the program of `lock`, `run` and `kv watch --exec`, and with which bytes. */
+/** The hints about the words after a program. test/long/generated checks which words reach the program. */
 import { expect, test } from "bun:test";
 import type { ProcessCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const onCluster = shareCluster(1);
 const show = "printf %s,";
@@ -47,22 +46,11 @@ test(
 );
 
 test(
-  "a long option or -- after the program is read by proa, with a warning",
+  "--help after the program is read by proa, with a warning",
   onCluster(async (cluster) => {
-    for (const [words, name, output] of [
-      ["--ttl 9s b", "--ttl", /^b,$/],
-      ["--quiet b", "--quiet", /^b,$/],
-      ["--json b", "--json", /^b,$/],
-      ["-- -n 4", "--", /^-n,4,$/],
-      ["--help", "--help", /Usage/],
-      ["--version", "--version", /^proa \d/],
-    ] as const) {
-      const { status, stdout, stderr } = await bash(cluster, `proa lock a ${show} ${words}`);
-      expect([status, stdout]).toEqual([0, expect.stringMatching(output)]);
-      expect(stderr).toContain(`the program does not get ${name},`);
-    }
-    const plain = await bash(cluster, `proa lock a -n 2 ${show} -5 -; proa lock -- a ${show} -v -- --ttl`);
-    expect(plain).toEqual({ status: 0, stdout: "-5,-,-v,--,--ttl,", stderr: "" });
+    const { status, stdout, stderr } = await bash(cluster, `proa lock a ${show} --help`);
+    expect([status, stdout]).toEqual([0, expect.stringContaining("Usage")]);
+    expect(stderr).toContain("the program does not get --help,");
   }),
 );
 
@@ -86,23 +74,10 @@ test(
 );
 
 test(
-  "each word keeps its bytes, even if another word differs only in invalid UTF-8",
-  onCluster((cluster) =>
-    inTempDirectory(async (directory) => {
-      await cluster.proa(["put", "a", "1"]);
-      const [spelling] = await spellingsOf(cluster, `proa lock a ${show} $'\\xe9' -q`);
-      const script = `echo '${show} "$0" "$1"' >$'j\\xe9'; chmod +x j*`;
-      for (const [line, bytes] of [
-        [`proa lock a -- ${show} $'a\\xe9' a $'\\xef\\xbf\\xbd' $'\\xff' '' b=`, "61e92c612cefbfbd2cff2c2c623d2c"],
-        [`proa run --prefix b/ ${show} $'\\xfe' --prefix $'\\xff'`, "fe2c"],
-        [`${script}; proa lock a -- $'./j\\xe9' ./j`, "2e2f6ae92c2e2f6a2c"],
-        [`proa watch a --from 1 --count 1 --exec=$'printf \\xe9' --cursor 'printf '`, "e9"],
-        [spelling, "e92c2d712c"],
-        [`echo lock a -- ${show} $'\\xe9' | proa shell`, ""],
-      ]) {
-        const { stdout, stderr } = await bash(cluster, `cd ${directory}; ${line} ${hex}`);
-        expect(stdout, `${line}\n${stderr}`).toBe(bytes);
-      }
-    }),
-  ),
+  "a suggested spelling keeps invalid UTF-8, and proa shell rejects it",
+  onCluster(async (cluster) => {
+    const [spelling] = await spellingsOf(cluster, `proa lock a ${show} $'\\xe9' -q`);
+    expect((await bash(cluster, `${spelling} ${hex}`)).stdout).toBe("e92c2d712c");
+    expect((await bash(cluster, `echo lock a -- ${show} $'\\xe9' | proa shell`)).stdout).toBe("");
+  }),
 );

@@ -5,6 +5,7 @@ import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -137,7 +138,7 @@ test("proa run ignores a new cluster and its restore, and follows a restore and 
     expect(run.stdout).toBe("first\nsaved\nrecovered\n");
   }, 1));
 
-test("a new cluster removes no written file, whether the watch keeps running or is started again", () =>
+nightlyTest("a new cluster removes no written file, whether the watch keeps running or is started again", () =>
   withCluster(async (cluster) => {
     using client = clientOf(cluster);
     const at = (name) => join(cluster.directory, name);
@@ -169,4 +170,5 @@ test("a new cluster removes no written file, whether the watch keeps running or 
     await client.delete("app/c");
     expect((await succeed(cluster, ...watch("moved"), "--count", "1")).stderr).toBe("");
     expect(filesIn("moved")).toBe("a,b");
-  }, 1));
+  }, 1),
+);
