@@ -135,6 +135,7 @@ export function memberRecorder(
 export function foundAtCurrentLevel(node: Node, ports: FoundingPorts): () => void {
   const { log, isVoter, options } = node.inspect(groupZero);
   if (log.lastIndex > 0 || !isVoter) return () => undefined;
+  node.isFounder = true;
   // The number of a directory is random.
   const lineage = createHash("sha256").update(`${node.clusterId}/${options.directory}`).digest("hex").slice(0, 32);
   const lineageCommand = written(writeRecordChanges, [lineageChange(lineage)]);

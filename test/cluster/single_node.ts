@@ -36,6 +36,8 @@ interface Options extends Pick<ServiceOptions, "audit" | "tls"> {
   readonly level?: 0;
   /** The segments and the cache of `default`. Without them, all values stay in memory. */
   readonly values?: ValueStorage;
+  /** Called at each change of the node's state, from before its first election. */
+  readonly onChange?: (node: Node) => void;
 }
 
 const noPeers = {
@@ -58,7 +60,7 @@ export async function withSingleNode(...args: [Body] | [Options, Body]): Promise
 }
 
 /** Resolves when the node is ready. */
-export async function startSingleNode({ limits, level, values, ...options }: Options = {}): Promise<TestNode> {
+export async function startSingleNode({ limits, level, values, onChange, ...options }: Options = {}): Promise<TestNode> {
   const [id, clusterId, random] = [1, "0123456789abcdef0123456789abcdef", seededRandom(1)];
   const servers: Server[] = [];
   const node = new Node(
@@ -74,6 +76,7 @@ export async function startSingleNode({ limits, level, values, ...options }: Opt
       transport: new MemoryNetwork({ random, clusterId, encode: false }).attach(id),
     },
   );
+  if (onChange !== undefined) node.onChange(() => onChange(node));
   if (level !== 0) foundAtCurrentLevel(node, noPeers);
   const service = await createService({
     ...{ logger, ...options, node, runtime: { serve }, hostname: "127.0.0.1", port: 0 },

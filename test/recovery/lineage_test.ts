@@ -2,7 +2,9 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { startNode } from "../../src/mod.ts";
+import { lineageField } from "../../src/service/cluster/lineage.ts";
 import { jsonObject, proa } from "../cli/proa.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 import { execFileSync } from "../helpers/child_process.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -27,6 +29,14 @@ async function statusAfter(command, data) {
     return status.lineage !== null && status;
   });
 }
+
+test("a new cluster never looks like a release without lineages, which every client would follow", () => {
+  const fields = [];
+  return withSingleNode({ onChange: (node) => fields.push(lineageField(node)) }, async () => {
+    expect(fields).not.toContainEqual({});
+    expect(fields).toContainEqual({ lineage: null });
+  });
+});
 
 test("a restore and a recovery of a released cluster have its id as their lineage", () =>
   inTempDirectory(async (directory) => {

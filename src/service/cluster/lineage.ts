@@ -21,6 +21,8 @@ export function lineageField(node: NodeService): { readonly lineage?: string | n
   // Compatibility (0.4.0): a cluster that this release has created lacks the record.
   if (level >= featureLevels.records) return { lineage: node.records.get(lineageRecord)?.value ?? node.clusterId };
   if (level > 0 || revision > 1) return {};
+  // The leader's empty entry can be applied before the lineage is in the log.
+  if (node.isFounder) return { lineage: null };
   const isBehind = node.catchUpOf(groupZero) !== "current" || appliedIndex < node.status(groupZero).last_index;
   return isBehind ? { lineage: null } : {};
 }

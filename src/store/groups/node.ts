@@ -47,6 +47,7 @@ export class Node implements NodeService {
   readonly pid: number;
   readonly boot: number;
   health: NodeHealth = noopHealth;
+  isFounder = false;
   private readonly options: NodeConfig;
   private readonly transport: Transport;
   private readonly clock: Clock;

@@ -40,6 +40,8 @@ export interface NodeService {
   readonly pid: number;
   readonly clusterId: string;
   readonly health: NodeHealth;
+  /** Whether this process started as a voter of a new cluster, whose first leader writes a level and a lineage. */
+  readonly isFounder: boolean;
   /** The events of `default` and of the node itself. */
   readonly events: EventLog;
   /** The events of one group. */
