@@ -5,7 +5,6 @@ import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { rejection } from "../helpers/errors.ts";
