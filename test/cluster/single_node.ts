@@ -60,7 +60,13 @@ export async function withSingleNode(...args: [Body] | [Options, Body]): Promise
 }
 
 /** Resolves when the node is ready. */
-export async function startSingleNode({ limits, level, values, onChange, ...options }: Options = {}): Promise<TestNode> {
+export async function startSingleNode({
+  limits,
+  level,
+  values,
+  onChange,
+  ...options
+}: Options = {}): Promise<TestNode> {
   const [id, clusterId, random] = [1, "0123456789abcdef0123456789abcdef", seededRandom(1)];
   const servers: Server[] = [];
   const node = new Node(

@@ -25,15 +25,20 @@ interface ScriptTest {
 export function checkScripts({ steps, scripts, runs }: ScriptTest): Promise<void> {
   // The lines after a failure never ran, so a script that differs only in those lines needs no run.
   const failures = new Map<string, Error>();
+  const passed: string[] = [];
+  let linesMax = Infinity;
   const check = (drawn: readonly string[]) =>
     inTempDirectory(async (directory) => {
-      const lines = [`. test/long/generated/steps/${steps}`, ...drawn].map((line) => `${line}\n`);
+      const lines = [`. test/long/generated/steps/${steps}`, ...drawn].slice(0, linesMax).map((line) => `${line}\n`);
       for (const [start, error] of failures) if (lines.join("").startsWith(start)) throw error;
+      if (passed.some((text) => text.startsWith(lines.join("")))) return;
       const path = join(directory, "case.sh");
       writeFileSync(path, lines.join(""));
       const { status, stdout, stderr } = await run("bash", [path], { cwd: root, env: { PROA: proaBinary() } });
-      if (status === 0) return;
-      const script = lines.slice(0, Number(/^line (\d+):/m.exec(stdout)?.[1] ?? Infinity)).join("");
+      if (status === 0) return void passed.push(lines.join(""));
+      linesMax = Number(/^line (\d+):/m.exec(stdout)?.[1] ?? lines.length);
+      passed.push(lines.slice(0, linesMax - 1).join(""));
+      const script = lines.slice(0, linesMax).join("");
       const error = new Error(`${stdout}${stderr}\n# Save this script, and run it with bash as root.\n${script}`);
       failures.set(script, error);
       throw error;
@@ -41,10 +46,10 @@ export function checkScripts({ steps, scripts, runs }: ScriptTest): Promise<void
   return checkGenerated({ cases: scripts, runs, check });
 }
 
-/** Draws each of `items`. Shrinking first tries to omit each item, and only then simplifies the remaining items. */
+/** Draws each of `items`. Shrinking first omits items, beginning with the last, and then simplifies the others. */
 export function sequenceOf<T>(items: readonly fc.Arbitrary<T>[]): fc.Arbitrary<T[]> {
   const isKept = fc.option(fc.constant(true), { freq: 1_000_000 });
   return fc
     .tuple(fc.tuple(...items.map(() => isKept)), fc.tuple(...items))
-    .map(([kept, drawn]) => drawn.filter((_, at) => kept[at]));
+    .map(([kept, drawn]) => drawn.filter((_, at) => kept.at(-1 - at)));
 }

@@ -59,7 +59,7 @@ function faultsOf(options: string): Record<string, Text[]> {
   const watch = [
     changes,
     // Other rounds often change the keys of the files that were edited.
-    sh`${isPrefix ? sh`change ${namedOperations}` : change}; check; edit ${index}; edit ${index}; remove ${index}`,
+    sh`${isPrefix ? sh`change ${namedOperations}` : change}; check; set_access all f chown 3:4; change z=8; check; edit ${index}; edit ${index}; remove ${index}`,
     sh`${changes}; stop_watch ${signal}; ${several(change, 0, 2)}; start_watch`,
     sh`stop_watch KILL; ${changes}; ${crashes}; ${several(change, 0, 1)}; start_watch`,
   ];
