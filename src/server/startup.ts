@@ -62,6 +62,8 @@ import { isWildcard } from "../lib/hosts.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { SharedPeerPort } from "./shared_peer_port.ts";
 import { readNodeFile } from "../host/node_file.ts";
+import { rejoinAdvice } from "../host/node_process.ts";
+import { quoteWord } from "../lib/shell_quote.ts";
 import { membershipsOf } from "./checks/content_rules.ts";
 import { checkPorts } from "./checks/ports.ts";
 
@@ -328,6 +330,13 @@ async function planStart(
   if (tls !== null && managedMember(data) === null)
     (await import("./secure_node.ts")).secureNode(tls, logger, { hasPeers });
   checkServerList(settings, membership, changedIndex);
+  const hasAddress = [...serversOf(settings), ...servers, ...(settings.joined ?? [])].some(
+    (server) => server.id === id,
+  );
+  if (!hasAddress && membership.retired.includes(id))
+    throw new ProaError("USAGE", `Cannot start node ${id}: it was removed from its cluster`, {
+      hint: `if proa cluster members does not list it, empty ${quoteWord(data)} and ${rejoinAdvice(data)}`,
+    });
   const self = ownAddressOf(servers, settings);
   const bound = {
     replicate: listenAt(self.replicate, settings.listen),

@@ -50,6 +50,11 @@ const examples = {
     "on a add_host",
     "on a rehearse truncated raft.db-wal; printed 'is older than.*replace this node'",
   ],
+  "a node that has seen its own removal names it at the next start": [
+    "on a create plain 1 ada",
+    "on a add_host",
+    "on a remove_host running",
+  ],
 };
 
 for (const [title, steps] of variants([], { nightly: Object.entries(examples) }))
