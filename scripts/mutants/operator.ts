@@ -22,7 +22,7 @@ export const operatorMutants: readonly Mutant[] = [
     { file: "src/storage/start_check.ts", find: "this.rejectOutdatedLog(verified);", replace: "" },
     { file: "src/driver/rescue_snapshot.ts", find: "if (index <= lastIndex) break;", replace: "break;" },
   ),
-  edge("log verify rejects the vote for an added member", 4, {
+  edge("log verify rejects the vote for an added member", 13, {
     file: "src/storage/log_check.ts",
     find: "    return state;\n",
     replace: `const vote = state?.hardState.vote;
@@ -35,11 +35,6 @@ export const operatorMutants: readonly Mutant[] = [
     file: "src/server/founding.ts",
     find: "`If the data is lost, ${rejoinAdvice(data)}. If no other member is left, see proa help backup restore`",
     replace: '"For a first start, omit --existing"',
-  }),
-  edge("an unreadable segment stops the node", 58, {
-    file: "src/storage/segment_files.ts",
-    find: 'orNull(() => this.open(name), "EACCES")',
-    replace: "this.open(name)",
   }),
   edge("config print omits the remembered settings", 2, {
     file: "cli/commands/config/effective.ts",

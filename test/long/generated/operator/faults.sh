@@ -98,7 +98,8 @@ try_start() {
 read_everything() {
   local space
   for space in "${spaces[@]}"; do
-    http "$host" "/v1/spaces/$space/kv?prefix=k&consistency=stale" -H 'X-Proa-Timeout-Ms: 1000' -o /dev/null
+    http "$host" "/v1/spaces/$space/kv/k[0-$writes]?consistency=stale" -H 'X-Proa-Timeout-Ms: 300' >/dev/null
+    http "$host" "/v1/spaces/$space/kv?prefix=k&consistency=stale" -H 'X-Proa-Timeout-Ms: 300' >/dev/null
   done
 }
 

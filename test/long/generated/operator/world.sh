@@ -56,6 +56,7 @@ create_world() {
     echo "${each%:*}:x:${each#*:}:" >>/etc/group
   done
   echo '127.0.0.1 localhost' >/etc/hosts
+  echo 'none /srv/share tmpfs nofail' >/etc/fstab
   ln -s systemctl /srv/bin/journalctl
   ln -s /bin/true /srv/bin/systemd-sysusers
   chmod 777 /srv/{admin,tmp}
