@@ -29,6 +29,7 @@ import {
   restoredLogOf,
   writeRestoredSnapshot,
   MemoryStorage,
+  snapshotName,
   type SnapshotStore,
   type Storage,
 } from "../../storage/mod.ts";
@@ -318,6 +319,12 @@ export class SimDisk {
   private accept(writes: readonly Persist[]): void {
     const { watcher } = this.options;
     for (const write of writes) {
+      const name = write.compaction && snapshotName({ group: write.group, ...write.compaction.snapshot });
+      check(
+        name === null || this.snapshotNames.includes(name),
+        "S1",
+        () => `${name} is recorded before it is committed`,
+      );
       const { terms } = logStateOf(this.accepted, write.group);
       const lastIndex = (write.truncateFrom ?? terms.length + 1) - 1;
       const start = write.compaction?.compacted ?? { index: 0, term: 0 };
