@@ -18,8 +18,8 @@ export class ByteWriter {
    * The size of the buffer that {@link take} gave away. It is reallocated on the next write, which often never comes.
    */
   private takenCapacity = 0;
-  /** Null if there is no hole. Otherwise the written bytes cannot be read. */
-  private unfilled: Set<Hole> | null = null;
+  /** Null once all holes are filled. Until then, the written bytes cannot be read. */
+  private unfilled: { readonly holes: Hole[]; filledCount: number } | null = null;
 
   constructor(capacityBytes = 256) {
     this.buffer = new Uint8Array(capacityBytes);
@@ -79,7 +79,7 @@ export class ByteWriter {
     assert(hole.at === this.end, "a hole does not begin at the end of its writer");
     this.reserve(hole.length);
     this.end += hole.length;
-    (this.unfilled ??= new Set()).add(hole);
+    (this.unfilled ??= { holes: [], filledCount: 0 }).holes.push(hole);
   }
 
   get hasHoles(): boolean {
@@ -87,21 +87,22 @@ export class ByteWriter {
   }
 
   get holes(): readonly Hole[] {
-    return [...(this.unfilled ?? [])];
+    return this.unfilled?.holes ?? [];
   }
 
+  /** Call it once for each of {@link holes}. */
   fillHole(hole: Hole, bytes: Uint8Array): void {
-    assert(this.unfilled?.has(hole) === true, "a hole was filled twice, or after it was discarded");
+    assert(this.unfilled !== null, "a hole was filled twice, or after it was discarded");
     assert(bytes.length === hole.length, "a hole was filled with bytes of another length");
     this.buffer.set(bytes, hole.at);
-    this.forget(hole);
+    if (++this.unfilled.filledCount === this.unfilled.holes.length) this.unfilled = null;
   }
 
   /** A writer with the same bytes and holes. */
   clone(): ByteWriter {
     const clone = new ByteWriter(this.end);
     clone.bytes(this.buffer.subarray(0, this.end));
-    clone.unfilled = this.unfilled && new Set(this.unfilled);
+    clone.unfilled = this.unfilled && { holes: [...this.holes], filledCount: this.unfilled.filledCount };
     return clone;
   }
 
@@ -169,17 +170,14 @@ export class ByteWriter {
     assert(length <= this.end, "truncation beyond the end");
     this.end = length;
     if (this.unfilled === null) return;
-    for (const hole of this.holes) if (hole.at >= length) this.forget(hole);
+    assert(this.unfilled.filledCount === 0, "a writer was truncated while its holes are being filled");
+    const holes = this.holes.filter(({ at }) => at < length);
+    this.unfilled = holes.length === 0 ? null : { holes, filledCount: 0 };
   }
 
   /** Makes room for `bytes` more, so that writing them does not grow the buffer step by step. */
   reserve(bytes: number): void {
     if (this.end + bytes > this.buffer.length) this.grow(this.end + bytes);
-  }
-
-  private forget(hole: Hole): void {
-    this.unfilled?.delete(hole);
-    if (this.unfilled?.size === 0) this.unfilled = null;
   }
 
   private grow(needed: number): void {

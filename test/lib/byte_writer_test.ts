@@ -46,9 +46,10 @@ test("a writer cannot be read until each of its holes is filled or discarded", (
   writer.hole(first);
   writer.hole({ at: 2, length: 3 });
   const clone = writer.clone();
-  writer.fillHole(first, Uint8Array.of(1, 2));
-  for (const read of ["peek", "copied", "take"]) expect(() => writer[read]()).toThrow("before their holes were filled");
+  clone.fillHole(first, Uint8Array.of(1, 2));
+  for (const read of ["peek", "copied", "take"]) expect(() => clone[read]()).toThrow("before their holes were filled");
   writer.truncate(2);
+  writer.fillHole(first, Uint8Array.of(1, 2));
   expect([writer.take(), clone.holes.length]).toEqual([Uint8Array.of(1, 2), 2]);
   clone.reset();
   expect(() => clone.fillHole(first, Uint8Array.of(1, 2))).toThrow("after it was discarded");
