@@ -37,8 +37,8 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
   onRemoved: (name: string) => void = () => undefined;
   /** How many of `length` bytes one read or write transfers. */
   transferred: (length: number) => number = (length) => length;
-  /** The files that cannot be opened for reading, or whose reads fail. */
-  readonly unreadable = new Map<string, "EACCES" | "EIO">();
+  /** While it is set, no file can be opened for reading, or every read fails. */
+  readError: "EACCES" | "EIO" | null = null;
   private readonly files = new Map<string, MemoryFile>();
   /** The files whose removal is not durable. */
   private readonly removed = new Set<MemoryFile>();
@@ -64,7 +64,7 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     }
     const file = this.files.get(name);
     if (file === undefined || (flags === "r" && file.isLost)) throw systemError("ENOENT");
-    if (flags === "r" && this.unreadable.get(name) === "EACCES") throw systemError("EACCES");
+    if (flags === "r" && this.readError === "EACCES") throw systemError("EACCES");
     let descriptor = 0;
     while (this.descriptors.has(descriptor)) descriptor++;
     this.descriptors.set(descriptor, { file, flags, users: 0 });
@@ -89,8 +89,8 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
   }
 
   read(descriptor: number, into: Uint8Array, position: number): number {
-    const { name, content } = this.opened(descriptor).file;
-    if (this.unreadable.get(name) === "EIO") throw systemError("EIO");
+    const { content } = this.opened(descriptor).file;
+    if (this.readError === "EIO") throw systemError("EIO");
     const bytes = content.peek().subarray(position, position + this.transferred(into.length));
     into.set(bytes);
     return bytes.length;
@@ -103,7 +103,7 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     position: number,
     done: (error: Error | null, count: number) => void,
   ): void {
-    const error = this.unreadable.get(this.opened(descriptor).file.name) === "EIO" ? systemError("EIO") : null;
+    const error = this.readError === "EIO" ? systemError("EIO") : null;
     const count = error === null ? this.read(descriptor, into, position) : 0;
     this.inBackground("load", descriptor, () => done(error, count));
   }

@@ -44,11 +44,15 @@ export const diskFaults = {
     // The operator of whole nodes removes members and moves spaces without regard to their disks.
     const { isWhole, faults } = cluster.plan;
     if (isWhole && faults.has("members")) return;
-    for (const host of cluster.machines) undoAfter(Infinity, () => host.disk.folder.unreadable.clear());
     repeat(intervalMs / 3, () => {
       const victim = cluster.victim(random);
       const groups = isWhole ? [0] : Array.from(cluster.groups.all, ({ group }) => group);
       if (!cluster.survives((host) => host === victim || host.isLost)) return;
+      if (happens(random, 0.4) && !(isWhole && faults.has("spaces")))
+        return undoAfter(
+          between(random, 0, 2 * intervalMs),
+          victim.disk.failReads(pick(random, ["EACCES", "EIO"] as const)),
+        );
       for (let left = pick(random, [1, 3, 10]); left > 0; left--) victim.disk.corruptSegment(random, groups);
       if (victim.isUp && victim.disk.hasCorruptValues && happens(random, 0.2)) victim.crash(); // it reads its log again
     });

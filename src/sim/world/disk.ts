@@ -290,7 +290,7 @@ export class SimDisk {
     this.memory.corrupt(0, { index: compacted.index + random.integer(1, count), bit: random.integer(0, 31) });
   }
 
-  /** Flips a bit of a segment of one of `groups`, truncates or deletes it, or makes several unreadable until a restart. */
+  /** Flips a bit of a segment of one of `groups`, truncates that segment or deletes it. */
   corruptSegment(random: Random, groups: readonly GroupId[]): void {
     const isTarget = ([name, bytes]: [string, number]): boolean =>
       bytes > 0 && name.endsWith(".segment") && groups.includes(Number.parseInt(name));
@@ -299,11 +299,16 @@ export class SimDisk {
     const [name, bytes] = pick(random, files);
     const offset = random.integer(0, bytes - 1);
     this.hasCorruptValues = true;
-    const kind = pick(random, ["bit", "bit", "bit", "bit", "end", "file", "EIO", "EACCES"] as const);
-    if (kind === "bit") this.folder.corrupt(name, offset);
-    else if (kind === "end" || kind === "file") this.folder.truncate(name, kind === "end" ? offset : null);
-    else
-      for (const [other] of files) if (other === name || happens(random, 0.5)) this.folder.unreadable.set(other, kind);
+    if (happens(random, 0.8)) this.folder.corrupt(name, offset);
+    else this.folder.truncate(name, pick(random, [offset, null]));
+  }
+
+  /** Reads of segments fail until a restart, or until the returned function is called. */
+  failReads(code: "EACCES" | "EIO"): () => void {
+    const { folder } = this;
+    this.hasCorruptValues = true;
+    folder.readError = code;
+    return () => (folder.readError = null);
   }
 
   /** From now on nothing becomes durable, until {@link release}. */

@@ -34,7 +34,7 @@ export class ObservedSegments extends SegmentFiles {
       return this.checked(name, range, super.read(name, range));
     } catch (cause) {
       // A node that may not read its own log stops, as after a failed write. A load must never stop it.
-      if (!(cause instanceof ProaError) || this.memory.unreadable.get(name) !== "EACCES") throw cause;
+      if (!(cause instanceof ProaError) || this.memory.readError !== "EACCES") throw cause;
       throw new ProaError("DISK_FAILED", cause.message, { cause });
     }
   }
