@@ -92,7 +92,7 @@ export const segmentMutants: readonly Mutant[] = [
     replace: "",
   }),
   {
-    name: "edge: an unreadable segment stops the node",
+    name: "edge: an unreadable segment stops a simulated node",
     edits: [
       {
         file: files,
