@@ -48,7 +48,10 @@ export class Versions {
   private readonly data: RowData = {
     key: 0,
     previous: noRow,
-    ...zeroMetadata,
+    createRevision: 0,
+    modRevision: 0,
+    version: 0,
+    lease: 0,
     hashHigh: 0,
     hashLow: 0,
     slab: 0,
