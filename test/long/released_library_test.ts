@@ -31,7 +31,8 @@ const obstacle = obstacleToReleasedBuilds();
 const releases: readonly Release[] = runsAllSetups ? allReleases : [latestRelease];
 
 /** `Client.run` takes an encoder for the wire protocol. No release exported its type or a function that creates one. */
-const renamedInternalField = /\.run\(operation\)\.(doing: was removed|operationName: is now required)$/;
+const internalChange =
+  /\.run\(operation\)\.((doing|encode\(writer\)\.skip): was removed|operationName: is now required)$/;
 
 describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`, () => {
   test(
@@ -53,7 +54,7 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
         const changes = pairs.flatMap((pair) =>
           breakingChanges(program, pair).map((change) => `${pair.name}: ${change}`),
         );
-        expect(changes.filter((change) => !renamedInternalField.test(change))).toEqual([]);
+        expect(changes.filter((change) => !internalChange.test(change))).toEqual([]);
       }),
     600_000,
   );
@@ -164,7 +165,14 @@ async function expectExamplesToCompile(directory: string, declarations: Readonly
   ]);
   expect(files.length).toBeGreaterThan(11 * releases.length);
   const paths = Object.fromEntries([...declarations].map(([entry, path]) => [entry, [path]]));
-  const options = { paths, allowJs: true, checkJs: true, noImplicitAny: false }; // the guides of 0.2.0 use JavaScript
+  // The guides use JavaScript, which was not written for the additional checks of this project.
+  const relaxed = {
+    noImplicitAny: false,
+    noUnusedLocals: false,
+    noUnusedParameters: false,
+    noUncheckedIndexedAccess: false,
+  };
+  const options = { paths, allowJs: true, checkJs: true, ...relaxed };
   expect(await compile(directory, files, options)).toEqual({ status: 0, stdout: "", stderr: "" });
 }
 
