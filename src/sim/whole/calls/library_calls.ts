@@ -123,13 +123,15 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
       send: (client) => Array.fromAsync(differences(client, selectionOf(range), { from, until })),
       needs: (user) => user.may("read", range),
       tolerates: ["COMPACTED", "FUTURE_REVISION"],
-      expect: (store) =>
-        draw.mix.keys.toSorted().flatMap((key) => {
+      expect(store) {
+        const keys = new Set([from, until].flatMap((at) => store.find(range, at).map(({ key }) => key)));
+        return [...keys].toSorted().flatMap((key) => {
           const [before, after] = [from, until].map((at) => store.find(range, at).find((one) => one.key === key));
           return before?.version.value === after?.version.value
             ? []
             : [{ before: itemOf(before), after: itemOf(after) }];
-        }),
+        });
+      },
     };
   },
   revert(draw) {
