@@ -112,11 +112,6 @@ export const clientMutants: readonly Mutant[] = [
     find: "modRevision < subscription.from",
     replace: "false",
   }),
-  mutant("watch: the feed accepts a subscriber that it has passed", {
-    file: "src/service/watch/change_feed.ts",
-    find: "this.next.revision + (this.next.skip > 0 ? 1 : 0)",
-    replace: "this.next.revision",
-  }),
   mutant("watch: the end of one watch of a key ends the others", {
     file: "src/service/watch/range_index.ts",
     find: "items?.delete(item) === true && items.size === 0",

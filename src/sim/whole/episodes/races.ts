@@ -44,8 +44,8 @@ export async function raceForPeriod(stage: Stage): Promise<void> {
   const draw = new Draws(rivals[0]);
   const first = draw.of([1000, 60_000, 60_000]);
   for (const periodMs of [first, draw.of([60_000, 3_600_000, 3_600_000]), ...(draw.chance(0.5) ? [first] : [])]) {
-    const contend = (next: Draws) => jobs.call(next, { periodMs, jobMs: next.roundTripsMs(1), wait: next.chance(0.3) });
-    await race(rivals, { calls: 1, freezeMsMax: 1000, freezeShare: 0.8, contend });
+    const contend = (next: Draws) => jobs.call(next, { periodMs, jobMs: next.roundTripsMs(1), wait: next.chance(0.2) });
+    await race(rivals, { calls: 1, freezeMsMax: 1000, freezeShare: 0.9, contend });
   }
 }
 

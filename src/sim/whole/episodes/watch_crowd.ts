@@ -31,7 +31,7 @@ interface Member {
 /** The watches at the start, and how many come and go in a round. A watch on a shared stream costs least. */
 const crowds = {
   etcd: { size: 32, rounds: 14, arrivals: 7, departures: 8 },
-  library: { size: 4, rounds: 5, arrivals: 2, departures: 1 },
+  library: { size: 4, rounds: 6, arrivals: 3, departures: 3 },
   rest: { size: 3, rounds: 3, arrivals: 1, departures: 1 },
 };
 
