@@ -18,9 +18,9 @@ export const clientMutants: readonly Mutant[] = [
     replace: "unseen.revision = apply(step, items) ?? unseen.revision;",
   }),
   mutant("edge: a watch misses the put that follows it", {
-    file: "src/client/watch/watch_starts.ts",
-    find: "this.starts.size > 0",
-    replace: "false",
+    file: "src/client/client.ts",
+    find: "changes(starts.open({ ...options, signal }, pin).revision)",
+    replace: "changes({ then: (done, fail) => this.revision(pin.add({ signal })).then(done, fail) })",
   }),
   mutant("edge: a closed client reports a lost quorum", {
     file: "src/client/leases/wait_limit.ts",

@@ -9,6 +9,11 @@ function mutant(name: string, edit: Edit, scenario: Scenario): Mutant {
 
 export const waitMutants: readonly Mutant[] = [
   mutant(
+    "a write overtakes the start of a watch",
+    { file: "src/client/watch/watch_starts.ts", find: "this.starts.size > 0", replace: "false" },
+    { file: "test/client/watch_start_test.ts", title: "a watch sees every kind of write" },
+  ),
+  mutant(
     "a restore gets a new lineage",
     { file: "src/recovery/fencing.ts", find: "store.amend({ records });", replace: "" },
     { file: "test/recovery/lineage_test.ts", title: "have its id as their lineage" },
