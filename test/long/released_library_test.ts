@@ -31,8 +31,7 @@ const obstacle = obstacleToReleasedBuilds();
 const releases: readonly Release[] = runsAllSetups ? allReleases : [latestRelease];
 
 /** `Client.run` takes an encoder for the wire protocol. No release exported its type or a function that creates one. */
-const internalChange =
-  /\.run\(operation\)\.((doing|encode\(writer\)\.skip): was removed|operationName: is now required)$/;
+const renamedInternalField = /\.run\(operation\)\.(doing: was removed|operationName: is now required)$/;
 
 describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`, () => {
   test(
@@ -54,7 +53,7 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
         const changes = pairs.flatMap((pair) =>
           breakingChanges(program, pair).map((change) => `${pair.name}: ${change}`),
         );
-        expect(changes.filter((change) => !internalChange.test(change))).toEqual([]);
+        expect(changes.filter((change) => !renamedInternalField.test(change))).toEqual([]);
       }),
     600_000,
   );
