@@ -9,7 +9,11 @@
 import process from "node:process";
 import fc from "fast-check";
 
-const { FUZZ_SEED = "1", FUZZ_RUNS, FUZZ_SECONDS, FUZZ_SHRINK, CI } = process.env;
+const FUZZ_SEED = process.env["FUZZ_SEED"] ?? "1";
+const FUZZ_RUNS = process.env["FUZZ_RUNS"];
+const FUZZ_SECONDS = process.env["FUZZ_SECONDS"];
+const FUZZ_SHRINK = process.env["FUZZ_SHRINK"];
+const CI = process.env["CI"];
 /** Each attempt to shrink a case runs real processes. CI must report a failure soon, and a person can wait longer. */
 const shrinkMs = CI === undefined || FUZZ_SECONDS !== undefined ? 600_000 : 60_000;
 
