@@ -61,8 +61,9 @@ export const exceptions: readonly Exception[] = [
       "Running commands took a new cluster for their own. The status now has a lineage, which tells them apart.",
     edits: [
       {
-        find: "expect(api.problems)",
-        replace: 'expect(api.problems.filter((text) => !text.includes(".lineage is not described")))',
+        path: "test/protocols/rest/described_api.ts",
+        find: "await response.clone().json()",
+        replace: 'JSON.parse(await response.clone().text(), (key, value) => (key === "lineage" ? undefined : value))',
       },
     ],
   },
