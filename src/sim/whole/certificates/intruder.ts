@@ -121,7 +121,8 @@ export class Intruder {
   /** The connections have ended with the former process. */
   onRestart(): void {
     this.peerConnection = null;
-    this.heldBack.length = 0;
+    const hadStreams = this.heldBack.splice(0).length > 0;
+    if (hadStreams && this.credentials.revocation() === undefined) this.openStreams();
   }
 
   private get library(): Client {

@@ -1,6 +1,6 @@
 /** Faults that strike a node at a step of a rotation. The steps take milliseconds, so faults at random times miss them. */
 import type { Random } from "../../../lib/random.ts";
-import { adoptedRecordPrefix } from "../../../service/join/join_records.ts";
+import { adoptedRecordPrefix, rotationIn } from "../../../service/join/join_records.ts";
 import type { Store } from "../../../store/mod.ts";
 import { between, happens, pick } from "../../run/random_draws.ts";
 import type { Host } from "../../world/host.ts";
@@ -30,18 +30,17 @@ const outages = {
   },
 } satisfies Record<string, (cluster: ManagedCluster, host: Host) => () => void>;
 
+type OutageName = keyof typeof outages;
+
 /** A node changes about this many files in one rotation. */
 const writesPerRotation = 12;
 
 /** Schedules one outage of `host` for the rotation that begins now. */
 export function planOutage(cluster: ManagedCluster, random: Random, host: Host, durationMs: number): void {
   const { timeline } = cluster;
-  const name = pick(random, Object.keys(outages) as readonly (keyof typeof outages)[]);
-  const begin = (): void => {
-    cluster.trace.note(host.id, () => `fault: n${host.id} ${name} for ${Math.round(durationMs)} ms`);
-    timeline.after(durationMs, outages[name](cluster, host));
-  };
-  let reportsLeft = pick(random, [0, 1, 1, 2, 2, 2]);
+  const name = pick(random, Object.keys(outages) as readonly OutageName[]);
+  const begin = (): void => beginOutage(cluster, host, name, durationMs);
+  let reportsLeft = pick(random, [0, 1, 1, 2]);
   if (reportsLeft === 0) return void timeline.after(between(random, 0, 10 * cluster.plan.delayMs), begin);
   let reported: number | undefined;
   const onEntry = ({ records }: Store): void => {
@@ -51,6 +50,23 @@ export function planOutage(cluster: ManagedCluster, random: Random, host: Host, 
     if (reportsLeft > 0) return;
     cluster.entryListeners.delete(onEntry);
     timeline.after(0, begin);
+  };
+  cluster.entryListeners.add(onEntry);
+}
+
+/** `host` does not learn that the end of the next rotation is committed, unless it leads by then. */
+export function planMissedEnd(cluster: ManagedCluster, random: Random, host: Host): void {
+  const name = pick(random, ["is cut off", "reaches no peer port", "reaches no peer port", "restarts alone"] as const);
+  let hasBegun = false;
+  const onEntry = ({ records }: Store): void => {
+    const isRotating = rotationIn(records) !== null;
+    hasBegun ||= isRotating;
+    if (isRotating || !hasBegun) return;
+    cluster.entryListeners.delete(onEntry);
+    cluster.timeline.after(0, () => {
+      cluster.network.dropAll(); // the leader has already sent its commit index
+      beginOutage(cluster, host, name, between(random, 300, 1500));
+    });
   };
   cluster.entryListeners.add(onEntry);
 }
@@ -70,6 +86,11 @@ export function planWriteFailure(cluster: ManagedCluster, random: Random, host: 
     return writesLeft > 0;
   };
   writeGuards.add(permits);
+}
+
+function beginOutage(cluster: ManagedCluster, host: Host, name: OutageName, durationMs: number): void {
+  cluster.trace.note(host.id, () => `fault: n${host.id} ${name} for ${Math.round(durationMs)} ms`);
+  cluster.timeline.after(durationMs, outages[name](cluster, host));
 }
 
 /** Clients still reach the node. */

@@ -24,7 +24,7 @@ import {
   credentialsOfRestoredNode,
   type OldCredentials,
 } from "./old_credentials.ts";
-import { planOutage, planWriteFailure } from "./outages.ts";
+import { planMissedEnd, planOutage, planWriteFailure } from "./outages.ts";
 import { Revocations } from "./revocations.ts";
 
 /** The faults of the seed that also strike this cluster. */
@@ -134,17 +134,22 @@ export class Rotations {
     const isForced = happens(random, 0.3);
     // A forced rotation may leave the same nodes out again.
     if (!isForced || happens(random, 0.5)) administrator.copyCa(ca.cert);
-    const victims = sample(random, cluster.members, pick(random, [1, 1, 2]));
-    await this.leak(ca, victims);
+    const victims = sample(random, cluster.members, pick(random, [0, 0, 1, 1, 1, 2]));
+    const followers = cluster.members.filter((host) => host !== cluster.leader);
+    const late = sample(random, followers, Number(happens(random, 0.85)));
+    await this.leak(ca, [...victims, ...late]);
+    for (const host of late) planMissedEnd(cluster, random, host);
     for (const host of victims) planOutage(cluster, random, host, between(random, 1000, 2000) + (isForced ? 2000 : 0));
     if (happens(random, 0.5)) planWriteFailure(cluster, random, pick(random, cluster.members));
 
-    const overlapMs = pick(random, [0, 0, 0, 700, longOverlapMs]);
+    const overlapMs = pick(random, [0, 0, 1000, longOverlapMs]);
     await administrator.rotate(ca.cert, overlapMs, isForced);
     if (happens(random, 0.15)) await this.addNode();
     if (happens(random, 0.15)) await this.removeNode();
     let token: string | null = null;
     if (overlapMs === longOverlapMs) {
+      if (!isForced) await administrator.awaitStatus("begin the overlap", (status) => status.waiting_for.length === 0);
+      await cluster.sleep(between(random, 0, 500));
       await this.writeWithNewCertificate(ca);
       ({ token } = await administrator.createJoinToken());
       await administrator.rotate(ca.cert, 0, isForced);
