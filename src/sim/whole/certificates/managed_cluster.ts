@@ -26,7 +26,7 @@ export class ManagedCluster extends WholeCluster {
   /** With the short lifetime, renewals overlap with rotations. */
   readonly certLifetime = pick(streamOf(this.plan.seed, "certificate lifetime"), [8000, certificateLifetimeMsDefault]);
   /** The space in which clients and intruders use keys. */
-  readonly space = this.plan.faults.has("spaces") ? otherSpace : defaultSpace;
+  readonly space = this.plan.seed % 2 === 1 ? otherSpace : defaultSpace;
   /** Called when the first node has applied an entry of `default`. */
   readonly entryListeners = new Set<(store: Store) => void>();
   /** Called before a running node changes a file. The change fails if one of them returns false. */

@@ -8,6 +8,7 @@ import { asProaError, ProaError } from "../../../lib/errors.ts";
 import type { Random } from "../../../lib/random.ts";
 import type { KeyPair } from "../../../net/tls/issue.ts";
 import { defaultSegmentLimits } from "../../../storage/mod.ts";
+import { defaultSpace } from "../../../wire/mod.ts";
 import { startFaults } from "../../faults/start_faults.ts";
 import type { FaultName, Plan } from "../../run/plan.ts";
 import { between, happens, pick, sample, streamOf } from "../../run/random_draws.ts";
@@ -43,7 +44,6 @@ const sharedFaults: readonly FaultName[] = [
   "slow-replays",
   "transfers",
   "lags",
-  "spaces",
 ];
 const longOverlapMs = 3_600_000;
 
@@ -119,12 +119,12 @@ export class Rotations {
       await administrator.insist("revoke the join token", ({ admin }) => admin.revokeJoinToken(id));
       await this.checkEndedToken(token);
     }
-    if (cluster.plan.faults.has("spaces")) {
-      const some = sample(random, cluster.membership.voters, random.integer(1, voters));
-      const space = { name: cluster.space, voters: pick(random, [null, some]) };
+    if (cluster.space !== defaultSpace) {
+      const some = sample(random, cluster.membership.voters, random.integer(1, 2));
+      const space = { name: cluster.space, voters: pick(random, [null, some, some, some]) };
       await administrator.insist("create a space", ({ admin }) => admin.createSpace(space));
     }
-    if (happens(random, 0.4)) await administrator.insist("disable users", ({ admin }) => admin.setAuth(false));
+    if (happens(random, 0.5)) await administrator.insist("disable users", ({ admin }) => admin.setAuth(false));
     await this.write();
   }
 
