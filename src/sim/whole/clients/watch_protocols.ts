@@ -93,7 +93,7 @@ export async function watchLibrary(draw: Draws, watch: Watch, signal: AbortSigna
     if (stop === "throw") session.cluster.spawn(steps.throw(signal.reason).catch(asProaError));
   });
   session.cluster.sockets.disposals.add(stopListening);
-  if (draw.chance(0.3)) await session.sleep(draw.roundTripsMs(4));
+  if (draw.chance(0.4)) await session.sleep(draw.roundTripsMs(4));
   let existing: unknown[] | null = start.initial === true ? [] : null;
   for await (const step of steps) {
     check(

@@ -31,7 +31,7 @@ interface Member {
 /** The watches at the start, and how many come and go in a round. A watch on a shared stream costs least. */
 const crowds = {
   etcd: { size: 32, rounds: 14, arrivals: 7, departures: 8 },
-  library: { size: 4, rounds: 6, arrivals: 3, departures: 3 },
+  library: { size: 6, rounds: 9, arrivals: 1, departures: 1 },
   rest: { size: 3, rounds: 3, arrivals: 1, departures: 1 },
 };
 
@@ -89,7 +89,7 @@ function etcdMember(stage: Stage, draw: Draws, stream: EtcdWatches): Member {
 }
 
 function watchMember(stage: Stage, draw: Draws, kind: WatcherKind): Member {
-  const watch = drawWatch(draw, kind, draw.chance(0.5) ? allKeys(stage) : drawKeys(stage, draw), 0.4);
+  const watch = drawWatch(draw, kind, draw.chance(0.5) ? allKeys(stage) : drawKeys(stage, draw), 0.3);
   if (kind === "library" && draw.chance(0.7)) {
     // Equal watches share their requests.
     const twin = startWatch(stage, draw, kind, { ...watch, check: watch.check.twin() });
