@@ -62,9 +62,11 @@ export async function startStoreNode(
       async check(settings, planned) {
         await managed.check(settings, planned);
         const { log, isOpen } = planned;
-        mayHaveLostPki = settings.tls === null && settings.insecure !== true && log !== null && mentionsUsers(log);
+        const isPlain = settings.tls === null && settings.insecure !== true;
         const mayExposeUsers = isOpen && settings.insecure !== true && settings.managed?.init !== true;
-        if (mayExposeUsers && log !== null && mentionsUsers(log) && readCommitted(log, hasUsersWithoutCa) === true)
+        const mayHaveUsers = (isPlain || mayExposeUsers) && log !== null && mentionsUsers(log);
+        mayHaveLostPki = isPlain && mayHaveUsers;
+        if (mayExposeUsers && mayHaveUsers && readCommitted(log, hasUsersWithoutCa) === true)
           throw openPeerPortError(settings.id);
         await checkClientFiles(settings, environment.logger);
       },
