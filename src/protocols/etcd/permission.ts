@@ -4,7 +4,7 @@ import { authorize, type Check, ensureAllowed } from "../../service/call.ts";
 import type { ChangesQuery } from "../../wire/mod.ts";
 import { callOf, type EtcdContext } from "./context.ts";
 import { expiredToken } from "../../service/access/access_errors.ts";
-import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
+import { holdMessage } from "../../service/access/startup_gate.ts";
 import { requestTimeoutMs } from "./store_access.ts";
 
 /** If authentication is enabled, throws UNAUTHORIZED or FORBIDDEN unless the client has the role root. */
@@ -38,18 +38,7 @@ export function authorizeWatch(context: EtcdContext, query: ChangesQuery): Promi
 /** Holds a request on an open call at the same gate as a new call. Null if it need not wait. */
 export function confirmCredentials({ service, user: { credentials } }: EtcdContext): Promise<void> | null {
   if (service.access.trust?.mayHaveEnded(credentials) !== true) return null;
-  return new Promise((resolve, reject) => {
-    holdUntilCaughtUp(
-      service,
-      {
-        kind: "read",
-        credentials,
-        groupOf: () => service.group,
-        timeoutMs: requestTimeoutMs,
-        bytes: 0,
-        failsFast: false,
-      },
-      (error) => (error === null ? resolve() : reject(error)),
-    );
+  return holdMessage(service, credentials, 0, requestTimeoutMs).then((error) => {
+    if (error !== null) throw error;
   });
 }

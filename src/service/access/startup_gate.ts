@@ -42,14 +42,15 @@ export function mustConfirmChanges({ access, group }: ServiceContext, credential
   return group !== groupZero && access.trust?.mayHaveEnded(credentials) === true;
 }
 
-/** Holds changes of the size `bytes` at the gate. Resolves to null if they may be sent. */
-export function confirmChanges(
+/** Holds a message of an open stream, of the size `bytes`, at the gate. Resolves to null if it may pass. */
+export function holdMessage(
   context: ServiceContext,
   credentials: Credentials,
   bytes: number,
+  timeoutMs = confirmTimeoutMs,
 ): Promise<ProaError | null> {
   const groupOf = (): GroupId => context.group;
-  const request = { kind: "read", credentials, groupOf, timeoutMs: confirmTimeoutMs, bytes, failsFast: false } as const;
+  const request = { kind: "read", credentials, groupOf, timeoutMs, bytes, failsFast: false } as const;
   return new Promise((resolve) => void holdUntilCaughtUp(context, request, resolve));
 }
 

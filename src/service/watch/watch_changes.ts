@@ -2,7 +2,7 @@
 import type { ProaError } from "../../lib/errors.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { validateQuery, validationError } from "../../wire/mod.ts";
-import { confirmChanges, mustConfirmChanges } from "../access/startup_gate.ts";
+import { holdMessage, mustConfirmChanges } from "../access/startup_gate.ts";
 import { deny } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
 import { failed, type OnOutcome, type WatchPoll } from "../request.ts";
@@ -24,7 +24,7 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
     const deliver = (error: ProaError | null): void => {
       if (!isCancelled) end(error === null ? { ...outcome, body } : failed(error));
     };
-    detach(confirmChanges(context, credentials, body.length).then(deliver));
+    detach(holdMessage(context, credentials, body.length).then(deliver));
   };
   const start = (): void =>
     access.decide(

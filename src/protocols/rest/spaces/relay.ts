@@ -1,6 +1,6 @@
 /** Relays a request that only a host of the space can serve, such as a stream, and returns the response unchanged. */
 import { ServerResponse } from "../../../net/http/response.ts";
-import { confirmChanges, mustConfirmChanges } from "../../../service/access/startup_gate.ts";
+import { holdMessage, mustConfirmChanges } from "../../../service/access/startup_gate.ts";
 import { deny } from "../../../service/call.ts";
 import type { Exchange } from "../request/exchange.ts";
 import { chunkedHeaders } from "../request/responses.ts";
@@ -45,7 +45,7 @@ function relayedBody(
   const read = async (): ReturnType<typeof reader.read> => {
     const next = await reader.read();
     if (next.done || !mustConfirmChanges(context, credentials)) return next;
-    const error = await confirmChanges(context, credentials, next.value.length);
+    const error = await holdMessage(context, credentials, next.value.length);
     if (error === null) return next;
     await cancel();
     throw error;
