@@ -1,4 +1,5 @@
 /** Resolves the settings of a node. In order of precedence: flag, variable, configuration file, default. */
+import { snakeCase } from "../../src/lib/snake_case.ts";
 import { formerNameOf } from "../parser/aliases.ts";
 import { kebabCase } from "../parser/command.ts";
 import { certKeyVariable, readVariable } from "../parser/global_options.ts";
@@ -119,7 +120,7 @@ export function valuesOf(resolved: ReadonlyMap<NodeSettingName, SourcedValue>): 
 /** The variable that stands for a setting: `PROA_ELECTION_TIMEOUT`. */
 export function variableOf(name: string): string {
   if (name === "key") return certKeyVariable;
-  return `PROA_${kebabCase(name).replaceAll("-", "_").toUpperCase()}`;
+  return `PROA_${snakeCase(name).toUpperCase()}`;
 }
 
 /** The variable that sets `name` in `env`, under its current or its former name; null if neither is set. */

@@ -1,4 +1,5 @@
 /** The flags and configuration keys of the node settings. */
+import { snakeCase } from "../../src/lib/snake_case.ts";
 import {
   type NodeSettingName,
   type NodeSettingValues,
@@ -6,7 +7,7 @@ import {
   settingOf,
 } from "../../src/server/node_settings.ts";
 import { formerNameOf } from "../parser/aliases.ts";
-import { kebabCase, option, type OptionSpec } from "../parser/command.ts";
+import { option, type OptionSpec } from "../parser/command.ts";
 
 /** The flags of all settings, for a command. */
 export const nodeSettingFlags = Object.fromEntries(
@@ -21,5 +22,5 @@ export const nodeSettingFlags = Object.fromEntries(
 export function keysOf(name: NodeSettingName): readonly string[] {
   const { key } = settingOf(name);
   const former = formerNameOf(name);
-  return former === null ? [key] : [key, key.replace(/[^.]+$/, kebabCase(former).replaceAll("-", "_"))];
+  return former === null ? [key] : [key, key.replace(/[^.]+$/, snakeCase(former))];
 }

@@ -1,5 +1,6 @@
 /** An event as JSON: the same for `GET /v1/events` and for `proa cluster events --json`. */
 import { isRecord } from "../lib/json.ts";
+import { snakeCase } from "../lib/snake_case.ts";
 import { type EventKind, kinds, type NodeEvent, textOf } from "./event.ts";
 import type { Fact, Facts } from "./facts.ts";
 
@@ -32,11 +33,6 @@ export function eventJson(event: NodeEvent): EventJson {
     facts: Object.fromEntries(Object.entries(facts).map(([name, value]) => [snakeCase(name), rounded(value)])),
     text: textOf(event),
   };
-}
-
-/** Converts a field name to its JSON form: `lastIndex` becomes `last_index`. */
-export function snakeCase(name: string): string {
-  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 
 function timeText(ms: number): string {

@@ -2,6 +2,7 @@
  * The table of all node settings. Flags, variables, configuration keys, the options of the server and both records in
  * `security.json` are derived from it. Every command loads this file, so it imports only types from the server.
  */
+import { snakeCase } from "../lib/snake_case.ts";
 import type { EtcdOptions } from "../protocols/etcd/mod.ts";
 import type { NodeLimits } from "../store/groups/mod.ts";
 import { commandHardLimits } from "../wire/limits.ts";
@@ -471,7 +472,7 @@ export function settingOf(name: NodeSettingName): CompleteRow {
 }
 
 function withDefaults(name: string, row: Row): CompleteRow {
-  const key = row.key ?? name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+  const key = row.key ?? snakeCase(name);
   return { key, recordKey: key, option: name, sample: row.defaultText ?? true, ...row };
 }
 

@@ -1,7 +1,8 @@
 /** The manual lists every kind of event as it is defined. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { type Facts, snakeCase, topics } from "../../src/events/mod.ts";
+import { type Facts, topics } from "../../src/events/mod.ts";
+import { snakeCase } from "../../src/lib/snake_case.ts";
 
 const manual = readFileSync(new URL("../../docs/operating/events.md", import.meta.url), "utf8");
 /** Tables are padded where they are edited. */
