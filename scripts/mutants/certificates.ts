@@ -1,5 +1,5 @@
 /** Bugs in the rules for certificates. The seeds of `proa sim --whole` with the fault "rotations" find them. */
-import type { Edit, Mutant } from "./mutant.ts";
+import { type Mutant, wholeMutant } from "./mutant.ts";
 
 const adoption = "src/service/join/ca_adoption.ts";
 const rotation = "src/service/join/ca_rotation.ts";
@@ -8,104 +8,104 @@ const policy = "src/server/managed/certificate_policy.ts";
 const directory = "src/server/managed/pki_directory.ts";
 const maintenance = "src/server/managed/pki_maintenance.ts";
 
-function mutant(name: string, ...edits: readonly Edit[]): Mutant {
-  return { name, edits, isWhole: true };
-}
-
 const acceptsOldPeers = { file: maintenance, find: "pki.supersede(authority.previous.cert);", replace: "void 0;" };
 const confirmsEarly = { file: adoption, find: "value: isSuperseded ? value : null", replace: "value" };
 
 export const certificateMutants: readonly Mutant[] = [
-  mutant("edge: certificates: an old disk is a peer of a node that missed the end", acceptsOldPeers, confirmsEarly),
-  mutant("edge: certificates: a cut-off node serves the open etcd streams of an ended CA", {
+  wholeMutant(
+    "edge: certificates: an old disk is a peer of a node that missed the end",
+    acceptsOldPeers,
+    confirmsEarly,
+  ),
+  wholeMutant("edge: certificates: a cut-off node serves the open etcd streams of an ended CA", {
     file: "src/protocols/etcd/interceptors.ts",
     find: "if (confirmation === null) return",
     replace: `const isRemoved = call.context.service.access.trust?.checkRemoval(call.context.user.credentials);
       confirmation?.catch(() => undefined);
       if (confirmation === null || !isRemoved) return`,
   }),
-  mutant("edge: certificates: a removed node keeps its open connections", {
+  wholeMutant("edge: certificates: a removed node keeps its open connections", {
     file: policy,
     find: "return member !== null && this.isRevoked(member);",
     replace: "return false;",
   }),
-  mutant("certificates: a node that missed the end serves the clients of the old CA", {
+  wholeMutant("certificates: a node that missed the end serves the clients of the old CA", {
     file: trust,
     find: '(this.statusOf(certificate) !== "current" || this.isRevoked(certificate))',
     replace: "this.isRevoked(certificate)",
   }),
-  mutant("certificates: a node that missed the end accepts old tokens", {
+  wholeMutant("certificates: a node that missed the end accepts old tokens", {
     file: trust,
     find: "return isRotating && authorization",
     replace: "return false && authorization",
   }),
-  mutant("certificates: a node confirms before it rejects old peers", confirmsEarly),
-  mutant("certificates: the connections of old peers stay open until the end", {
+  wholeMutant("certificates: a node confirms before it rejects old peers", confirmsEarly),
+  wholeMutant("certificates: the connections of old peers stay open until the end", {
     file: maintenance,
     find: "(isNode ? memberCas : cas)",
     replace: "cas",
   }),
-  mutant("certificates: a node forwards requests to an old disk", {
+  wholeMutant("certificates: a node forwards requests to an old disk", {
     file: "src/server/secure_node.ts",
     find: "if (ca === undefined) return material;",
     replace: "return material;",
   }),
-  mutant("certificates: a rotation leaves out a node without --force", {
+  wholeMutant("certificates: a rotation leaves out a node without --force", {
     file: adoption,
     find: "rotation?.isForced !== true ||",
     replace: "rotation === null ||",
   }),
-  mutant("certificates: a rotation does not wait for learners", {
+  wholeMutant("certificates: a rotation does not wait for learners", {
     file: adoption,
     find: "memberIds(node.status(groupZero).members)",
     replace: "node.status(groupZero).members.voters",
   }),
-  mutant("certificates: the overlap is ignored", {
+  wholeMutant("certificates: the overlap is ignored", {
     file: rotation,
     find: "platform.wallTime() + overlapMs",
     replace: "platform.wallTime()",
   }),
-  mutant("certificates: access tokens outlast their CA", {
+  wholeMutant("certificates: access tokens outlast their CA", {
     file: rotation,
     find: "await endAccessTokens(call, [",
     replace: "await changeRecords(call, [",
   }),
-  mutant("certificates: join tokens outlast their CA", {
+  wholeMutant("certificates: join tokens outlast their CA", {
     file: rotation,
     find: "...records.list(tokenRecordPrefix), ",
     replace: "",
   }),
-  mutant("certificates: the status omits a removed node that has the key", {
+  wholeMutant("certificates: the status omits a removed node that has the key", {
     file: rotation,
     find: "[...removed, ",
     replace: "[",
   }),
-  mutant("certificates: a node keeps its key through a rotation", {
+  wholeMutant("certificates: a node keeps its key through a rotation", {
     file: directory,
     find: "isUsable ? existingKey : cryptography",
     replace: "existingKey ?? cryptography",
   }),
-  mutant("certificates: a node presents no cross certificate", {
+  wholeMutant("certificates: a node presents no cross certificate", {
     file: directory,
     find: '? cross : ""',
     replace: '? "" : ""',
   }),
-  mutant("certificates: a node of a restored backup is a peer", {
+  wholeMutant("certificates: a node of a restored backup is a peer", {
     file: policy,
     find: "if (clusterId !== this.clusterId)",
     replace: "if (false)",
   }),
-  mutant("certificates: the status omits a left-out node that has the key", {
+  wholeMutant("certificates: the status omits a left-out node that has the key", {
     file: rotation,
     find: "missedBy: waiting, exposedBy }",
     replace: "missedBy: waiting }",
   }),
-  mutant("certificates: a removed node keeps its running watch", {
+  wholeMutant("certificates: a removed node keeps its running watch", {
     file: "src/service/access/access.ts",
     find: "if (revoked !== null) return revoked;",
     replace: "",
   }),
-  mutant("certificates: a watch of another space outlasts its CA", {
+  wholeMutant("certificates: a watch of another space outlasts its CA", {
     file: "src/service/access/startup_gate.ts",
     find: "return group !== groupZero &&",
     replace: "return false &&",

@@ -30,6 +30,11 @@ export function mutant(name: string, ...edits: readonly Edit[]): Mutant {
   return { name, edits };
 }
 
+/** A bug that only `proa sim --whole` runs. */
+export function wholeMutant(name: string, ...edits: readonly Edit[]): Mutant {
+  return { name, edits, isWhole: true };
+}
+
 /** How often `edit.find` stands in `text`. */
 export function occurrences(edit: Edit, text: string): number {
   return text.split(edit.find).length - 1;
