@@ -58,8 +58,7 @@ export async function checkRestore(cluster: WholeCluster): Promise<void> {
     "U15",
     () => `a lock or a watch has outlived its cluster: ${watchErrors[0]?.message}`,
   );
-  const isRegistered = () =>
-    registration.error === null && cluster.ledger.of(survivor.space).reference.store.keys.has("/survivor");
+  const isRegistered = () => registration.error === null && survivor.reference.store.keys.has("/survivor");
   await cluster.eventually(isRegistered, "U15", () => `a key was not registered again: ${registration.error?.message}`);
   await workload.stop();
   await lock.release().catch(asProaError);

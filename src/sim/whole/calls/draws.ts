@@ -42,7 +42,7 @@ export class Draws {
   ) {
     this.random = session.random;
     this.mix = session.cluster.mix;
-    const { reference } = session.cluster.ledger.of(session.space);
+    const { reference } = session;
     this.store = reference.store;
     this.revisionMin = reference.stateAt(0).revision;
     this.startedAt = session.cluster.timeline.now;

@@ -54,7 +54,7 @@ export function checkHandover({ session, startedAt }: Draws, isTurn: (store: Ref
 export async function holdLock(draw: Draws, { name, holders, tryShare, holdMs }: Contest): Promise<void> {
   const { session, random } = draw;
   const { cluster, library } = session;
-  const { reference } = cluster.ledger.of(session.space);
+  const { reference } = session;
   const own = newValue(draw);
   const value = textOf(valueBytes(own));
   const heldIn = (store: ReferenceStore) =>

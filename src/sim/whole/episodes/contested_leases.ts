@@ -40,8 +40,7 @@ function attach(draw: Draws, key: string, lease: number): Call {
 
 /** The permission depends on the keys of the lease just before the put, and not on any state during the call. */
 function attachOwnKey(draw: Draws, lease: number): Call {
-  const { cluster, space } = draw.session;
-  const { reference } = cluster.ledger.of(space);
+  const { reference } = draw.session;
   const key = `${keyPrefix}contested ${lease}`;
   const keysAtPut = (): readonly string[] => reference.states.find(({ keys }) => keys.has(key))?.keysOn(lease) ?? [key];
   return {
