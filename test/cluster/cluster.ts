@@ -2,9 +2,10 @@
 import type { Json } from "../../src/api/types.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
 import { type Link, linksBetween } from "../../src/sim/world/links.ts";
-import { type Condition, until, untilDone } from "../helpers/until.ts";
+import { until, untilDone } from "../helpers/until.ts";
 
 export type NodeStatus = Json<"status">;
+type Statuses = readonly (NodeStatus | null)[];
 
 export abstract class Cluster {
   /** All nodes, whether they run or not. */
@@ -45,7 +46,7 @@ export abstract class Cluster {
     });
   }
 
-  statuses(ids = this.ids): Promise<readonly (NodeStatus | null)[]> {
+  statuses(ids = this.ids): Promise<Statuses> {
     return Promise.all(ids.map((id) => this.status(id)));
   }
 
@@ -60,8 +61,8 @@ export abstract class Cluster {
 
   /** Waits until all nodes have applied the same entries and have the same state. */
   async caughtUp(): Promise<void> {
-    await this.untilDone("all nodes have the same state", async () => {
-      const states = (await this.statuses()).map((status) => status && `${status.applied_index} ${status.state_hash}`);
+    await this.untilDone("all nodes have the same state", (statuses) => {
+      const states = statuses.map((status) => status && `${status.applied_index} ${status.state_hash}`);
       return states.every((state) => state !== null && state === states[0]);
     });
   }
@@ -69,21 +70,24 @@ export abstract class Cluster {
   /** Waits until a node has applied all that is committed now, while clients keep writing. */
   async caughtUpUnderLoad(id: number): Promise<void> {
     const wanted = (await this.statusOf(await this.leader())).applied_index;
-    const hasApplied = async (): Promise<boolean> => (await this.statusOf(id)).applied_index >= wanted;
+    const hasApplied = ([status]: Statuses): boolean => (status?.applied_index ?? -1) >= wanted;
     await this.untilDone(`node ${id} has applied ${wanted}`, hasApplied, [id]);
   }
 
   /** Waits for as long as the last of these nodes applies entries, or any of them transfers or stores data. */
-  untilDone<T>(what: string, condition: Condition<T>, ids = this.ids): Promise<T> {
-    const progress = async (): Promise<string> => {
-      const statuses = await this.statuses(ids);
-      return JSON.stringify({
+  untilDone(what: string, isDone: (statuses: Statuses) => boolean | Promise<boolean>, ids = this.ids): Promise<true> {
+    let statuses: Statuses = [];
+    const condition = async (): Promise<boolean> => {
+      statuses = await this.statuses(ids);
+      return isDone(statuses);
+    };
+    const progress = (): string =>
+      JSON.stringify({
         applied: Math.min(...statuses.map((status) => status?.applied_index ?? 0)),
         snapshots: statuses.map((status) => status?.snapshot_index),
         segmentBytes: statuses.map((status) => status?.storage?.segment_bytes),
         logged: ids.map((id) => this.loggedProgress(id)),
       });
-    };
     return untilDone(what, condition, { progress });
   }
 

@@ -2,7 +2,7 @@
 import { systemPlatform } from "../../src/runtime/platform.ts";
 import { pause } from "../../src/lib/sleep.ts";
 
-export type Condition<T> = () => T | false | null | Promise<T | false | null>;
+type Condition<T> = () => T | false | null | Promise<T | false | null>;
 
 /** How long a wait goes on without progress. */
 const defaultLimitMs = 30_000;
@@ -15,7 +15,7 @@ export function until<T>(...args: [Condition<T>] | [what: string, Condition<T>, 
 
 interface Work {
   /** Describes how far the work is. A description that has appeared before is no progress. */
-  readonly progress: () => string | Promise<string>;
+  readonly progress: () => string;
   readonly limitMs?: number | undefined;
 }
 
@@ -32,7 +32,7 @@ export async function untilDone<T>(what: string, condition: Condition<T>, work: 
     const polledAt = clock.now();
     const result = await condition();
     if (result) return result;
-    const state = await progress();
+    const state = progress();
     if (!seen.has(state)) progressAt = polledAt;
     seen.add(state);
     if (polledAt - progressAt > limitMs) throw new Error(`gave up waiting: ${what}${state && `; stuck at ${state}`}`);
