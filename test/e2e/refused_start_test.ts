@@ -13,6 +13,35 @@ const noRoot = missing(["setpriv", "unshare", "mount"], { root: true });
 const rootTest = (title: string, body: (scene: Scene) => Promise<void>): void =>
   test.skipIf(noRoot !== null)(`${title}${leftOut(noRoot)}`, withScene(body), 900_000);
 
+rootTest(
+  "errors name a lost or unreadable file, and a read of such a segment leaves the node running",
+  async (scene) => {
+    const { host } = scene;
+    await scene.fill();
+    await scene.reset("rm raft.db-wal");
+    const saved = await host.ok("proa backup save partial.snapshot --data data 2>&1");
+    expect(saved).toContain("missing: the log was committed up to index");
+    expect(saved).not.toContain("nothing follows");
+    await scene.reset("truncate -s 100 snapshots/0-*");
+    expect((await host.run("proa backup save none.snapshot --data data")).stderr).toContain("corrupt or missing");
+
+    for (const [file, hint] of Object.entries({ "identity.json": "put back the", "raft.db": "put raft.db back" })) {
+      await scene.reset(`rm ${file}`);
+      expect((await host.run("proa log verify data")).stderr).toContain(`hint: ${hint}`);
+    }
+
+    await scene.reset("chown root:root segments/1-1.segment");
+    expect(await scene.refusal()).not.toBeNull();
+    await host.ok(/run as root: (.*)/.exec(host.log)?.[1] ?? "false");
+    expect(await scene.refusal()).toBeNull();
+    await host.ok("chown root data/segments/0-1.segment; truncate -s 100 data/snapshots/1-*");
+    await host.fails("proa get first0", 9, "0-1.segment");
+    const { stdout } = await host.run("proa doctor");
+    expect(stdout).toMatch(/0-1\.segment: its owner is uid 0, .* → run as root: chown -R 65534/);
+    expect(stdout).toMatch(/cannot use a file that it needs: snapshot 1-/);
+  },
+);
+
 rootTest("a start that its flags or ports prevent changes nothing", async (scene) => {
   const { host } = scene;
   const port = await freePort();
