@@ -8,6 +8,7 @@ import { createServer } from "node:tls";
 import { dirname, join } from "node:path";
 import type { Json } from "../../src/api/types.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
+import { nullIfFailed } from "../../src/lib/errors.ts";
 import { connect } from "../../src/mod.ts";
 import { keyIdOf } from "../../src/net/tls/inspect.ts";
 import { nightlyTest } from "../helpers/all_setups.ts";
@@ -151,6 +152,56 @@ test(
     session.destroy();
     expect([snapshotBytes, await range.next()]).toMatchObject([0, { message: "etcdserver: no leader" }]);
     expect(await watch.next()).toMatchObject({ error: { message: "etcdserver: no leader" } });
+  }),
+  120_000,
+);
+
+test(
+  "a node that is cut off sends no change of its own space to a watch of the old CA",
+  withHosts(async (a, b) => {
+    await startPair(a, b, "--allow-faults faults");
+    const old = { ...identityOf(a), rejectUnauthorized: false, agent: false };
+    await a.ok("proa space create team --voters 2 && proa put --space team public v && proa cert rotate --overlap 1h");
+    const space = `${b.service}/v1/spaces/team`;
+    const [watch] = await once(request(`https://${space}/watch?from=1`, old).end(), "response");
+    let received = "";
+    watch.on("error", () => undefined).on("data", (chunk) => (received += String(chunk)));
+    await until(() => received.includes("public"));
+    await setCutOff(b, true);
+    await endOverlap(a);
+    await using current = connect({
+      endpoints: [b.service],
+      space: "team",
+      tls: { cert: join(a.home, pki, "root.crt") },
+    });
+    await current.put("secret", "v", { timeoutMs: 30_000 });
+    await until("the watch gets the change or ends", () => received.includes("secret") || watch.destroyed);
+    expect(received).not.toContain("secret");
+  }),
+);
+
+test(
+  "the certificate of a removed node gets nothing on the connections that it opened earlier",
+  withHosts(async (a, b) => {
+    const etcdPort = await freePort();
+    await a.start(`proa node start --init --advertise ${a.at} --etcd-port ${etcdPort}`);
+    const command = `proa node start --join ${a.service} --advertise ${b.at} --learner`;
+    await b.start(`PROA_JOIN_TOKEN=${await a.token()} ${command}`, "administrator context saved");
+    await b.kill();
+    await a.ok("proa auth disable --yes");
+    const identity = { ...identityOf(b, "node"), rejectUnauthorized: false };
+    const watch = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/watch`, [], identity);
+    const renewals = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/lease/keepalive`, [], identity);
+    await using client = connect({ endpoints: [a.service], tls: { cert: join(b.home, pki, "node.crt") } });
+    const areServed = async (timeoutMs: number): Promise<readonly boolean[]> => {
+      watch.send({ create_request: { key: "aw==" } });
+      renewals.send({ ID: 1 });
+      const put = await client.put("other", "v", { timeoutMs }).catch(nullIfFailed);
+      return [put !== null, "result" in (await watch.next()), "result" in (await renewals.next())];
+    };
+    expect(await areServed(30_000)).toEqual([true, true, true]);
+    await a.ok("proa cluster remove 2");
+    expect(await areServed(1000)).toEqual([false, false, false]);
   }),
   120_000,
 );
