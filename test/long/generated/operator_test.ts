@@ -3,7 +3,6 @@ import { test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildBinary } from "../../../scripts/build.ts";
-import { variants } from "../../helpers/all_setups.ts";
 import { run } from "../../helpers/run.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { leftOut, missing } from "../../helpers/tools.ts";
@@ -57,7 +56,7 @@ const examples = {
   ],
 };
 
-for (const [title, steps] of variants([], { nightly: Object.entries(examples) }))
+for (const [title, steps] of Object.entries(examples))
   test.skipIf(reason !== null)(`${title}${leftOut(reason)}`, () => runScript(steps), generatedTimeoutMs);
 
 function runScript(steps: readonly string[]): Promise<void> {
