@@ -63,7 +63,12 @@ class Upgrade {
       await cluster.proa(["leader", "transfer", "--to", `${leader}`]);
       return (await cluster.leader()) === leader;
     });
-    await this.write();
+    // A leader keeps its log for a follower that has responded recently.
+    const { last_index: missedAfter } = await cluster.statusOf(leader);
+    await until("the leader has dropped entries that node 3 lacks", async () => {
+      await this.write();
+      return (await cluster.statusOf(leader)).first_index > missedAfter + 1;
+    });
     await this.restart(3, program);
     await this.expectValuesOn(3);
     expect(installed()).toBeGreaterThan(before);
