@@ -21,7 +21,7 @@ const [protocol = "udp", ...named] = process.argv.slice(2);
 if (protocol !== "udp" && protocol !== "tcp") throw new Error(`Cannot run over ${protocol}: udp and tcp are there`);
 const { status } = spawnSync(
   process.execPath,
-  ["test", "--timeout", "180000", ...(named.length > 0 ? named : filesWithClusters())],
+  ["test", "--timeout", "600000", ...(named.length > 0 ? named : filesWithClusters())],
   { stdio: "inherit", env: { ...process.env, PROA_TRANSPORT: protocol, [onlyProtocol]: protocol } },
 );
 process.exit(status ?? 1);

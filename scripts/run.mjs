@@ -14,13 +14,13 @@ const bun = join(root, "node_modules", "bun", "bin", "bun.exe");
 const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "proa");
 /**
  * Tests spend much of their time waiting for processes, so more files run in parallel than there are CPUs, slowest
- * first. Files that share a process load the code under test only once. The long timeout keeps a busy machine from
- * causing failures.
+ * first. Files that share a process load the code under test only once.
  */
 const parallel = `--parallel=${3 * availableParallelism()}`;
-/** A long test runs several nodes, so fewer files keep every CPU busy. With more, the tests that move much data starve. */
-const longParallel = `--parallel=${availableParallelism() + 1}`;
-const tests = ["test", "--no-isolate", "--timings=test/timings.json", "--timeout=60000"];
+const tests = ["test", parallel, "--no-isolate", "--timings=test/timings.json"];
+const quickLimit = "--timeout=60000";
+/** The waits of a long test fail when progress stops, so this limit only ends a test that hangs outside a wait. */
+const longLimit = "--timeout=600000";
 /**
  * Most processes that tests start are short-lived, so code must run more often than usual before the JIT
  * optimizes it. This saves about a fifth of the CPU time.
@@ -68,12 +68,12 @@ switch (verb) {
   case "test":
     install();
     build();
-    handOver(bun, [...tests, parallel, ...(hasFiles ? [] : ignored), ...rest], testEnvironment);
+    handOver(bun, [...tests, ...(hasFiles ? [longLimit] : [quickLimit, ...ignored]), ...rest], testEnvironment);
     break;
   case "test:long":
     install();
     build();
-    handOver(bun, [...tests, longParallel, ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
+    handOver(bun, [...tests, longLimit, ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
     break;
   default:
     fail(`Cannot run ${verb ?? "nothing"}: the commands are install, page, start, test and test:long`);

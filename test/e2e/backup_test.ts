@@ -105,43 +105,37 @@ test.skipIf(noMounts !== null)(`restore and recovery work on a volume owned by a
 );
 
 const noWeed = missing(["weed", "curl"]);
-test.skipIf(noWeed !== null)(
-  `a wiped node is restored from its scheduled backups in S3${leftOut(noWeed)}`,
-  () =>
-    withBucket(async (endpoint) => {
-      const address = `s3://backups/my+prod?endpoint=${endpoint}`;
-      const variables = Object.entries(credentials).map((pair) => pair.join("="));
-      const cluster = await ProcessCluster.start(1, [], { programs: { 1: ["env", "-i", ...variables, proaBinary()] } });
-      const snapshot = (line: string, env = credentials) => proa(["snapshot", ...line.split(" ")], { env });
-      await withLogs(cluster, async () => {
-        const value = randomBytes(450_000).toString("hex");
-        await must(cluster, "space create a");
-        for (let key = 0; key < 10; key++) await must(cluster, `kv put k${key} - --space a`, value); // two parts
-        await must(cluster, `cluster set backup_to=${address} backup_interval=1s backup_keep=1`);
-        await until("two backups", () => Promise.resolve(cluster.log(1).split("backup written").length > 2));
-        await must(cluster, "cluster set backup_interval=1d");
-        await until(
-          "one is left",
-          async () => (await snapshot(`ls ${address}`)).stdout.split(".snapshot").length === 2,
-        );
-        expect(await must(cluster, "snapshot status")).toContain("state     ok");
+test.skipIf(noWeed !== null)(`a wiped node is restored from its scheduled backups in S3${leftOut(noWeed)}`, () =>
+  withBucket(async (endpoint) => {
+    const address = `s3://backups/my+prod?endpoint=${endpoint}`;
+    const variables = Object.entries(credentials).map((pair) => pair.join("="));
+    const cluster = await ProcessCluster.start(1, [], { programs: { 1: ["env", "-i", ...variables, proaBinary()] } });
+    const snapshot = (line: string, env = credentials) => proa(["snapshot", ...line.split(" ")], { env });
+    await withLogs(cluster, async () => {
+      const value = randomBytes(450_000).toString("hex");
+      await must(cluster, "space create a");
+      for (let key = 0; key < 10; key++) await must(cluster, `kv put k${key} - --space a`, value); // two parts
+      await must(cluster, `cluster set backup_to=${address} backup_interval=1s backup_keep=1`);
+      await until("two backups", () => Promise.resolve(cluster.log(1).split("backup written").length > 2));
+      await must(cluster, "cluster set backup_interval=1d");
+      await until("one is left", async () => (await snapshot(`ls ${address}`)).stdout.split(".snapshot").length === 2);
+      expect(await must(cluster, "snapshot status")).toContain("state     ok");
 
-        await cluster.kill(1);
-        rmSync(cluster.data(1), { recursive: true });
-        const restore = `restore ${address} --id 1 --servers ${cluster.servers} --data ${cluster.data(1)}`;
-        expect(await snapshot(restore, { ...credentials, AWS_SECRET_ACCESS_KEY: "wrong" })).toMatchObject({
-          status: 8,
-        });
-        expect(await snapshot(restore, { ...credentials, AWS_SECRET_ACCESS_KEY: "" })).toMatchObject({ status: 2 });
-        expect(await snapshot(restore.replace("prod", "prod/no.snapshot"))).toMatchObject({ status: 5 });
-        expect(await snapshot(restore)).toMatchObject({ status: 0, stderr: expect.stringContaining("paused") });
-        cluster.start(1);
-        await cluster.leader();
-        expect((await must(cluster, "kv get k9 --space a")) === value).toBe(true);
-        expect((await cluster.proa(["doctor"])).stdout).toContain("scheduled backups are paused");
-      }).finally(() => cluster.stop());
-    }),
-  120_000,
+      await cluster.kill(1);
+      rmSync(cluster.data(1), { recursive: true });
+      const restore = `restore ${address} --id 1 --servers ${cluster.servers} --data ${cluster.data(1)}`;
+      expect(await snapshot(restore, { ...credentials, AWS_SECRET_ACCESS_KEY: "wrong" })).toMatchObject({
+        status: 8,
+      });
+      expect(await snapshot(restore, { ...credentials, AWS_SECRET_ACCESS_KEY: "" })).toMatchObject({ status: 2 });
+      expect(await snapshot(restore.replace("prod", "prod/no.snapshot"))).toMatchObject({ status: 5 });
+      expect(await snapshot(restore)).toMatchObject({ status: 0, stderr: expect.stringContaining("paused") });
+      cluster.start(1);
+      await cluster.leader();
+      expect((await must(cluster, "kv get k9 --space a")) === value).toBe(true);
+      expect((await cluster.proa(["doctor"])).stdout).toContain("scheduled backups are paused");
+    }).finally(() => cluster.stop());
+  }),
 );
 
 test("a node sends its backups through HTTP_PROXY, and gives up a hanging target that was replaced", () =>

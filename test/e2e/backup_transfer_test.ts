@@ -65,7 +65,6 @@ for (const isReleased of [false, true]) {
       const byCrash: Cut = () => a.kill().then(() => 100_000);
       await expectOnlyWholeFiles([() => 40, afterAgeChunk, ...(isReleased ? [] : anywhere), byCrash]);
     }),
-    120_000,
   );
 }
 
@@ -89,5 +88,4 @@ test.skipIf(noStrace !== null)(
     }
     expect(await a.ok("ls -A scratch")).toBe("");
   }),
-  120_000,
 );

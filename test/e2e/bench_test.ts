@@ -26,19 +26,15 @@ test("bench runs a checked mixed load on a temporary cluster and cleans up after
   expect([report.in_flight, report.not_applied, report.unknown]).toEqual([16, 0, 0]);
 });
 
-nightlyTest(
-  "bench reports one row per transport under packet loss and cleans up afterwards",
-  async () => {
-    const line = "bench --local 3 --transport tcp,udp --loss 2 --callers 8 --duration 300ms";
-    const rows: readonly Readonly<Record<string, unknown>>[] = await measure(line);
-    expect(rows.map(({ transport, loss_percent }) => [transport, loss_percent])).toEqual([
-      ["tcp", 2],
-      ["udp", 2],
-    ]);
-    for (const { ok, elections } of rows) expect([Number(ok) > 0, typeof elections]).toEqual([true, "number"]);
-  },
-  120_000,
-);
+nightlyTest("bench reports one row per transport under packet loss and cleans up afterwards", async () => {
+  const line = "bench --local 3 --transport tcp,udp --loss 2 --callers 8 --duration 300ms";
+  const rows: readonly Readonly<Record<string, unknown>>[] = await measure(line);
+  expect(rows.map(({ transport, loss_percent }) => [transport, loss_percent])).toEqual([
+    ["tcp", 2],
+    ["udp", 2],
+  ]);
+  for (const { ok, elections } of rows) expect([Number(ok) > 0, typeof elections]).toEqual([true, "number"]);
+});
 
 test("a run that times out before any measurement fails", async () => {
   const line = "bench --local 1 --warmup 1m --timeout 3s --json";

@@ -96,7 +96,6 @@ test(
     expect(exposed.status).toBe(7);
     await b.ok("proa cert rotate");
   }),
-  180_000,
 );
 
 nightlyTest(
@@ -117,7 +116,6 @@ nightlyTest(
     await until("node 3 has confirmed", async () => !(await a.run("proa doctor")).stdout.includes("old CA"));
     expect(await c.ok(`proa get k -e ${c.service}`)).toBe("v");
   }),
-  180_000,
 );
 
 nightlyTest(
@@ -138,7 +136,6 @@ nightlyTest(
     }
     expect(await b.ok("proa wait ready -q && proa cert rotate -q && proa get k")).toBe("v");
   }),
-  120_000,
 );
 
 test(

@@ -86,7 +86,6 @@ test(
     await b.ok("proa get x; proa get x --context ada --user ada:secret");
     expect(await b.ok("proa context ls")).not.toContain("proa-2");
   }),
-  120_000,
 );
 
 test(
@@ -97,7 +96,6 @@ test(
     await a.fails("proa context export ada.json -q --user ada:secret --with-password", 0, "the private key of root");
     expect(await laptop.ok(`proa context import ${a.home}/ada.json -q && proa whoami`)).toContain("ada");
   }),
-  120_000,
 );
 
 test(
@@ -113,7 +111,6 @@ test(
     await laptop.ok(`HOME=${a.home} ${onHost} && ${here}`);
     expect(await advice()).toBe("none");
   }),
-  120_000,
 );
 
 const noTerminal = missing(["script"]);
@@ -150,5 +147,4 @@ test.skipIf(noTerminal !== null)(
     await a.fails("proa space create shop; proa locks", 0, "no lock is held in the space default");
     await a.fails("proa locks x --space shop", 0, "the lock x is not held in the space shop");
   }),
-  120_000,
 );

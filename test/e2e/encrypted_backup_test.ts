@@ -65,5 +65,4 @@ test.skipIf(noAge !== null)(
     await a.start(`proa node start --init --advertise ${a.at} --data restored`);
     expect(await a.ok("proa get k --space far")).toBe("v");
   }),
-  120_000,
 );

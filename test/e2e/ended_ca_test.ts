@@ -115,7 +115,6 @@ for (const hasUsers of [true, false]) {
       await b.logs("the old CA has ended");
       for (const identity of old) expect((await send(identity, `${b.service}/v1/snapshot`)).status).toBe(401);
     }),
-    120_000,
   );
 }
 
@@ -153,7 +152,6 @@ test(
     expect([snapshotBytes, await range.next()]).toMatchObject([0, { message: "etcdserver: no leader" }]);
     expect(await watch.next()).toMatchObject({ error: { message: "etcdserver: no leader" } });
   }),
-  120_000,
 );
 
 test(
@@ -203,7 +201,6 @@ test(
     await a.ok("proa cluster remove 2");
     expect(await areServed(1000)).toEqual([false, false, false]);
   }),
-  120_000,
 );
 
 test(
@@ -233,7 +230,6 @@ test(
     );
     expect(await Promise.all(sockets.map(watch))).toEqual(["closed", "served"]);
   }),
-  120_000,
 );
 
 nightlyTest(
@@ -250,7 +246,6 @@ nightlyTest(
       return existsSync(join(b.home, pki, "../token_expiries.json"));
     });
   }),
-  120_000,
 );
 
 nightlyTest(
@@ -279,7 +274,6 @@ nightlyTest(
       clientPort.close();
     }
   }),
-  120_000,
 );
 
 nightlyTest(
@@ -297,7 +291,6 @@ nightlyTest(
     expect(await status()).not.toContain('"previous":null');
     await a.fails("proa cert rotate --force", 7, "node 2 missed the end of the old CA, and may pass");
   }),
-  120_000,
 );
 
 nightlyTest(
@@ -311,7 +304,6 @@ nightlyTest(
     expect((await send(old, `${b.service}/v1/snapshot?consistency=stale`)).status).toBe(401);
     expect(await b.ok(`proa get k -e ${b.service}`)).toBe("v");
   }),
-  120_000,
 );
 
 test(
@@ -339,5 +331,4 @@ test(
       await a.kill();
     }
   }),
-  120_000,
 );

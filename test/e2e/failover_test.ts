@@ -34,7 +34,6 @@ test(
       }
     }
   }),
-  60_000,
 );
 
 test(
@@ -55,7 +54,6 @@ test(
     await cluster.caughtUp();
     for (const id of cluster.ids) expect(await lostKeys(cluster, id, report.acknowledged)).toEqual([]);
   }),
-  60_000,
 );
 
 test(
@@ -77,7 +75,6 @@ test(
     expect([stale.status, stale.stdout]).toEqual([0, "1"]);
     expect((await cluster.proa(["wait", "leader", "--timeout", "300ms"])).status).toBe(124);
   }),
-  60_000,
 );
 
 test(
@@ -93,7 +90,6 @@ test(
     expect(error.exit).toBe(put.status ?? -1);
     expect(error.applied).toBe(put.status === 4 ? "unknown" : "no");
   }),
-  60_000,
 );
 
 test(

@@ -268,7 +268,6 @@ test.skipIf(noTerminal !== null)(
       expect(await sh(undo)).toStartWith(`restored ${count + 1} keys`);
       expect(await sh("proa ls --values | cksum")).toBe(digest);
     }),
-  120_000,
 );
 
 test.skipIf(noTerminal !== null)(`a delete that exceeds history_bytes warns about its undo${leftOut(noTerminal)}`, () =>

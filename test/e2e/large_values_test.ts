@@ -87,7 +87,6 @@ test(
       await a.kill();
     }
   }),
-  120_000,
 );
 
 test(
@@ -125,7 +124,6 @@ test(
       await a.kill();
     }
   }),
-  120_000,
 );
 
 test(
@@ -150,7 +148,6 @@ test(
     await start(a, "new");
     expect((await a.ok("proa kv export")).match(/"key":"\w+"/g)).toEqual(['"key":"before"', '"key":"filler"']);
   }),
-  120_000,
 );
 
 test(
@@ -165,7 +162,6 @@ test(
     await a.fails("proa backup save backup.snapshot", 9, "corrupt");
     expect(readdirSync(a.home).filter((name) => name.startsWith("backup"))).toEqual([]);
   }),
-  120_000,
 );
 
 test(
@@ -188,5 +184,4 @@ test(
     expect(await c.ok("cd data/before-repair/segments && cksum *")).toBe(segments);
     await c.fails("proa backup save old.snapshot --data data/before-repair", 9, 'the key "k4"');
   }),
-  120_000,
 );

@@ -101,7 +101,7 @@ test("a cluster grows from one node to three under load, rejects an unsafe plan 
     for (const id of rest) expect(await lostKeys(cluster, id, acknowledged)).toEqual([]);
     expect(await cluster.ok("cluster", "status", "--check")).toContain("quorum 2/2   healthy");
   }, 1);
-}, 90_000);
+});
 
 test("an observer of a new cluster is a learner until it is promoted", async () => {
   await withCluster(

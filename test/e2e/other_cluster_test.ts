@@ -42,5 +42,5 @@ for (const transport of ["tcp", "udp"]) {
       for (const { child } of nodes) child.kill("SIGKILL");
       rmSync(directory, { recursive: true, force: true });
     }
-  }, 30_000);
+  });
 }

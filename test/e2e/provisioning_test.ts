@@ -38,7 +38,6 @@ test(
     await a.logs("this node was removed from the cluster");
     expect(await c.ok("proa get greeting")).toBe("hello");
   }),
-  120_000,
 );
 
 test(
@@ -90,7 +89,6 @@ test(
     );
     expect(await b.ok("proa cluster members")).toContain("learner");
   }),
-  120_000,
 );
 
 test(
@@ -121,7 +119,6 @@ test(
     await a.kill();
     await a.fails("proa node start --data n --listen 0.0.0.0", 2, "accepts any sender");
   }),
-  120_000,
 );
 
 nightlyTest(
@@ -153,7 +150,6 @@ nightlyTest(
       /: proa node start --existing --data \S+$/,
     );
   }),
-  120_000,
 );
 
 test(
@@ -196,5 +192,4 @@ test.skipIf(noMount !== null)(
       await a.ok("umount -l n");
     }
   }),
-  120_000,
 );

@@ -35,55 +35,45 @@ test.skipIf(noNginx !== null)(
     }),
 );
 
-test(
-  "commands work when a round trip exceeds every internal first-attempt timeout",
-  () =>
-    withSingleNode(async ({ service }) => {
-      const { port } = service;
-      await proa(["put", "a", "1", "-e", `127.0.0.1:${port}`]);
-      const relay = (from: Socket, to: Socket): void => {
-        from.on("data", (bytes) => setTimeout(() => to.write(bytes), 600));
-        from.on("close", () => setTimeout(() => to.end(), 600)).on("error", () => undefined);
-      };
-      const front = await freePort();
-      const link = createServer((client) => {
-        const node = connect(port, "127.0.0.1");
-        relay(client, node);
-        relay(node, client);
-      }).listen(front, "127.0.0.1");
-      try {
-        const lines = [
-          "put b 2",
-          "get a",
-          "kv export",
-          "watch a --from 2 --count 1",
-          "wait ready",
-          "wait leader",
-          "cluster status",
-        ];
-        const env = { PROA_ENDPOINTS: `127.0.0.1:${front}`, PROA_TIMEOUT: "40s" };
-        const ends = await Promise.all(
-          lines.map(async (line) => [line, (await proa(line.split(" "), { env })).status]),
-        );
-        expect(ends).toEqual(lines.map((line) => [line, 0]));
-      } finally {
-        link.close();
-      }
-    }),
-  60_000,
-);
+test("commands work when a round trip exceeds every internal first-attempt timeout", () =>
+  withSingleNode(async ({ service }) => {
+    const { port } = service;
+    await proa(["put", "a", "1", "-e", `127.0.0.1:${port}`]);
+    const relay = (from: Socket, to: Socket): void => {
+      from.on("data", (bytes) => setTimeout(() => to.write(bytes), 600));
+      from.on("close", () => setTimeout(() => to.end(), 600)).on("error", () => undefined);
+    };
+    const front = await freePort();
+    const link = createServer((client) => {
+      const node = connect(port, "127.0.0.1");
+      relay(client, node);
+      relay(node, client);
+    }).listen(front, "127.0.0.1");
+    try {
+      const lines = [
+        "put b 2",
+        "get a",
+        "kv export",
+        "watch a --from 2 --count 1",
+        "wait ready",
+        "wait leader",
+        "cluster status",
+      ];
+      const env = { PROA_ENDPOINTS: `127.0.0.1:${front}`, PROA_TIMEOUT: "40s" };
+      const ends = await Promise.all(lines.map(async (line) => [line, (await proa(line.split(" "), { env })).status]));
+      expect(ends).toEqual(lines.map((line) => [line, 0]));
+    } finally {
+      link.close();
+    }
+  }));
 
-test(
-  "a lock that is lost because its token expired reports the cause",
-  () =>
-    withSingleNode(async (single) => {
-      await enableUsers(single);
-      const env = { PROA_ENDPOINTS: single.endpoint };
-      const { stdout } = await proa(["auth", "token", "--user", "root:r00t", "--ttl", "3s"], { env });
-      const { stderr } = await proa(["lock", "x", "--ttl", "3s", "--", "sleep", "30"], {
-        env: { ...env, PROA_TOKEN: stdout },
-      });
-      expect(stderr).toContain("the token has expired");
-    }),
-  60_000,
-);
+test("a lock that is lost because its token expired reports the cause", () =>
+  withSingleNode(async (single) => {
+    await enableUsers(single);
+    const env = { PROA_ENDPOINTS: single.endpoint };
+    const { stdout } = await proa(["auth", "token", "--user", "root:r00t", "--ttl", "3s"], { env });
+    const { stderr } = await proa(["lock", "x", "--ttl", "3s", "--", "sleep", "30"], {
+      env: { ...env, PROA_TOKEN: stdout },
+    });
+    expect(stderr).toContain("the token has expired");
+  }));

@@ -67,7 +67,6 @@ test(
     expect((await cluster.proa(["kv", "put", "counter", "5"])).stdout).toBe(`ok rev=${revision + 1e9 + 1}\n`);
     expect((await cluster.proa(["kv", "get", "counter"])).stdout).toBe("5");
   }),
-  90_000,
 );
 
 test(
@@ -97,7 +96,6 @@ test(
     const again = await restore(cluster, 1, file, data);
     expect([again.status, again.stderr.includes("is not empty")]).toEqual([9, true]);
   }),
-  90_000,
 );
 
 test(
@@ -122,5 +120,4 @@ test(
       JSON.parse((await cluster.proa(["snapshot", "info", file, "--json"])).stdout).index,
     ]);
   }),
-  90_000,
 );

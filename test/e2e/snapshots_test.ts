@@ -37,4 +37,4 @@ test("S1 to S5: a killed follower catches up from a snapshot under writes, and a
     3,
     flags,
   );
-}, 90_000);
+});

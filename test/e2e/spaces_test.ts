@@ -60,7 +60,6 @@ test(
     const alone = await cluster.proa(["kv", "get", "--space", "a", "k"], { endpoints: endpoint });
     expect([alone.stdout, alone.stderr]).toEqual(["a3", ""]);
   }),
-  120_000,
 );
 
 test("a node that relays a stream ends it when the host of the space crashes, and keeps running", () =>

@@ -18,26 +18,22 @@ const unreachable = ["node_modules/bcryptjs/index.js"];
 const exemptModule = /^node_modules\/@(aws-sdk|smithy)\/|^src\/server\/warm_up\//;
 const formatOptions: Readonly<Record<string, string>> = { "kv import": "from", "kv export": "format" };
 
-test(
-  "the transcripts hold, and run every command, format and lazily loaded module of the executable",
-  () =>
-    inTempDirectory(async (directory) => {
-      const env = { TEST_PROA_COVERAGE_FILE: join(directory, "coverage") };
-      const deviations = await Promise.all(transcripts.map((name) => play(name, [binary], env)));
-      expect(deviations.flat()).toEqual([]);
-      if (basename(dirname(binary)) !== "dist") return; // PROA_E2E_PROGRAM has replaced the executable
-      const covered = new Set(readFileSync(env.TEST_PROA_COVERAGE_FILE, "utf8").trim().split("\n").flatMap(coveredBy));
-      const uses = commands.flatMap(({ path, options }) => {
-        const name = path.join(" ");
-        return [name, ...(options[formatOptions[name] ?? ""]?.words ?? []).map((format) => `${name} ${format}`)];
-      });
-      expect(uses).toEqual(expect.arrayContaining(["kv import properties", "kv export yaml"]));
-      const unloaded = lazyModules().filter(({ source, chunk }) => !covered.has(chunk) && !exemptModule.test(source));
-      const untested = [...uses.filter((use) => !covered.has(use)), ...unloaded.map(({ source }) => source).sort()];
-      expect(untested, "add a step for each to test/e2e/other_verbs.txt").toEqual(unreachable);
-    }),
-  480_000,
-);
+test("the transcripts hold, and run every command, format and lazily loaded module of the executable", () =>
+  inTempDirectory(async (directory) => {
+    const env = { TEST_PROA_COVERAGE_FILE: join(directory, "coverage") };
+    const deviations = await Promise.all(transcripts.map((name) => play(name, [binary], env)));
+    expect(deviations.flat()).toEqual([]);
+    if (basename(dirname(binary)) !== "dist") return; // PROA_E2E_PROGRAM has replaced the executable
+    const covered = new Set(readFileSync(env.TEST_PROA_COVERAGE_FILE, "utf8").trim().split("\n").flatMap(coveredBy));
+    const uses = commands.flatMap(({ path, options }) => {
+      const name = path.join(" ");
+      return [name, ...(options[formatOptions[name] ?? ""]?.words ?? []).map((format) => `${name} ${format}`)];
+    });
+    expect(uses).toEqual(expect.arrayContaining(["kv import properties", "kv export yaml"]));
+    const unloaded = lazyModules().filter(({ source, chunk }) => !covered.has(chunk) && !exemptModule.test(source));
+    const untested = [...uses.filter((use) => !covered.has(use)), ...unloaded.map(({ source }) => source).sort()];
+    expect(untested, "add a step for each to test/e2e/other_verbs.txt").toEqual(unreachable);
+  }));
 
 /** The chunks that a process loaded and, if it succeeded or served until SIGTERM, its command and format. */
 function coveredBy(line: string): readonly string[] {

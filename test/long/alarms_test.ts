@@ -78,78 +78,61 @@ function alterLog(directory: string, from: string, to: string): void {
   database.close();
 }
 
-test(
-  "a diverged replica in an idle space stays out of service until it is repaired",
-  () =>
-    withCluster(async (cluster) => {
-      const get = (query = ""): Promise<Response> => fetch(`http://${cluster.endpoint(3)}/v1/spaces/app/kv/k${query}`);
-      await succeed(cluster, "space", "create", "app");
-      await succeed(cluster, "space", "create", "solo", "--voters", "3");
-      for (const space of ["app", "solo"]) await succeed(cluster, "put", "--space", space, "k", `right-${space}`);
-      expect(await (await get()).text()).toBe("right-app");
-      await cluster.kill(3, "SIGTERM");
-      alterLog(cluster.data(3), "right-app", "wrong-app");
-      cluster.start(3);
-      await alarmsAre(cluster, 1, ["CORRUPT 3"]);
-      await cluster.kill(3);
-      cluster.start(3);
-      await until("node 3 responds", async () => (await cluster.status(3)) !== null);
-      expect(await (await get("?consistency=stale")).text()).toContain("alarm CORRUPT");
-      for (const path of ["readyz", "v1/snapshot?consistency=stale", "v1/watch?key=k"])
-        expect([path, (await fetch(`http://${cluster.endpoint(3)}/${path}`)).status]).toEqual([path, 503]);
-      const endpoints = [3, 1, 2].map((id) => cluster.endpoint(id)).join();
-      expect((await cluster.proa(["get", "--space", "app", "k"], { endpoints })).stdout).toBe("right-app");
-      expect((await cluster.proa(["doctor"])).stdout).toContain(`proa node repair --data ${cluster.data(3)}`);
-      await repair(cluster, 3);
-      expect(await (await get()).text()).toBe("right-app");
-      expect(await succeed(cluster, "get", "--space", "solo", "k")).toBe("right-solo");
-      await succeed(cluster, "log", "verify", join(cluster.data(3), "before-repair"));
-    }),
-  90_000,
-);
+test("a diverged replica in an idle space stays out of service until it is repaired", () =>
+  withCluster(async (cluster) => {
+    const get = (query = ""): Promise<Response> => fetch(`http://${cluster.endpoint(3)}/v1/spaces/app/kv/k${query}`);
+    await succeed(cluster, "space", "create", "app");
+    await succeed(cluster, "space", "create", "solo", "--voters", "3");
+    for (const space of ["app", "solo"]) await succeed(cluster, "put", "--space", space, "k", `right-${space}`);
+    expect(await (await get()).text()).toBe("right-app");
+    await cluster.kill(3, "SIGTERM");
+    alterLog(cluster.data(3), "right-app", "wrong-app");
+    cluster.start(3);
+    await alarmsAre(cluster, 1, ["CORRUPT 3"]);
+    await cluster.kill(3);
+    cluster.start(3);
+    await until("node 3 responds", async () => (await cluster.status(3)) !== null);
+    expect(await (await get("?consistency=stale")).text()).toContain("alarm CORRUPT");
+    for (const path of ["readyz", "v1/snapshot?consistency=stale", "v1/watch?key=k"])
+      expect([path, (await fetch(`http://${cluster.endpoint(3)}/${path}`)).status]).toEqual([path, 503]);
+    const endpoints = [3, 1, 2].map((id) => cluster.endpoint(id)).join();
+    expect((await cluster.proa(["get", "--space", "app", "k"], { endpoints })).stdout).toBe("right-app");
+    expect((await cluster.proa(["doctor"])).stdout).toContain(`proa node repair --data ${cluster.data(3)}`);
+    await repair(cluster, 3);
+    expect(await (await get()).text()).toBe("right-app");
+    expect(await succeed(cluster, "get", "--space", "solo", "k")).toBe("right-solo");
+    await succeed(cluster, "log", "verify", join(cluster.data(3), "before-repair"));
+  }));
 
-test(
-  "a rolled-back disk is detected and repaired, and a cloned disk is detected",
-  () =>
-    withCluster(async (cluster) => {
-      const leader = await cluster.leader();
-      const id = (leader % 3) + 1;
-      const copy = join(cluster.directory, "copy");
-      const restartAfterCopy = async (): Promise<void> => {
-        await cluster.caughtUp();
-        await cluster.kill(id);
-        cpSync(cluster.data(id), copy, { recursive: true });
-        cluster.start(id);
-        await cluster.caughtUp();
-      };
-      await restartAfterCopy();
-      await succeed(cluster, "put", "k", "v");
+test("a rolled-back disk is detected and repaired, and a cloned disk is detected", () =>
+  withCluster(async (cluster) => {
+    const leader = await cluster.leader();
+    const id = (leader % 3) + 1;
+    const copy = join(cluster.directory, "copy");
+    const restartAfterCopy = async (): Promise<void> => {
       await cluster.caughtUp();
       await cluster.kill(id);
-      rmSync(cluster.data(id), { recursive: true });
-      renameSync(copy, cluster.data(id));
+      cpSync(cluster.data(id), copy, { recursive: true });
       cluster.start(id);
-      await alarmsAre(cluster, id, [`ROLLBACK ${id}`]);
-      await repair(cluster, id);
-      expect(await (await fetch(`http://${cluster.endpoint(id)}/v1/kv/k`)).text()).toBe("v");
+      await cluster.caughtUp();
+    };
+    await restartAfterCopy();
+    await succeed(cluster, "put", "k", "v");
+    await cluster.caughtUp();
+    await cluster.kill(id);
+    rmSync(cluster.data(id), { recursive: true });
+    renameSync(copy, cluster.data(id));
+    cluster.start(id);
+    await alarmsAre(cluster, id, [`ROLLBACK ${id}`]);
+    await repair(cluster, id);
+    expect(await (await fetch(`http://${cluster.endpoint(id)}/v1/kv/k`)).text()).toBe("v");
 
-      await restartAfterCopy();
-      const [peer = "", service = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-      const clone = spawn(proaBinary(), [
-        "node",
-        "start",
-        "--data",
-        copy,
-        "--listen",
-        peer,
-        "--listen-service",
-        service,
-      ]);
-      await alarmsAre(cluster, leader, [`CLONE ${id}`]).finally(() => clone.kill("SIGKILL"));
-      expect(existsSync(join(cluster.data(id), "quarantine.json"))).toBe(false);
-    }),
-  90_000,
-);
+    await restartAfterCopy();
+    const [peer = "", service = ""] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+    const clone = spawn(proaBinary(), ["node", "start", "--data", copy, "--listen", peer, "--listen-service", service]);
+    await alarmsAre(cluster, leader, [`CLONE ${id}`]).finally(() => clone.kill("SIGKILL"));
+    expect(existsSync(join(cluster.data(id), "quarantine.json"))).toBe(false);
+  }));
 
 const noUnshare = missing(["unshare"], { root: true });
 
@@ -166,54 +149,50 @@ test.skipIf(noUnshare !== null)(
       const { stdout, stderr } = await run("unshare", ["--pid", "--fork", "--mount-proc", ...shell]);
       expect([stdout, stderr]).toEqual(["exit 9\n", expect.stringContaining("its process is not visible")]);
     }),
-  90_000,
 );
 
 const noMount = missing(["mount"], { root: true });
 
-test.skipIf(noMount !== null)(
-  `a follower's full disk blocks puts until keys are deleted${leftOut(noMount)}`,
-  () =>
-    withCluster(async (cluster) => {
-      const data = cluster.data(3);
+test.skipIf(noMount !== null)(`a follower's full disk blocks puts until keys are deleted${leftOut(noMount)}`, () =>
+  withCluster(async (cluster) => {
+    const data = cluster.data(3);
+    await cluster.kill(3);
+    renameSync(data, `${data}.kept`);
+    mkdirSync(data);
+    expect(spawnSync("mount", ["-t", "tmpfs", "-o", "size=48m", "tmpfs", data]).status).toBe(0);
+    try {
+      cpSync(`${data}.kept`, data, { recursive: true });
+      cluster.start(3);
+      await succeed(cluster, "put", "small", "v");
+      await cluster.caughtUp();
+      expect(await fill(cluster)).toContain("alarm NOSPACE): node 3");
+      await cluster.caughtUp();
       await cluster.kill(3);
-      renameSync(data, `${data}.kept`);
-      mkdirSync(data);
-      expect(spawnSync("mount", ["-t", "tmpfs", "-o", "size=48m", "tmpfs", data]).status).toBe(0);
-      try {
-        cpSync(`${data}.kept`, data, { recursive: true });
-        cluster.start(3);
-        await succeed(cluster, "put", "small", "v");
-        await cluster.caughtUp();
-        expect(await fill(cluster)).toContain("alarm NOSPACE): node 3");
-        await cluster.caughtUp();
-        await cluster.kill(3);
-        const other = join(data, "file-of-another-program");
-        expect(() => writeFileSync(other, new Uint8Array(48 << 20))).toThrow("ENOSPC");
-        cluster.start(3);
-        await cluster.caughtUp();
-        await alarmsAre(cluster, 3, ["NOSPACE 3"]);
-        await alarmsAre(cluster, await cluster.leader(), ["NOSPACE 3"]);
-        const page = readFileSync(join(import.meta.dirname, "../../docs/operating/troubleshooting.md"), "utf8");
-        const [quoted] = /^proa: error: .*NOSPACE.*: (?=\d)/m.exec(page.replace("node 1 is", "node 3 is")) ?? [
-          "not quoted",
-        ];
-        expect((await cluster.proa(["put", "new", "v"])).stderr).toStartWith(quoted);
-        await succeed(cluster, "snapshot", "save", join(cluster.directory, "backup"));
-        await succeed(cluster, "del", "--prefix", "big/");
-        await until("node 3 has given space back", () => {
-          const { bavail, bsize } = statfsSync(data);
-          return Promise.resolve(bavail * bsize > 15 << 20);
-        });
-        rmSync(other);
-        for (const id of cluster.ids) await alarmsAre(cluster, id, []);
-        await succeed(cluster, "put", "small", "w");
-      } finally {
-        await cluster.kill(3);
-        spawnSync("umount", ["-l", data]);
-      }
-    }),
-  90_000,
+      const other = join(data, "file-of-another-program");
+      expect(() => writeFileSync(other, new Uint8Array(48 << 20))).toThrow("ENOSPC");
+      cluster.start(3);
+      await cluster.caughtUp();
+      await alarmsAre(cluster, 3, ["NOSPACE 3"]);
+      await alarmsAre(cluster, await cluster.leader(), ["NOSPACE 3"]);
+      const page = readFileSync(join(import.meta.dirname, "../../docs/operating/troubleshooting.md"), "utf8");
+      const [quoted] = /^proa: error: .*NOSPACE.*: (?=\d)/m.exec(page.replace("node 1 is", "node 3 is")) ?? [
+        "not quoted",
+      ];
+      expect((await cluster.proa(["put", "new", "v"])).stderr).toStartWith(quoted);
+      await succeed(cluster, "snapshot", "save", join(cluster.directory, "backup"));
+      await succeed(cluster, "del", "--prefix", "big/");
+      await until("node 3 has given space back", () => {
+        const { bavail, bsize } = statfsSync(data);
+        return Promise.resolve(bavail * bsize > 15 << 20);
+      });
+      rmSync(other);
+      for (const id of cluster.ids) await alarmsAre(cluster, id, []);
+      await succeed(cluster, "put", "small", "w");
+    } finally {
+      await cluster.kill(3);
+      spawnSync("umount", ["-l", data]);
+    }
+  }),
 );
 
 test.skipIf(noMount !== null)(
@@ -250,7 +229,6 @@ test.skipIf(noMount !== null)(
       1,
       ["--snapshot-size", "16MiB"],
     ),
-  90_000,
 );
 
 const noEtcdctl = missing(["etcdctl"]);
@@ -291,5 +269,4 @@ test.skipIf(noEtcdctl !== null)(
       ["--memory-limit", "300MiB", "--etcd-port", `${port}`],
     );
   },
-  90_000,
 );

@@ -178,7 +178,6 @@ test.skipIf(noMount !== null)(
       }
     })();
   },
-  90_000,
 );
 
 /** The length of a write-ahead log without its preallocated zeros. */

@@ -89,7 +89,6 @@ test.skipIf(!hasEtcd)(
       follower.kill();
     }
   }),
-  120_000,
 );
 
 test.skipIf(!hasEtcd)(
@@ -110,7 +109,6 @@ test.skipIf(!hasEtcd)(
       expect(await migration.errorOf(`${trust} ${user}`)).toMatchObject(error("UNAUTHORIZED", "ETCDCTL_USER"));
     expect(await migration.errorOf(`${trust} ETCDCTL_USER=ada:pw`)).toMatchObject(error("FORBIDDEN", "permission"));
   }),
-  120_000,
 );
 
 test.skipIf(!hasEtcd)(
@@ -128,7 +126,6 @@ test.skipIf(!hasEtcd)(
       await migration.stopEtcd("SIGKILL");
     }
   }),
-  120_000,
 );
 
 test.skipIf(!hasEtcd)(
@@ -145,5 +142,4 @@ test.skipIf(!hasEtcd)(
     await migration.startEtcd();
     expect((await ended).stderr).toContain('"code":"FORBIDDEN"');
   }),
-  120_000,
 );

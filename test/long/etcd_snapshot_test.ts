@@ -17,91 +17,88 @@ import { withSite, proa, proaAsEtcd } from "../helpers/etcd_site.ts";
 const reason = missing(["etcd", "etcdctl"]);
 const longPassword = "ﬁ".repeat(24); // 72 bytes, which Unicode normalization would change
 
-test.skipIf(reason !== null)(
-  `an etcd snapshot is restored with its history, leases and users${leftOut(reason)}`,
-  () =>
-    inTempDirectory(async (cwd) => {
-      const [port, peer, service] = await freePorts(3);
-      const url = `http://127.0.0.1:${port}`;
-      const attempt = (...args) =>
-        run("etcdctl", ["--endpoints", url, "--dial-timeout=20s", "--command-timeout=20s", ...args], { cwd });
-      const ctl = async (...args) => {
-        const { status, stdout, stderr } = await attempt(...args);
-        expect(status === 0 ? "" : stderr).toBe("");
-        return stdout;
-      };
-      const root = (...args) => ctl("--user=root:secret", ...args);
-      const serving = async (program, args, body) => {
-        const child = spawn(program, args, { cwd, stdio: "ignore" });
-        const exited = once(child, "exit");
-        try {
-          await until("the store serves", () =>
-            fetch(`${url}/health`).then(
-              ({ ok }) => ok,
-              () => false,
-            ),
-          );
-          return await body();
-        } finally {
-          child.kill();
-          await exited;
-        }
-      };
-      const contents = async () => {
-        const listings = [43, 45, 47, 0].map((rev) => root("get", "", "--prefix", `--rev=${rev}`, "-w=fields"));
-        const others = [root("lease", "list"), root("role", "get", "app"), root("user", "get", "ada")];
-        return (await Promise.all([...listings, ...others]))
-          .join("")
-          .replaceAll(/^"(ClusterID|MemberID|RaftTerm).*/gm, "");
-      };
+test.skipIf(reason !== null)(`an etcd snapshot is restored with its history, leases and users${leftOut(reason)}`, () =>
+  inTempDirectory(async (cwd) => {
+    const [port, peer, service] = await freePorts(3);
+    const url = `http://127.0.0.1:${port}`;
+    const attempt = (...args) =>
+      run("etcdctl", ["--endpoints", url, "--dial-timeout=20s", "--command-timeout=20s", ...args], { cwd });
+    const ctl = async (...args) => {
+      const { status, stdout, stderr } = await attempt(...args);
+      expect(status === 0 ? "" : stderr).toBe("");
+      return stdout;
+    };
+    const root = (...args) => ctl("--user=root:secret", ...args);
+    const serving = async (program, args, body) => {
+      const child = spawn(program, args, { cwd, stdio: "ignore" });
+      const exited = once(child, "exit");
+      try {
+        await until("the store serves", () =>
+          fetch(`${url}/health`).then(
+            ({ ok }) => ok,
+            () => false,
+          ),
+        );
+        return await body();
+      } finally {
+        child.kill();
+        await exited;
+      }
+    };
+    const contents = async () => {
+      const listings = [43, 45, 47, 0].map((rev) => root("get", "", "--prefix", `--rev=${rev}`, "-w=fields"));
+      const others = [root("lease", "list"), root("role", "get", "app"), root("user", "get", "ada")];
+      return (await Promise.all([...listings, ...others]))
+        .join("")
+        .replaceAll(/^"(ClusterID|MemberID|RaftTerm).*/gm, "");
+    };
 
-      const urls = [
-        "--listen-client-urls",
-        url,
-        "--advertise-client-urls",
-        url,
-        `--listen-peer-urls=http://127.0.0.1:${peer}`,
-      ];
-      const before = await serving("etcd", ["--data-dir=etcd", "--bcrypt-cost=4", ...urls], async () => {
-        await fill(ctl, url);
-        await root("snapshot", "save", "etcd.db");
-        return contents();
-      });
+    const urls = [
+      "--listen-client-urls",
+      url,
+      "--advertise-client-urls",
+      url,
+      `--listen-peer-urls=http://127.0.0.1:${peer}`,
+    ];
+    const before = await serving("etcd", ["--data-dir=etcd", "--bcrypt-cost=4", ...urls], async () => {
+      await fill(ctl, url);
+      await root("snapshot", "save", "etcd.db");
+      return contents();
+    });
 
-      const node = (data) => ["--id=1", `--servers=1,127.0.0.1:${peer},127.0.0.1:${service}`, `--data=${data}`];
-      const restore = (file, data, ...flags) =>
-        run(proaBinary(), ["snapshot", "restore", file, ...node(data), ...flags], { cwd });
-      const start = (data) => ["node", "start", ...node(data), `--etcd-port=${port}`];
-      const restored = await restore("etcd.db", "a");
-      expect(restored.stderr + restored.stdout).toContain("restored revision 49, 40 keys");
-      await serving(proaBinary(), start("a"), async () => {
-        expect(await contents()).toBe(before);
-        expect((await attempt("--user=root:secret", "get", "k", "--rev=42")).stderr).toContain("compacted");
-        expect((await attempt("--user=ada:wrong", "get", "app/1")).stderr).toContain("authentication failed");
-        expect((await attempt(`--user=ada:${longPassword}`, "get", "other")).stderr).toContain("permission denied");
-        expect(await ctl(`--user=ada:${longPassword}`, "get", "app/0", "--print-value-only")).toBe("again\n");
-        await root("lease", "revoke", (await root("lease", "list")).split("\n")[1]);
-        expect(await root("get", "leased")).toBe("");
-        await root("snapshot", "save", "proa.db");
-      });
+    const node = (data) => ["--id=1", `--servers=1,127.0.0.1:${peer},127.0.0.1:${service}`, `--data=${data}`];
+    const restore = (file, data, ...flags) =>
+      run(proaBinary(), ["snapshot", "restore", file, ...node(data), ...flags], { cwd });
+    const start = (data) => ["node", "start", ...node(data), `--etcd-port=${port}`];
+    const restored = await restore("etcd.db", "a");
+    expect(restored.stderr + restored.stdout).toContain("restored revision 49, 40 keys");
+    await serving(proaBinary(), start("a"), async () => {
+      expect(await contents()).toBe(before);
+      expect((await attempt("--user=root:secret", "get", "k", "--rev=42")).stderr).toContain("compacted");
+      expect((await attempt("--user=ada:wrong", "get", "app/1")).stderr).toContain("authentication failed");
+      expect((await attempt(`--user=ada:${longPassword}`, "get", "other")).stderr).toContain("permission denied");
+      expect(await ctl(`--user=ada:${longPassword}`, "get", "app/0", "--print-value-only")).toBe("again\n");
+      await root("lease", "revoke", (await root("lease", "list")).split("\n")[1]);
+      expect(await root("get", "leased")).toBe("");
+      await root("snapshot", "save", "proa.db");
+    });
 
-      expect((await restore("proa.db", "b", "--bump-revision=1000", "--mark-compacted")).stdout).toContain(
-        "revision 1050",
-      );
-      await serving(proaBinary(), start("b"), async () => {
-        expect((await attempt("--user=root:secret", "get", "k", "--rev=1049")).stderr).toContain("compacted");
-        expect(await root("put", "k", "v", "-w=fields")).toContain('"Revision" : 1051');
-      });
+    expect((await restore("proa.db", "b", "--bump-revision=1000", "--mark-compacted")).stdout).toContain(
+      "revision 1050",
+    );
+    await serving(proaBinary(), start("b"), async () => {
+      expect((await attempt("--user=root:secret", "get", "k", "--rev=1049")).stderr).toContain("compacted");
+      expect(await root("put", "k", "v", "-w=fields")).toContain('"Revision" : 1051');
+    });
 
-      expect((await restore("etcd/member/snap/db", "c")).stderr).toContain("--skip-hash-check");
-      expect((await restore("etcd/member/snap/db", "c", "--skip-hash-check")).stdout).toContain("revision 49");
-      const bytes = readFileSync(join(cwd, "etcd.db"));
-      writeFileSync(join(cwd, "corrupt.db"), bytes.with(20_000, bytes[20_000] ^ 1));
-      expect((await restore("corrupt.db", "d")).stderr).toContain("does not match its checksum");
-      expect(existsSync(join(cwd, "d"))).toBe(false);
-      expect(rejectedCorruptions(bytes)).toBeGreaterThan(10);
-    }),
-  120_000,
+    expect((await restore("etcd/member/snap/db", "c")).stderr).toContain("--skip-hash-check");
+    expect((await restore("etcd/member/snap/db", "c", "--skip-hash-check")).stdout).toContain("revision 49");
+    const bytes = readFileSync(join(cwd, "etcd.db"));
+    writeFileSync(join(cwd, "corrupt.db"), bytes.with(20_000, bytes[20_000] ^ 1));
+    expect((await restore("corrupt.db", "d")).stderr).toContain("does not match its checksum");
+    expect(existsSync(join(cwd, "d"))).toBe(false);
+    expect(rejectedCorruptions(bytes)).toBeGreaterThan(10);
+  }),
 );
 
 /** Writes revisions 2 to 49, compacted at 43, with branch and overflow pages. */
@@ -212,5 +209,4 @@ test.skipIf(reason !== null)(
       await start(proaAsEtcd, "--data-dir=proa");
       expect(await permissions()).toEqual(before);
     }),
-  120_000,
 );

@@ -102,5 +102,4 @@ test.skipIf(noStrace !== null)(
       expect(await check(cluster, recover, restored, 3, servers)).toBeGreaterThan(3);
       expect(await check(cluster, repair, cluster.data(3), 3, isolated)).toBeGreaterThan(1);
     }),
-  100_000,
 );

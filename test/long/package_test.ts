@@ -130,22 +130,19 @@ for (const [subject, config, version] of variants([], {
     ["nodes and commands use", "tsconfig.node.json", "22.13.17"],
   ],
 })) {
-  test.skipIf(obstacle !== null)(
-    `${subject} only APIs that @types/node ${version} declares`,
-    () =>
-      inTempDirectory(async (prefix) => {
-        expect((await npm(["install", ...quiet, "--prefix", prefix, `@types/node@${version}`])).status).toBe(0);
-        const compiler = join(root, "node_modules", "@typescript", "native", "bin", "tsc");
-        const types = join(prefix, "node_modules", "@types");
-        const flags = ["--typeRoots", types, "--types", "node", "--listFiles", "--pretty", "false"];
-        const lines = (await run("node", [compiler, "-p", config, ...flags], { cwd: root })).stdout.split("\n");
-        expect(lines.filter((line) => line.endsWith("@types/node/index.d.ts"))).toEqual([
-          join(types, "node", "index.d.ts"),
-        ]);
-        const errors = lines.filter((line) => line.includes("error TS"));
-        expect(errors.filter((line) => !expectedTypeErrors.some((expected) => expected.test(line)))).toEqual([]);
-      }),
-    300_000,
+  test.skipIf(obstacle !== null)(`${subject} only APIs that @types/node ${version} declares`, () =>
+    inTempDirectory(async (prefix) => {
+      expect((await npm(["install", ...quiet, "--prefix", prefix, `@types/node@${version}`])).status).toBe(0);
+      const compiler = join(root, "node_modules", "@typescript", "native", "bin", "tsc");
+      const types = join(prefix, "node_modules", "@types");
+      const flags = ["--typeRoots", types, "--types", "node", "--listFiles", "--pretty", "false"];
+      const lines = (await run("node", [compiler, "-p", config, ...flags], { cwd: root })).stdout.split("\n");
+      expect(lines.filter((line) => line.endsWith("@types/node/index.d.ts"))).toEqual([
+        join(types, "node", "index.d.ts"),
+      ]);
+      const errors = lines.filter((line) => line.includes("error TS"));
+      expect(errors.filter((line) => !expectedTypeErrors.some((expected) => expected.test(line)))).toEqual([]);
+    }),
   );
 }
 

@@ -13,11 +13,8 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 const root = join(import.meta.dirname, "../..");
 const example = (name: string): string => join(root, "examples", "raft", name);
 
-test(
-  "the counter survives kill -9 of one or all replicas, and a fourth replica joins by snapshot",
-  () => inTempDirectory((directory) => followCounterTutorial([[process.execPath, example("counter.ts")]], directory)),
-  120_000,
-);
+test("the counter survives kill -9 of one or all replicas, and a fourth replica joins by snapshot", () =>
+  inTempDirectory((directory) => followCounterTutorial([[process.execPath, example("counter.ts")]], directory)));
 
 test("the ledger rejects an overdraft and keeps its balances across a restart", () =>
   inTempDirectory(async (cwd) => {

@@ -33,5 +33,4 @@ test.skipIf(reason !== null)(
       const printed = ["demo: 3 nodes", "\nhello", "exit 6\n", "one at a time\n", " 200 OK", "hello from JavaScript\n"];
       for (const text of printed) expect(stdout).toContain(text);
     }),
-  120_000,
 );

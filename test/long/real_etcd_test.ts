@@ -49,76 +49,64 @@ function withRealEtcd(size: number, use: (...ports: number[]) => Promise<void>):
   });
 }
 
-test.skipIf(!hasEtcd)(
-  "etcd passes the tests of its API, with the same error codes and messages",
-  () =>
-    withRealEtcd(1, async (port) => {
-      const paths = files.map((name) => `./test/protocols/etcd/${name}_test.ts`);
-      const source = paths.map((path) => readFileSync(path, "utf8")).join("");
-      const titles = [...source.matchAll(/"(.+)",\s+\(\) =>\s+onEtcd\(/g)].map(([, title = ""]) =>
-        RegExp.escape(title),
-      );
-      // Since 3.5, etcd rejects a permission on the empty key.
-      const compared = titles.filter((title) => isOld || !title.includes(RegExp.escape(" the empty key")));
-      const count = source.split("onEtcd(").length - 1 - (titles.length - compared.length);
-      const errorsOn = async (REAL_ETCD_PORT: string): Promise<readonly string[]> => {
-        const args = ["test", "--bail", "--timeout=60000", "-t", compared.join("|"), ...paths];
-        const { stdout, stderr } = await run(process.execPath, args, {
-          env: { REAL_ETCD_PORT, PRINT_ETCD_ERRORS: "1" },
-        });
-        expect(stderr).toContain(` ${count} pass`);
-        return stdout.split("\n");
-      };
-      const [ours, theirs] = await Promise.all([errorsOn("0"), errorsOn(String(port))]);
-      expect(ours).toEqual(theirs);
-      expect(ours).toContain("etcdserverpb.KV/Put 7 etcdserver: permission denied");
+test.skipIf(!hasEtcd)("etcd passes the tests of its API, with the same error codes and messages", () =>
+  withRealEtcd(1, async (port) => {
+    const paths = files.map((name) => `./test/protocols/etcd/${name}_test.ts`);
+    const source = paths.map((path) => readFileSync(path, "utf8")).join("");
+    const titles = [...source.matchAll(/"(.+)",\s+\(\) =>\s+onEtcd\(/g)].map(([, title = ""]) => RegExp.escape(title));
+    // Since 3.5, etcd rejects a permission on the empty key.
+    const compared = titles.filter((title) => isOld || !title.includes(RegExp.escape(" the empty key")));
+    const count = source.split("onEtcd(").length - 1 - (titles.length - compared.length);
+    const errorsOn = async (REAL_ETCD_PORT: string): Promise<readonly string[]> => {
+      const args = ["test", "--bail", "--timeout=60000", "-t", compared.join("|"), ...paths];
+      const { stdout, stderr } = await run(process.execPath, args, {
+        env: { REAL_ETCD_PORT, PRINT_ETCD_ERRORS: "1" },
+      });
+      expect(stderr).toContain(` ${count} pass`);
+      return stdout.split("\n");
+    };
+    const [ours, theirs] = await Promise.all([errorsOn("0"), errorsOn(String(port))]);
+    expect(ours).toEqual(theirs);
+    expect(ours).toContain("etcdserverpb.KV/Put 7 etcdserver: permission denied");
+  }),
+);
+
+test.skipIf(!hasEtcd)("random requests get the same responses as from etcd", () =>
+  withRealEtcd(1, (port) =>
+    withEtcdNode(async (ours) => {
+      const real = await EtcdClient.connect(port);
+      const leases = [11, 12];
+      for (const client of [real, ours])
+        for (const ID of leases)
+          await client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], {
+            TTL: 900,
+            ID,
+          });
+      const requests = new RandomRequests(seed, leases);
+      for (let count = 0; count < (runsAllSetups ? 5000 : 1000); count++) {
+        const call = requests.next();
+        const [theirs, own] = await Promise.all([answerTo(real, call), answerTo(ours, call)]);
+        expect(own, `SEED=${seed}: ${call.path} ${textOf(call)}`).toBe(theirs);
+        requests.revision = Math.max(requests.revision, Number(/"revision":"(\d+)"/.exec(own)?.[1] ?? 0));
+      }
+      real.close();
     }),
-  120_000,
+  ),
 );
 
-test.skipIf(!hasEtcd)(
-  "random requests get the same responses as from etcd",
-  () =>
-    withRealEtcd(1, (port) =>
-      withEtcdNode(async (ours) => {
-        const real = await EtcdClient.connect(port);
-        const leases = [11, 12];
-        for (const client of [real, ours])
-          for (const ID of leases)
-            await client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], {
-              TTL: 900,
-              ID,
-            });
-        const requests = new RandomRequests(seed, leases);
-        for (let count = 0; count < (runsAllSetups ? 5000 : 1000); count++) {
-          const call = requests.next();
-          const [theirs, own] = await Promise.all([answerTo(real, call), answerTo(ours, call)]);
-          expect(own, `SEED=${seed}: ${call.path} ${textOf(call)}`).toBe(theirs);
-          requests.revision = Math.max(requests.revision, Number(/"revision":"(\d+)"/.exec(own)?.[1] ?? 0));
-        }
-        real.close();
-      }),
-    ),
-  120_000,
-);
-
-test.skipIf(!hasEtcd)(
-  "random watches on three nodes with users behave as with etcd",
-  async () => {
-    const rounds = Number(process.env["ROUNDS"] ?? (runsAllSetups ? 200 : 25));
-    const plan = { seed, rounds, startsAtCompacted: !isOld };
-    let ours: readonly string[] = [];
-    await withEtcdCluster(async (_, { clients }) => void (ours = await randomWatches(clients, plan)));
-    await withRealEtcd(3, async (...ports) => {
-      const real = await Promise.all(ports.map((port) => EtcdClient.connect(port)));
-      expect(ours).toEqual(await randomWatches(real, { ...plan, isEtcd: true }));
-      for (const client of real) client.close();
-    });
-    for (const kind of ["DELETE", "prev_kv", "compacted", "PermissionDenied", "progress"])
-      expect(ours.join()).toContain(kind);
-  },
-  120_000,
-);
+test.skipIf(!hasEtcd)("random watches on three nodes with users behave as with etcd", async () => {
+  const rounds = Number(process.env["ROUNDS"] ?? (runsAllSetups ? 200 : 25));
+  const plan = { seed, rounds, startsAtCompacted: !isOld };
+  let ours: readonly string[] = [];
+  await withEtcdCluster(async (_, { clients }) => void (ours = await randomWatches(clients, plan)));
+  await withRealEtcd(3, async (...ports) => {
+    const real = await Promise.all(ports.map((port) => EtcdClient.connect(port)));
+    expect(ours).toEqual(await randomWatches(real, { ...plan, isEtcd: true }));
+    for (const client of real) client.close();
+  });
+  for (const kind of ["DELETE", "prev_kv", "compacted", "PermissionDenied", "progress"])
+    expect(ours.join()).toContain(kind);
+});
 
 function textOf({ types, request }: RandomCall): string {
   return JSON.stringify(jsonOfMessage(types[0], request));

@@ -46,69 +46,59 @@ function keysOf(text: string): readonly string[] {
 }
 
 describe.skipIf(obstacle !== null)(`data written by version 0.3.0${leftOut(obstacle)}`, () => {
-  test(
-    "the static cluster and its backup have all keys, times, leases, spaces and users",
-    () =>
-      withArchive("nodes.tar.gz", async (operator, nodes) => {
-        const json = async (line: string) => JSON.parse(await operator.ok(`proa ${line} --json`));
-        const expectContents = async (): Promise<void> => {
-          expect(await json("space ls")).toMatchObject({ spaces: [{ name: "default" }, {}, {}] });
-          expect(await json("user ls")).toMatchObject({
-            users: [{ name: "ada", roles: ["app"] }, { name: "bob", roles: [] }, { name: "root" }],
-          });
-          expect(await json("cluster set")).toMatchObject({ history_age: "3000d" });
-          expect(keysOf(await operator.ok("proa kv export"))).toEqual(keysOf(sample("export.jsonl")));
-          const team = await operator.ok("PROA_PASSWORD=sample-ada proa kv export --context team");
-          expect(keysOf(team)).toEqual(keysOf(sample("export-team.jsonl")));
-          await operator.fails("proa get app/key1 --user bob:sample-bob", 8, "bob");
-        };
-        const servers = "1,127.0.0.1:7701;2,127.0.0.1:7702;3,127.0.0.1:7703";
-        const flags = (id: number): string => `--id ${id} --cluster released --data ../n${id} --etcd-port 970${id}`;
-        await Promise.all(
-          nodes.map((node, at) => node.start(`proa node start --servers '${servers}' ${flags(at + 1)}`)),
+  test("the static cluster and its backup have all keys, times, leases, spaces and users", () =>
+    withArchive("nodes.tar.gz", async (operator, nodes) => {
+      const json = async (line: string) => JSON.parse(await operator.ok(`proa ${line} --json`));
+      const expectContents = async (): Promise<void> => {
+        expect(await json("space ls")).toMatchObject({ spaces: [{ name: "default" }, {}, {}] });
+        expect(await json("user ls")).toMatchObject({
+          users: [{ name: "ada", roles: ["app"] }, { name: "bob", roles: [] }, { name: "root" }],
+        });
+        expect(await json("cluster set")).toMatchObject({ history_age: "3000d" });
+        expect(keysOf(await operator.ok("proa kv export"))).toEqual(keysOf(sample("export.jsonl")));
+        const team = await operator.ok("PROA_PASSWORD=sample-ada proa kv export --context team");
+        expect(keysOf(team)).toEqual(keysOf(sample("export-team.jsonl")));
+        await operator.fails("proa get app/key1 --user bob:sample-bob", 8, "bob");
+      };
+      const servers = "1,127.0.0.1:7701;2,127.0.0.1:7702;3,127.0.0.1:7703";
+      const flags = (id: number): string => `--id ${id} --cluster released --data ../n${id} --etcd-port 970${id}`;
+      await Promise.all(nodes.map((node, at) => node.start(`proa node start --servers '${servers}' ${flags(at + 1)}`)));
+      await operator.ok("mkdir -p .config/proa && mv contexts.json .config/proa");
+      await expectContents();
+      expect(await json("kv history app/key1")).toMatchObject(JSON.parse(sample("history.json")));
+      for (const [time, value] of Object.entries<string>(JSON.parse(sample("times.json"))))
+        expect(await operator.ok(`proa get app/key1 --at ${time}`)).toBe(value);
+      const leases = await operator.ok(
+        "etcdctl --endpoints 127.0.0.1:9701 --user root:sample-root --dial-timeout 30s --command-timeout 30s lease list",
+      );
+      expect(leases).toContain("found 5 leases");
+      expect(leases).toContain(7587869532160000001n.toString(16));
+      expect(await operator.ok("proa put new 1")).toBe("ok rev=85");
+      await operator.ok("proa put new 1 --space pair");
+
+      await Promise.all(nodes.map((node) => node.kill()));
+      await operator.ok("proa backup restore store.snapshot --id 1 --servers 1,127.0.0.1:7701 --data ../restored");
+      await nodes[0]?.start("proa node start --data ../restored");
+      await expectContents();
+      await operator.ok("proa kv import -f export.jsonl --space pair");
+    }));
+
+  test("the cluster with its own CA and its encrypted backup accept the connection file, and reject the ended CA", () =>
+    withArchive("secure.tar.gz", async (operator, nodes) => {
+      const expectContents = async (): Promise<void> => {
+        expect(keysOf(await operator.ok("proa kv export --prefix app/"))).toEqual(
+          keysOf(sample("export-secure.jsonl")),
         );
-        await operator.ok("mkdir -p .config/proa && mv contexts.json .config/proa");
-        await expectContents();
-        expect(await json("kv history app/key1")).toMatchObject(JSON.parse(sample("history.json")));
-        for (const [time, value] of Object.entries<string>(JSON.parse(sample("times.json"))))
-          expect(await operator.ok(`proa get app/key1 --at ${time}`)).toBe(value);
-        const leases = await operator.ok(
-          "etcdctl --endpoints 127.0.0.1:9701 --user root:sample-root --dial-timeout 30s --command-timeout 30s lease list",
-        );
-        expect(leases).toContain("found 5 leases");
-        expect(leases).toContain(7587869532160000001n.toString(16));
-        expect(await operator.ok("proa put new 1")).toBe("ok rev=85");
-        await operator.ok("proa put new 1 --space pair");
+        await operator.fails("proa get app/key --cert ended.pem --key ended.pem", 8, "certificate");
+      };
+      await Promise.all(nodes.map((node, at) => node.start(`proa node start --existing --data ../s${at + 1}`)));
+      await operator.ok("proa context import connection.json");
+      await expectContents();
+      expect(await operator.ok("proa get app/moved -e https://127.0.0.1:8723")).toBe("3");
 
-        await Promise.all(nodes.map((node) => node.kill()));
-        await operator.ok("proa backup restore store.snapshot --id 1 --servers 1,127.0.0.1:7701 --data ../restored");
-        await nodes[0]?.start("proa node start --data ../restored");
-        await expectContents();
-        await operator.ok("proa kv import -f export.jsonl --space pair");
-      }),
-    180_000,
-  );
-
-  test(
-    "the cluster with its own CA and its encrypted backup accept the connection file, and reject the ended CA",
-    () =>
-      withArchive("secure.tar.gz", async (operator, nodes) => {
-        const expectContents = async (): Promise<void> => {
-          expect(keysOf(await operator.ok("proa kv export --prefix app/"))).toEqual(
-            keysOf(sample("export-secure.jsonl")),
-          );
-          await operator.fails("proa get app/key --cert ended.pem --key ended.pem", 8, "certificate");
-        };
-        await Promise.all(nodes.map((node, at) => node.start(`proa node start --existing --data ../s${at + 1}`)));
-        await operator.ok("proa context import connection.json");
-        await expectContents();
-        expect(await operator.ok("proa get app/moved -e https://127.0.0.1:8723")).toBe("3");
-
-        await Promise.all(nodes.map((node) => node.wipe()));
-        await operator.ok("proa backup restore secure.snapshot.age --identity identity.txt --data ../s4");
-        await nodes[0]?.start("proa node start --existing --init --advertise 127.0.0.1:7721 --data ../s4");
-        await expectContents();
-      }),
-    180_000,
-  );
+      await Promise.all(nodes.map((node) => node.wipe()));
+      await operator.ok("proa backup restore secure.snapshot.age --identity identity.txt --data ../s4");
+      await nodes[0]?.start("proa node start --existing --init --advertise 127.0.0.1:7721 --data ../s4");
+      await expectContents();
+    }));
 });

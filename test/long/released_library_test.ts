@@ -34,74 +34,63 @@ const releases: readonly Release[] = runsAllSetups ? allReleases : [latestReleas
 const renamedInternalField = /\.run\(operation\)\.(doing: was removed|operationName: is now required)$/;
 
 describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`, () => {
-  test(
-    "the released examples compile, and no released declaration has disappeared or narrowed",
-    () =>
-      inBuildDirectory(async (directory) => {
-        const current = await declarationsOf(root, join(directory, "current"));
-        await expectExamplesToCompile(directory, current);
-        const pairs = [];
-        for (const release of releases) {
-          for (const [entry, released] of await declarationsOf(releasedFiles(release), join(directory, release)))
-            pairs.push({ name: `${release} ${entry}`, released, current: current.get(entry) ?? "" });
-        }
-        expect(pairs.map(({ name }) => name)).toContain(`${latestRelease} proa/raft/testing`);
-        const program = programOf(
-          root,
-          pairs.flatMap(({ released, current }) => [released, current]),
-        );
-        const changes = pairs.flatMap((pair) =>
-          breakingChanges(program, pair).map((change) => `${pair.name}: ${change}`),
-        );
-        expect(changes.filter((change) => !renamedInternalField.test(change))).toEqual([]);
-      }),
-    600_000,
-  );
+  test("the released examples compile, and no released declaration has disappeared or narrowed", () =>
+    inBuildDirectory(async (directory) => {
+      const current = await declarationsOf(root, join(directory, "current"));
+      await expectExamplesToCompile(directory, current);
+      const pairs = [];
+      for (const release of releases) {
+        for (const [entry, released] of await declarationsOf(releasedFiles(release), join(directory, release)))
+          pairs.push({ name: `${release} ${entry}`, released, current: current.get(entry) ?? "" });
+      }
+      expect(pairs.map(({ name }) => name)).toContain(`${latestRelease} proa/raft/testing`);
+      const program = programOf(
+        root,
+        pairs.flatMap(({ released, current }) => [released, current]),
+      );
+      const changes = pairs.flatMap((pair) =>
+        breakingChanges(program, pair).map((change) => `${pair.name}: ${change}`),
+      );
+      expect(changes.filter((change) => !renamedInternalField.test(change))).toEqual([]);
+    }));
 
   // released_step_test.ts runs the guide of the newest release in every run.
-  nightlyTest(
-    "the examples in the released guides print their documented output",
-    async () => {
-      const guides = new Map(
-        releases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
-      );
-      for (const examples of guides.values()) await expectDocumentedOutput(examples);
-    },
-    600_000,
-  );
+  nightlyTest("the examples in the released guides print their documented output", async () => {
+    const guides = new Map(
+      releases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
+    );
+    for (const examples of guides.values()) await expectDocumentedOutput(examples);
+  });
 
   // raft_examples_test.ts runs the current examples in every run.
   for (const release of allReleases.slice(allReleases.indexOf(release020)))
-    nightlyTest(
-      `the examples of proa/raft in ${release} run`,
-      () =>
-        inTempDirectory(async (cwd) => {
-          const example = (name: string): string => join(releasedFiles(release), "examples", "raft", name);
-          const [replicate, service, http] = await freePorts(3);
-          const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service}`;
-          const simulated = await run(process.execPath, [example("ledger_simulation.ts")]);
-          expect([simulated.stderr, JSON.parse(simulated.stdout).rejected > 0]).toEqual(["", true]);
+    nightlyTest(`the examples of proa/raft in ${release} run`, () =>
+      inTempDirectory(async (cwd) => {
+        const example = (name: string): string => join(releasedFiles(release), "examples", "raft", name);
+        const [replicate, service, http] = await freePorts(3);
+        const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service}`;
+        const simulated = await run(process.execPath, [example("ledger_simulation.ts")]);
+        expect([simulated.stderr, JSON.parse(simulated.stdout).rejected > 0]).toEqual(["", true]);
 
-          const stdin = "deposit alice 100\ntransfer alice bob 70\nbalance bob\n";
-          const ledger = await run(process.execPath, [example("ledger_replica.ts"), "1", servers], { cwd, stdin });
-          expect(ledger.stdout).toEndWith("\n70\n");
+        const stdin = "deposit alice 100\ntransfer alice bob 70\nbalance bob\n";
+        const ledger = await run(process.execPath, [example("ledger_replica.ts"), "1", servers], { cwd, stdin });
+        expect(ledger.stdout).toEndWith("\n70\n");
 
-          const counter = spawn(process.execPath, [example("counter.ts"), "1", String(http), servers], {
-            cwd,
-            stdio: "ignore",
-          });
-          const exited = once(counter, "exit");
-          try {
-            const call = async (method: string): Promise<unknown> =>
-              (await fetch(`http://127.0.0.1:${http}`, { method })).json();
-            await until("the counter serves", async () => (await call("GET").catch(() => null)) === 0);
-            expect(await call("POST")).toMatchObject({ status: "applied", result: 1 });
-          } finally {
-            counter.kill("SIGKILL");
-            await exited;
-          }
-        }),
-      600_000,
+        const counter = spawn(process.execPath, [example("counter.ts"), "1", String(http), servers], {
+          cwd,
+          stdio: "ignore",
+        });
+        const exited = once(counter, "exit");
+        try {
+          const call = async (method: string): Promise<unknown> =>
+            (await fetch(`http://127.0.0.1:${http}`, { method })).json();
+          await until("the counter serves", async () => (await call("GET").catch(() => null)) === 0);
+          expect(await call("POST")).toMatchObject({ status: "applied", result: 1 });
+        } finally {
+          counter.kill("SIGKILL");
+          await exited;
+        }
+      }),
     );
 });
 

@@ -39,7 +39,6 @@ test.skipIf(obstacle !== null)(
       writeFileSync(join(checkout, "dist", "proa"), "");
       expect(() => assertCurrentProduct(checkout)).toThrow("dist/proa is not the new executable");
     }),
-  600_000,
 );
 
 const oneFailure = "(pass) a [1.00ms]\n(fail) b > c [2.00ms]\n\n 1 pass\n 1 fail\n";

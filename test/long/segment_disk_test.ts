@@ -14,7 +14,7 @@ import { attach } from "../storage/traced_process.ts";
 
 const noStrace = missing(["strace"]);
 const traced = (title: string, body: () => Promise<void>): void =>
-  test.skipIf(noStrace !== null)(`${title}${leftOut(noStrace)}`, body, 120_000);
+  test.skipIf(noStrace !== null)(`${title}${leftOut(noStrace)}`, body);
 
 const frequentSnapshots = ["--snapshot-size", "256KiB", "--snapshot-entries", "20"];
 const range = (count: number): number[] => Array.from({ length: count }, (_, at) => at);

@@ -16,5 +16,4 @@ test.skipIf(obstacle !== null)(
     });
     expect(result).toMatchObject({ status: 0, stdout: expect.stringContaining("pass 2") });
   },
-  180_000,
 );

@@ -110,7 +110,6 @@ test.skipIf(obstacle !== null)(
         await upgrade.expectValuesOn(id);
       }
     }),
-  120_000,
 );
 
 test.skipIf(obstacle !== null)(
@@ -143,7 +142,6 @@ test.skipIf(obstacle !== null)(
       await upgrade.restart(3, proaBinary());
       await upgrade.expectValuesOn(3);
     }),
-  120_000,
 );
 
 test.skipIf(obstacle !== null)(
@@ -177,5 +175,4 @@ test.skipIf(obstacle !== null)(
       }
       expect([cluster.log(2).includes("snapshot installed"), await alarms()]).toEqual([true, []]);
     }),
-  120_000,
 );

@@ -25,28 +25,25 @@ const faults = [
 ];
 
 for (const { call, error, entryBytes } of faults) {
-  test.skipIf(absent !== null)(
-    `${error} from one ${call} loses no acknowledged entry${leftOut(absent)}`,
-    () =>
-      inTempDirectory((root) => {
-        const [directory, trace] = [join(root, "data"), join(root, "trace")];
-        const paths = [...files, "snapshots/0-2-1.snapshot.1.tmp"].flatMap((name) => ["-P", join(directory, name)]);
-        for (let nth = 1; ; nth += runsAllSetups ? 1 : 3) {
-          const inject = ["-e", `trace=${call}`, "-e", `inject=${call}:error=${error}:when=${nth}`];
-          const command = [...runFile, child, directory, `${entryBytes}`];
-          const run = spawnSync("strace", ["-y", "-o", trace, ...paths, ...inject, ...command], { encoding: "utf8" });
-          const failed = /^.*INJECTED.*$/m.exec(readFileSync(trace, "utf8"))?.[0];
-          if (failed === undefined) return expect([nth > 1, run.stdout]).toEqual([true, "5 done"]);
-          expect(`${failed}: ${run.stdout}`).toMatch(/: \d (done|DISK_FAILED)$/);
-          const acknowledged = parseInt(run.stdout);
-          // The page cache hides what a failed sync loses, so check that the durable copy still exists.
-          if (acknowledged > 0 && /sync\(.*raft\.db>/.test(failed))
-            expect(statSync(join(directory, "raft.db-wal")).size).toBeGreaterThan(0);
-          expect(verifiedLastIndex(directory)).toBeGreaterThanOrEqual(acknowledged);
-          rmSync(directory, { recursive: true });
-        }
-      }),
-    180_000,
+  test.skipIf(absent !== null)(`${error} from one ${call} loses no acknowledged entry${leftOut(absent)}`, () =>
+    inTempDirectory((root) => {
+      const [directory, trace] = [join(root, "data"), join(root, "trace")];
+      const paths = [...files, "snapshots/0-2-1.snapshot.1.tmp"].flatMap((name) => ["-P", join(directory, name)]);
+      for (let nth = 1; ; nth += runsAllSetups ? 1 : 3) {
+        const inject = ["-e", `trace=${call}`, "-e", `inject=${call}:error=${error}:when=${nth}`];
+        const command = [...runFile, child, directory, `${entryBytes}`];
+        const run = spawnSync("strace", ["-y", "-o", trace, ...paths, ...inject, ...command], { encoding: "utf8" });
+        const failed = /^.*INJECTED.*$/m.exec(readFileSync(trace, "utf8"))?.[0];
+        if (failed === undefined) return expect([nth > 1, run.stdout]).toEqual([true, "5 done"]);
+        expect(`${failed}: ${run.stdout}`).toMatch(/: \d (done|DISK_FAILED)$/);
+        const acknowledged = parseInt(run.stdout);
+        // The page cache hides what a failed sync loses, so check that the durable copy still exists.
+        if (acknowledged > 0 && /sync\(.*raft\.db>/.test(failed))
+          expect(statSync(join(directory, "raft.db-wal")).size).toBeGreaterThan(0);
+        expect(verifiedLastIndex(directory)).toBeGreaterThanOrEqual(acknowledged);
+        rmSync(directory, { recursive: true });
+      }
+    }),
   );
 }
 

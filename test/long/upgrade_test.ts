@@ -85,5 +85,4 @@ test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [releas
         await Promise.all(hosts.map((host) => host.kill()));
       }
     }),
-  180_000,
 );

@@ -64,4 +64,4 @@ test("malformed frames neither crash the server nor leak streams or buffers", ()
   expect(connections).toBeGreaterThan(10);
   expect(open).toBe(0);
   expect(handler.budget.bytesLeft).toBe(receivingBytesMax);
-}, 600_000);
+});

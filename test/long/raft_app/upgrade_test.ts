@@ -89,23 +89,19 @@ for (const [release, form] of variants([[latestRelease, exact]], {
           if (at === 2 && library === current) await replicas[at].snapshot();
         }
       }),
-    120_000,
   );
 
-  test.skipIf(reason !== null)(
-    `an empty replica adopts the encoding of ${release}${leftOut(reason)}`,
-    () =>
-      withReplicas(2, async (start, list) => {
-        const codec = { ...current.messagePack }; // an application's codec that calls the default codec
-        const founder = await start(1, { ...options, codec });
-        const early = founder.propose(command, patient);
-        const old = await start(2, options, await libraryOf(release));
-        expect((await early).status).toBe("applied");
-        const joiner = await start(3, { ...options, servers: list[2], join: [old.service] });
-        await founder.addLearner(list[2], patient);
-        await expectForms([joiner, founder, old], form);
-      }),
-    120_000,
+  test.skipIf(reason !== null)(`an empty replica adopts the encoding of ${release}${leftOut(reason)}`, () =>
+    withReplicas(2, async (start, list) => {
+      const codec = { ...current.messagePack }; // an application's codec that calls the default codec
+      const founder = await start(1, { ...options, codec });
+      const early = founder.propose(command, patient);
+      const old = await start(2, options, await libraryOf(release));
+      expect((await early).status).toBe("applied");
+      const joiner = await start(3, { ...options, servers: list[2], join: [old.service] });
+      await founder.addLearner(list[2], patient);
+      await expectForms([joiner, founder, old], form);
+    }),
   );
 }
 
@@ -123,7 +119,6 @@ test.skipIf(reason !== null)(
       await run(start(1, options), plain);
       await run(start(1, { ...options, exactValues: true }), plain, exact);
     }),
-  120_000,
 );
 
 test("a new or restored cluster has exact values, and accepts an instance with methods", () =>

@@ -48,5 +48,4 @@ test(
     expect(await traces(normal)).toEqual(before);
     expect(small.log).not.toContain("warm-up");
   }),
-  180_000,
 );

@@ -59,7 +59,7 @@ describe("a passing simulation", () => {
       expect(await exit).toEqual([130, null]);
       await closed;
       expect(printed).toMatch(/^\d+ seeds, 0 failed: /);
-    }, 60_000);
+    });
   }
 
   test("prints the events of the run with --seed and --trace", async () => {

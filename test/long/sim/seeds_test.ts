@@ -7,7 +7,7 @@ import { runFile } from "../../helpers/runtime.ts";
 import { tracesOf } from "../../sim/seed_traces.ts";
 import { surviveSeeds } from "../../sim/survive_seeds.ts";
 
-test("the simulation passes the first 4 seeds", () => surviveSeeds(1, 4), 300_000);
+test("the simulation passes the first 4 seeds", () => surviveSeeds(1, 4));
 
 test("a three-node cluster survives each fault on its own", () => {
   for (const fault of faultNames) {
@@ -26,7 +26,7 @@ test("without faults, no request is lost and no leader is deposed", () => {
     crashes: 0,
     unknown: 0,
   });
-}, 60_000);
+});
 
 test("a seed reproduces the same run with or without tracing", () => {
   const lines: string[] = [];
@@ -41,9 +41,9 @@ test("a seed reproduces the same run with or without tracing", () => {
   expect(lines.length).toBeGreaterThan(1000);
   expect(again.join("\n") === lines.join("\n")).toBe(true);
   expect(runSeed(61, { faultsMs: 100 }).traceHash === runSeed(60, { faultsMs: 100 }).traceHash).toBe(false);
-}, 60_000);
+});
 
 test("a seed reproduces the same run in another process", async () => {
   const wanted = variants([71], { nightly: [72] });
   expect(await tracesOf(runFile, wanted)).toBe(await tracesHere(wanted));
-}, 60_000);
+});

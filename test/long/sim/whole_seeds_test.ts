@@ -17,7 +17,7 @@ test("whole nodes survive 50 seeds, which use every route for keys and every met
   expect(unreached.filter((name) => name in keyRoutes || name.startsWith("library "))).toEqual([]);
   expect(unreached).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)");
   expect(unreached).not.toContain("log command put");
-}, 600_000);
+});
 
 test("the simulator observes every class that the library exports", () => {
   const exported = new Set(

@@ -113,7 +113,7 @@ function siteTest(title: string, body: (site: Site) => Promise<void>): void {
         await Promise.all([...site.running.keys()].map((id) => site.stop(id)));
       }
     });
-  test.skipIf(lacksOpenssl !== null)(title + leftOut(lacksOpenssl), run, 90_000);
+  test.skipIf(lacksOpenssl !== null)(title + leftOut(lacksOpenssl), run);
 }
 
 const eventually = (what: string, condition: () => boolean): Promise<void> =>

@@ -112,7 +112,7 @@ test("X3 a power cut on all nodes during each of 200 puts loses no acknowledged 
     cluster.settle();
     expect([key, textOf(get)]).toEqual([key, value]);
   }
-}, 30_000);
+});
 
 test("X5 an exception in apply stops that node, and the other nodes continue", () => {
   const cluster = new TestCluster({ nodes: 3 });
