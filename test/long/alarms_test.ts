@@ -134,6 +134,41 @@ test("a rolled-back disk is detected and repaired, and a cloned disk is detected
     expect(existsSync(join(cluster.data(id), "quarantine.json"))).toBe(false);
   }));
 
+for (const isOtherBehind of [true, false]) {
+  const outcome = isOtherBehind ? "elects no log that lacks a committed write" : "still elects a complete log";
+  test(`a node that was told of its rollback ${outcome} after the leader has failed`, () =>
+    withCluster(async (cluster) => {
+      const leader = await cluster.leader();
+      const [id, other] = cluster.ids.filter((each) => each !== leader);
+      const rollBack = async (each: number): Promise<void> => {
+        await cluster.kill(each);
+        rmSync(cluster.data(each), { recursive: true });
+        renameSync(`${cluster.data(each)}.copy`, cluster.data(each));
+      };
+      await cluster.caughtUp();
+      // The copy of a running node has the current start counter, so only its log shows the rollback.
+      for (const each of [id, other]) cpSync(cluster.data(each), `${cluster.data(each)}.copy`, { recursive: true });
+      for (const key of ["k", "later"]) {
+        await succeed(cluster, "put", key, "v");
+        await cluster.caughtUp();
+      }
+      await rollBack(id);
+      cluster.start(id);
+      await alarmsAre(cluster, id, [`ROLLBACK ${id}`]);
+      await Promise.all([cluster.kill(leader), isOtherBehind ? rollBack(other) : cluster.kill(other)]);
+      cluster.start(other);
+      if (isOtherBehind) {
+        await cluster.statusOf(other);
+        expect((await cluster.proa(["wait", "key", "k", "--gone", "--timeout", "4s"])).status).toBe(124);
+        const { health, leader: elected } = await cluster.statusOf(id);
+        expect([health.alarms.some(({ node }) => node === id), elected]).toEqual([true, null]);
+        cluster.start(leader);
+      }
+      await alarmsAre(cluster, id, []);
+      expect(await succeed(cluster, "get", "k", "--timeout", "30s")).toBe("v");
+    }));
+}
+
 const noUnshare = missing(["unshare"], { root: true });
 
 test.skipIf(noUnshare !== null)(

@@ -5,6 +5,7 @@ import type { Clock, Node, NodeHealth } from "../../store/groups/mod.ts";
 import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, type NodeId } from "../../raft/mod.ts";
 import type { Quarantine } from "../../storage/mod.ts";
 import { Capacity, type Resources } from "./capacity.ts";
+import { CommitFloor } from "./commit_floor.ts";
 import type { GuardedTransport } from "./guarded_transport.ts";
 import { HashCheck } from "./hash_check.ts";
 import { Incarnations } from "./incarnations.ts";
@@ -273,6 +274,8 @@ export class HealthMonitor implements NodeHealth {
     }
     const [, boot] = report.rolledBack.find(([process]) => process === options.process) ?? [];
     if (boot !== undefined) this.enterQuarantine({ alarm: rollbackOf(node.id), group: 0, boot });
+    if (report.alarms.some((alarm) => isSame(alarm, rollbackOf(node.id))))
+      (options.transport.commitFloor ??= new CommitFloor()).raise(report.logs);
     this.update();
   }
 
@@ -288,6 +291,7 @@ export class HealthMonitor implements NodeHealth {
   private update(): void {
     const { node, options } = this;
     const found = [...this.capacity.alarms, ...this.compareReplicas(), ...segmentAlarms(node), ...this.peerAlarms()];
+    if (this.lacksCommittedEntries()) found.push(rollbackOf(node.id));
     const raised = this.quarantine === null ? found : [this.quarantine.alarm];
     if (raised.length !== this.raised.length || without(raised, this.raised).length > 0) this.schedule(0);
     this.raised = raised;
@@ -302,6 +306,13 @@ export class HealthMonitor implements NodeHealth {
     this.alarms = alarms.sort((a, b) => a.node - b.node);
     this.outOfService = alarms.find((alarm) => alarm.node === node.id && stopsNode(alarm)) ?? null;
     options.transport.isQuarantined = this.quarantine !== null;
+  }
+
+  /** Keeps the alarm of a short log after the peer that raised it has failed or has stepped down. */
+  private lacksCommittedEntries(): boolean {
+    const { node, options } = this;
+    const floor = options.transport.commitFloor;
+    return floor !== null && node.hostedGroups.some((group) => node.inspect(group).log.lastIndex < floor.of(group));
   }
 
   private compareReplicas(): readonly Alarm[] {
