@@ -44,7 +44,7 @@ export class Repair {
     if (before === null && found !== null) {
       const hint = hasPeers
         ? "the replica repairs itself with a snapshot from the leader; check the disk"
-        : "no other voter can repair the replica: overwrite or delete the affected keys, or restore a backup";
+        : "no other voter can repair the replica: overwrite or delete the affected keys and compact the history, or restore a backup";
       logger.log("error", "replica corrupt", { reason: found, hint });
       emit({ kind: "corruption-found", facts: { problem: found } });
       raft.requestRepair(now);
