@@ -93,7 +93,8 @@ export async function revertKeys(typed: RequestOf<"kv revert">, context: Context
   if (isChanged)
     printUndo(request, { from: before, until: revision, isUnrestricted: isEverything && counts.deleted > 0 }, context);
   if (skipped.length === 0) return;
-  throw new ProaError("PRECONDITION_FAILED", `${skipped.length} keys were not reverted`, {
+  const subject = skipped.length === 1 ? "1 key was" : `${skipped.length} keys were`;
+  throw new ProaError("PRECONDITION_FAILED", `${subject} not reverted`, {
     hint: [...leaseHint, "to see the remaining differences: ", kvCommand("diff", request, ["--rev", span.from])],
     applied: isChanged ? "yes" : "no",
   });
