@@ -30,7 +30,7 @@ export function directorySource(
   const lock = existsSync(join(directory, segmentsDirectory)) ? lockUsedDirectory({ runtime, directory }) : null;
   const isWanted = ({ name }: Space): boolean => only === null || name === only;
   const found = closingOnError({ close: () => lock?.release() }, () =>
-    readSurvivors(runtime, directory, { isLocked: lock !== null, isWanted, scratch }),
+    readSurvivors(runtime, directory, { isLocked: lock !== null, isWanted, scratch, acceptsLostLog: true }),
   );
   const { level } = found.survivor.store;
   const names = found.survivor.store.spaces.list.map(({ name }) => name);
@@ -82,7 +82,8 @@ function corruptionOf(directory: string, { leftOut, last, alarm, lacksValues }: 
     });
   }
   if (leftOut.length === 0) return null;
-  return new ProaError("DATA_CORRUPT", `Cannot save all of ${directory}: left out ${leftOut.join("; ")}`, {
+  const message = { action: `save all of ${directory}`, problem: `left out ${leftOut.join("; ")}` };
+  return new ProaError("DATA_CORRUPT", message, {
     hint: `the file holds everything ${lacksValues ? "else " : ""}up to index ${last.index}; the directory of another node may have more`,
   });
 }

@@ -16,6 +16,7 @@ import {
   decodeIdentity,
   encodeIdentity,
   inspectDirectory,
+  inspectWithoutLog,
   intactSnapshotOf,
   OfflineSegments,
   openSnapshotFiles,
@@ -64,7 +65,15 @@ export interface SpaceSurvivor {
   readonly survivor: Survivor;
 }
 
+interface Survivors {
+  readonly survivor: Survivor;
+  readonly spaces: readonly SpaceSurvivor[];
+  readonly segments: OfflineSegments;
+}
+
 interface ReadOptions {
+  /** Whether the snapshots alone are read if the log cannot be opened. */
+  readonly acceptsLostLog?: boolean;
   /** Whether the caller holds the directory lock. */
   readonly isLocked?: boolean;
   readonly isWanted?: (space: Space) => boolean;
@@ -81,21 +90,39 @@ interface ReadOptions {
 export function readSurvivors(
   runtime: Pick<Runtime, "openSqlite">,
   directory: string,
-  { isLocked = false, isWanted = () => true, checksValues = true, scratch = scratchDirectory() }: ReadOptions = {},
-): { readonly survivor: Survivor; readonly spaces: readonly SpaceSurvivor[]; readonly segments: OfflineSegments } {
+  options: ReadOptions = {},
+): Survivors {
+  const { isLocked = false, isWanted = () => true, checksValues = true, scratch = scratchDirectory() } = options;
   const segments = new OfflineSegments(directory, scratch);
-  const options = { cache: new ValueCache(), checksValues };
-  return closingOnError(segments, () =>
-    inspectDirectory({ runtime, directory, scratch: scratchDirectory(), segments, isLocked }, (log) => {
-      const survivor = readGroup(log, 0, options);
-      // A log that has lost its end may be older than a space, which then has only a snapshot.
-      const hasData = ({ id }: Space): boolean =>
-        log.state(id) !== null || intactSnapshotOf(directory, id) !== undefined;
-      const wanted = survivor.store.spaces.list.filter((space) => isWanted(space) && hasData(space));
-      const spaces = wanted.map((space) => ({ space, survivor: readGroup(log, space.id, options) }));
-      return { survivor, spaces, segments };
-    }),
-  );
+  const groupOptions = { cache: new ValueCache(), checksValues };
+  const read = (log: StoredLog): Survivors => {
+    const survivor = readGroup(log, 0, groupOptions);
+    // A log that has lost its end may be older than a space, which then has only a snapshot.
+    const hasData = ({ id }: Space): boolean => log.state(id) !== null || intactSnapshotOf(directory, id) !== undefined;
+    const wanted = survivor.store.spaces.list.filter((space) => isWanted(space) && hasData(space));
+    const spaces = wanted.map((space) => ({ space, survivor: readGroup(log, space.id, groupOptions) }));
+    return { survivor, spaces, segments };
+  };
+  return closingOnError(segments, () => {
+    try {
+      return inspectDirectory({ runtime, directory, scratch: scratchDirectory(), segments, isLocked }, read);
+    } catch (error) {
+      const isLost = error instanceof ProaError && (error.code === "DATA_CORRUPT" || error.code === "NOT_FOUND");
+      if (!isLost || options.acceptsLostLog !== true) throw error;
+      const found = unlessFailed(() => inspectWithoutLog({ runtime, directory }, segments, read));
+      if (found === null) throw error;
+      return withLoss(found, "the log (raft.db is missing or corrupt)");
+    }
+  });
+}
+
+function withLoss({ survivor, spaces, segments }: Survivors, loss: string): Survivors {
+  const add = (each: Survivor): Survivor => ({ ...each, leftOut: [loss, ...each.leftOut] });
+  return {
+    survivor: add(survivor),
+    spaces: spaces.map((each) => ({ ...each, survivor: add(each.survivor) })),
+    segments,
+  };
 }
 
 /** The Raft group of a space, according to `log`. Throws NO_SPACE. */

@@ -222,7 +222,7 @@ export function missingStoreError(directory: string): ProaError {
     {
       hint:
         `${cause}put ${lost} back. If it is lost, keep the directory. With a quorum of other voters, replace the node ` +
-        "by one with a new id and an empty directory. Otherwise, restore a backup, or save the data of another " +
+        "by one with a new id and an empty directory. Otherwise, restore a backup, or save the data of this or another " +
         "member: proa backup save FILE --data DIR",
     },
   );

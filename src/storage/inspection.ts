@@ -23,7 +23,7 @@ import { payloadRangeOf, resolveEntry } from "./segmented_log.ts";
 import type { SegmentStore } from "./segments.ts";
 import { decodeDroppedGroups, droppedGroupsKey } from "./dropped_log_cleaner.ts";
 import { decodeEntry, decodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
-import { checkFormat, databaseFile, hasTables, upgradeTables } from "./sqlite_database.ts";
+import { checkFormat, databaseFile, hasTables, prepareTables, upgradeTables } from "./sqlite_database.ts";
 import { readWal } from "./wal_scan.ts";
 import { wrapTemporaryFileErrors } from "../lib/system_errors.ts";
 import { prepareAll, sql } from "./sqlite_statements.ts";
@@ -79,7 +79,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
     throw new ProaError("DATA_CORRUPT", `Cannot read the log in ${directory}: ${error.message}`, {
       hint:
         "the file is not a database, or too corrupt to open: keep the directory. With a quorum of other voters, " +
-        "replace the node by one with a new id. Otherwise, restore a backup, or save the data of another member: " +
+        "replace the node by one with a new id. Otherwise, restore a backup, or save the data of this or another member: " +
         "proa backup save FILE --data DIR",
       cause: error,
     });
@@ -87,6 +87,18 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
     closeSync(copy);
     rmSync(path, { force: true });
   }
+}
+
+/** Runs `callback` on an empty log, which stands in for an unreadable one. */
+export function inspectWithoutLog<T>(
+  { runtime, directory }: DirectoryLocation,
+  segments: OfflineSegments,
+  callback: (log: StoredLog) => T,
+): T {
+  return closingAfter(runtime.openSqlite(":memory:"), (database) => {
+    prepareTables(database, directory);
+    return callback(new StoredLog(database, directory, null, segments.groups));
+  });
 }
 
 /**

@@ -20,7 +20,7 @@ export {
   whileHolding,
 } from "./directory_lock.ts";
 export { decodeIdentity, encodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
-export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";
+export { inspectDirectory, inspectWithoutLog, type InspectedEntry, type StoredLog } from "./inspection.ts";
 export { checkDirectory, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
 export * from "./files.ts";

@@ -243,7 +243,7 @@ function formatOf(database: SqliteDatabase): SqliteValue | undefined {
 }
 
 /** Creates all tables in one transaction, so a file has either the whole schema or no tables. */
-function prepareTables(database: SqliteDatabase, directory: string): void {
+export function prepareTables(database: SqliteDatabase, directory: string): void {
   if (!hasTables(database)) return database.exec(`BEGIN IMMEDIATE; ${schema} COMMIT;`);
   if (isProaDatabase(database)) upgradeTables(database);
   checkFormat(database, directory);

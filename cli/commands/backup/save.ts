@@ -50,8 +50,7 @@ export async function saveSnapshot(
   const { saved, missing } = await (all ? saveAll : saveOne)(file, source, context).finally(() => found.close?.());
   const { length } = source.recipients();
   if (length > 0) context.output.note(`encrypted to ${length === 1 ? "1 recipient" : `${length} recipients`}`);
-  const corruption = saved.find(({ report }) => report?.corruption)?.report?.corruption;
-  if (corruption) throw corruption;
+  rejectCorruption(saved);
   if (missing.length === 0) return;
   const alternative = data === undefined ? "--consistency stale" : "--data and the directory of another node";
   throw new ProaError(
@@ -59,6 +58,16 @@ export async function saveSnapshot(
     `The backup is incomplete: these spaces are missing: ${missing.map((entry) => entry.space).join(", ")}`,
     { hint: `everything else was saved; to save a missing space, try --space NAME with ${alternative}` },
   );
+}
+
+/** Throws one error that names the losses of every space. */
+function rejectCorruption(saved: readonly SavedSpace[]): void {
+  const [first, ...others] = saved.flatMap(({ space, report }) =>
+    report?.corruption ? { space, error: report.corruption } : [],
+  );
+  if (first === undefined) return;
+  const more = others.map(({ space, error }) => `; in the space ${space}: ${error.problem}`);
+  throw first.error.with({ message: first.error.message + more.join("") });
 }
 
 async function saveOne(
