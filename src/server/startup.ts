@@ -186,6 +186,7 @@ async function start<T>(
   for (const { host } of [bound.replicate, bound.service]) await waitForName(host, logger);
   await checkPorts(settings, bound, runtime);
 
+  for (const reason of held.losses) logger.log("warn", "the newest writes are missing", { reason });
   const { identity, storage: log, snapshots } = held.open();
   const storage = new GroupCommitStorage(log, data);
   running.defer(() => storage.close());

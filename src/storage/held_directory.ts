@@ -13,7 +13,7 @@ import { StoredLog } from "./inspection.ts";
 import { OfflineSegments } from "./offline_segments.ts";
 import { databaseFile, openDatabase, UnchangedDatabase } from "./sqlite_database.ts";
 import type { VerifiedLog } from "./sqlite_entries.ts";
-import { checkStoredLog, type ContentRules, rejectObstacles } from "./start_check.ts";
+import { checkStoredLog, type ContentRules, type LogVerdict, rejectObstacles } from "./start_check.ts";
 import { type CheckedDirectory, uidOf } from "./permissions.ts";
 import { SqliteStorage } from "./sqlite.ts";
 
@@ -26,6 +26,7 @@ export class HeldDirectory {
   /** Null for a new directory. Valid until {@link open}. */
   log: StoredLog | null = null;
   groups: ReadonlyMap<GroupId, VerifiedLog> = new Map();
+  losses: LogVerdict["losses"] = [];
   private lock: DirectoryLock | null = null;
   private database: UnchangedDatabase | null = null;
   private segments: OfflineSegments | null = null;
@@ -45,10 +46,11 @@ export class HeldDirectory {
     this.database = new UnchangedDatabase(options);
     this.segments = new OfflineSegments(directory, directory); // its temporary files have no name
     this.log = new StoredLog(this.database.connection, directory, null, this.segments.groups);
-    const { ofDatabase, ofFiles, groups } = checkStoredLog(this.log, options, options.rules, options.progress);
+    const { ofDatabase, ofFiles, groups, losses } = checkStoredLog(this.log, options, options.rules, options.progress);
     rejectObstacles([...ofDatabase, ...ofFiles]);
     if (groups.size > 1) new DiskSpace(directory).checkRoomToStart(uidOf(options), groups.size);
     this.groups = groups;
+    this.losses = losses;
   }
 
   /** Makes the first change. Throws like {@link openDataDirectory}. */

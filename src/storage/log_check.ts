@@ -13,7 +13,14 @@ import { databaseFile } from "./sqlite_database.ts";
 import { storedSnapshots } from "./snapshot_files.ts";
 import { checkOwner } from "./data_directory.ts";
 import type { CheckedDirectory } from "./permissions.ts";
-import { checkStoredLog, type ContentRules, hasLostWal, type Obstacle, obstaclesOf } from "./start_check.ts";
+import {
+  checkStoredLog,
+  type ContentRules,
+  hasLostWal,
+  type LogVerdict,
+  type Obstacle,
+  obstaclesOf,
+} from "./start_check.ts";
 
 /** The intact data of one group. */
 export interface CheckedGroup {
@@ -35,6 +42,7 @@ export interface LogReport {
   readonly obstacles: readonly Obstacle[];
   /** Whether all problems are corrupt values, which leave the log intact. */
   readonly hasOnlyCorruptValues: boolean;
+  readonly losses: LogVerdict["losses"];
 }
 
 type ValueCheck = (snapshot: SnapshotReader, segments: Segments) => readonly string[];
@@ -56,8 +64,8 @@ export function checkDirectory(
   const { directory } = location;
   const issues: string[] = [];
   let corruptValues = 0;
-  const { groups, obstacles } = inspectDirectory(location, (log) => {
-    const { ofDatabase, ofFiles, soleVoterGroups } = checkStoredLog(log, location, location.rules);
+  const { groups, obstacles, losses } = inspectDirectory(location, (log) => {
+    const { ofDatabase, ofFiles, soleVoterGroups, losses } = checkStoredLog(log, location, location.rules);
     const ofReplay: Obstacle[] = [];
     const frame = log.corruptFrame;
     if (frame !== null)
@@ -86,13 +94,13 @@ export function checkDirectory(
       report(failures);
     }
     report(ofReplay);
-    return { groups: checked, obstacles: [...ofDatabase, ...ofFiles, ...ofReplay] };
+    return { groups: checked, obstacles: [...ofDatabase, ...ofFiles, ...ofReplay], losses };
   });
   const snapshots = storedSnapshots(directory).list().length;
   const hasOnlyCorruptValues = corruptValues === issues.length;
   const more = issues.length - issuesMax;
   if (more > 0) issues.splice(issuesMax, more, `and ${more} more`);
-  return { groups, snapshots, problems: issues, obstacles, hasOnlyCorruptValues };
+  return { groups, snapshots, problems: issues, obstacles, hasOnlyCorruptValues, losses };
 }
 
 function identityIssues(directory: string, log: StoredLog): readonly string[] {

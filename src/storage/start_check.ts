@@ -10,7 +10,7 @@ import { quoteWord } from "../lib/shell_quote.ts";
 import { errorCode, orNull } from "../lib/system_errors.ts";
 import type { Entry, GroupId, NodeId } from "../raft/mod.ts";
 import { commitFile, readCommitFile } from "./commit_note.ts";
-import { checkOwner } from "./data_directory.ts";
+import { checkOwner, missingStoreError } from "./data_directory.ts";
 import { lockFile } from "./directory_lock.ts";
 import { accessError, type CheckedDirectory, type FileUse, uidOf } from "./permissions.ts";
 import { closingAfter, namesIn, sizeOf } from "./files.ts";
@@ -23,6 +23,7 @@ import type { Segments } from "./segments.ts";
 import { snapshotsDirectory, storedSnapshots } from "./snapshot_files.ts";
 import { parseSnapshotName, snapshotName, type SnapshotReader } from "./snapshots.ts";
 import { corruptFrameError, databaseFile, wrapDatabaseErrors } from "./sqlite_database.ts";
+import { presentPathOf } from "./sqlite_abandon.ts";
 import type { VerifiedLog } from "./sqlite_entries.ts";
 import { codecFile, securityFile } from "./state_files.ts";
 import { release } from "../lib/release.ts";
@@ -49,6 +50,8 @@ export interface LogVerdict {
   readonly ofFiles: readonly Obstacle[];
   readonly groups: ReadonlyMap<GroupId, VerifiedLog>;
   readonly soleVoterGroups: readonly GroupId[];
+  /** Committed entries that a sole voter lacks. They are no obstacle, because the copy of a running node lacks some too. */
+  readonly losses: readonly string[];
 }
 
 const fileUses: Readonly<Record<string, FileUse>> = {
@@ -102,6 +105,9 @@ export function checkStoredLog(
   read(() => {
     const identity = readIdentity(directory);
     id = identity?.nodeId ?? 0;
+    // SQLite would delete the write-ahead log of an empty file, even if that log has every page.
+    if (identity !== null && sizeOf(presentPathOf(join(directory, databaseFile))) === 0)
+      throw missingStoreError(directory);
     if (log.hasTables) log.checkFormat();
     checkOwner(log.hasTables ? log : { owner: null, hasGroups: false }, directory, identity);
   });
@@ -112,7 +118,12 @@ export function checkStoredLog(
   const files = new GroupFiles(log, checked, rules);
   const ofFiles = [...groups.values()].flatMap((verified) => obstaclesOf(() => files.check(verified, id)));
   const soleVoterGroups = [...groups].filter(([, verified]) => rules.isSoleVoter(verified, id)).map(([group]) => group);
-  return { ofDatabase, ofFiles, groups, soleVoterGroups };
+  const losses = (ofDatabase.length === 0 ? soleVoterGroups : []).flatMap((group) => {
+    const last = groups.get(group)?.last.index ?? 0;
+    const noted = log.notedIndex(group);
+    return noted > last ? `the log of group ${group} ends at entry ${last}, but entry ${noted} was committed` : [];
+  });
+  return { ofDatabase, ofFiles, groups, soleVoterGroups, losses };
 }
 
 /** The error that `check` throws, if any. A bug propagates. */

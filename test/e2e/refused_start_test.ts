@@ -42,6 +42,38 @@ rootTest(
   },
 );
 
+rootTest("a rescue saves the snapshots of a lost log, and names the losses of every space", async (scene) => {
+  const { host } = scene;
+  await scene.fill();
+  for (const damage of [": >raft.db", ": >raft.db; rm raft.db-wal", "rm raft.db*", "echo text >raft.db"]) {
+    await scene.reset(`rm -f ../rescued; ${damage}`);
+    expect(await scene.refusal()).toContain("proa backup save FILE --data DIR");
+    await host.fails("proa backup save rescued --data data", 9, "left out the log");
+    const saved = await host.ok("grep -aoE 'first[0-9]' rescued | wc -l");
+    expect([damage, Number(saved) >= 40]).toEqual([damage, true]);
+  }
+  await scene.reset("rm segments/*-1.segment");
+  const { stderr } = await host.run("proa backup save partial --data data");
+  expect(stderr).toMatch(/"first0" .*0-1\.segment.*in the space team: left out .*"first0" .*1-1\.segment/);
+});
+
+rootTest("log verify and a start agree about an empty raft.db and a truncated raft.db-wal", async (scene) => {
+  const { host } = scene;
+  await host.start(scene.startCommand());
+  await host.ok("proa put a 1 && proa put b marker && proa put c 3");
+  const { last_index: last } = await (await fetch(`http://${host.service}/api/status`)).json();
+  await until("the commit note", async () => Number.parseInt(await host.ok("cat data/raft.db-committed")) >= last);
+  await scene.keep();
+  await scene.reset(": >raft.db"); // the write-ahead log of the first run has every page
+  await host.fails("proa log verify data", 7, "raft.db is missing");
+  expect(await scene.refusal()).toContain("raft.db is missing");
+
+  await scene.reset("truncate -s $(grep -abo marker raft.db-wal | head -n 1 | cut -d: -f1) raft.db-wal");
+  const loss = /ends at entry \d+, but entry \d+ was committed/;
+  expect(await host.ok("proa log verify data 2>&1")).toMatch(loss);
+  expect([await scene.refusal(), host.log]).toEqual([null, expect.stringMatching(loss)]);
+});
+
 rootTest("a start that its flags or ports prevent changes nothing", async (scene) => {
   const { host } = scene;
   const port = await freePort();

@@ -70,6 +70,7 @@ export async function verifyLog(
     const shortage = shortageOf(volume);
     if (shortage !== null) output.note(`the file system of ${volume.path} has ${shortage}: the node will reject puts`);
   }
+  for (const loss of report.losses) output.note(`the newest writes are missing: ${loss}`);
   for (const note of notes) output.note(`a node cannot start here: ${note}`);
   if (problems.length === 0) return output.note("ok");
   const more = problems.length === 1 ? "" : `, and ${problems.length - 1} more`;
