@@ -12,8 +12,8 @@ import { processIsRunning } from "../../src/host/processes.ts";
 import { parseServers } from "../../src/api/server_list.ts";
 import { lockDirectory } from "../../src/storage/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
+import { spawn } from "../helpers/child_process.ts";
 import { freePorts } from "../helpers/free_port.ts";
-import { run } from "../helpers/run.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
 import { until } from "../helpers/until.ts";
 import { Terminal, withDemo, type LocalDemo } from "./local_demo.ts";
@@ -188,7 +188,7 @@ test("a busy port moves all nodes to other ports, and demo env and demo logs sti
       expect(all.stdout).toMatch(new RegExp(`^n${id} \\| .* node ${id} serving http://`, "m"));
     expect((await demo.proa("demo logs 2 --lines 1")).stdout).toMatch(/^\S+ info {2}/);
     expect(await demo.json("demo logs 2 --lines 1")).toEqual({ logs: [{ node: 2, lines: [expect.any(String)] }] });
-    expect(await followed(demo)).toContain("n3 | ");
+    await expectFollowedLog(demo);
   });
 });
 
@@ -311,12 +311,16 @@ test.skipIf(missing(["script"]) !== null)(
   },
 );
 
-/** The first line of node 3 that `demo logs --follow` prints once it is restarted, which it is when its last line from before has come. */
-async function followed(demo: LocalDemo): Promise<string> {
-  const script = `"$0" demo logs --follow --lines 1 | {
-    while read -r line && [ "\${line#n3 }" = "$line" ]; do :; done
-    "$0" demo restart 3 >/dev/null
-    grep -m 1 "^n3 | "
-  }`;
-  return (await run("sh", ["-c", script, proaBinary()], { env: demo.environment })).stdout;
+/** `demo logs --follow` prints the lines that node 3 logs during a later restart. */
+async function expectFollowedLog(demo: LocalDemo): Promise<void> {
+  const follower = spawn(proaBinary(), ["demo", "logs", "--follow", "--lines", "1"], { env: demo.environment });
+  let printed = "";
+  follower.stdout.on("data", (chunk) => (printed += String(chunk)));
+  try {
+    await until("the last line of node 3", () => printed.includes("n3 | "));
+    await demo.proa("demo restart 3");
+    await until("a new line of node 3", () => /^n3 \| .* node 3 stops/m.test(printed));
+  } finally {
+    follower.kill();
+  }
 }
