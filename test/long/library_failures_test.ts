@@ -36,11 +36,11 @@ test("follow reloads after a restore, although the new cluster has passed its re
 
 test("a disk error of a replica rejects closed, and raises no other exception", () =>
   inTempDirectory(async (directory) => {
-    const [port] = await freePorts(1);
+    const addresses = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
     const program = `
       const { startReplica } = await import(${JSON.stringify(join(import.meta.dirname, "../../src/raft_library.ts"))});
       const machine = () => ({ apply: () => 0, query: () => 0, snapshot: () => 0, restore() {} });
-      const replica = await startReplica({ id: 1, servers: "1,127.0.0.1:${port}", data: "data", machine });
+      const replica = await startReplica({ id: 1, servers: "1,${addresses.join()}", data: "data", machine });
       replica.closed.catch((error) => console.log(error.code));
       while ("result" in (await replica.propose("x".repeat(50_000), { timeoutMs: 30_000 })));`;
     const script = 'trap "" XFSZ; ulimit -f 8000; exec "$0" -e "$1"';
