@@ -9,7 +9,7 @@ import { accessOf, type FileAccess, type FileOwner, OwnerError, setAccess } from
 import { Rollback } from "./rollback.ts";
 import { canonicalPath } from "./same_file.ts";
 import { sleepSync } from "./sleep.ts";
-import { errorCode, isError, orNull, wrapWriteErrors, writeError } from "./system_errors.ts";
+import { errorCode, isError, orNull, succeeds, wrapWriteErrors, writeError } from "./system_errors.ts";
 import { windows } from "./windows.ts";
 
 export interface FileOptions {
@@ -132,7 +132,10 @@ export class AtomicFile {
     else renameAll(outer);
     const durable = files.filter(({ options, target }) => syncsDirectory(target, options));
     for (const [directory, file] of new Map(durable.map((each) => [dirname(each.target.path), each])))
-      file.attempt(() => syncDirectory(directory));
+      file.attempt(() => {
+        if (file.options.isInternal === true) syncDirectory(directory);
+        else orNull(() => syncDirectory(directory), ...unsupportedSyncCodes);
+      });
   }
 
   append(content: string | Uint8Array): void {
@@ -221,7 +224,12 @@ export async function streamToFile(
     }
     if (!syncsDirectory(target, options)) return bytes;
     const directory = await open(dirname(target.path), "r");
-    await directory.sync().finally(() => directory.close());
+    await directory
+      .sync()
+      .finally(() => directory.close())
+      .catch((error: unknown) => {
+        if (options.isInternal === true || !unsupportedSyncCodes.includes(errorCode(error) ?? "")) throw error;
+      });
     return bytes;
   } catch (error) {
     throw translate(error, path, options);
@@ -275,11 +283,13 @@ function renameOver(temporary: string, path: string): void {
 
 /** Windows cannot open a directory. */
 const canSyncDirectories = sep === "/";
+/** Some network and shared file systems cannot sync a directory. That is an error only for internal files. */
+const unsupportedSyncCodes = ["EINVAL", "ENOTSUP", "EBADF"];
 
 /** A user may be allowed to write a directory but not to open it. The file is in place by then, so that is no error. */
 function syncsDirectory({ path }: Target, { isVolatile, isInternal }: FileOptions): boolean {
   if (isVolatile === true || !canSyncDirectories) return false;
-  return isInternal === true || orNull(() => fs.accessSync(dirname(path), fs.constants.R_OK)) !== null;
+  return isInternal === true || succeeds(() => fs.accessSync(dirname(path), fs.constants.R_OK));
 }
 
 /** A rename is durable only after its directory is synced. */

@@ -31,6 +31,11 @@ export function orNull<T>(work: () => T, ...codes: readonly string[]): T | null 
   }
 }
 
+/** Whether `work` raises no system error. Its result is ignored: on Bun, a successful `accessSync` returns null. */
+export function succeeds(work: () => unknown): boolean {
+  return orNull(() => void work()) !== null;
+}
+
 /** File system errors, with the reason and a hint. */
 export const fileErrors: Readonly<Record<string, readonly [reason: string, hint: string]>> = {
   EACCES: ["permission denied", "give this user write permission, or use another path"],
