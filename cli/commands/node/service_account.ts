@@ -8,7 +8,7 @@ import { isHidden, type ServicePlan } from "./unit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { canonicalPath } from "../../../src/lib/same_file.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import { orNull } from "../../../src/lib/system_errors.ts";
+import { orNull, succeeds } from "../../../src/lib/system_errors.ts";
 
 /** The files of a node, as absolute paths. */
 export interface NodeFiles {
@@ -102,7 +102,7 @@ function parentsOf(path: string): readonly string[] {
 function hasPermission({ name, uid, gid }: User, path: string, permission: Permission): boolean {
   const status = orNull(() => statSync(path));
   if (status === null) return true;
-  if (uid === process.getuid?.()) return orNull(() => accessSync(path, permissions[permission])) !== null;
+  if (uid === process.getuid?.()) return succeeds(() => accessSync(path, permissions[permission]));
   const shift = status.uid === uid ? 6 : status.gid === gid ? 3 : 0;
   if (((status.mode >> shift) & permissions[permission]) !== 0) return true;
   if (uid < 0) return false;
