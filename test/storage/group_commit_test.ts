@@ -1,4 +1,5 @@
 /** Group commit storage, which accepts writes during an fsync: the conformance suites and its own failure modes. */
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -89,6 +90,16 @@ test("close makes pending writes durable and confirms them", () =>
     const again = openStorage(directory);
     expect(again.load(group, threeVoters).lastIndex).toBe(3);
     again.close();
+  }));
+
+test("every restart empties the write-ahead log, whose frames may be only in the page cache after a failed sync", () =>
+  inTempDirectory((directory) => {
+    for (const boot of [1, 2, 3]) {
+      const storage = openGroupCommit(directory);
+      storage.load(group, threeVoters);
+      if (boot > 1) expect(statSync(join(directory, "raft.db-wal")).size).toBe(0);
+      storage.close();
+    }
   }));
 
 test("after an invalid write, reads and writes fail and close still releases the directory", () =>

@@ -6,7 +6,7 @@ import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { copyDirectory, databaseName, openStorage } from "./sqlite_world.ts";
 import { openGroupCommit } from "./group_commit_world.ts";
-import { entriesOf, threeVoters, writeOf } from "./writes.ts";
+import { entriesOf, entryOf, threeVoters, writeOf } from "./writes.ts";
 
 const entryCount = 1200;
 
@@ -52,3 +52,17 @@ for (const [name, open] of [
       expect(rowsIn(after)).toEqual({ 0: entryCount, 2: entryCount });
     }));
 }
+
+test("a group that is created again sees no old entry, at either limit of a batch", () =>
+  inTempDirectory((directory) => {
+    const storage = openStorage(directory);
+    storage.load(0, threeVoters);
+    storage.load(1, threeVoters);
+    for (const sizes of [Array(512).fill(1), Array(513).fill(1), [2 ** 20, 1, 1]]) {
+      const entries = sizes.map((size, at) => entryOf({ index: at + 1, term: 1, payload: new Uint8Array(size) }));
+      storage.persist([writeOf(1, { group: 1, hardState: { term: 1, vote: 1 }, entries })]);
+      storage.drop([1], 7, () => undefined);
+      expect(storage.load(1, threeVoters).lastIndex).toBe(0);
+    }
+    storage.close();
+  }));

@@ -1,11 +1,20 @@
 /** Rules P3, P11 and P12 offline: the check of a data directory reports every error and modifies nothing. */
 import { describe, expect, test } from "bun:test";
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../../src/lib/errors.ts";
 import type { Entry } from "../../src/raft/mod.ts";
-import { checkDirectory, inspectDirectory, openDataDirectory } from "../../src/storage/mod.ts";
+import { checkDirectory, inspectDirectory, openDataDirectory, pageSizes } from "../../src/storage/mod.ts";
 import { payloadCursor } from "../../src/wire/mod.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -109,6 +118,25 @@ describe("data directory check", () => {
       const before = bytesIn(copy);
       expect(problemsOf(copy)[0]).toMatch(/^raft\.db-wal: frame \d+ is corrupt/);
       expect(bytesIn(copy)).toEqual(before);
+    }));
+
+  test("ignores a transaction that a crash has cut off after any frame", () =>
+    inTempDirectory((root) => {
+      const [directory, copy] = [written(root), join(root, "copy")];
+      const storage = openStorage(directory);
+      storage.load(group, threeVoters);
+      const before = statSync(join(directory, walName)).size;
+      new Writer(storage).append({ term: 3, vote: 1 }, [
+        entryOf({ index: 41, term: 3, payload: new Uint8Array(40_000) }),
+      ]);
+      copyDirectory(directory, copy);
+      storage.close();
+      const after = statSync(join(copy, walName)).size;
+      for (let size = after; size > before; size -= 24 + pageSizes.large) {
+        truncateSync(join(copy, walName), size);
+        const { groups } = checkDirectory({ runtime, directory: copy, scratch: tmpdir(), rules }, () => null);
+        expect(groups).toMatchObject([size === after ? { term: 3, entries: 41 } : { term: 2, entries: 40 }]);
+      }
     }));
 
   test("reports an entry with an unknown payload version", () =>

@@ -1,0 +1,136 @@
+/** Every combination of the evidence that a log is outdated, on both sides of each boundary. */
+import { expect, test } from "bun:test";
+import { rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { newMembership } from "../../src/raft/mod.ts";
+import { encodeMembership } from "../../src/wire/mod.ts";
+import { isSoleVoter } from "../../src/server/checks/content_rules.ts";
+import { CommitFile, commitFile } from "../../src/storage/commit_note.ts";
+import {
+  checkDirectory,
+  checkStoredLog,
+  closingAfter,
+  HeldDirectory,
+  inspectDirectory,
+  openDataDirectory,
+  openSnapshotFiles,
+} from "../../src/storage/mod.ts";
+import { openSqlite } from "../helpers/runtime.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { combinations } from "./combinations.ts";
+import { testIdentity } from "./identities.ts";
+import { imageOf, metaAt, write } from "./snapshot_conformance.ts";
+import { flipBit, walName } from "./sqlite_world.ts";
+import { entriesOf, entryOf, threeVoters, writeOf } from "./writes.ts";
+
+const runtime = { openSqlite };
+const rules = { isSoleVoter, checkCommands() {}, checkSnapshot() {}, segmentsOf: () => [] };
+const alone = newMembership({ voters: [1] });
+const [lastIndex, storedTerm] = [5, 2];
+
+/** The first configuration, the configuration in the last entry, and whether the node is then the only voter. */
+const configurations = {
+  "a sole voter": [alone, alone, true],
+  "the last voter, with a learner": [threeVoters, newMembership({ voters: [1], learners: [2] }), true],
+  "a founder with a second voter": [alone, newMembership({ voters: [1, 2] }), false],
+  "a voter in a joint configuration": [threeVoters, { ...alone, outgoing: [1, 2, 3] }, false],
+  "a learner": [threeVoters, newMembership({ voters: [2], learners: [1] }), false],
+} as const;
+
+/** Writes the same log for the groups 0 and 1. */
+function writeLogs(directory: string, [first, newest], more = (_storage): void => undefined) {
+  const options = { runtime, directory, rules, scratch: directory, expected: testIdentity };
+  closingAfter(openDataDirectory(options).storage, (storage) => {
+    const last = entryOf({ index: lastIndex, term: 1, kind: "membership", payload: encodeMembership(newest) });
+    const entries = [...entriesOf({ from: 1, to: lastIndex - 1, term: 1 }), last];
+    storage.loadAll([0, 1].map((group) => ({ group, bootstrap: first })));
+    storage.persist([0, 1].map((group) => writeOf(1, { group, hardState: { term: storedTerm, vote: null }, entries })));
+    more(storage);
+  });
+  return options;
+}
+
+function writeNote({ directory, owner }, { group, index, term }): void {
+  rmSync(join(directory, commitFile), { force: true });
+  closingAfter(new CommitFile(directory, owner), (file) => file.write(group, { index, term }));
+}
+
+for (const [name, configuration] of Object.entries(configurations)) {
+  const isSole = configuration[2];
+  test(`${name} ${isSole ? "rejects" : "accepts"} a log that has provably lost committed entries`, () =>
+    inTempDirectory((directory) => {
+      const options = writeLogs(directory, configuration);
+      inspectDirectory(options, (log) => {
+        for (const row of combinations({
+          group: [0, 1],
+          index: isSole ? [lastIndex - 1, lastIndex, lastIndex + 1] : [lastIndex + 1],
+          term: [storedTerm, storedTerm + 1],
+          wal: ["present", "empty", "missing"],
+          recordedPeers: [undefined, 1, 2],
+        })) {
+          const { group, index, term, wal, recordedPeers } = row;
+          writeNote(log, row);
+          writeFileSync(join(directory, walName), wal === "present" ? "header" : "");
+          if (wal === "missing") rmSync(join(directory, walName));
+          const { ofDatabase, ofFiles, losses } = checkStoredLog(log, { directory, recordedPeers }, rules);
+          const isShort = isSole && index > lastIndex;
+          const mayBeLiveCopy = wal === "present" && term === storedTerm && !(group === 0 && recordedPeers === 2);
+          expect([row, ofDatabase, ofFiles.length, losses.length]).toEqual([
+            row,
+            [],
+            Number(isShort && !mayBeLiveCopy),
+            Number(isShort),
+          ]);
+        }
+        for (const row of combinations({ group: [0, 1], index: [lastIndex, lastIndex + 1], term: [1] })) {
+          writeNote(log, row);
+          expect([row, checkDirectory(options, () => null).problems.length]).toEqual([row, row.index - lastIndex]);
+          const start = () => new HeldDirectory(options).close();
+          if (isSole && row.index > lastIndex) expect(start).toThrow(`is older than ${commitFile}`);
+          else start();
+        }
+      });
+    }));
+}
+
+test("a sole voter rejects a log that is older than an intact snapshot, or that lacks the snapshot's group", async () => {
+  for (const hasDropped of [false, true]) {
+    await inTempDirectory((directory) => {
+      const options = writeLogs(directory, [alone, alone], (storage) => {
+        if (!hasDropped) return;
+        storage.load(2, alone);
+        storage.drop([2], 1, () => undefined);
+      });
+      const folder = join(directory, "snapshots");
+      inspectDirectory(options, (log) => {
+        for (const row of combinations({ group: [0, 1, 2], index: [lastIndex, lastIndex + 1] })) {
+          const path = join(folder, write(openSnapshotFiles(folder), metaAt(0, row), imageOf(1000)));
+          const isEvidence = row.group === 2 ? !hasDropped : row.index > lastIndex;
+          expect([row, checkStoredLog(log, options, rules).ofFiles.length]).toEqual([row, Number(isEvidence)]);
+          flipBit(path, statSync(path).size - 500);
+          expect([row, checkStoredLog(log, options, rules).ofFiles]).toEqual([row, []]);
+          rmSync(path);
+        }
+      });
+    });
+  }
+});
+
+test("a start reads all of the recorded snapshot of each group", () =>
+  inTempDirectory((directory) => {
+    const snapshot = { index: 1, term: 1 };
+    const compaction = { compacted: snapshot, snapshot, membership: threeVoters };
+    const options = writeLogs(directory, [threeVoters, threeVoters], (storage) =>
+      storage.persist([0, 1].map((group) => writeOf(2, { group, compaction }))),
+    );
+    const start = () => new HeldDirectory(options).close();
+    const folder = join(directory, "snapshots");
+    for (const group of [0, 1]) {
+      expect(start).toThrow(`${group}-1-1.snapshot: missing`);
+      const name = write(openSnapshotFiles(folder), metaAt(1, { group, term: 1 }), imageOf(300_000));
+      flipBit(join(folder, name), 299_000);
+      expect(start).toThrow(`${name}: chunk 2`);
+      flipBit(join(folder, name), 299_000);
+    }
+    start();
+  }));
