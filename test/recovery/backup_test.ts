@@ -1,0 +1,74 @@
+/** A backup that replaces an earlier backup, for every combination of failed spaces. */
+import { expect, test } from "bun:test";
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { CorruptError } from "../../src/lib/errors.ts";
+import { saveToDirectory, saveToFile } from "../../src/recovery/backup.ts";
+import { BackupFile, fileOfBytes } from "../../src/storage/mod.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { combinations } from "../storage/combinations.ts";
+import { sourceOf } from "./saved_spaces.ts";
+
+const note = (): void => undefined;
+const toFile = (directory: string, source) =>
+  saveToFile(join(directory, "backup"), source, { space: null, stream: null, note });
+const toDirectory = (directory: string, source) => saveToDirectory(directory, source, note);
+const savedIn = (outcomes): string[] => [
+  ...Object.keys(outcomes).filter((name) => outcomes[name] === "saved"),
+  "default",
+];
+
+/** "space index" for each space in the current files, or in the files that were kept. */
+function spacesIn(directory: string, { isOld }): readonly string[] {
+  const names = readdirSync(directory).filter((name) => name.includes(".old") === isOld);
+  return names
+    .flatMap((name) => {
+      const backup = new BackupFile(fileOfBytes(readFileSync(join(directory, name))));
+      backup.verify();
+      return [backup.main, ...backup.others.values()].map(({ facts }) => `${facts.space} ${facts.index}`);
+    })
+    .sort();
+}
+
+for (const [target, save] of Object.entries({ file: toFile, directory: toDirectory })) {
+  test(`a backup to a ${target} never mixes two runs, and never destroys the last copy of a space`, () =>
+    inTempDirectory(async (root) => {
+      for (const row of combinations({
+        earlier: combinations({ a: ["saved", "NO_LEADER"], b: ["saved"] }),
+        later: combinations({ a: ["saved", "NO_LEADER"], b: ["saved", "NO_LEADER", "DATA_CORRUPT", "LOCAL_RESOURCE"] }),
+      })) {
+        const directory = mkdtempSync(join(root, "run"));
+        await save(directory, sourceOf(row.earlier, 1));
+        const outcome = await save(directory, sourceOf(row.later, 2)).catch((error) => error);
+        const fails = ["DATA_CORRUPT", "LOCAL_RESOURCE"].includes(row.later.b);
+        const [current, index] = fails ? [savedIn(row.earlier), 1] : [savedIn(row.later), 2];
+        expect([row, spacesIn(directory, { isOld: false })]).toEqual([row, current.map((name) => `${name} ${index}`)]);
+        for (const name of savedIn(row.earlier))
+          if (!current.includes(name)) expect(spacesIn(directory, { isOld: true })).toContain(`${name} 1`);
+        const missing = ["a", "b"].filter((name) => !current.includes(name)).map((space) => ({ space }));
+        expect(outcome).toMatchObject(fails ? { code: row.later.b } : { missing });
+      }
+    }));
+}
+
+test("a partial backup keeps each encrypted file that it replaces", () =>
+  inTempDirectory(async (directory) => {
+    const [texts, kept] = [[1, 2].map((run) => `age-encryption.org/v1\n${run}`), []];
+    for (const text of texts) {
+      writeFileSync(join(directory, "backup"), text);
+      kept.push(...(await toFile(directory, sourceOf({ a: "NO_LEADER" }))).previous);
+    }
+    expect(kept.map((path) => readFileSync(path, "utf8"))).toEqual(texts);
+  }));
+
+test("corruption is detected in every part of a backup with several spaces", async () => {
+  for (const outcomes of [{ a: "saved" }, { a: "NO_LEADER" }]) {
+    const chunks: Uint8Array[] = [];
+    await saveToFile("", sourceOf(outcomes), { space: null, stream: { append: (bytes) => chunks.push(bytes) }, note });
+    for (let at = Buffer.concat(chunks).length - 1; at >= 0; at -= 3) {
+      const bytes = Buffer.concat(chunks);
+      bytes[at] ^= 1;
+      expect(() => new BackupFile(fileOfBytes(bytes)).verify(), `byte ${at}`).toThrow(CorruptError);
+    }
+  }
+});

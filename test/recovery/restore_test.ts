@@ -1,0 +1,105 @@
+/** The id and the spaces of a restored cluster, for each input of a restore. */
+import { expect, test } from "bun:test";
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { newMembership } from "../../src/raft/mod.ts";
+import { imageSlices } from "../../src/recovery/backup_reader.ts";
+import { restoreBackup, restoreOf } from "../../src/recovery/restore.ts";
+import { BackupEncoder, BackupFile, fileOfBytes, restoreDirectory } from "../../src/storage/mod.ts";
+import { Store } from "../../src/store/mod.ts";
+import { rejection } from "../helpers/errors.ts";
+import { openSqlite } from "../helpers/runtime.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { groups, PolicyCluster } from "../service/policy_cluster.ts";
+import { serverOf } from "../store/groups/cluster.ts";
+import { savedSnapshot } from "./saved_spaces.ts";
+
+const runtime = { openSqlite };
+const membersOf = (voters: number[], more = {}) => newMembership({ voters, servers: voters.map(serverOf), ...more });
+const request = { file: "backup", id: 4, cluster: "new", token: "", membership: membersOf([4, 5]) };
+const cluster = new PolicyCluster();
+const [main, team, newerMain, newerTeam] = ["older", "newer"].flatMap((value) =>
+  Object.entries(groups).map(([space, group]) => {
+    cluster.put(cluster.leader(group), "key", value, group);
+    cluster.settle();
+    const store = cluster.leader(group).storeOf(group);
+    const bytes = savedSnapshot({ group, index: store.appliedIndex }, { space }, imageSlices(store));
+    return { space, bytes, revision: store.revision };
+  }),
+);
+
+function restore(changes = {}, spaces = [main, team]) {
+  const encoder = new BackupEncoder();
+  for (const { space, bytes } of spaces) {
+    encoder.update(bytes);
+    encoder.endSpace(space);
+  }
+  const file = fileOfBytes(Buffer.concat([...spaces.map(({ bytes }) => bytes), encoder.finish()]));
+  return restoreOf(new BackupFile(file), { ...request, ...changes });
+}
+
+function storesOf(restored): readonly Store[] {
+  return [restored, ...restored.others].map(({ index, copyImage }) => {
+    const store = new Store();
+    const sink = store.restore(index);
+    copyImage((slice) => sink.push(slice));
+    sink.finish();
+    return store;
+  });
+}
+
+test("restored nodes share a cluster id and lease ids only if all of their inputs are equal", () => {
+  const idsOf = (restored) => [restored.owner.clusterId, ...storesOf(restored).map((store) => store.leaseIndex.count)];
+  expect(idsOf(restore({ id: 5, file: "copy" }))).toEqual(idsOf(restore()));
+  const ids = [
+    restore(),
+    restore({}, [newerMain, team]),
+    restore({}, [main, newerTeam]),
+    restore({ token: "other" }),
+    restore({ cluster: "other" }),
+    restore({ withoutAuth: true }),
+    restore({ markCompacted: true }),
+    restore({ isEtcdMember: true }),
+    restore({ bumpRevision: 7 }),
+    restore({ membership: { ...request.membership, voters: [4], learners: [5] } }),
+    restore({ membership: membersOf([4, 5], { servers: [serverOf(4), { ...serverOf(6), id: 5 }] }) }),
+    restore({ membership: membersOf([4]) }),
+    restore({ membership: membersOf([4]) }), // a single node always gets a new id
+  ].map(idsOf);
+  for (const at of [0, 1, 2]) expect(new Set(ids.map((each) => each[at])).size).toBe(ids.length);
+});
+
+test("the options of a restore apply to every space", () => {
+  const stores = storesOf(restore({ bumpRevision: 7, markCompacted: true }));
+  expect(stores.map(({ revision, compactedRevision }) => [revision, compactedRevision])).toEqual(
+    [main, team].map(({ revision }) => [revision + 7, revision + 7]),
+  );
+  expect([stores[0].rules.enabled, stores[0].spaces.list]).toMatchObject([true, [{ founders: [4, 5] }]]);
+  const partial = restore({}, [main]);
+  expect([partial.missing, partial.store.spaces.list]).toMatchObject([[{ space: "team" }], []]);
+});
+
+test("each file of a backup directory contributes to the cluster id", () =>
+  inTempDirectory(async (file) => {
+    const ids = new Set<string>();
+    for (const [at, other] of [team, newerTeam].entries()) {
+      for (const { space, bytes } of [main, other]) writeFileSync(join(file, `${space}.snapshot`), bytes);
+      const access = { env: {}, timeoutMs: 1000, identities: [], note() {} };
+      const { owner } = await restoreBackup(
+        { runtime, directory: join(file, `${at}`) },
+        { ...request, ...access, file },
+      );
+      ids.add(owner.clusterId);
+    }
+    expect(ids.size).toBe(2);
+  }));
+
+test("a failed restore keeps existing files, and the mark of an interrupted restore", async () => {
+  for (const names of [[], ["raft.db"], ["restore.incomplete"]]) {
+    await inTempDirectory(async (directory) => {
+      for (const name of names) writeFileSync(join(directory, name), "");
+      await rejection(restoreDirectory({ runtime, directory }, () => Promise.reject(new Error("corrupt"))));
+      expect(readdirSync(directory).filter((name) => name !== "lock")).toEqual(names);
+    });
+  }
+});
