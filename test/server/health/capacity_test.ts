@@ -5,6 +5,7 @@ import { ValueCache } from "../../../src/store/mod.ts";
 import { DiskStore } from "../../store/disk_store.ts";
 import { compact, del, put } from "../../store/driver.ts";
 import { TestCluster } from "../../store/groups/cluster.ts";
+import { combinations } from "../../storage/combinations.ts";
 import { MemoryDisk } from "../../storage/memory_disk.ts";
 
 const mebibyte = 2 ** 20;
@@ -211,4 +212,77 @@ test("the history yields to other resident memory before that raises the alarm",
   };
   expect(historyAllowedAt(7.7e8)).toBeGreaterThan(3e8);
   expect(historyAllowedAt(8.3e8)).toBe(2.5e8);
+});
+
+/** Two groups with `memory` each, of which the second is writing a snapshot. `volumes` changes the named folders. */
+function capacityOf(memory, volumes = {}, more = {}): Capacity {
+  const empty = new DiskStore().store.memory;
+  const storeOf = (group: number) => ({ memory: { ...empty, ...memory(group) } });
+  const measure = (folder = "") => ({ available: 1e10, size: 1e10, inodes: null, ...volumes[folder] });
+  return new Capacity(
+    { id: 1, hostedGroups: [0, 1], snapshottingGroups: [1], storeOf },
+    {
+      disk: { ...unmeasuredDisk, measure },
+      cache: new ValueCache(),
+      readMemoryLimit: () => 1e9,
+      residentBytes: () => 0,
+      collectGarbage() {},
+      ...more,
+    },
+  );
+}
+
+/** Sets the spare amount to just above and below the threshold of an alarm, and then of its clearing at `gap`. */
+function expectHysteresis(capacity: Capacity, cause: string, gap: number, setSpare: (spare: number) => unknown): void {
+  const steps = [1, -1, gap - 1, gap + 1].map((spare) => {
+    setSpare(spare);
+    return `${capacity.measure() ? "now" : "still"} ${capacity.alarms[0]?.cause ?? "clear"}`;
+  });
+  expect(steps).toEqual(["still clear", `now ${cause}`, `still ${cause}`, "now clear"]);
+}
+
+test("the disk alarm counts all groups, watches the bytes and inodes of each folder, and clears with a margin", () => {
+  for (const folder of ["", "snapshots", "segments"]) {
+    const volumes = {};
+    const capacity = capacityOf(() => ({ data: 1000, history: 100, keyCount: 1 }), volumes);
+    expectHysteresis(
+      capacity,
+      "disk_low",
+      16 * mebibyte,
+      (spare) => (volumes[folder] = { available: 128 * mebibyte + 2 * 1148 + spare }),
+    );
+    expectHysteresis(
+      capacity,
+      "disk_low",
+      16,
+      (spare) => (volumes[folder] = { inodes: { available: 131 + spare, size: 1e6 } }),
+    );
+  }
+});
+
+test("each memory alarm counts every group, and clears 5% below its threshold", () => {
+  const budget = (1e9 - 256 * mebibyte) / 1.35;
+  for (const [field, cause, limit] of [
+    ["pinnedData", "data_too_large", budget],
+    ["pinnedHistory", "data_too_large", budget],
+    ["names", "key_names_too_large", 1792 * mebibyte],
+    ["resident", "process_too_large", 0.85e9],
+  ]) {
+    const used = { resident: 0 };
+    const capacity = capacityOf((group) => (group === 1 ? used : {}), {}, { residentBytes: () => used.resident });
+    expectHysteresis(capacity, cause, 0.05 * limit, (spare) => (used[field] = limit - spare));
+  }
+});
+
+test("a snapshot needs room in both folders, beside the snapshots in progress", () => {
+  for (const row of combinations({ snapshots: [0, 1], segments: [0, 1], inodes: [2, 3] })) {
+    const capacity = capacityOf(() => ({ data: 1000, dirty: 100 }), {
+      snapshots: { available: mebibyte + 2200 + row.snapshots, inodes: { available: row.inodes } },
+      segments: { available: mebibyte + 200 + row.segments },
+    });
+    expect([row, capacity.hasRoomForSnapshot(0)]).toEqual([
+      row,
+      row.snapshots > 0 && row.segments > 0 && row.inodes > 2,
+    ]);
+  }
 });

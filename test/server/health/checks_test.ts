@@ -3,6 +3,9 @@ import { expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
+import { CommitFloor } from "../../../src/server/health/commit_floor.ts";
+import { GuardedTransport } from "../../../src/server/health/mod.ts";
+import { combinations } from "../../storage/combinations.ts";
 import { HashCheck } from "../../../src/server/health/hash_check.ts";
 import { Incarnations } from "../../../src/server/health/incarnations.ts";
 import { decodeReport, encodeReport, type Incarnation } from "../../../src/server/health/report.ts";
@@ -24,6 +27,56 @@ test("a replica is outvoted only if a majority of voters agree on a different ha
   const found = ["aaa", "abb", "aab", "ab", "abc", "abcbb"].map((hashes) => checkOf(hashes).mismatch(three)?.majority);
   expect(found).toEqual([undefined, "peers", "self", null, null, null]);
   expect(checkOf("abb").mismatch({ voters: [1, 2, 3], outgoing: [1, 4, 5] })?.majority).toBe(null);
+});
+
+test("a verdict needs a majority of both halves of the configuration, and silent replicas support no side", () => {
+  const reported = ["a", "b", null];
+  for (const hashes of combinations({ 1: ["a"], 2: reported, 3: reported, 4: reported, 5: reported })) {
+    const check = new HashCheck(1);
+    for (const [id, hash] of Object.entries(hashes)) if (hash !== null) check.add(Number(id), { index: 7, hash });
+    for (const members of combinations({ voters: [[2], [1, 2], [1, 2, 3], [1, 2, 3, 4]], outgoing: [[], [1, 4, 5]] })) {
+      const wins = (hash: string): boolean =>
+        Object.values(members).every(
+          (ids) => ids.length === 0 || 2 * ids.filter((id) => hashes[id] === hash).length > ids.length,
+        );
+      const verdict = wins("a") ? "self" : wins("b") ? "peers" : null;
+      expect([hashes, members, check.mismatch(members)?.majority]).toEqual([
+        hashes,
+        members,
+        Object.values(hashes).includes("b") ? verdict : undefined,
+      ]);
+    }
+    for (const id of [1, 2, 3, 4, 5]) check.add(id, { index: 8, hash: "c" });
+    expect(check.mismatch(three)).toBe(null);
+  }
+});
+
+test("a quarantine drops all Raft messages, and a commit floor drops the campaigns of short logs, in both directions", () => {
+  const floor = new CommitFloor();
+  floor.raise([
+    [0, 1, 5],
+    [1, 1, 6],
+  ]);
+  floor.raise([[0, 1, 2]]);
+  for (const row of combinations({
+    isQuarantined: [false, true],
+    commitFloor: [null, floor],
+    kind: ["HealthReport", "RequestPreVote", "RequestVote", "AppendEntries"],
+    group: [0, 1, 2],
+    index: [4, 5, 6],
+  })) {
+    const { isQuarantined, commitFloor, kind, group, index } = row;
+    const passed = [];
+    const inner = { send: (messages) => passed.push(...messages) };
+    const listener = { [kind === "HealthReport" ? "onReport" : "onMessage"]: (message) => passed.push(message) };
+    const transport = Object.assign(new GuardedTransport(inner), { isQuarantined, commitFloor }, listener);
+    const message = { kind, group, lastLog: { index, term: 1 } };
+    transport.send([message]);
+    inner.onMessage(message);
+    const isShort = commitFloor !== null && kind.endsWith("Vote") && index < [5, 6, 0][group];
+    const isDropped = isShort || (isQuarantined && kind !== "HealthReport");
+    expect([row, passed.length]).toEqual([row, isDropped ? 0 : 2]);
+  }
 });
 
 test("hashes are compared only at equal indexes, even if this replica reaches the index last", () => {
@@ -86,6 +139,24 @@ test("a shorter log in any space indicates a rollback until it is refilled or th
   expect(report({ logs: [[0, 40, 41]] })).toEqual([{ group: 7, isRecovered: false }]);
   expect(report({ logs: [[7, 8, 9]] })).toEqual([{ group: 7, isRecovered: true }]);
   expect(report({ process: 3, boot: 1007, logs: [[7, 8, 8]] })).toEqual([]);
+});
+
+test("a process is compared with all of its predecessors", () => {
+  for (const row of combinations({ boot: [4, 5, 6], start: [39, 40], durable: [39, 40] })) {
+    const { boot, start, durable } = row;
+    const seen = afterRestart({ boot: 3, logs: [[0, 20, 20]] });
+    seen.add({ ...first, process: 3, boot, logs: [[0, start, durable]] }, 3000);
+    const truncated = start === 40 ? [] : [{ group: 0, isRecovered: durable === 40 }];
+    expect([row, seen.repeatedBoot, seen.truncatedLogs]).toEqual([row, boot === 6 ? null : 5, truncated]);
+  }
+});
+
+test("rapid restarts do not indicate a clone", () => {
+  const seen = new Incarnations();
+  for (const [at, boot] of [1, 2, 1, 2, 2, 3, 4, 5, 6].entries()) {
+    seen.add({ ...first, process: boot, boot }, 1000 * at);
+    expect([at, seen.isCloned(1000 * at), seen.repeatedBoot]).toEqual([at, false, null]);
+  }
 });
 
 test("alternating reports from two processes indicate a clone until one process stops", () => {

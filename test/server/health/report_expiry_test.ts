@@ -1,36 +1,12 @@
 /** The health report of a peer expires when the peer is silent, and not because this node was paused. */
 import { expect, test } from "bun:test";
-import { ValueCache } from "../../../src/store/mod.ts";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { GuardedTransport, HealthMonitor } from "../../../src/server/health/mod.ts";
 import { PolicyCluster, put, rules, team } from "../../service/policy_cluster.ts";
+import { alarmsOf, monitor } from "./monitored_cluster.ts";
 
 /** Three nodes that exchange health reports. The disk of node `fullDisk` has no room. */
 function monitoredCluster(fullDisk?: number): PolicyCluster {
   const cluster = new PolicyCluster();
-  for (const [id, inner] of cluster.transports) {
-    const { onMessage } = inner;
-    const transport = Object.assign(new GuardedTransport(inner), { onMessage });
-    cluster.node(id).health = new HealthMonitor(cluster.node(id), {
-      transport,
-      clock: cluster.clockOf(id),
-      logger: silentLogger,
-      process: id,
-      disk: {
-        measure: () => ({ available: id === fullDisk ? 0 : 1e10, size: 1e10 }),
-        usage: () => ({ log: 0, snapshots: 0, partialSnapshots: 0 }),
-        ensureReserve() {},
-        shrinkReserveIfFull() {},
-      },
-      cache: new ValueCache(),
-      shrinkLog() {},
-      readMemoryLimit: () => Infinity,
-      residentBytes: () => 0,
-      collectGarbage() {},
-      quarantine: null,
-      saveQuarantine() {},
-    });
-  }
+  for (const { id } of cluster.nodes) monitor(cluster, id, { freeBytes: () => (id === fullDisk ? 0 : 1e10) });
   cluster.advance(1500);
   return cluster;
 }
@@ -43,12 +19,6 @@ function pauseNode3(cluster: PolicyCluster): void {
   cluster.resume(3);
   cluster.network.unblock(2, 3);
 }
-
-const alarmsOf = (cluster: PolicyCluster, id: number) =>
-  cluster
-    .node(id)
-    .health.status()
-    .alarms.map(({ kind, node }) => `${kind} ${node}`);
 
 test("a node that knows of a newer policy does not use its own after a pause", async () => {
   const cluster = monitoredCluster();

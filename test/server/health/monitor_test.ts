@@ -1,0 +1,135 @@
+/** How one node reacts to the reports of its peers, and what it reports. */
+import { expect, test } from "bun:test";
+import { decodeReport, encodeReport, type Report } from "../../../src/server/health/report.ts";
+import { encoded, groups, PolicyCluster, put, team } from "../../service/policy_cluster.ts";
+import { alarmsOf, monitor } from "./monitored_cluster.ts";
+
+const quiet: Report = {
+  process: 20,
+  boot: 5,
+  uptimeMs: 0,
+  logs: [],
+  alarms: [],
+  hashes: [],
+  leads: [],
+  rolledBack: [],
+};
+const alarm = (kind: string, node: number) => ({ kind, node, message: "" });
+
+/** Node 1 leads `default` and follows in `team`. The test writes the reports of its peers. */
+function scene(options = {}) {
+  const [cluster, saved, sent] = [new PolicyCluster(), [], []];
+  const node = cluster.node(1);
+  const transport = monitor(cluster, 1, { saveQuarantine: (quarantine) => saved.push(quarantine), ...options });
+  for (const id of [2, 3]) {
+    const peer = cluster.transports.get(id);
+    const { onMessage } = peer;
+    peer.onMessage = (message) =>
+      message.kind === "HealthReport" ? sent.push(decodeReport(message.payload)) : onMessage(message);
+  }
+  /** Returns the alarms afterwards. */
+  const receive = (from: number, report: Partial<Report>, directory = from): readonly string[] => {
+    transport.onReport({ from, directory, payload: encodeReport({ ...quiet, ...report }) });
+    return alarmsOf(cluster, 1);
+  };
+  const nextReport = (): Report => {
+    sent.length = 0;
+    cluster.until(() => sent.length > 0);
+    return sent[0];
+  };
+  return { cluster, node, health: node.health, transport, saved, receive, nextReport };
+}
+
+for (const [space, group] of Object.entries(groups)) {
+  test(`only the current hashes of a majority quarantine a replica of ${space}`, () => {
+    const { node, health, transport, saved, receive, nextReport } = scene();
+    const store = node.storeOf(group);
+    const [same, other] = [store.stateHash(), "other"].map((hash) => ({ hashes: [[group, store.appliedIndex, hash]] }));
+    for (const retract of [
+      () => receive(2, { process: 21, boot: 6, hashes: [[group, 1000, "later"]] }),
+      () => receive(2, { hashes: [] }),
+      () => transport.onReporterDown(2),
+      () => receive(3, same),
+    ]) {
+      expect([receive(2, other), health.outOfService]).toEqual([["MISMATCH 1"], null]);
+      retract();
+      expect(receive(3, { hashes: [[group, 1000, "later"]] })).toEqual([]);
+    }
+    expect(nextReport().hashes).toContainEqual(same.hashes[0]);
+    expect([receive(3, other), transport.isQuarantined]).toEqual([["CORRUPT 1"], true]);
+    receive(2, { ...same, rolledBack: [[1, 9]] });
+    expect([receive(3, same), health.outOfService?.kind]).toEqual([["CORRUPT 1"], "CORRUPT"]);
+    expect(saved).toMatchObject([{ group, boot: node.boot }]);
+    const { hashes, policy, alarms } = nextReport();
+    expect([hashes, policy, alarms.length]).toEqual([[], undefined, 1]);
+  });
+
+  test(`a rolled-back node stays out of service until it has the committed entries of ${space}`, () => {
+    const { cluster, node, health, transport, receive } = scene();
+    const logs = [[group, 0, node.inspect(group).log.lastIndex + 1]];
+    expect([receive(2, { logs, alarms: [alarm("ROLLBACK", 3)] }), health.outOfService]).toEqual([["ROLLBACK 3"], null]);
+    receive(2, { logs, alarms: [alarm("ROLLBACK", 1)] });
+    receive(3, { logs: [[group, 0, 1]], alarms: [alarm("ROLLBACK", 1)] });
+    transport.onReporterDown(2);
+    expect([receive(3, {}), health.outOfService?.kind]).toEqual([["ROLLBACK 1"], "ROLLBACK"]);
+    cluster.put(cluster.node(node.view(group).leader), "key", "value", group);
+    cluster.settle();
+    expect([receive(3, {}), health.outOfService]).toEqual([[], null]);
+  });
+}
+
+test("a rollback quarantines only the named process, and a recorded quarantine applies at once", () => {
+  const { saved, receive } = scene();
+  expect(receive(2, { rolledBack: [[7, 9]] })).toEqual([]);
+  expect(receive(4, { rolledBack: [[1, 9]] })).toEqual([]);
+  expect(receive(2, { rolledBack: [[1, 9]] }, 99)).toEqual([]);
+  expect([receive(2, { rolledBack: [[1, 9]] }), saved]).toMatchObject([["ROLLBACK 1"], [{ boot: 9 }]]);
+  const { health, transport } = scene({ quarantine: saved[0] });
+  expect([health.outOfService?.kind, transport.isQuarantined]).toEqual(["ROLLBACK", true]);
+});
+
+test("a node reports the rollback of a peer, and never repeats the alarms of its peers", () => {
+  const { cluster, receive, nextReport } = scene();
+  receive(3, { alarms: [alarm("NOSPACE", 3)] });
+  receive(2, { logs: [[team, 0, 9]] });
+  cluster.advance(10);
+  receive(2, { process: 21, boot: 4, logs: [[team, 8, 8]] });
+  expect(nextReport()).toMatchObject({ alarms: [{ kind: "ROLLBACK", node: 2 }], rolledBack: [[21, 5]] });
+  expect(receive(2, { process: 21, boot: 4, logs: [[team, 8, 9]] })).toEqual(["NOSPACE 3"]);
+});
+
+test("the limits of a peer apply at the leader until that peer is down", () => {
+  const { health, transport, receive, nextReport } = scene({ readMemoryLimit: () => 1e9 });
+  const limits = () => {
+    nextReport();
+    return [...[0, team].map((group) => health.blocking(group, encoded(put("key")))?.kind), health.historyBytesMax(0)];
+  };
+  receive(3, { historyBytesMax: 2e6 });
+  for (const kind of ["NOSPACE", "NOMEMORY"]) {
+    receive(2, { alarms: [alarm(kind, 2)], historyBytesMax: 1e6 });
+    expect(limits()).toEqual([kind, undefined, 1e6]);
+    transport.onReporterDown(2);
+    expect(limits()).toEqual([undefined, undefined, 2e6]);
+  }
+});
+
+test("a burst of writes raises the disk alarm before the next report", () => {
+  let free = 1e10;
+  const { cluster, health } = scene({ freeBytes: () => free });
+  free = 0;
+  for (const index of [126, 127]) health.onApplied(0, { index, payload: new Uint8Array(256 * 1024) });
+  expect(alarmsOf(cluster, 1)).toEqual(["NOSPACE 1"]);
+});
+
+test("a report covers only the entries that are both committed and on this node's disk", () => {
+  for (const delay of ["disk", "quorum"]) {
+    const { cluster, node, nextReport } = scene();
+    const { log } = node.inspect(0);
+    const before = log.lastIndex;
+    if (delay === "disk") cluster.disk(1).autoComplete = false;
+    else for (const id of [2, 3]) cluster.network.block(id, 1);
+    cluster.put(node, "key", "value");
+    expect(nextReport().logs[0]).toEqual([0, before, before]);
+    expect(delay === "disk" ? log.commitIndex : log.stableIndex).toBe(before + 1);
+  }
+});
