@@ -1,9 +1,13 @@
 /** The order of scheduled backups, their retention, and which one a restore chooses. */
 import { expect, test } from "bun:test";
+import fc from "fast-check";
+import { ProaError } from "../../src/lib/errors.ts";
 import { writeFileSync, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
 import { type BackupName, type StoredBackup, backupName, listBackups } from "../../src/service/backup/listing.ts";
 import { type Retention, expiredBackups } from "../../src/service/backup/retention.ts";
+import { isIntact, writeBackup } from "../../src/service/backup/store_backup.ts";
+import { savedSnapshot } from "../recovery/saved_spaces.ts";
 import { noMembership } from "../../src/raft/mod.ts";
 import { SavedSnapshotEncoder } from "../../src/storage/mod.ts";
 import { findBackup } from "../../src/recovery/backup_location.ts";
@@ -46,6 +50,43 @@ test("partial backups never displace complete ones", () => {
     expect(keptHours([...backups, backupAt(200), backupAt(201)], period)).toEqual([3, 200, 201]);
   expect(keptHours([...backups, backupAt(7), backupAt(8)], {})).toEqual([7, 8]);
 });
+
+test("a backup expires only when enough newer backups, days and weeks supersede it", () => {
+  const step = fc.record({ hours: fc.constantFrom(1, 23, 24, 143), complete: fc.boolean() });
+  const retentions = fc.record({ keep: fc.integer({ min: 1, max: 3 }), keepDaily: fc.nat(3), keepWeekly: fc.nat(3) });
+  const property = fc.property(fc.array(step, { maxLength: 12 }), retentions, (steps, retention) => {
+    let hour = 0;
+    const backups = steps.map(({ hours, complete }) => backupAt((hour += hours), { complete }));
+    const kept = backups.filter(({ index, complete }, at) => {
+      const newer = backups.slice(at + 1).filter((backup) => backup.complete);
+      if (!complete) return Math.max(newer.length, backups.length - at - 1 - newer.length) < retention.keep;
+      const endsPeriod = (hours: number, count: number): boolean => {
+        const periods = new Set(newer.map((backup) => Math.floor(backup.index / hours)));
+        return periods.size < count && !periods.has(Math.floor(index / hours));
+      };
+      return (
+        newer.length < retention.keep || endsPeriod(24, retention.keepDaily) || endsPeriod(168, retention.keepWeekly)
+      );
+    });
+    expect(keptHours(backups, retention)).toEqual(kept.map(({ index }) => index));
+  });
+  fc.assert(property, { seed: 1, numRuns: 300 });
+});
+
+test("a transient read error fails the listing, instead of making a backup look old", async () => {
+  for (const code of ["FORBIDDEN", "NOT_FOUND", "UNREACHABLE", "TIMEOUT", "LOCAL_RESOURCE"]) {
+    const read = () => new ReadableStream({ pull: (stream) => stream.error(new ProaError(code, "Cannot read")) });
+    const outcome = await listBackups({ list: async () => [backupAt(1)], read }).catch((error) => error);
+    expect(outcome).toMatchObject(["FORBIDDEN", "NOT_FOUND"].includes(code) ? [{ index: null }] : { code });
+  }
+});
+
+test("only abandoned temporary files are removed", () =>
+  inTempDirectory(async (directory) => {
+    for (const name of ["other.tmp", "own", "own.age", "own.tmp"]) writeFileSync(join(directory, name), "");
+    await new DirectoryTarget(directory).removeUnfinished((name) => name === "own");
+    expect(readdirSync(directory).sort()).toEqual(["other.tmp", "own", "own.age"]);
+  }));
 
 test("a backup whose header cannot be read expires by the time in its name", () => {
   const unreadable = [1, 4].map((hour) => backupAt(hour, { index: null }));
@@ -111,3 +152,34 @@ test("a write leaves the reserve of the data disk free, and removes its unfinish
     expect(readdirSync(directory)).toEqual([]);
     expect([await write(0), readdirSync(directory)]).toEqual(["written", ["file"]]);
   }));
+
+test.each([
+  ["no fault", "intact"],
+  ["a lost response", "intact"],
+  ["a partial write", "failed"],
+  ["a space that fails in the transfer", "failed"],
+  ["a truncated source", "corrupt"],
+  ["another valid file in its place", "corrupt"],
+])("a backup with %s counts as %s", async (fault, outcome) => {
+  const [files, missing] = [[], []];
+  const target = {
+    list: async () => files,
+    read: () => [fault === "another valid file in its place" ? savedSnapshot({ index: 2 }) : files[0].content],
+    async write(name, chunks) {
+      const content = Buffer.concat(await Array.fromAsync(chunks)).subarray(
+        0,
+        fault === "a partial write" ? -1 : undefined,
+      );
+      files.push({ name, content, bytes: content.length });
+      if (["a lost response", "a partial write"].includes(fault)) throw new ProaError("UNREACHABLE", fault);
+    },
+  };
+  const stream = () => {
+    if (fault === "a space that fails in the transfer") missing.push({ space: "team", reason: fault });
+    return new Blob([savedSnapshot().subarray(0, fault === "a truncated source" ? -1 : undefined)]).stream();
+  };
+  const file = await writeBackup(target, { missing, stream, close() {} }, { ...backupAt(1), recipients: [] }).catch(
+    () => null,
+  );
+  expect(file === null ? "failed" : (await isIntact(target, file)) ? "intact" : "corrupt").toBe(outcome);
+});

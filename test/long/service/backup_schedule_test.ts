@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { ownCaller } from "../../../src/service/access/access.ts";
 import { backupName } from "../../../src/service/backup/listing.ts";
 import { changeRecords } from "../../../src/service/cluster/records.ts";
-import { backupStatus, resultRecord, scheduleRecord } from "../../../src/service/backup/schedule.ts";
+import { backupStatus, resultRecord, scheduleIn, scheduleRecord } from "../../../src/service/backup/schedule.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { caRecord } from "../../../src/service/join/join_records.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
@@ -174,8 +175,10 @@ test("a backup that lacks a space is repeated before the next interval", () =>
     await newSession().library.admin.createSpace({ name: "s", voters: [follower.id] });
     await world.sleep(1000);
     follower.sleep();
-    const { files } = await schedule(scene, "24h", 3);
+    const { files, status } = await schedule(scene, "24h", 3);
     expect(await world.until(() => files().length > 0, 30_000)).toBe(true);
+    await until(async () => (await status()).last_run?.verified === true);
+    expect(await status()).toMatchObject({ state: "failing", last: null });
     follower.wakeUp();
     await world.sleep(60_000);
     expect(files().map((name) => name.includes(".partial."))).toEqual([true, false]);
@@ -245,4 +248,29 @@ test("the backups of an earlier cluster with the same id are neither pruned nor 
     await world.until(() => files().length === 5, 3000);
     expect([files().slice(0, 3), files().length]).toEqual([earlier, 5]);
     expect((await status()).unpruned).toContain("same id");
+  }));
+
+test("a full target is pruned, but only of this cluster's backups, and only while it is this cluster's target", () =>
+  inVirtualTime(async (scene) => {
+    const { world, leader, client } = scene;
+    const stored = world.backupsAt("/backups");
+    const nameOf = (cluster: string, at: number) =>
+      backupName({ cluster, at, index: 1, complete: true, encrypted: true });
+    const foreign = nameOf("ffffffff", 0);
+    stored.set(foreign, new Uint8Array(1));
+    for (let at = 1; at <= 50; at++) stored.set(nameOf(leader.node.clusterId, at), new Uint8Array(1));
+    stored.set = () => {
+      throw new ProaError("DISK_FAILED", "the target is full");
+    };
+    await schedule(scene, "1s", 2);
+    expect(await world.until(() => stored.size < 50, 5000)).toBe(true);
+    const restored = { ...scheduleIn(leader.node.records), to: "/original", since: 1, clusterId: "another" };
+    const { context } = leader.service;
+    const call = { context, caller: ownCaller, deadline: context.clock.now() + 3000 };
+    await changeRecords(call, [{ name: scheduleRecord, value: JSON.stringify(restored) }]);
+    const left = stored.size;
+    await world.sleep(2000);
+    expect(stored.size).toBeGreaterThanOrEqual(left - 1); // one removal may have been in flight
+    expect([stored.has(foreign), world.backupsAt("/original").size]).toEqual([true, 0]);
+    expect((await client.admin.backupStatus()).state).toBe("paused");
   }));
