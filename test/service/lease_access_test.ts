@@ -20,6 +20,25 @@ const once =
   (...commands: Encode[]): Encode =>
   (writer) =>
     writeOnce(writer, { born: 1, session: "s", seq: 1, commands: encoded(...commands) });
+const txn =
+  (then: Encode[], otherwise: Encode[]): Encode =>
+  (writer) =>
+    writeTxn(writer, { compare: [], then: encoded(...then), else: encoded(...otherwise) });
+
+/** The requests that hold both commands in this order, side by side or in the branches of transactions. */
+function requestsWith(first: Encode, second: Encode): Encode[][] {
+  const forms = (command: Encode) => [command, txn([command], []), txn([], [command])];
+  const requests = [
+    ...forms(first).flatMap((one) => forms(second).map((other) => [one, other])),
+    ...[txn([first], [second]), txn([first, second], []), txn([], [first, second])].map((command) => [command]),
+  ];
+  return [
+    ...requests,
+    ...requests.map((commands) => [once(...commands)]),
+    [first, once(second)],
+    [once(first), second],
+  ];
+}
 
 for (const [space, group] of Object.entries(groups)) {
   const start = () => {
@@ -32,11 +51,49 @@ for (const [space, group] of Object.entries(groups)) {
     const { write } = start();
     expect(await write("ada", grant(lease), put("ada/lock", { lease }))).toBe("ok,ok");
     const capture = put("bob/x", { lease });
-    const inElse: Encode = (writer) => writeTxn(writer, { compare: [], then: encoded(), else: encoded(capture) });
-    for (const command of [capture, inElse, once(capture)]) expect(await write("bob", command)).toBe("FORBIDDEN");
+    expect(await write("bob", capture)).toBe("FORBIDDEN");
     expect(await write("bob", renew(lease), revoke(lease))).toBe("forbidden,forbidden");
     expect(await write("ada", put("ada/more", { lease }), renew(lease), revoke(lease))).toBe("ok,ok,ok");
     expect(await write("bob", capture)).toBe("leaseNotFound");
+  });
+
+  test(`no permitted command hides a key that the same request attaches to a foreign lease in ${space}`, async () => {
+    const { cluster, write } = start();
+    await write("root", grant(lease), put("ada/a", { lease }), put("bob/a", { lease }), grant(7));
+    const capture = put("bob/x", { lease });
+    const permitted = [put("bob/b"), put("bob/b", { lease: 7 }), put("bob/a", { lease })];
+    for (const command of permitted) {
+      const requests = [...requestsWith(command, capture), ...requestsWith(capture, command)];
+      const submitted = requests.map((commands) => cluster.writeAs("bob", group, ...commands));
+      for (const [at, request] of submitted.entries())
+        expect([at, await cluster.endOf(request)]).toEqual([at, "FORBIDDEN"]);
+      expect(await write("bob", command)).toBe("ok");
+    }
+  });
+
+  test(`a renewal needs one writable key of a lease, and other commands need all keys, in ${space}`, async () => {
+    const { cluster, write } = start();
+    await cluster.endOf(cluster.writeAs("root", 0, rules(...allow("bob", "dan/"))));
+    const owners = ["ada", "bob", "cy", "dan", "eve"];
+    const isWritable = (owner: string): boolean => owner === "bob" || owner === "dan";
+    const leases = Array.from({ length: 2 ** owners.length }, (_, bits) => ({
+      id: lease + bits,
+      held: owners.filter((_owner, at) => bits & (1 << at)),
+    }));
+    const setup = leases.flatMap(({ id, held }) => [
+      grant(id),
+      ...held.map((owner) => put(`${owner}/${id}`, { lease: id })),
+    ]);
+    await write("root", ...setup);
+    for (const [commandOf, isAllowed, denial] of [
+      [renew, (held: string[]) => held.length === 0 || held.some(isWritable), "forbidden"],
+      [(id: number) => put(`bob/0${id}`, { lease: id }), (held: string[]) => held.every(isWritable), "FORBIDDEN"],
+      [revoke, (held: string[]) => held.every(isWritable), "forbidden"],
+    ] as const) {
+      const submitted = leases.map(({ id, held }) => ({ held, request: cluster.writeAs("bob", group, commandOf(id)) }));
+      for (const { held, request } of submitted)
+        expect([held, await cluster.endOf(request)]).toEqual([held, isAllowed(held) ? "ok" : denial]);
+    }
   });
 
   test(`a user cannot attach to a lease while another user's first key is in flight in ${space}`, async () => {
@@ -58,6 +115,14 @@ for (const [space, group] of Object.entries(groups)) {
     await write("ada", grant(lease));
     cluster.writeAs("ada", group, put("ada/a", { lease }));
     expect(await write("bob", revoke(lease))).toBe("forbidden");
+    for (const [id, users] of [
+      [lease + 1, ["root"]],
+      [lease + 2, ["bob", "root"]],
+    ] as const) {
+      await write("bob", grant(id));
+      for (const user of users) cluster.writeAs(user, group, put(`${user}/${id}`, { lease: id }));
+      expect([users, await write("bob", revoke(id))]).toEqual([users, "forbidden"]);
+    }
   });
 
   test(`a user of a shared lease can renew it and rewrite its own key, but not revoke it, in ${space}`, async () => {
