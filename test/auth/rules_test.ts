@@ -108,6 +108,46 @@ test("the union of roles permits exactly the requests that one of its permission
   }
 });
 
+test("after every change, the cached permissions of a user equal those of its roles in each space", () => {
+  const random = seededRandom(4);
+  const keys = times(6, (at) => keyBytes(`${at}`));
+  let rules = after(Rules.none, [{ kind: "addUser", name: "ada", secret }]);
+  for (let step = 0; step < 1500; step++) {
+    const role = `r${random.integer(0, 2)}`;
+    const start = random.integer(0, 2);
+    const right = { ...randomRight(random), start: keys[start], end: keys[start + 2 * random.integer(1, 2)] ?? null };
+    const kinds = [
+      "addRole",
+      "addRole",
+      "deleteRole",
+      "giveRole",
+      "giveRole",
+      "takeRole",
+      "allow",
+      "allow",
+      "forbid",
+      "forbid",
+    ];
+    const kind = kinds[random.integer(0, kinds.length - 1)];
+    const next = rules.after([{ kind, name: /give|take/.test(kind) ? "ada" : role, role, right }]);
+    if (!(next instanceof Rules)) continue;
+    rules = next;
+    const ada = userOf(rules, "ada");
+    for (const space of ["default", "other"]) {
+      const granted = ada.roles.flatMap((name) => rules.roles.get(name)).filter((one) => one.space === space);
+      const has = (access: string, key: string): boolean =>
+        granted.some(
+          (one) =>
+            one.access.includes(access) && keyText(one.start) <= key && (one.end === null || key < keyText(one.end)),
+        );
+      const rights = rules.rightsOf(ada, space);
+      expect(keys.map((key) => [rights.mayReadKey(key), rights.mayWriteKey(key)])).toEqual(
+        keys.map((key) => [has("read", keyText(key)), has("write", keyText(key))]),
+      );
+    }
+  }
+});
+
 /** A policy in which `ada` holds all roles. `reads` counts each access to the bounds of a permission. */
 function counted(roleCount: number, rightCount: number): { readonly rules: Rules; readonly reads: { count: number } } {
   const reads = { count: 0 };
