@@ -1,5 +1,10 @@
 /** The information that a joining node gets from a running cluster, and the reasons for rejecting a join. */
 import { expect, test } from "bun:test";
+import { createServer } from "node:https";
+import { fingerprintOf, type JoinToken, parseJoinToken, proofOf } from "../../src/auth/join_token.ts";
+import { announceEmpty, bind, discover } from "../../src/server/managed/discovery.ts";
+import { freePort } from "../helpers/free_port.ts";
+import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { writeIdentity } from "../../src/storage/identity.ts";
 import {
@@ -110,3 +115,45 @@ for (const [status, code, reported] of [
       });
     }));
 }
+
+const [preShared, otherToken] = ["a", "b"].map((letter) => parseJoinToken(letter.repeat(32)));
+
+test("a joining host trusts only the CA that its token confirms, and waits while the clocks differ", async () => {
+  const authority = await TestAuthority.make();
+  const [ca, foreign] = [authority.pair.cert, (await TestAuthority.make()).pair.cert];
+  const issued = parseJoinToken(`proa1-${fingerprintOf(ca)}-${"0".repeat(32)}`);
+  let body = "";
+  const { cert, key } = await authority.issue("node", localNode);
+  const server = createServer({ cert, key }, (_, response) =>
+    response.writeHead(200, { "content-length": body.length }).end(body),
+  );
+  await bind(server, { host: "127.0.0.1", port: 0 });
+  const leader = `127.0.0.1:${server.address().port}`;
+  const trusted = async (token: JoinToken, offer: object): Promise<string> => {
+    body = JSON.stringify({ ca, proof: proofOf(token, ca), leader, time_ms: Date.now(), ...offer });
+    const found = await discover(leader, token, 30_000);
+    return found.kind === "cluster" ? found.offer.ca : found.kind;
+  };
+  try {
+    expect([await trusted(preShared, {}), await trusted(issued, { ca: ca + foreign })]).toEqual([ca, ca]);
+    expect(await trusted(issued, { ca: foreign + ca })).toBe("rejected");
+    for (const offer of [{ ca: foreign }, { proof: null }, { proof: proofOf(otherToken, ca) }])
+      expect(await trusted(preShared, offer)).toBe("rejected");
+    for (const skewMs of [-600_000, 600_000])
+      expect(await trusted(issued, { time_ms: Date.now() + skewMs })).toBe("unavailable");
+  } finally {
+    server.close().closeAllConnections();
+  }
+});
+
+test("a host counts as empty only if it has the same token and advertises the address that was asked", async () => {
+  for (const [token, host, kind] of [
+    [preShared, "127.0.0.1", "empty"],
+    [otherToken, "127.0.0.1", "unavailable"],
+    [preShared, "b", "unavailable"],
+  ] as const) {
+    const port = await freePort();
+    const stop = await announceEmpty({ host: "127.0.0.1", port }, `${host}:${port}`, token);
+    expect((await discover(`127.0.0.1:${port}`, preShared, 30_000).finally(stop)).kind).toBe(kind);
+  }
+});
