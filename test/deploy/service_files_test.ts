@@ -50,6 +50,43 @@ test("the unit of proa node install differs from the file in deploy only where i
   );
 });
 
+test("a written unit restarts only an existing node, and opens its sandbox only as far as the plan needs", () => {
+  const base = unitText(plan).split("\n");
+  for (const line of [
+    "ExecStart=/bin/sh node start --existing --data /var/lib/proa",
+    "RequiresMountsFor=/var/lib/proa",
+    "RestartPreventExitStatus=2 143",
+    "ProtectHome=tmpfs",
+    "UMask=0066",
+  ])
+    expect(base).toContain(line);
+  const bound = (path: string): string => `BindPaths=/var/lib/proa -${path}`;
+  for (const [change, ...added] of [
+    [{ user: "root" }, "User=root", "CapabilityBoundingSet=CAP_DAC_OVERRIDE"],
+    [{ user: "ada", group: "staff" }, "User=ada", "Group=staff"],
+    [
+      { hasPrivilegedPort: true },
+      "CapabilityBoundingSet=CAP_NET_BIND_SERVICE",
+      "AmbientCapabilities=CAP_NET_BIND_SERVICE",
+    ],
+    [{ required: ["/pki"] }, "RequiresMountsFor=/var/lib/proa /pki"],
+    [{ readable: ["/run/user/1"] }, "BindReadOnlyPaths=-/run/user/1"],
+    [{ writable: ["/run/user/1"] }, bound("/run/user/1")],
+    [{ writable: ["/home"] }, "ProtectHome=no", bound("/home")],
+    [{ writable: ["/var/tmp"] }, bound("/var/tmp"), "PrivateTmp=no"],
+    [{ writable: ["/"] }, "ProtectSystem=full"],
+    [{ usesRootHome: true }, "TemporaryFileSystem=/root:ro"],
+    [{ usesRootHome: true, writable: ["/root"] }, "ProtectHome=no", bound("/root")],
+    [{ notifies: false }, "Type=exec"],
+  ] as const)
+    expect(
+      unitText({ ...plan, ...change })
+        .split("\n")
+        .filter((line) => !base.includes(line)),
+    ).toEqual(added);
+  expect(unitText({ ...plan, user: "ada", notifies: false })).not.toMatch(/WatchdogSec|RemoveIPC/);
+});
+
 test.skipIf(systemdReason !== null)(
   `systemd accepts a written unit whose paths have special characters${leftOut(systemdReason)}`,
   () =>
