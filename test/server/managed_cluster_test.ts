@@ -8,11 +8,14 @@ import { ownCaller } from "../../src/service/access/access.ts";
 import { changeMembers } from "../../src/service/cluster/members.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { admitHost } from "../../src/service/join/admit.ts";
-import { adoptionChanges } from "../../src/service/join/ca_adoption.ts";
+import { adoptionChanges, mayLeaveOut } from "../../src/service/join/ca_adoption.ts";
 import { finishRotation, rotateCa } from "../../src/service/join/ca_rotation.ts";
-import { requireAuthority, tokenChange } from "../../src/service/join/join_records.ts";
+import { requireAuthority, rotationRecord, tokenChange } from "../../src/service/join/join_records.ts";
 import { checkToken, createToken, revokeToken } from "../../src/service/join/tokens.ts";
 import { SimCryptography } from "../../src/sim/whole/certificates/cryptography.ts";
+import { written } from "../../src/lib/byte_writer.ts";
+import * as wire from "../../src/wire/mod.ts";
+import { TestCluster } from "../store/groups/cluster.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { rejection } from "../helpers/errors.ts";
 import { freePort } from "../helpers/free_port.ts";
@@ -147,3 +150,27 @@ test("a certificate identifies a peer only with its id and cluster, and until it
     await changeMembers(call, { request: { kind: "remove", id: 2 }, plan: false });
     expect(verdicts("node")).toEqual([false, false, false]);
   }));
+
+test("only a forced rotation leaves out members, after a delay, and never half of the voters of a space", () => {
+  const cluster = new TestCluster({ nodes: 4 });
+  const node = cluster.leader();
+  const write = (commands: Uint8Array): void => {
+    let isDone = false;
+    node.write(0, { commands, count: 1 }, () => (isDone = true));
+    cluster.until(() => isDone);
+  };
+  const rotate = (isForced: boolean): void =>
+    write(
+      written(wire.writeRecordChanges, [{ name: rotationRecord, value: JSON.stringify({ endsAt: dayMs, isForced }) }]),
+    );
+  const omissible = (now: number): number[][] =>
+    [[], [1], [4], [3, 4]].filter((missing) => mayLeaveOut({ node, platform: { wallTime: () => now } }, missing));
+  write(written(wire.writeLevel, wire.supportedLevel));
+  rotate(false);
+  expect(omissible(2 * dayMs)).toEqual([[]]);
+  rotate(true);
+  expect(omissible(dayMs + 1)).toEqual([[]]);
+  expect(omissible(2 * dayMs)).toEqual([[], [1], [4]]);
+  write(written(wire.writeSpaceChange, { kind: "create", name: "a", founders: [1, 2], voters: [1, 2], quotaBytes: 0 }));
+  expect(omissible(2 * dayMs)).toEqual([[], [4]]);
+});

@@ -1,6 +1,8 @@
 /** The certificate files of a managed node, on a disk in memory that can fail at each write. */
 import { expect, test } from "bun:test";
 import { PkiDirectory } from "../../src/server/managed/pki_directory.ts";
+import { PkiMaintenance } from "../../src/server/managed/pki_maintenance.ts";
+import { silentLogger } from "../../src/lib/logger.ts";
 import { SimCryptography } from "../../src/sim/whole/certificates/cryptography.ts";
 
 const dayMs = 86_400_000;
@@ -121,4 +123,25 @@ test("a setup does not replace certificates that proa has not created", async ()
   pki.ports.files.remove(pki.path("README"));
   expect(() => pki.create(member, {})).toThrow("was not created by proa");
   expect(pki.authority()).toEqual(ca);
+});
+
+test("during a move, the certificate names the old hosts, the new hosts and the additional names", async () => {
+  const { pki, cryptography } = await initialized();
+  const moved = { ...member, self: { id: 1, replicate: "c:1", service: "d:2" } };
+  const recorded = { id: 1, replicate: "a:1", service: "b:2" };
+  await new PkiMaintenance(pki, moved, recorded, { tlsSan: ["e"] }, silentLogger).renewCertificates();
+  const { alternativeNames } = cryptography.detailsOf(pki.read("node.crt"));
+  for (const name of ["a", "b", "c", "d", "e", "localhost"]) expect(alternativeNames).toContain(`DNS:${name}`);
+});
+
+test("a node renews its own certificate and the administrator's after both have expired", async () => {
+  const { host, pki, ca, identity } = await initialized();
+  const maintenance = new PkiMaintenance(pki, member, member.self, { certLifetime: dayMs }, silentLogger);
+  const names = () => [identity("node", ca.cert)?.commonName, identity("root", ca.cert)?.commonName];
+  for (let round = 0; round < 2; round++) {
+    await maintenance.renewCertificates();
+    expect(names()).toEqual(["node:1", "root"]);
+    host.now += 2 * dayMs;
+    expect(names()).toEqual([undefined, undefined]);
+  }
 });
