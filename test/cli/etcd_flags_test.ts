@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { flagNamed } from "../../cli/commands/etcd/flag_names.ts";
 import { initialClusterOf } from "../../cli/commands/etcd/initial_cluster.ts";
+import { clientTlsOf, peerTlsOf } from "../../cli/commands/etcd/security.ts";
 import { readFlags } from "../../cli/commands/etcd/sources.ts";
 import { retentionOf, tuningOf } from "../../cli/commands/etcd/tuning.ts";
 import { listenersOf } from "../../cli/commands/etcd/urls.ts";
@@ -76,4 +77,30 @@ test("URLs with the same address share a listener", async () => {
   expect(listenersOf(await read("--listen-client-urls=http://localhost:1,https://127.0.0.1:1/,"))).toEqual([
     { host: "127.0.0.1", port: 1, http: true, https: true, serves: "all" },
   ]);
+});
+
+test("TLS versions and cipher suites restrict the handshakes of clients and peers", async () => {
+  for (const [flag, handshake] of Object.entries({
+    "--tls-min-version=TLS1.3": { minVersion: "TLSv1.3" },
+    "--tls-max-version=TLS1.2": { maxVersion: "TLSv1.2" },
+    "--cipher-suites=TLS_AES_128_GCM_SHA256": { minVersion: "TLSv1.3" },
+    "--cipher-suites=TLS_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA": { ciphers: "ECDHE-RSA-AES128-SHA" },
+  }))
+    for (const tlsOf of [clientTlsOf, peerTlsOf]) {
+      const { restrictions } = await tlsOf(await read(`--auto-tls --peer-auto-tls ${flag}`));
+      expect(restrictions?.handshake).toEqual({ minVersion: "TLSv1.2", maxVersion: "TLSv1.3", ...handshake });
+    }
+});
+
+test("a peer certificate is verified with a CA, and authenticates no user without a CA", async () => {
+  const files = "--peer-cert-file=a --peer-key-file=b --peer-auto-tls";
+  for (const [line, ...expected] of [
+    ["--peer-auto-tls", "optional", true, false],
+    [files, "optional", false, false],
+    [`${files} --peer-trusted-ca-file=c --peer-client-cert-auth=false`, "required", false, true],
+  ] as const) {
+    const { clientCertificates, isUnverified = false, restrictions } = await peerTlsOf(await read(line));
+    expect([clientCertificates, isUnverified, restrictions?.authenticatesUser]).toEqual(expected);
+  }
+  expect(await peerTlsOf(await read(`${files} --peer-client-cert-auth`)).catch(String)).toContain("trusted-ca-file");
 });
