@@ -172,3 +172,13 @@ test("a user may change its own password, but nothing else in the same request",
     ])
       expect(access.authorize(caller, "write", encoded(...commands))?.code).toBe("FORBIDDEN");
 });
+
+test("a digest is salted, and matches only its whole password, in any Unicode form", async () => {
+  const password = `${"p".repeat(100)}\u00e9a`;
+  const [digest, again] = await Promise.all([1, 2].map(() => digestOf(password, { log2N: 4, r: 8, p: 1 })));
+  expect(digest).not.toEqual(again);
+  for (const same of [password.normalize("NFD"), password.replace("a", "\uff41")])
+    expect(await scryptHasher.isPassword(same, digest)).toBe(true);
+  for (const other of ["", password.slice(0, -1), password.toUpperCase(), `${password} `])
+    expect(await scryptHasher.isPassword(other, digest)).toBe(false);
+});
