@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { errorIn, send } from "./users.ts";
 import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
+import { ServerResponse } from "../../src/net/http/response.ts";
 import { answerOk, answerWith, StubServer } from "./stub_server.ts";
 import type { Behaviour } from "./stub_server.ts";
 import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
@@ -112,4 +113,53 @@ test("an attempt that the deadline cuts short does not hide why the leader could
     world.network.conditions = { ...world.network.conditions, spreadMs: 20 };
     for (let timeoutMs = 400; timeoutMs < 500; timeoutMs += 10)
       expect(errorIn((await put(follower, timeoutMs)).answer).message).toEndWith(" ms (no connection)");
+  }));
+
+test("an administrative change whose response is lost has an unknown outcome and is not resent", () =>
+  inVirtualTime({ electionTimeoutMs: 300 }, async ({ cluster, world, client, leader, follower }) => {
+    const own = cluster.handlersOf(leader.id);
+    const brokenBody = () => new ReadableStream({ pull: (output) => output.error(new Error("broken")) });
+    const losses: Record<string, () => unknown> = {
+      "the deadline passes": () => undefined,
+      "the connection closes": () => void cluster.setHandlers(leader.id, cluster.handlersOf(leader.id)),
+      "a proxy reports an error": () => new ServerResponse("Bad Gateway", { status: 502 }),
+      "another program responds": () => new ServerResponse("{}"),
+      "the body is interrupted": () => new ServerResponse(brokenBody(), { status: 503 }),
+      "the leader freezes and is replaced": () => cluster.pause(leader.id),
+    };
+    for (const [loss, lose] of Object.entries(losses)) {
+      const { revision } = await client.put("k", "v");
+      const statuses: number[] = [];
+      await cluster.setHandlers(leader.id, {
+        ...own,
+        async fetch(request, upgrade) {
+          const response = await own.fetch(request, upgrade);
+          if (request.method !== "POST") return response;
+          statuses.push(response.status);
+          return lose() ?? world.sleep(60_000).then(() => response);
+        },
+      });
+      const headers = { "X-Proa-Timeout-Ms": loss === "the deadline passes" ? "500" : "20000" };
+      const { status, answer } = await send(follower.url, "POST /v1/compact", { body: { revision }, headers });
+      expect({ status, ...errorIn(answer), attempts: statuses.length }, loss).toMatchObject(unknown);
+      expect(statuses, loss).toEqual([200]);
+    }
+  }));
+
+test("an administrative change that cannot reach the leader fails as not applied", () =>
+  inVirtualTime(async ({ cluster, leader, follower }) => {
+    await cluster.setHandlers(leader.id, null);
+    const { answer } = await send(follower.url, "POST /v1/compact", { body: { revision: 2 } });
+    expect(errorIn(answer)).toMatchObject({ code: "NO_LEADER", applied: "no" });
+  }));
+
+test("a node that stops does not report its proposed or forwarded write as not applied", () =>
+  inVirtualTime(async ({ cluster, world, leader, follower, other }) => {
+    cluster.cut([follower, other].map(({ id }) => ({ from: id, to: leader.id })));
+    for (const node of [follower, leader]) {
+      const writing = put(node);
+      await world.sleep(50);
+      node.service.context.router.stop();
+      expect(errorIn((await writing).answer)).toMatchObject({ applied: "unknown" });
+    }
   }));
