@@ -44,3 +44,16 @@ test("a node with the only replica of a space cannot be removed, even if the lea
     world.kill(from);
     expect(await library.get("k")).not.toBe(null);
   }));
+
+test("a change of a space keeps the settings that it omits, and accepts only members as voters", () =>
+  inVirtualTime({ nodes: 1 }, async ({ leader: { url, node } }) => {
+    await must(url, "POST /v1/spaces", { name: "a", voters: [1], quota_bytes: 5000 });
+    for (const change of [{ quota_bytes: 7000 }, { voters: [1, 1] }]) {
+      await must(url, "PATCH /v1/spaces/a", change);
+      expect(node.spaces.named("a")).toMatchObject({ voters: [1], quotaBytes: 7000 });
+    }
+    for (const voters of [[], [2], [1, 2]]) {
+      expect((await send(url, "PATCH /v1/spaces/a", { body: { voters } })).status).toBe(400);
+      expect((await send(url, "POST /v1/spaces", { body: { name: "b", voters } })).status).toBe(400);
+    }
+  }));

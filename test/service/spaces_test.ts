@@ -162,6 +162,7 @@ test("a node that joins the cluster receives replicas of the spaces", () =>
     };
     await change({ add: serverOf(4) });
     await change({ promote: 4 });
+    expect(cluster.world.leaderOf(id).node.status(id).members.voters).toEqual([1, 2, 3, 4]);
     await until(() => node.hosts(id) && node.status(id).members.voters.join() === "1,2,3,4");
     expect([node.view(id).revision, node.spaces.named("a")?.voters]).toEqual([2, null]);
     await send(cluster.at(1).url, "PATCH /v1/spaces/a", { body: { voters: [1, 4] } });

@@ -1,72 +1,11 @@
 /** Multiple groups on the same nodes: creation, membership and removal follow the space directory. */
 import { describe, expect, test } from "bun:test";
 import { ByteWriter, written } from "../../../src/lib/byte_writer.ts";
-import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../../src/store/groups/mod.ts";
+import type { MembershipRequest } from "../../../src/store/groups/mod.ts";
 import type { GroupId, NodeId } from "../../../src/raft/mod.ts";
-import { featureLevels, type SpaceChange, writeLevel, writeOnce, writeSpaceChange } from "../../../src/wire/mod.ts";
-import { serverOf, TestCluster, textOf } from "./cluster.ts";
-
-class SpacesCluster extends TestCluster {
-  private hasLevel = false;
-
-  /** Changes the directory, and waits until that is committed. */
-  changeSpaces(change: SpaceChange): void {
-    const leader = this.leader();
-    const writers = [new ByteWriter(), new ByteWriter()];
-    const [level, space] = writers;
-    if (level === undefined || space === undefined) return;
-    if (!this.hasLevel) {
-      writeLevel(level, featureLevels.spaces);
-      this.write(leader, level.take());
-      this.hasLevel = true;
-    }
-    writeSpaceChange(space, change);
-    const written = this.write(leader, space.take());
-    this.until(() => written.end !== null);
-    expect(written.end?.kind).toBe("applied");
-  }
-
-  /** By all nodes, or by those that are named. */
-  create(name: string, voters: readonly NodeId[] | null = null): GroupId {
-    this.changeSpaces({ kind: "create", name, founders: voters ?? [1, 2, 3], voters, quotaBytes: 0 });
-    const space = this.leader().spaces.named(name);
-    if (space === null) throw new Error("the space was not made");
-    return space.id;
-  }
-
-  remove(id: GroupId): void {
-    this.changeSpaces({ kind: "remove", id });
-  }
-
-  /** Puts a value in a group by its leader. */
-  putIn(group: GroupId, key: string, value: string): void {
-    const put = this.put(this.leader(group), key, value, group);
-    this.until(() => put.end !== null);
-    expect(put.end?.kind).toBe("applied");
-  }
-
-  /** One step of a removal. `meanwhile` runs after the spaces were surveyed and before the leader learns the result. */
-  removeNode(id: NodeId, meanwhile = (): void => undefined): GuardedOutcome | undefined {
-    const outcomes: GuardedOutcome[] = [];
-    const surveys: ((voters: SpaceVoters) => void)[] = [];
-    const change = { request: { kind: "remove", id }, plan: false } as const;
-    this.leader().changeClusterMembers({ ...change, collectVoters: (done) => surveys.push(done) }, (end) =>
-      outcomes.push(end),
-    );
-    this.until(() => surveys.length > 0);
-    const reports: SpaceVoters[] = [];
-    for (const node of this.nodes) node.confirmSpaceVoters((report) => reports.push(report));
-    this.until(() => reports.length === this.nodes.length);
-    meanwhile();
-    surveys[0]?.(new Map(reports.flatMap((report) => [...report])));
-    this.until(() => outcomes.length > 0);
-    return outcomes[0];
-  }
-
-  hostsOf(group: GroupId): readonly NodeId[] {
-    return this.nodes.filter((node) => node.hosts(group)).map(({ id }) => id);
-  }
-}
+import { type SpaceChange, writeOnce, writeSpaceChange } from "../../../src/wire/mod.ts";
+import { serverOf, textOf } from "./cluster.ts";
+import { SpacesCluster } from "./spaces_cluster.ts";
 
 test("each space has its own keys, revisions and leader, and recovers after a restart", () => {
   const cluster = new SpacesCluster({ nodes: 3 });
@@ -330,6 +269,57 @@ describe("node removal (rule G5)", () => {
     cluster.putIn(solo, "key", "again");
   });
 
+  test("is blocked while a space has no quorum to confirm its voters", () => {
+    const cluster = new SpacesCluster({ nodes: 5 });
+    const [id = 0, ...voters] = [1, 2, 3, 4, 5].filter((one) => one !== cluster.leader().id).slice(0, 3);
+    const pair = cluster.create("pair", voters);
+    cluster.putIn(pair, "key", "value");
+    cluster.crash(voters.find((one) => one !== cluster.leader(pair).id));
+    expect(cluster.removeNode(id)).toMatchObject({ blockers: [{ space: "pair", reason: "unconfirmed" }] });
+  });
+
+  test("of a learner is blocked while the node still votes in a space", () => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    const { id } = cluster.follower();
+    cluster.putIn(cluster.create("all"), "key", "value");
+    expect(cluster.removeNode(id)?.kind).toBe("demoted");
+    expect(cluster.removeNode(id)).toMatchObject({ blockers: [{ space: "all", reason: "moving" }] });
+  });
+
+  test("sees a space whose creation is proposed at any step before the decision", () => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    const [leader, { id }] = [cluster.leader(), cluster.follower()];
+    cluster.remove(cluster.create("earlier"));
+    const change = { request: { kind: "remove", id }, plan: true, collectVoters: (done) => done(new Map()) } as const;
+    const create = { kind: "create", name: "late", founders: [id], voters: [id], quotaBytes: 0 } as const;
+    for (let moves = 0; moves < 40; moves++) {
+      const outcomes: string[] = [];
+      leader.changeClusterMembers(change, ({ kind }) => outcomes.push(kind));
+      for (let move = 0; move < moves; move++)
+        if (!cluster.clock.runDeferred() && !cluster.network.deliverOne()) cluster.clock.advanceToNextTimer();
+      if (outcomes.length > 0) break;
+      cluster.write(leader, written(writeSpaceChange, create));
+      cluster.until(() => outcomes.length > 0);
+      expect(outcomes[0], `after ${moves} moves`).toBeOneOf(["blocked", "refused"]);
+      cluster.remove(leader.spaces.named("late").id);
+    }
+  });
+
+  test.each(["leader", "voters"])("must be retried after a change of the %s during the safety check", (subject) => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    const [leader, { id }] = [cluster.leader(), cluster.follower()];
+    cluster.putIn(cluster.create("all"), "key", "value");
+    expect(cluster.removeNode(id)?.kind).toBe("demoted");
+    cluster.advance(3000);
+    const outcome = cluster.removeNode(id, () => {
+      if (subject === "voters") cluster.change(leader, { kind: "promote", id });
+      else for (const to of [null, leader.id]) cluster.leader().transferLeader(0, to, () => undefined);
+      cluster.advance(100);
+    });
+    expect(cluster.leader().id).toBe(leader.id);
+    expect(outcome).toMatchObject({ kind: "refused", reason: "changing" });
+  });
+
   test("is refused if the leader stops during the safety check", () => {
     const cluster = new SpacesCluster({ nodes: 3 });
     cluster.create("all");
@@ -374,6 +364,10 @@ test("a space leader makes no membership change while the default space is unava
   if (cluster.leader(pair).id !== from) cluster.leader(pair).transferLeader(pair, from, () => undefined);
   cluster.advance(5000);
   expect(cluster.node(from).status(pair)).toMatchObject({ role: "leader", members: { voters: [from, to] } });
+  const confirmedCounts: number[] = [];
+  cluster.node(from).confirmSpaceVoters(({ size }) => confirmedCounts.push(size));
+  cluster.until(() => confirmedCounts.length > 0);
+  expect(confirmedCounts).toEqual([0]);
   for (const id of others) cluster.start(id);
   cluster.until(() => cluster.node(to).status(pair).members.voters.length === 1);
 });
