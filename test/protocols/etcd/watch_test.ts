@@ -155,6 +155,20 @@ test("a watch that starts at the compact revision receives the deletes of that r
     expect(await stream.next()).toMatchObject({ canceled: true, compact_revision: 3 });
   }));
 
+test("an automatic compaction also keeps the deletes of its revision", () =>
+  withEtcdCluster(async (client, { leader: { node }, client: library }) => {
+    await library.admin.changeSettings({ history_revisions: 1 });
+    for (const key of "abcd") await put(client, key, "1");
+    for (const key of "abcd") await remove(client, key);
+    await put(client, "e", "1");
+    await library.admin.changeSettings({ history_revisions: 100 });
+    const { compactedRevision } = node.storeOf(0);
+    const stream = watches(client);
+    watch(stream, { start_revision: compactedRevision });
+    await next(stream);
+    expect((await stream.next()).events[0]).toMatchObject({ type: 1, kv: { mod_revision: compactedRevision } });
+  }));
+
 test("a synced watch survives a compaction that its node applies together with the changes", () =>
   withEtcdCluster(async (client, { cluster, leader, clients }) => {
     const stream = watches(client);

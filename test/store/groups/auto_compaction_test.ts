@@ -3,10 +3,12 @@ import { expect, test } from "bun:test";
 import { Store } from "../../../src/store/mod.ts";
 import { defaultLimits } from "../../../src/store/groups/mod.ts";
 import { DiskStore } from "../disk_store.ts";
-import { apply, encodeCommands, put } from "../driver.ts";
+import { apply, encodeCommands, nextEntry, put } from "../driver.ts";
 import { TestCluster } from "./cluster.ts";
 import { Compactor, type HistoryPressure } from "../../../src/store/groups/compactor.ts";
-import { decodeCompact } from "../../../src/wire/mod.ts";
+import { decodeCompact, payloadVersion } from "../../../src/wire/mod.ts";
+import { seededRandom } from "../../../src/lib/random.ts";
+import { happens, pick } from "../../../src/sim/run/random_draws.ts";
 
 test("a leader compacts the history only if automatic compaction is on", () => {
   for (const autoCompaction of [true, false]) {
@@ -57,4 +59,32 @@ test("a memory alarm keeps the history that is on disk", () => {
   expect(firstCompaction({ alarm: "memory" }, { valueBytes: 100_000 })).toEqual([3, 4]);
   expect(firstCompaction({ alarm: "memory" }, { valueBytes: 100_000, store: new DiskStore().store })).toBe(null);
   expect(firstCompaction({ alarm: "disk" }, { valueBytes: 100_000, store: new DiskStore().store })).toEqual([3, 4]);
+});
+
+test("history_age holds while the setting, the leader and its clock change, and while proposals fail", () => {
+  const [random, store] = [seededRandom(1), new Store()];
+  const startSecond = 1_900_000_000;
+  let [second, aheadSeconds, age] = [0, 0, 5];
+  const compactor = new Compactor(
+    store,
+    { ...defaultLimits, firstPageHoldMs: 0 },
+    {
+      wallTime: () => 1000 * (startSecond + second + aheadSeconds),
+      propose({ commands }, done) {
+        if (happens(random, 0.2)) return done({ kind: "notApplied", reason: "transferring", leader: null });
+        store.apply(nextEntry(store, Uint8Array.of(payloadVersion, ...commands)), null);
+        expect(store.revision - store.compactedRevision, `second ${second}`).toBeGreaterThanOrEqual(age);
+        done({ kind: "applied", index: store.appliedIndex, results: new Uint8Array(0) });
+      },
+    },
+  );
+  for (; second < 500; second++) {
+    if (happens(random, 0.2)) age = pick(random, [2, 5, 20]);
+    apply(store, { kind: "set", settings: { history_revisions: 1, history_age: age } });
+    apply(store, { kind: "time", second: startSecond + second }, put("a", "v")); // one revision a second
+    aheadSeconds = pick(random, [0, 3600]);
+    if (happens(random, 0.1)) compactor.onLeadershipWon(1000 * second);
+    compactor.run(1000 * second);
+    expect(store.revision - store.compactedRevision, `second ${second}`).toBeLessThan(30);
+  }
 });
