@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import { type EtcdClient, text, withEtcdCluster } from "./etcd_cluster.ts";
-import { put } from "./kv_calls.ts";
+import { opGet, opPut, put, range, txn, is } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
 import { EmptyMessage } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 
@@ -39,4 +39,30 @@ test("alarms, the authentication status and snapshots are available without a qu
     for (const path of ["maintenance/alarm", "auth/status"])
       expect(Object.keys(await post(client, path))).toContain("header");
     expect(await snapshotOf(client)).not.toBe("");
+  }));
+
+test("a follower that lags serves a read from its own copy only if the whole read is serializable", () =>
+  withEtcdCluster(async (client, { cluster, world, clients, leader, follower }) => {
+    const [local, observed] = [opGet("k", "", { serializable: true }), [is("k", "new")]];
+    cluster.cut([{ from: leader.id, to: follower.id }]);
+    await put(clients[leader.id - 1], "k", "new");
+    const peerURLs = ["http://moved:2380"];
+    await post(clients[leader.id - 1], "cluster/member/update", { ID: leader.id, peerURLs });
+    expect(await txn(client, { if: observed, then: [local] })).toBe("else");
+    const members = post(client, "cluster/member/list", { linearizable: true });
+    const transactions = [
+      { if: observed },
+      { if: [is("k", "new", "l")] },
+      { if: observed, then: [local, opGet("k")] },
+      { if: observed, then: [opPut("k", "", { ignore_value: true })], else: [local] },
+      { if: observed, then: [local], else: [opGet("k")] },
+    ].map((request) => txn(client, request));
+    const ranges = [{}, { limit: 1 }, { count_only: true }, { sort_order: 2 }].map((more) =>
+      range(client, "k", null, more),
+    );
+    await world.sleep(100);
+    cluster.heal();
+    for (const response of transactions) expect(await response).toStartWith("then");
+    expect(JSON.stringify(await members)).toContain(peerURLs[0]);
+    for (const response of ranges) expect((await response).count).toBe(1);
   }));

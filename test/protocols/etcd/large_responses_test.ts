@@ -9,9 +9,9 @@ import { readRange } from "../../../src/protocols/etcd/ranges.ts";
 import { StoreAccess } from "../../../src/protocols/etcd/store_access.ts";
 import { anonymousCaller } from "../../../src/service/access/caller.ts";
 import { jsonInSlices, sortInSlices } from "../../../src/service/slices.ts";
-import { writePut } from "../../../src/wire/mod.ts";
+import { leasesPageMax, writeLease, writePut } from "../../../src/wire/mod.ts";
 import { bytes, withEtcdNode } from "./etcd_cluster.ts";
-import { is, put, range, txn } from "./kv_calls.ts";
+import { is, put, range, remove, txn } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
 import type { TestNode } from "../../cluster/single_node.ts";
 
@@ -84,4 +84,18 @@ test("a read of the current revision survives a compaction between two of its pa
     const request = { ...decodeMessage(RangeRequest, bytes("")), key: bytes("k"), range_end: bytes("l") };
     const { kvs, revision } = await readRange(interrupted, request);
     expect([kvs.length, revision]).toEqual([5001, 5002]);
+  }));
+
+test("a list of leases that exceeds a page has each lease once", () =>
+  withEtcdNode(async (client, { node }) => {
+    const ids = numbers(leasesPageMax + 1).map((at) => 50_000 - at);
+    const commands = written((writer) => ids.forEach((id) => writeLease(writer, { kind: "grant", id, ttlMs: 3e6 })));
+    await new Promise((done) => node.write(0, { commands, count: ids.length }, done));
+    expect((await post(client, "lease/leases"))["leases"].map(({ ID }) => Number(ID))).toEqual(ids);
+  }));
+
+test("a delete returns previous values that exceed the results of a log entry", () =>
+  withEtcdNode(async (client) => {
+    for (const at of numbers(10)) await put(client, keyAt(at), "v".repeat(1_000_000));
+    expect((await remove(client, "k", "l")).before.match(/k\d+/g)).toEqual(numbers(10).map(keyAt));
   }));

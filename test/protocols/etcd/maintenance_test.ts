@@ -1,6 +1,7 @@
 /** etcd's Maintenance and Cluster services. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
 import { freePort } from "../../helpers/free_port.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import {
   HashKVRequest,
   HashKVResponse,
@@ -80,6 +81,16 @@ test("an unstarted learner has no name, cannot be promoted, and can be removed o
       client.call("etcdserverpb.Cluster/MemberRemove", [MemberRemoveRequest, MembersResponse], { ID });
     expect((await remove()).members).toHaveLength(1);
     await expect(remove()).rejects.toThrow("etcdserver: member not found");
+  }));
+
+test("a member that replaces a removed member gets a new ID", () =>
+  inVirtualTime({ nodes: 1, joiners: 2 }, async ({ leader, newSession }) => {
+    const session = newSession();
+    for (const ID of [2, 3]) {
+      const request = { peerURLs: [`http://n${ID}:1`], isLearner: true };
+      expect(await session.etcd(leader, "Cluster/MemberAdd", request)).toMatchObject({ member: { ID } });
+      await session.etcd(leader, "Cluster/MemberRemove", { ID });
+    }
   }));
 
 test("a compaction does not change the hash response for its revision on any node", () =>

@@ -11,6 +11,7 @@ import { grpcCodes } from "../../../src/net/http2/mod.ts";
 import { bytes, text, withEtcdCluster } from "./etcd_cluster.ts";
 import { opPut, put, range, txn } from "./kv_calls.ts";
 import { rejection } from "../../helpers/errors.ts";
+import { until } from "../../helpers/until.ts";
 
 const noWatch = { progress_notify: false, filters: [], prev_kv: false, watch_id: 0, fragment: false };
 
@@ -49,6 +50,20 @@ test("each space has its own keys, leases and revisions, even via a node that do
       expect(count).toBe("1");
       expect(kvs[0].lease).toMatch(/^\d{19}$/);
     }
+    const watches = [];
+    for (const { withMetadata } of clients) {
+      const watch = (await withMetadata({ "proa-space": "a" })).open("etcdserverpb.Watch/Watch", [
+        WatchRequest,
+        WatchResponse,
+      ]);
+      watch.send({ create_request: { ...noWatch, key: bytes("k"), range_end: bytes(""), start_revision: 0 } });
+      await watch.next();
+      watches.push(watch);
+    }
+    await library.admin.removeSpace("a");
+    let endedCount = 0;
+    for (const watch of watches) void watch.ended().then(() => endedCount++);
+    await until("the watches of the removed space end", () => endedCount === watches.length);
     const [usual] = clients;
     if (usual === undefined) throw new Error("no client");
     expect(await range(usual, "k")).toMatchObject({ found: "", revision: 1 });

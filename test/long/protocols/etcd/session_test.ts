@@ -48,6 +48,13 @@ test("a 64-bit lease ID is the same in every response", () =>
       expect(await post(client, "election/leader", { name: "ZQ==" })).toMatchObject({
         kv: { lease: text, key: btoa(`e/${ID.toString(16)}`) },
       });
+      const key = { key: "Yg==", prev_kv: true };
+      const operations = [{ request_range: { key: key.key } }, { request_put: key }, { request_delete_range: key }];
+      const nested = operations.map((one) => ["txn", { success: [{ request_txn: { success: [one] } }] }]);
+      for (const [method, body] of [["put", key], ["deleterange", key], ...nested]) {
+        await put(client, "b", "1", { lease: ID });
+        expect(JSON.stringify(await post(client, `kv/${method}`, body))).toContain(`"lease":"${text}"`);
+      }
       await post(client, "lease/revoke", { ID: text });
       expect(await post(client, "kv/range", { key: "YQ==", revision })).toMatchObject({ kvs: [{ lease: text }] });
       const stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
@@ -148,6 +155,7 @@ test("puts that exceed the quota are rejected until keys are deleted", () =>
       await expect(txn(client, { then: [opTxn({ then: [opPut("b", value)] })] })).rejects.toThrow(
         "database space exceeded",
       );
+      await expect(txn(client, { else: [opPut("b", value)] })).rejects.toThrow("database space exceeded");
       await txn(client, { then: [opDelete("a")] });
       await put(client, "b", value);
       expect(await post(client, "maintenance/status")).toMatchObject({
