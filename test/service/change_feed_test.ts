@@ -50,10 +50,10 @@ function runSeed(seed: number): void {
     history.push(changed);
     feed.schedule();
   };
-  const subscribe = (): void => {
+  const subscribe = (from = pick(random, [feed.revision, store.revision]) + random.integer(0, 2)): void => {
     const own = keys.slice(random.integer(0, 4)).slice(0, random.integer(1, 2));
     const watcher: Watcher = {
-      from: Math.max(2, pick(random, [feed.revision, store.revision]) + random.integer(0, 2)),
+      from: Math.max(2, from),
       keys: own,
       received: [],
       range: { start: bytes(own[0]), end: bytes(`${own.at(-1)}\0`) },
@@ -77,7 +77,11 @@ function runSeed(seed: number): void {
     for (const watcher of watchers) unsubscribe(watcher);
     subscribe();
   };
-  const turn = () => clock.runDeferred();
+  const turn = (): boolean => {
+    const hasRun = clock.runDeferred();
+    if (hasRun && watchers.size < 8) subscribe(feed.revision + 1); // the feed may have read a part of this revision
+    return hasRun;
+  };
   const endRead = () => slowReads.shift()?.();
   for (let step = 0; step < 150; step++) {
     pick(random, [write, write, subscribe, subscribe, replaceAll, unsubscribe, drain, turn, turn, turn, endRead])();

@@ -90,6 +90,7 @@ function runSeed(seed: number): void {
       if (leases.length > 0) commit({ kind: "checkpoint", leases });
     },
     wait: () => (replica.now += pick(random, [1, 250, 499, 500, 999])),
+    waitUntilAlmostEnded: (id) => (replica.now += Math.max(0, (timers.remainingMs(id) ?? 0) - 1)),
     catchUp: () => replica.catchUp(),
     snapshot: () => replica.loadSnapshot(),
     lead: () => proposals.length === 0 && replica.setLeading(true),
@@ -122,7 +123,7 @@ function runSeed(seed: number): void {
 
 test("each renewal of a lease has its own deadline, at which only the leader ends the lease", () => {
   try {
-    for (let seed = 1; seed <= 12; seed++) {
+    for (let seed = 1; seed <= 30; seed++) {
       simulation.pageSizeMax = seed % 2 === 0 ? 1 : Infinity;
       runSeed(seed);
     }
