@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { Client } from "../../src/client/client.ts";
 import type { ConnectOptions, Lock } from "../../src/mod.ts";
 import { wallEpochMs } from "../../src/sim/whole/world/platform.ts";
+import { serverOf } from "../../src/sim/world/incarnation.ts";
 import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
@@ -210,6 +211,15 @@ test("a clock that is ahead is outvoted while another node is down", () =>
   inVirtualTime(async ({ client, cluster, leader, follower }) => {
     cluster.kill(follower.id);
     leader.wallOffsetMs = yearMs;
+    expect(await client.oncePer("job", hourMs, succeed)).toEqual(ranIn(0));
+  }));
+
+test("one of two voters claims no future period, even with a learner that is as far ahead", () =>
+  inVirtualTime({ nodes: 2, joiners: 1 }, async ({ client, cluster, leader }) => {
+    const learner = await cluster.join(3);
+    await client.admin.addLearner(serverOf(3));
+    await until(() => learner.node.view(0).ready);
+    leader.wallOffsetMs = learner.wallOffsetMs = yearMs;
     expect(await client.oncePer("job", hourMs, succeed)).toEqual(ranIn(0));
   }));
 
