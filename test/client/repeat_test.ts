@@ -204,3 +204,59 @@ test("a write with an unknown outcome is not repeated in a restored cluster", as
     await server.server.stop();
   }
 });
+
+test("a write that was only rejected continues in a restored cluster", () =>
+  beforeFirstElection(
+    async (cluster) => {
+      const server = new StubServer(
+        first((socket, request) => {
+          server.clusterId = "f".repeat(32);
+          refuse(socket, request);
+          cut(socket, request);
+        }),
+      );
+      await cluster.setHandlers(1, server.handlers);
+      using client = connect({ endpoints: [cluster.endpoint(1)] });
+      expect((await client.put("a", "1")).ok).toBe(true);
+    },
+    { nodes: 1 },
+  ));
+
+test("after every sequence of attempts, a failed write is unknown exactly if one of them was lost", () => {
+  const deny =
+    (status: "notApplied" | "invalid"): Behaviour =>
+    (socket, request) =>
+      answerWith(socket, request, status, new ProaError("FORBIDDEN", "Cannot write"));
+  const unborn: Behaviour = (socket, request) => answerOnce(socket, request, "requestUnborn");
+  const failures = [cut, tellUnknown, refuse];
+  const sequences = failures.flatMap((one) => [[one], ...failures.map((other) => [one, other])]);
+  let script: Behaviour[] = [];
+  return withStub(
+    (socket, request) => (script.shift() ?? refuse)(socket, request),
+    async (client) => {
+      for (const sequence of sequences) {
+        for (const ending of [deny("notApplied"), deny("invalid"), unborn, refuse]) {
+          script = [...sequence, ending, ending, ending];
+          const errors = await Promise.all(
+            ["a", "b"].map((key) => rejection(client.put(key, "", { timeoutMs: 1000 }))),
+          );
+          const applied = sequence.every((attempt) => attempt === refuse) ? "no" : "unknown";
+          expect(
+            errors.map((error) => error.applied),
+            sequence.map(({ name }) => name).join(),
+          ).toEqual([applied, applied]);
+        }
+      }
+    },
+  );
+});
+
+test("reads of the same tick each keep their own consistency", () =>
+  withStub(
+    (socket, request) => answerWith(socket, request, "notApplied", new ProaError("FORBIDDEN", request.consistency)),
+    async (client) => {
+      const levels = ["stale", "linearizable", "stale"] as const;
+      const errors = await Promise.all(levels.map((consistency) => rejection(client.get("k", { consistency }))));
+      expect(errors.map(({ message }) => message)).toEqual(levels);
+    },
+  ));
