@@ -101,6 +101,38 @@ test("import honors the fields of kv batch in any format, and a dry run writes n
     expect(flagged.stderr).toBe("1 keys had flags, which proa does not keep\n");
   }));
 
+test("an import treats each kind of stored key and of line alike, with and without --delete", () =>
+  withNode(async (kv, client) => {
+    const stored = [null, { value: "1" }, { value: "1", ttl: "1h" }];
+    const lines = ["1", "2"].flatMap((value) => [{ value }, { value, ttl: "1h" }, { value, if_absent: true }]);
+    const repeats = [
+      [{ value: "2" }, { value: "3" }],
+      [{ value: "2" }, { value: "3", if_absent: true }],
+    ];
+    const inputs = [[], ...lines.map((line) => [line]), ...repeats];
+    const rows = stored.flatMap((old) => inputs.map((input) => ({ key: JSON.stringify([old, input]), old, input })));
+    const text = rows
+      .flatMap(({ key, input }) => input.map((line) => `${JSON.stringify({ key, ...line })}\n`))
+      .join("");
+    for (const flags of [[], ["--delete"], ["--delete", "--if-absent"]]) {
+      const prefix = `app${flags.join("")}/`;
+      await Promise.all(
+        rows.map(({ key, old }) => old && client.put(prefix + key, old.value, { ttlMs: old.ttl && 3_600_000 })),
+      );
+      expect((await kv(["import", "--prefix", prefix, ...flags], text)).status).toBe(0);
+      const expected = rows.flatMap(({ key, old, input }) => {
+        let state = input.length === 0 && flags.includes("--delete") ? null : old;
+        for (const line of input) {
+          if (state !== null && (line.if_absent || flags.includes("--if-absent"))) continue;
+          if (line.ttl || line.value !== state?.value) state = line; // an equal value keeps its lease
+        }
+        return state === null ? [] : `${prefix}${key} ${state.value} ${"ttl" in state}`;
+      });
+      const { items } = await client.range({ prefix });
+      expect(items.map((item) => `${item.keyText} ${item.text} ${item.lease !== 0}`)).toEqual(expected.sort());
+    }
+  }));
+
 test("a partial dump is imported with a warning, but cannot be used with --delete", () =>
   withNode(async (kv, client) => {
     await client.put("app/b", "old");
