@@ -104,6 +104,21 @@ describe("proa kv watch", () => {
       ]);
     }));
 
+  test("a cursor repeats a revision or an initial state that was handled only in part", () =>
+    withNode(async (watch, client, directory) => {
+      await client.txn({ then: ["x/1", "x/2"].map((put) => ({ put, value: "v" })) });
+      await client.put("x/3", "v");
+      for (const start of ["--from=6", "--initial"]) {
+        const args = ["--prefix", "x/", start, "--cursor", join(directory, start)];
+        for (const end of [
+          ["--count=1"],
+          ["--count=2", "--exec", "echo $PROA_KEY; [ $PROA_KEY = x/1 ]"],
+          ["--count=1"],
+        ])
+          expect((await watch(...args, ...end)).stdout).toContain("x/1");
+      }
+    }));
+
   test("runs a command for each event, and the cursor does not advance past a failed event", () =>
     withNode(async (watch, _client, directory) => {
       const cursor = join(directory, "cursor");
