@@ -329,6 +329,17 @@ test("proa run passes keys as variables, and restarts the program for a valid ch
     expect([(await ended)[1], output.match(/^with /gm)?.length]).toEqual(["SIGTERM", 2]);
   }));
 
+test("proa run rejects a key that would select code, or whose value a variable cannot hold", () =>
+  onNode(async ({ client, sh }) => {
+    const rejected = { path: "/bin", "ld/preload": "", nul: "a\0b", bytes: Uint8Array.of(0xff) };
+    for (const [at, [name, value]] of Object.entries(rejected).entries()) {
+      await client.put(`${at}/${name}`, value);
+      expect(await sh(`proa run --prefix ${at}/ -- true`)).toMatch(/Cannot pass .* as a variable.*exit 2$/s);
+    }
+    await client.put("0/directory/", "");
+    expect(await sh("proa run --prefix 0 --env-prefix OWN_ -- env | grep ^OWN_")).toBe("OWN_PATH=/bin\n");
+  }));
+
 test.skipIf(noTerminal !== null)(`proa run lets the program use the terminal${leftOut(noTerminal)}`, () =>
   onNode(async ({ client, sh }) => {
     await client.put("app/a", "prompt");
