@@ -134,7 +134,7 @@ export class AtomicFile {
     for (const [directory, file] of new Map(durable.map((each) => [dirname(each.target.path), each])))
       file.attempt(() => {
         if (file.options.isInternal === true) syncDirectory(directory);
-        else orNull(() => syncDirectory(directory), ...unsupportedSyncCodes);
+        else orNull(() => syncDirectory(directory), ...toleratedSyncCodes);
       });
   }
 
@@ -228,7 +228,7 @@ export async function streamToFile(
       .sync()
       .finally(() => directory.close())
       .catch((error: unknown) => {
-        if (options.isInternal === true || !unsupportedSyncCodes.includes(errorCode(error) ?? "")) throw error;
+        if (options.isInternal === true || !toleratedSyncCodes.includes(errorCode(error) ?? "")) throw error;
       });
     return bytes;
   } catch (error) {
@@ -283,8 +283,8 @@ function renameOver(temporary: string, path: string): void {
 
 /** Windows cannot open a directory. */
 const canSyncDirectories = sep === "/";
-/** Some network and shared file systems cannot sync a directory. That is an error only for internal files. */
-const unsupportedSyncCodes = ["EINVAL", "ENOTSUP", "EBADF"];
+/** Some file systems cannot sync a directory, and a user may have just removed it. Only internal files fail for that. */
+const toleratedSyncCodes = ["EINVAL", "ENOTSUP", "EBADF", "ENOENT"];
 
 /** A user may be allowed to write a directory but not to open it. The file is in place by then, so that is no error. */
 function syncsDirectory({ path }: Target, { isVolatile, isInternal }: FileOptions): boolean {
