@@ -1,5 +1,6 @@
 /** Requests with an id take effect at most once (rule C1, invariant I10). */
 import { expect, test } from "bun:test";
+import fc from "fast-check";
 import { Store } from "../../src/store/mod.ts";
 import { defaultCommandLimits, parseRequestId, requestIdText, validateCommands } from "../../src/wire/mod.ts";
 import {
@@ -53,6 +54,22 @@ test("a request whose result was evicted is rejected and never executed again", 
   expect(applyOne(store, once(1, [put("k", "new")], "never_seen", 0)).status).toBe("requestExpired");
   expect(applyOne(store, once(1, [put("k", "new")], "never_seen", 1)).status).toBe("ok");
   expect(applyOne(reopened(store), once(6, [put("k", "again")])).status).toBe("requestExpired");
+});
+
+test("no request applies twice, in any order of requests, retries, evictions and restarts", () => {
+  const step = fc.tuple(fc.constantFrom("s", "s", "t"), fc.integer({ min: 1, max: 6 }), fc.nat(9));
+  const steps = fc.array(step, { minLength: 12, maxLength: 20 });
+  const property = fc.property(fc.integer({ min: 1, max: 3 }), steps, (kept, requests) => {
+    let store = new Store();
+    applyOne(store, { kind: "set", settings: { request_answers: kept } });
+    const applied = new Set<string>();
+    for (const [session, seq, draw] of requests) {
+      if (draw === 0) store = reopened(store);
+      if (applyOne(store, once(seq, [put("k", "")], session)).status === "ok") applied.add(session + seq);
+      expect(store.revision).toBe(1 + applied.size);
+    }
+  });
+  fc.assert(property, { seed: 1, numRuns: 40 });
 });
 
 test("cached results are evicted when they exceed request_bytes", () => {
