@@ -1,6 +1,8 @@
 /** A node serves a replica only after it has caught up, and only under a policy that is at least as new. */
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
+import { Freshness, policyLeaseMs } from "../../src/service/access/freshness.ts";
+import { defaultServiceLimits } from "../../src/service/limits.ts";
 import { writeSpaceChange } from "../../src/wire/mod.ts";
 import { TestCluster } from "../store/groups/cluster.ts";
 import { allow, PolicyCluster, put, rules, team } from "./policy_cluster.ts";
@@ -137,4 +139,19 @@ test("a new replica of a space serves no stale read before it has caught up", as
   const read = cluster.readAs("root", 3, 2, "a");
   unblock();
   expect(await cluster.endOf(read)).toBe("a");
+});
+
+test("the lease on a policy counts from the request for a confirmation, however late the response is", () => {
+  for (const delayMs of [0, policyLeaseMs + 50]) {
+    const cluster = new PolicyCluster();
+    const clock = cluster.clockOf(3);
+    const freshness = new Freshness({ node: cluster.node(3), clock, limits: defaultServiceLimits });
+    const askedAt = clock.now();
+    expect(freshness.hasLeaseAt(askedAt)).toBe(false);
+    cluster.pause(1);
+    cluster.advance(delayMs);
+    cluster.resume(1);
+    cluster.advance(10);
+    expect([-1, 1].map((pastMs) => freshness.hasLeaseAt(askedAt + policyLeaseMs + pastMs))).toEqual([true, false]);
+  }
 });
