@@ -67,6 +67,22 @@ test("each wait ends at the first whole revision that meets its condition", () =
     expect((await Promise.all(waits)).map(({ revision }) => revision)).toEqual(revisions);
   }));
 
+test("a wait that has missed compacted revisions counts the keys anew", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client: writer, world, newSession }) => {
+    const { library: waiter, machine } = newSession();
+    await writer.put("a", "");
+    const conditions = [{ count: 2 }, { gone: true }].map((condition) => ({ prefix: "", ...condition }));
+    const waits = conditions.map((condition) => waiter.waitFor(condition, { timeoutMs: 60_000 }));
+    await world.sleep(1000);
+    const resume = machine.pause();
+    for (const value of ["1", "2", "3"]) await writer.put("a", value);
+    await writer.admin.compact();
+    resume();
+    await world.sleep(10_000);
+    const revisions = [(await writer.put("b", "")).revision, (await writer.deleteRange({})).revision];
+    expect((await Promise.all(waits)).map(({ revision }) => revision)).toEqual(revisions);
+  }));
+
 test("a followed view leaves its earlier states unchanged, and continues once an invalid key is deleted", () =>
   inVirtualTime({ nodes: 1 }, async ({ client }) => {
     for (const shared of [false, true]) {
