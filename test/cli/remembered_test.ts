@@ -121,7 +121,15 @@ function stepsIn(data: string): fc.Arbitrary<Step[]> {
       contents: fc.option(values),
     })
     .filter(({ config, contents }) => config === undefined || contents !== null);
-  return fc.array(step, { minLength: 2, maxLength: 8 });
+  // Independent steps rarely return to a file whose settings a flag has overridden.
+  const restarts = fc.tuple(values, fc.array(fc.boolean(), { minLength: 2, maxLength: 4 })).map(([flags, hasFile]) => {
+    const otherValueOf = (name: NodeSettingName) => settingOf(name).type.parse(textsOf(name, data)[0]);
+    const contents = Object.fromEntries(namesOf(flags).map((name) => [name, otherValueOf(name)]));
+    const restart = { existing: true, flags: {}, usesVariables: false, config: undefined };
+    const first = { ...restart, existing: false, flags, config: join(data, "a.toml"), contents };
+    return [first, ...hasFile.map((exists) => ({ ...restart, contents: exists ? contents : null }))];
+  });
+  return fc.oneof({ weight: 3, arbitrary: fc.array(step, { minLength: 2, maxLength: 8 }) }, restarts);
 }
 
 function writeConfig(path: string, values: Values | null): void {
@@ -175,7 +183,7 @@ test("every sequence of starts inherits and reports the settings that the model 
       }
     });
     const seed = Number(process.env["FUZZ_SEED"] ?? 1);
-    const numRuns = Number(process.env["FUZZ_RUNS"] ?? 100);
+    const numRuns = Number(process.env["FUZZ_RUNS"] ?? 130);
     await fc.assert(property, { seed, numRuns, unbiased: true });
   }));
 
