@@ -91,9 +91,9 @@ test.skipIf(systemdReason !== null)(
   `systemd accepts a written unit whose paths have special characters${leftOut(systemdReason)}`,
   () =>
     inTempDirectory(async (directory) => {
-      const data = String.raw`/srv/a b/100%n:$HOME"\x`;
+      const data = String.raw`/srv/a b/100%n:$HOME"\x%b$y`;
       const unit = unitText({ ...plan, data, readable: [`${data}2`], writable: [`${data}3`], hasPrivilegedPort: true });
-      expect(unit).toContain(String.raw`--data "/srv/a b/100%%n:$$HOME\"\\x"`);
+      expect(unit).toContain(String.raw`--data "/srv/a b/100%%n:$$HOME\"\\x%%b$$y"`);
       writeFileSync(join(directory, "proa.service"), unit);
       const args = ["verify", "--man=no", join(directory, "proa.service")];
       expect(await run("systemd-analyze", args)).toEqual({ status: 0, stdout: "", stderr: "" });
