@@ -57,6 +57,7 @@ change() {
         ;;
     esac
   done
+  [[ -n $operations ]] || return 0 # -rest has found no key
   [[ $(http txn -d @- <<<"{\"then\":[${operations#,}]}") =~ \"revision\":([0-9]+) ]] || fail "the transaction failed"
   revision=${BASH_REMATCH[1]}
 }
