@@ -7,6 +7,7 @@ declare -A files=()    # the sum of each file, as read_files found it
 declare -A complete=() # "NAME SUM" for each content that a file may ever have
 declare -A access=()   # the owner, group, mode and ACL that each path must keep
 declare -A renewed=()  # the paths that may have been created anew since then
+declare -A was_file=() # whether each of those paths was a file
 declare -A found=()    # the access of each path, as read_access found it
 readers=()
 
@@ -97,7 +98,10 @@ check_safety() {
 
 # check_access PATH TARGET: the path has the former access of its target, or that of its directory if it is new.
 check_access() {
-  local owner mode mask=0664
+  local owner mode mask=0664 is_file=no
+  # Of the keys a and a/b, the other one may get its file after a local delete.
+  [ ! -f "$1" ] || is_file=yes
+  [ "${was_file[$2]:-}" = $is_file ] || renewed[$2]=yes
   [ "${found[$1]}" != "${access[$2]:-}" ] || return 0
   [[ -z ${access[$2]:-} || ${renewed[$2]:-} ]] || same "the access of $1" "${found[$1]}" "${access[$2]}"
   [ ! -d "$1" ] || mask=02775
@@ -125,6 +129,7 @@ note_access() {
   for path in "${!found[@]}"; do
     access[$path]=${found[$path]}
     renewed[$path]=
+    if [ -f "$path" ]; then was_file[$path]=yes; else was_file[$path]=no; fi
   done
 }
 
