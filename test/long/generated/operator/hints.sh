@@ -3,7 +3,7 @@
 
 rounds_max=12
 # Findings that describe the test's machine or the operator's own choices, and lag, which check_served waits for.
-accepted_findings='^advice|\(tmpfs\)|has two voters|per fsync|clock|election timeout|backup[^→]*→|is lagging|is receiving'
+accepted_findings='^advice|\(tmpfs\)|has two voters|per fsync|clock|election timeout|scheduled backup|→ proa backup ls|is lagging|is receiving'
 
 # heal [briefly]: the brief form does not ask the doctor.
 heal() {
@@ -94,6 +94,8 @@ fix_in_place() {
     shell "rm ${BASH_REMATCH[1]}"
   elif [[ $text =~ (omit|without)\ --existing ]]; then
     proa node start
+  elif [[ $text =~ →\ (proa\ cluster\ set\ .*) ]]; then
+    must eval "${BASH_REMATCH[1]}"
   elif [[ $text =~ →\ (du\ .*) ]]; then
     must shell "${BASH_REMATCH[1]} >/dev/null"
     free_disk
