@@ -265,7 +265,10 @@ export function checkFormat(database: SqliteDatabase, directory: string): void {
     found === undefined
       ? "was not written by proa"
       : `has format ${String(found)}, but this proa supports only ${formatWithSegments}`;
-  throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} ${reason}`, {
-    hint: "start it with the version of proa that wrote it",
-  });
+  // A truncated file may have lost just the row with its format.
+  const hint =
+    found === undefined
+      ? `choose another directory. If a node has run on this one, ${corruptHint}`
+      : "start it with the version of proa that wrote it";
+  throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} ${reason}`, { hint });
 }

@@ -6,6 +6,7 @@ import type { Entry } from "../../../src/raft/mod.ts";
 import { SqliteError } from "../../../src/runtime/runtime.ts";
 import { inspectDirectory } from "../../../src/storage/mod.ts";
 import { openDatabase } from "../../../src/storage/sqlite_database.ts";
+import { rejection } from "../../helpers/errors.ts";
 import { openSqlite } from "../../helpers/runtime.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { compactionConformance } from "../../storage/compaction_conformance.ts";
@@ -41,9 +42,11 @@ describe("SQLite storage: the database file", () => {
     }));
 
   test("a database with a foreign schema or a newer format is rejected", () =>
-    inTempDirectory((directory) => {
+    inTempDirectory(async (directory) => {
       runSql(directory, "CREATE TABLE t (x)");
       expect(() => openStorage(directory)).toThrow("raft.db was not written by proa");
+      const { hint } = await rejection(Promise.resolve(directory).then(openStorage));
+      expect(hint).toContain("proa backup save");
       runSql(directory, "DROP TABLE t; VACUUM");
       openStorage(directory).close();
       runSql(directory, "UPDATE meta SET value = '5' WHERE name = 'format'");
