@@ -41,6 +41,12 @@ verified_start() {
   proa log verify "${data[$host]}" --json
   local verdict=$output verified=$status
   if restart_node; then
+    # A service counts as started before it applies its log, and has no --detach that reports its end.
+    if [[ -z ${waiter[$host]-} && $verdict == *'cannot apply entry'* ]]; then
+      await "the end of the node on $host" not is_running "$host"
+      check_no_crash
+      return 1
+    fi
     if ((${#members[@]} == 1)) && ! collect_start && [[ $output == *'cannot apply entry'* ]]; then
       [[ $verdict == *'"refuses_start":true'* ]] || fail "log verify expects a start, but: $output"
       return 1
