@@ -12,31 +12,27 @@ import { type LocalDemo, withDemo } from "../e2e/local_demo.ts";
 
 const name = `the dashboard shows what happens, and does what it is told${browserIsMissing === null ? "" : ` (${browserIsMissing})`}`;
 
-test.skipIf(browserIsMissing !== null)(
-  name,
-  async () => {
-    await withDemo(async (demo) => {
-      await demo.proa("demo up");
-      const { url } = await demo.json("ui --print");
-      await withPage(String(url), async (page) => {
-        await page.getByRole("heading", { name: "Healthy" }).waitFor();
-        await focusFollowsForms(page, [["Put a key", "key", "Cancel"]]); // the form of an empty store is already shown
-        await putsAppear(page, demo);
-        await focusFollowsForms(page, [
-          ["Edit", "Value", "Cancel"],
-          ["Put a key", "key", "Cancel"],
-          ["Add a node", "id", "Add a node"],
-          ["Remove", "Planned change", "Cancel"],
-        ]);
-        await lateLeaseShowsItsTime(page, new URL(String(url)).origin);
-        await spacesAreEntered(page, demo);
-        await linksAreCutAndHealed(page, demo);
-        await leadersFollowEachOther(page, demo);
-      });
+test.skipIf(browserIsMissing !== null)(name, async () => {
+  await withDemo(async (demo) => {
+    await demo.proa("demo up");
+    const { url } = await demo.json("ui --print");
+    await withPage(String(url), async (page) => {
+      await page.getByRole("heading", { name: "Healthy" }).waitFor();
+      await focusFollowsForms(page, [["Put a key", "key", "Cancel"]]); // the form of an empty store is already shown
+      await putsAppear(page, demo);
+      await focusFollowsForms(page, [
+        ["Edit", "Value", "Cancel"],
+        ["Put a key", "key", "Cancel"],
+        ["Add a node", "id", "Add a node"],
+        ["Remove", "Planned change", "Cancel"],
+      ]);
+      await lateLeaseShowsItsTime(page, new URL(String(url)).origin);
+      await spacesAreEntered(page, demo);
+      await linksAreCutAndHealed(page, demo);
+      await leadersFollowEachOther(page, demo);
     });
-  },
-  180_000,
-);
+  });
+});
 
 test.skipIf(browserIsMissing !== null)(
   "proa ui names a refused certificate, and continues when its context is imported again",
@@ -77,7 +73,6 @@ test.skipIf(browserIsMissing !== null)(
       await expectAccessible(page);
     }).finally(() => ui.kill("SIGINT"));
   }),
-  120_000,
 );
 
 test("only browsers get the page at /, and demo commands require the secret", async () => {

@@ -188,5 +188,4 @@ test(
     await until("the removal of the snapshot", async () => (await b.ok("ls data/snapshots")) === "");
     expect(await b.ok(`proa get large --consistency stale -e ${b.service}`)).toHaveLength(50_000);
   }),
-  900_000,
 );

@@ -8,16 +8,26 @@ import { proaCommand } from "../../cli/proa.ts";
 import { run } from "../../helpers/run.ts";
 import { keyRoutes } from "../../../src/api/key_routes.ts";
 
-test("whole nodes survive 50 seeds, which use every route for keys and every method of the library", async () => {
-  const args = [...proaCommand.slice(1), "sim", "--whole", "--seeds", "1..50", "--json"];
-  const { seeds, failures, unreached } = JSON.parse(
-    (await run(proaCommand[0], args, { env: simulatorEnvironment })).stdout,
-  );
-  expect({ seeds, failures }).toEqual({ seeds: 50, failures: [] });
-  expect(unreached.filter((name) => name in keyRoutes || name.startsWith("library "))).toEqual([]);
-  expect(unreached).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)");
-  expect(unreached).not.toContain("log command put");
-});
+/**
+ * The seeds need about two minutes of CPU time, which a busy machine spreads over more than the runner's limit. A simulation
+ * that hangs keeps its CPU busy, so a limit on CPU time ends it.
+ */
+const withCpuLimit = ["-c", 'ulimit -t 600 && exec "$@"', "sh"];
+
+test(
+  "whole nodes survive 50 seeds, which use every route for keys and every method of the library",
+  async () => {
+    const args = [...withCpuLimit, ...proaCommand, "sim", "--whole", "--seeds", "1..50", "--json"];
+    const { status, stdout } = await run("sh", args, { env: simulatorEnvironment });
+    expect(status, "the simulation was killed at its limit of CPU time").not.toBe(null);
+    const { seeds, failures, unreached } = JSON.parse(stdout);
+    expect({ seeds, failures }).toEqual({ seeds: 50, failures: [] });
+    expect(unreached.filter((name) => name in keyRoutes || name.startsWith("library "))).toEqual([]);
+    expect(unreached).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)");
+    expect(unreached).not.toContain("log command put");
+  },
+  Infinity,
+);
 
 test("the simulator observes every class that the library exports", () => {
   const exported = new Set(
