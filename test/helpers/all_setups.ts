@@ -11,3 +11,8 @@ export function variants<const A, const N>(always: readonly A[], { nightly }: { 
 
 /** A slow variant of a scenario. Outside the nightly run it is not declared, because CI treats a skip as a failure. */
 export const nightlyTest = runsAllSetups ? test : () => undefined;
+
+/** A {@link nightlyTest} that the nightly run skips if a prerequisite is missing. */
+export function nightlyTestUnless(isMissing: boolean) {
+  return runsAllSetups ? test.skipIf(isMissing) : nightlyTest;
+}

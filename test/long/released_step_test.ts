@@ -7,6 +7,7 @@ import { assertCurrentProduct, withCheckout } from "../../scripts/released/check
 import { exceptions } from "../../scripts/released/exceptions.ts";
 import { blackBoxTests } from "../../scripts/released/selection.ts";
 import { judge, verdictOf } from "../../scripts/released/verdict.ts";
+import { nightlyTestUnless } from "../helpers/all_setups.ts";
 import { execFileSync } from "../helpers/child_process.ts";
 import { obstacleToReleasedBuilds } from "../helpers/released_build.ts";
 import { leftOut } from "../helpers/tools.ts";
@@ -16,7 +17,7 @@ const obstacle = obstacleToReleasedBuilds();
 /** The examples of the library guide, and the output and exit codes of some commands. */
 const sample = ["test/library_docs_test.ts", "test/cli/counter_test.ts"];
 
-test.skipIf(obstacle !== null)(
+nightlyTestUnless(obstacle !== null)(
   `a sample of the released tests passes, and runs only on the new executable and library${leftOut(obstacle)}`,
   () =>
     withCheckout(async (checkout) => {

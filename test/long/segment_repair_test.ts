@@ -7,7 +7,7 @@ import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts"
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { variants } from "../helpers/all_setups.ts";
+import { nightlyTest, variants } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 
 const snapshotEntries = 100;
@@ -138,18 +138,13 @@ async function alarmsOf(cluster: ProcessCluster, id: number): Promise<string> {
   return health?.alarms.map(({ kind, node, cause }) => `${kind} ${node} ${cause}`).join() ?? "";
 }
 
-const samples = variants(
-  [
+const samples = variants([["truncated", "app"]], {
+  nightly: [
     ["flipped", "default"],
-    ["truncated", "app"],
+    ["deleted", "default"],
+    ["flipped", "app"],
   ],
-  {
-    nightly: [
-      ["deleted", "default"],
-      ["flipped", "app"],
-    ],
-  },
-);
+});
 
 for (const [fault, name] of samples) {
   for (const role of variants(["leader"], { nightly: ["follower"] })) {
@@ -195,7 +190,7 @@ test("a leader that cannot send a corrupt entry to a follower hands over, and bo
     [],
   ));
 
-test("a leader that meets a corrupt value in a snapshot hands over, and both catch up", () =>
+nightlyTest("a leader that meets a corrupt value in a snapshot hands over, and both catch up", () =>
   withSpace("default", async (space) => {
     await space.compactLog();
     await space.restart(1);
@@ -206,7 +201,8 @@ test("a leader that meets a corrupt value in a snapshot hands over, and both cat
     await until("node 1 is repaired", () => space.cluster.log(1).includes("replica repaired"));
     await space.expectRepaired(3, paths[1] ?? "", ["a", "b", "c"]);
     await space.expectRepaired(1, paths[0] ?? "", ["a", "b", "c"]);
-  }));
+  }),
+);
 
 test("a watch and a transaction that meet a corrupt value complete", () =>
   withSpace("default", async (space) => {

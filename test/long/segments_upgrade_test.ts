@@ -4,6 +4,7 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
+import { nightlyTestUnless } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
@@ -93,7 +94,7 @@ async function withUpgrade(count: number, use: (upgrade: Upgrade, old: string) =
   await withLogs(cluster, () => use(new Upgrade(cluster, programs), old)).finally(() => cluster.stop());
 }
 
-test.skipIf(obstacle !== null)(
+nightlyTestUnless(obstacle !== null)(
   "0.3.0 and this build exchange snapshots of large values, and share data directories until the level rises",
   () =>
     withUpgrade(3, async (upgrade, old) => {

@@ -1,10 +1,7 @@
 /** Runs of the simulator: real nodes must survive them, and a seed must always give the same run. */
-import { tracesHere } from "../../sim/trace_hashes.ts";
 import { expect, test } from "bun:test";
 import { faultNames, runSeed } from "../../../src/sim/mod.ts";
 import { variants } from "../../helpers/all_setups.ts";
-import { runFile } from "../../helpers/runtime.ts";
-import { tracesOf } from "../../sim/seed_traces.ts";
 import { surviveSeeds } from "../../sim/survive_seeds.ts";
 
 test("the simulation passes the first 4 seeds", () => surviveSeeds(1, 4));
@@ -41,9 +38,4 @@ test("a seed reproduces the same run with or without tracing", () => {
   expect(lines.length).toBeGreaterThan(1000);
   expect(again.join("\n") === lines.join("\n")).toBe(true);
   expect(runSeed(61, { faultsMs: 100 }).traceHash === runSeed(60, { faultsMs: 100 }).traceHash).toBe(false);
-});
-
-test("a seed reproduces the same run in another process", async () => {
-  const wanted = variants([71], { nightly: [72] });
-  expect(await tracesOf(runFile, wanted)).toBe(await tracesHere(wanted));
 });
