@@ -19,10 +19,11 @@ export function commitStatusFields({
 }
 
 export function commitStatusText(survivor: Survivor): string {
-  const { last, leftOut, missingEntries } = survivor;
+  const { last, missingEntries, storedIndex } = survivor;
   const text = certaintyText(survivor);
-  if (missingEntries === 0 || leftOut.length > 0) return text;
-  return `${text}\nmissing: the log was committed up to index ${last.index + missingEntries}, but this directory ends at index ${last.index}`;
+  const committed = last.index + missingEntries;
+  if (committed <= storedIndex) return text;
+  return `${text}\nmissing: the log was committed up to index ${committed}, but this directory ends at index ${storedIndex}`;
 }
 
 function certaintyText({ certain, last, replica, revision, leftOut, missingEntries, alarm }: Survivor): string {

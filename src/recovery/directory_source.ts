@@ -41,7 +41,11 @@ export function directorySource(
     async read(name, onChunk) {
       const match = hosted.find(({ space }) => space.name === name);
       if (match === undefined) {
-        throw new ProaError("NO_SPACE", `Cannot save ${data}: its node did not host the space ${name}`, {
+        // After a loss of entries, the directory does not show which spaces its node hosted.
+        const { leftOut, missingEntries } = found.survivor;
+        const mayBeLost = leftOut.length > 0 || missingEntries > 0;
+        const problem = mayBeLost ? "it has no log or snapshot of" : "its node did not host";
+        throw new ProaError("NO_SPACE", `Cannot save ${data}: ${problem} the space ${name}`, {
           hint:
             `the node knew the spaces ${[defaultSpace, ...names].join(", ")}; try the directories of the ` +
             "other nodes",

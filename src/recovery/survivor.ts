@@ -51,6 +51,8 @@ export interface Survivor {
   readonly certain: { readonly index: Index; readonly revision: number };
   /** How many entries after `last` the node has noted as committed. */
   readonly missingEntries: number;
+  /** The last entry that the directory has, including entries that were left out. */
+  readonly storedIndex: Index;
   /** Describes the corrupt or missing data that is not in the store; empty if there is none. */
   readonly leftOut: readonly string[];
   /** Whether {@link leftOut} names corrupt values. */
@@ -109,11 +111,24 @@ export function readSurvivors(
     } catch (error) {
       const isLost = error instanceof ProaError && (error.code === "DATA_CORRUPT" || error.code === "NOT_FOUND");
       if (!isLost || options.acceptsLostLog !== true) throw error;
-      const found = unlessFailed(() => inspectWithoutLog({ runtime, directory }, segments, read));
-      if (found === null) throw error;
+      const found = readSnapshots(() => inspectWithoutLog({ runtime, directory }, segments, read), error);
       return withLoss(found, "the log (raft.db is missing or corrupt)");
     }
   });
+}
+
+/** Throws `logError` if the snapshots are of no use either. Only `default` has the names of the other spaces. */
+function readSnapshots(read: () => Survivors, logError: ProaError): Survivors {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error instanceof ProaError ? logError : error;
+    throw logError.with({
+      hint:
+        "without its log, nothing can be saved from this directory, because it has no intact snapshot of the space " +
+        "default: put raft.db and raft.db-wal back, save the directory of another node, or restore a backup",
+    });
+  }
 }
 
 function withLoss({ survivor, spaces, segments }: Survivors, loss: string): Survivors {
@@ -346,6 +361,7 @@ class SurvivorReader {
     const certain = { index: this.certain.index, revision: Math.min(revision, this.certain.revision) };
     const lost = this.corruptSnapshots.filter(({ index }) => index > last.index); // older ones are superseded
     const leftOut = [...lost.map(({ problem: error }) => error), ...this.leftOut];
+    const notedIndex = this.log.notedIndex(this.group, this.log.owner ?? encodeIdentity(identity));
     return {
       identity,
       store,
@@ -353,7 +369,8 @@ class SurvivorReader {
       revision,
       last,
       certain,
-      missingEntries: Math.max(0, this.log.notedIndex(this.group) - last.index),
+      missingEntries: Math.max(0, notedIndex - last.index),
+      storedIndex: Math.max(last.index, this.log.bounds(this.group).last),
       leftOut,
       lacksValues: this.lacksValues,
       membership: this.membership ?? this.firstMembership(),

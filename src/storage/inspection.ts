@@ -16,8 +16,10 @@ import {
   type SqliteStatement,
 } from "../runtime/runtime.ts";
 import { decodeNote, readCommitFile, newestCommitted } from "./commit_note.ts";
+import { missingStoreError } from "./data_directory.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
 import { chunksOfFile, openRandomAccessFile, wrapFileErrors, closingAfter } from "./files.ts";
+import { hasIdentity } from "./identity.ts";
 import { OfflineSegments } from "./offline_segments.ts";
 import { payloadRangeOf, resolveEntry } from "./segmented_log.ts";
 import type { SegmentStore } from "./segments.ts";
@@ -56,7 +58,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
   const { runtime, directory, scratch } = location;
   if (!existsSync(presentPathOf(join(directory, databaseFile)))) {
     throw new ProaError("NOT_FOUND", `Cannot read the log in ${directory}: there is no ${databaseFile}`, {
-      hint: "specify the --data directory of a node",
+      hint: hasIdentity(directory) ? missingStoreError(directory).hintParts : "specify the --data directory of a node",
     });
   }
   const path = join(scratch, `proa-log-${randomUUID()}`);
@@ -229,8 +231,8 @@ export class StoredLog {
   }
 
   /** The index in the commit file, even if the log lacks that entry; 0 without a valid note. */
-  notedIndex(group: GroupId): Index {
-    return readCommitFile(this.directory, this.owner, group)?.index ?? 0;
+  notedIndex(group: GroupId, owner = this.owner): Index {
+    return readCommitFile(this.directory, owner, group)?.index ?? 0;
   }
 
   /** Whether a commit note in the log confirms `owner`. The stored owner has no checksum of its own. */

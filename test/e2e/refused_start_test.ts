@@ -11,7 +11,7 @@ import { withHosts } from "./host.ts";
 
 const noRoot = missing(["setpriv", "unshare", "mount"], { root: true });
 const rootTest = (title: string, body: (scene: Scene) => Promise<void>): void =>
-  test.skipIf(noRoot !== null)(`${title}${leftOut(noRoot)}`, withScene(body), 900_000);
+  test.skipIf(noRoot !== null)(`${title}${leftOut(noRoot)}`, withScene(body));
 
 rootTest(
   "errors name a lost or unreadable file, and a read of such a segment leaves the node running",
@@ -52,9 +52,26 @@ rootTest("a rescue saves the snapshots of a lost log, and names the losses of ev
     const saved = await host.ok("grep -aoE 'first[0-9]' rescued | wc -l");
     expect([damage, Number(saved) >= 40]).toEqual([damage, true]);
   }
+  await scene.reset("rm raft.db raft.db-wal snapshots/1-*");
+  const withoutSpace = await host.run("proa backup save rescued --data data");
+  expect(withoutSpace.stdout).toContain("missing: the log was committed up to index");
+  expect(withoutSpace.stderr).toContain("it has no log or snapshot of the space team");
+  expect(withoutSpace.stderr).toMatch(/error: .*left out the log.*; these spaces are missing: team/);
+  await host.fails("proa node recover --data data --yes", 5, "proa backup save FILE --data DIR");
   await scene.reset("rm segments/*-1.segment");
   const { stderr } = await host.run("proa backup save partial --data data");
   expect(stderr).toMatch(/"first0" .*0-1\.segment.*in the space team: left out .*"first0" .*1-1\.segment/);
+});
+
+rootTest("a rescue of a lost log without a snapshot states that nothing can be saved", async (scene) => {
+  const { host } = scene;
+  await host.start(scene.startCommand());
+  await host.ok("proa put a 1 && proa node stop --data data");
+  await scene.keep();
+  for (const [damage, exit] of Object.entries({ "rm raft.db": 5, "truncate -s 5000 raft.db": 9, ": >raft.db": 9 })) {
+    await scene.reset(damage);
+    await host.fails("proa backup save rescued --data data", exit, "nothing can be saved from this directory");
+  }
 });
 
 rootTest("log verify and a start agree about an empty raft.db and a truncated raft.db-wal", async (scene) => {

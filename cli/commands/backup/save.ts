@@ -50,24 +50,29 @@ export async function saveSnapshot(
   const { saved, missing } = await (all ? saveAll : saveOne)(file, source, context).finally(() => found.close?.());
   const { length } = source.recipients();
   if (length > 0) context.output.note(`encrypted to ${length === 1 ? "1 recipient" : `${length} recipients`}`);
-  rejectCorruption(saved);
+  rejectCorruption({ saved, missing });
   if (missing.length === 0) return;
   const alternative = data === undefined ? "--consistency stale" : "--data and the directory of another node";
   throw new ProaError(
     data === undefined ? "NO_QUORUM" : "NOT_FOUND",
-    `The backup is incomplete: these spaces are missing: ${missing.map((entry) => entry.space).join(", ")}`,
+    `The backup is incomplete: ${missingText(missing)}`,
     { hint: `everything else was saved; to save a missing space, try --space NAME with ${alternative}` },
   );
 }
 
 /** Throws one error that names the losses of every space. */
-function rejectCorruption(saved: readonly SavedSpace[]): void {
+function rejectCorruption({ saved, missing }: Pick<SavedBackup, "saved" | "missing">): void {
   const [first, ...others] = saved.flatMap(({ space, report }) =>
     report?.corruption ? { space, error: report.corruption } : [],
   );
   if (first === undefined) return;
   const more = others.map(({ space, error }) => `; in the space ${space}: ${error.problem}`);
+  if (missing.length > 0) more.push(`; ${missingText(missing)}`);
   throw first.error.with({ message: first.error.message + more.join("") });
+}
+
+function missingText(missing: SavedBackup["missing"]): string {
+  return `these spaces are missing: ${missing.map(({ space }) => space).join(", ")}`;
 }
 
 async function saveOne(

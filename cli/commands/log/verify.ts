@@ -17,7 +17,6 @@ import {
   DiskSpace,
   hasIdentity,
   type LogReport,
-  missingStoreError,
   nodeUserOf,
   type Obstacle,
   obstaclesOf,
@@ -93,8 +92,7 @@ function reportOf(checked: CheckedDirectory, remembered: RememberedFiles, runtim
       checkDirectory(location, payloadErrorOf, valueProblemsOf, checkReplay),
     );
   } catch (error) {
-    if (error instanceof ProaError && error.code === "NOT_FOUND" && hasIdentity(directory))
-      throw error.with({ hint: missingStoreError(directory).hintParts });
+    if (error instanceof ProaError && error.code === "NOT_FOUND" && hasIdentity(directory)) throw error;
     // A denial names the owner and the fix. The files of an inaccessible directory seem to be missing.
     throw error instanceof ProaError && (error.code === "LOCAL_RESOURCE" || error.code === "NOT_FOUND")
       ? (denied.find((each) => !isReadOnly(each)) ?? error)

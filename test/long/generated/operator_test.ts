@@ -49,6 +49,11 @@ const examples = {
     "on a add_host",
     "on a rehearse truncated raft.db-wal; printed 'is older than.*replace this node'",
   ],
+  "the rescue of a log that was lost before the first snapshot states the loss": [
+    "on a create plain 1 ada",
+    "on a damage missing 'raft.db'",
+    "on a follow_hints; printed 'nothing can be saved'",
+  ],
   "a node that has seen its own removal names it at the next start": [
     "on a create plain 1 ada",
     "on a add_host",

@@ -77,7 +77,7 @@ savable_on_host() {
     kill -CONT "${pid[$host]}"
   fi
   known=/run/case/saved-$(cd "$directory" && find . -type f ! -name '*-reserve' -exec cksum {} + | sort | cksum)
-  [[ -e $known ]] || as=root on_host backup save - --data "$directory" 2>/dev/null | labels >"$known"
+  [[ -e $known ]] || as=root on_host backup save - --data "$directory" 2>>/run/case/rescues | labels >"$known"
   cat "$known"
 }
 
@@ -93,7 +93,15 @@ unsavable() {
 
 check_savable() {
   local missing=$(unsavable)
+  check_rescues
   [[ -z $missing ]] || fail "acknowledged values can no longer be saved:" $missing
+}
+
+# A rescue may fail, but not with an internal error. The rescues run in subshells, which cannot end the script.
+check_rescues() {
+  local transcript # no step expects these messages
+  check_output "$(</run/case/rescues)"
+  : >/run/case/rescues
 }
 
 # A fault may destroy data. From then on, proa owes what could still be saved directly after the fault.

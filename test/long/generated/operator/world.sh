@@ -45,7 +45,7 @@ create_world() {
   ip link set lo up
   mount -t tmpfs -o mode=755 none /run
   mkdir -p /run/{case,systemd/system,etc/systemd/system,srv/{bin,admin,share,tmp}}
-  touch /run/case/{proa,owed,secrets}
+  touch /run/case/{proa,owed,secrets,rescues}
   mount --bind -o ro "$PROA" /run/case/proa
   install "$library/systemctl.sh" /run/srv/bin/systemctl
   for each in /etc/{alternatives,ld.so.cache}; do [[ ! -e $each ]] || cp -a $each /run/etc; done
