@@ -13,7 +13,7 @@ import { usageError } from "./parser/usage_error.ts";
 import { err, out, warn, warnings } from "./output/output.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
 import { configureTls } from "./client/security.ts";
-import { exitOfSignal } from "./process/stop_signals.ts";
+import { exitOnStopSignals, handleByDefault } from "./process/stop_signals.ts";
 import { onLostAccess } from "../src/lib/acl.ts";
 import { unreachable } from "../src/lib/assert.ts";
 import { ProaError, unlessFailed } from "../src/lib/errors.ts";
@@ -41,27 +41,14 @@ export async function main(runtime: Runtime): Promise<never> {
     const exactArgv = isLossy ? (await runtime.launcher()).exactArguments(argv) : argv;
     const invocation = parseCommandLine(argv, commands, exactArgv);
     if (invocation.kind === "run" && invocation.command.programIn !== undefined) await runtime.launcher();
-    installDefaultHandlers(fail);
+    // A node may re-execute itself, which would discard a signal that is caught but not yet handled.
+    if (invocation.kind !== "run" || invocation.command.runsNode !== true) exitOnStopSignals();
+    for (const event of ["uncaughtException", "unhandledRejection"]) handleByDefault(event, fail);
     await runInvocation(invocation, { runtime, env, startedAt: performance.now(), wantsJson });
   } catch (error) {
     fail(error);
   }
   process.exit(0);
-}
-
-/** Installs the default handling of signals and uncaught errors, for commands without their own listeners. */
-function installDefaultHandlers(fail: (error: unknown) => never): void {
-  const events = {
-    SIGINT: () => process.exit(exitOfSignal.SIGINT),
-    SIGTERM: () => process.exit(exitOfSignal.SIGTERM),
-    uncaughtException: fail,
-    unhandledRejection: fail,
-  };
-  for (const [event, end] of Object.entries(events)) {
-    process.on(event, (value: unknown) => {
-      if (process.listenerCount(event) === 1) end(value);
-    });
-  }
 }
 
 interface ProcessContext {

@@ -22,3 +22,15 @@ export function firstStopSignal(accepts: (signal: StopSignal) => boolean = () =>
     }
   });
 }
+
+/** Exits at a stop signal, unless the command has its own listener by then. */
+export function exitOnStopSignals(): void {
+  for (const [signal, exit] of Object.entries(exitOfSignal)) handleByDefault(signal, () => process.exit(exit));
+}
+
+/** Handles an event of the process only while it has no other listener. */
+export function handleByDefault(event: string, handle: (value: unknown) => void): void {
+  process.on(event, (value: unknown) => {
+    if (process.listenerCount(event) === 1) handle(value);
+  });
+}

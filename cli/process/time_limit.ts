@@ -34,7 +34,8 @@ export function enforceTimeout({ globals, deadline }: Context, json: boolean): v
       process.exitCode = exit;
     });
     setTimeout(() => process.exit(exit), shutdownTimeoutMs);
-    process.emit("SIGTERM", "SIGTERM");
+    const hasListener = process.emit("SIGTERM", "SIGTERM");
+    if (!hasListener) process.exit(exit);
   };
   // The grace period starts when the event loop runs this timer, however busy the loop was.
   setTimeout(() => void stallAwareTimeout(graceMs).then(end), Math.max(0, deadline - performance.now()));

@@ -7,7 +7,9 @@ import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
+import { withHosts } from "./host.ts";
 
 test("a single node serves requests, stop shuts it down gracefully, and a second stop finds no node", async () => {
   await inTempDirectory(async (directory) => {
@@ -48,6 +50,22 @@ for (const [signal, status] of [
     });
   });
 }
+
+const noStrace = missing(["strace"]);
+
+test.skipIf(noStrace !== null)(
+  `a signal that arrives before a node re-executes itself ends the node${leftOut(noStrace)}`,
+  withHosts(async (host) => {
+    const start = `proa node start --id 1 --data $PWD/data --servers 1,${host.at}`;
+    await host.start(start);
+    await host.kill();
+    // The node reads its identity directly before the execve. A node that lost the signal would end with 0, at the end of stdin.
+    for (const [signal, exit] of Object.entries({ SIGINT: "130", SIGTERM: "143" })) {
+      const strace = `strace -f -o /dev/null -P $PWD/data/identity.json -e inject=openat:signal=${signal}:when=1`;
+      expect(await host.ok(`${strace} ${start} --exit-with-parent; echo $?`)).toBe(exit);
+    }
+  }),
+);
 
 test("a paused node (SIGSTOP) can be stopped gracefully or by force", async () => {
   await inTempDirectory(async (directory) => {

@@ -7,6 +7,7 @@ import type { NodeSettingValues } from "../../../src/server/node_settings.ts";
 import type { Context } from "../../context.ts";
 import { accessObstacles, rejectObstacles, hasIdentity, readIdentityOrExplain } from "../../../src/storage/mod.ts";
 import { connectToParent } from "../../process/detached.ts";
+import { exitOnStopSignals } from "../../process/stop_signals.ts";
 import type { FlagOnlyOptions } from "./run.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -39,6 +40,7 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   const memory = needsSmallMemory(values) ? "small" : values.memory;
   const usesPipes = dependsOnPipes([process.argv, context.env, values]);
   if (!detaches) context.runtime.prepareToServe(memory, !usesPipes); // may re-execute the process, so the server code is imported afterwards
+  exitOnStopSignals();
   if (options.newCa && values.init === true && tellParent === null) {
     const { confirmAtTerminal } = await import("../../input/confirmation.ts");
     const question = "Replace the CA, and invalidate all certificates, join tokens and access tokens?";
