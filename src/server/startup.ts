@@ -330,6 +330,10 @@ async function planStart(
   // A managed node has yet to renew its certificate.
   if (tls !== null && managedMember(data) === null)
     (await import("./secure_node.ts")).secureNode(tls, logger, { hasPeers });
+  if (tls === null && (settings.tlsMode ?? settings.clientCerts) !== undefined)
+    logger.log("warn", "--tls and --client-certs have no effect without a certificate: this node serves plain HTTP", {
+      hint: "issue one with proa cert node, and pass it with --cert",
+    });
   checkServerList(settings, membership, changedIndex);
   const hasAddress = [...serversOf(settings), ...servers, ...(settings.joined ?? [])].some(
     (server) => server.id === id,

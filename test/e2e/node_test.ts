@@ -51,6 +51,17 @@ for (const [signal, status] of [
   });
 }
 
+test(
+  "a node without a certificate warns of the TLS settings that have no effect",
+  withHosts(async (host) => {
+    for (const flags of ["", "--client-certs required", "--tls required"]) {
+      await host.start(`proa node start --id 1 --data data --servers 1,${host.at} ${flags}`);
+      await host.kill();
+      expect([flags, host.log.includes("have no effect without a certificate")]).toEqual([flags, flags !== ""]);
+    }
+  }),
+);
+
 const noStrace = missing(["strace"]);
 
 test.skipIf(noStrace !== null)(
