@@ -246,8 +246,8 @@ export function settingsJson(values: SettingValues): Optional<JsonValues> {
 }
 
 /** A stored value as `proa cluster set` accepts it. */
-export function settingText(value: number | string, { type }: ClusterSetting): string {
+export function settingText(value: number | string, { type, min }: ClusterSetting): string {
   if (typeof value === "string" || type === "count") return String(value);
   if (type === "size") return sizeText(value, "exact");
-  return value === 0 ? "none" : durationText(type === "seconds" ? 1000 * value : value);
+  return value === 0 && min === 0 ? "none" : durationText(type === "seconds" ? 1000 * value : value);
 }

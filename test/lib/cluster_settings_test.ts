@@ -22,6 +22,10 @@ test("every default is valid, and survives JSON", () => {
   expect(parseSettings(settingsJson(settingDefaults), ignore)).toEqual(settingDefaults);
 });
 
+test("zero is spelled none only where that is valid", () => {
+  expect(settingsJson({ history_age: 0, backup_interval: 0 })).toEqual({ history_age: "none", backup_interval: "0ms" });
+});
+
 test("a value is checked by the type and the bounds of its row", () => {
   const warnings: string[] = [];
   const body = { history_bytes: "512MB", history_age: "1500ms", backup_interval: "1M", request_answers: "1KiB" };
