@@ -16,6 +16,7 @@ import { tomlProblemOf } from "../../src/runtime/library_errors.ts";
 /** A setting from the file, in its command-line form. */
 export interface FileValue {
   readonly text: string;
+  /** Counted from 1; 0 if the line is unknown, as for a value that is remembered from a pipe. */
   readonly line: number;
 }
 

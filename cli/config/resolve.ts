@@ -140,7 +140,10 @@ function sourcedSetting(name: NodeSettingName, { typed, env, file }: Sources): S
   }
   const fileValue = file?.values.get(name);
   if (file !== null && fileValue !== undefined) {
-    return { value: type.parse(fileValue.text), source: `${file.path}:${fileValue.line}` };
+    const { text, line } = fileValue;
+    const isRemembered = file.path === "-" && line === 0;
+    const source = isRemembered ? "the piped --config of the last start" : `${file.path}:${line}`;
+    return { value: type.parse(text), source };
   }
   return defaultText === undefined ? null : { value: type.parse(defaultText), source: "default" };
 }

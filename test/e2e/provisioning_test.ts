@@ -155,10 +155,16 @@ nightlyTest(
 test(
   "a host that ran a member creates no cluster on the same empty path, and reads its settings from pipes",
   withHosts(async (a, b) => {
-    writeFileSync(join(a.home, "node.toml"), `id = 1\nservers = "1,${a.at};2,${b.at}"\ndata = "volume"\n`);
+    writeFileSync(
+      join(a.home, "node.toml"),
+      `id = 1\nservers = "1,${a.at};2,${b.at}"\ndata = "volume"\n[timing]\nheartbeat = "90ms"\n`,
+    );
     const start = "proa node start --config <(cat node.toml) --cluster-key-file <(printf %064d 1)";
     await a.ok(`bash -c '${start} 2>log & until grep -qE "serving|error" log; do sleep 0.05; done; kill $!; wait'`);
     expect(readFileSync(join(a.home, "log"), "utf8")).toContain("node 1 serving");
+    expect(await a.ok("proa config print --existing --data volume")).toContain(
+      "# the piped --config of the last start",
+    );
     await a.ok("mv volume unmounted");
     await a.fails("proa node start --data volume", 2, "this host ran node 1 of the cluster");
     await a.fails("ln -s . link && proa node start --data link/volume", 2, "this host ran node 1 of the cluster");
