@@ -91,7 +91,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
   }
 }
 
-/** Runs `callback` on an empty log, which stands in for an unreadable one. */
+/** Runs `callback` on an empty log, in place of an unreadable log. */
 export function inspectWithoutLog<T>(
   { runtime, directory }: DirectoryLocation,
   segments: OfflineSegments,
