@@ -17,10 +17,9 @@ const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "p
  * first. Files that share a process load the code under test only once.
  */
 const parallel = `--parallel=${3 * availableParallelism()}`;
-const tests = ["test", parallel, "--no-isolate", "--timings=test/timings.json"];
-const quickLimit = "--timeout=60000";
-/** The waits of a long test fail when progress stops, so this limit only ends a test that hangs outside a wait. */
-const longLimit = "--timeout=600000";
+/** The waits of a test fail when progress stops, so this limit only ends a test that hangs outside a wait. */
+const hangLimit = "--timeout=600000";
+const tests = ["test", parallel, hangLimit, "--no-isolate", "--timings=test/timings.json"];
 /**
  * Most processes that tests start are short-lived, so code must run more often than usual before the JIT
  * optimizes it. This saves about a fifth of the CPU time.
@@ -68,12 +67,12 @@ switch (verb) {
   case "test":
     install();
     build();
-    handOver(bun, [...tests, ...(hasFiles ? [longLimit] : [quickLimit, ...ignored]), ...rest], testEnvironment);
+    handOver(bun, [...tests, ...(hasFiles ? [] : ignored), ...rest], testEnvironment);
     break;
   case "test:long":
     install();
     build();
-    handOver(bun, [...tests, longLimit, ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
+    handOver(bun, [...tests, ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
     break;
   default:
     fail(`Cannot run ${verb ?? "nothing"}: the commands are install, page, start, test and test:long`);
