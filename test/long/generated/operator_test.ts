@@ -51,7 +51,8 @@ const examples = {
   ],
   "the rescue of a log that was lost before the first snapshot states the loss": [
     "on a create plain 1 ada",
-    "on a damage missing 'raft.db'",
+    "on a write default 10",
+    "on a damage missing raft.db",
     "on a follow_hints; printed 'nothing can be saved'",
   ],
   "a node that has seen its own removal names it at the next start": [
