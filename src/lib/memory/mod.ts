@@ -1,0 +1,18 @@
+/**
+ * The memory budget for work in flight, which all protocols of a node share.
+ *
+ * A call opens a {@link Reservation}, and takes bytes before it allocates them. Input and output of the connections count
+ * too, but cannot wait, because they exist already. With a budget of B, a reservation may grow by the first rule that applies:
+ *
+ *     exempt     it stays below B/1024, at most 64 KiB; it is then not even counted
+ *     small      it stays below B/16, and small work together below B/8; so small work never waits for large work
+ *     shared     the total stays below B, its owner below 3/4 B, and its connection below B/2
+ *     alone      no other large work is running, and at most B/2 waits for clients
+ *
+ * The last rule serves a call that is larger than its share. It also prevents a deadlock between calls that wait while
+ * they hold memory. At most one call and one forwarded request exceed the budget at a time.
+ *
+ * Waiting calls take turns by owner, and within an owner by connection. The owner is the user, or else the IP address.
+ */
+export { MemoryBudget } from "./memory_budget.ts";
+export type { Reservation, Work } from "./reservation.ts";
