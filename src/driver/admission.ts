@@ -17,8 +17,15 @@ const limitBytesMin = 1024 * 1024;
 /** The initial limit, before the machine's speed is known. Bytes. */
 const initialLimitBytes = 4 * 1024 * 1024;
 
+/** Larger requests never keep a request of at most this size from being admitted. Bytes. */
+const smallBytesMax = 16 * 1024;
+/** Small requests may exceed the limit by this part of it. */
+const smallShare = 1 / 4;
+
 export class WriteAdmission {
   private bytes = 0;
+  /** The part of `bytes` that is in small requests. */
+  private smallBytes = 0;
   private count = 0;
   private limitBytes: number;
   /** When the limit was last lowered. Requests admitted earlier say nothing about the new limit. */
@@ -40,17 +47,20 @@ export class WriteAdmission {
   /** Whether the request fits. A request always fits if nothing else is waiting. */
   admits({ bytes, count }: RequestSize): boolean {
     if (this.count === 0) return true;
-    return this.bytes + bytes <= this.limitBytes && this.count + count <= this.limits.waitingWritesMax;
+    const fitsAsSmall = bytes <= smallBytesMax && this.smallBytes + bytes <= smallShare * this.limitBytes;
+    return (fitsAsSmall || this.bytes + bytes <= this.limitBytes) && this.count + count <= this.limits.waitingWritesMax;
   }
 
   acquire({ bytes, count }: RequestSize): void {
     this.bytes += bytes;
+    if (bytes <= smallBytesMax) this.smallBytes += bytes;
     this.count += count;
   }
 
   /** Releases a request that ended without being applied. */
   release({ bytes, count }: RequestSize): void {
     this.bytes -= bytes;
+    if (bytes <= smallBytesMax) this.smallBytes -= bytes;
     this.count -= count;
   }
 

@@ -1,7 +1,7 @@
 /** Pending reads. They wait in batches for a read index, and then for that index to be applied. */
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import type { QueryContinuation } from "./state_machine.ts";
+import type { QueryContinuation, ReadRoom } from "./state_machine.ts";
 import type { Index, Millis, ReadState } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import type { ReadOutcome, RejectionReason } from "./outcomes.ts";
@@ -10,6 +10,7 @@ import type { ReadOutcome, RejectionReason } from "./outcomes.ts";
 export interface ReadRequest {
   readonly queries: Uint8Array;
   readonly count: number;
+  readonly room?: ReadRoom | undefined;
   readonly done: (outcome: ReadOutcome) => void;
 }
 

@@ -66,7 +66,9 @@ export class Reads {
     const { raft, machine, onResponded, wake } = this.ports;
     responses.reset();
     const result =
-      continuation === null ? (machine.query?.(request.queries, responses) ?? "answered") : continuation(responses);
+      continuation === null
+        ? (machine.query?.(request.queries, responses, request.room) ?? "answered")
+        : continuation(responses);
     this.turnBytes += responses.length;
     if (typeof result === "object" && "waitsFor" in result) return this.wait(request, result, isRunning);
     if (result === "answered" || typeof result === "object") {
@@ -130,7 +132,10 @@ export class Reads {
     for (const request of this.queue.takeServable(machine.appliedIndex)) {
       if (this.turnBytes <= turnBytesMax) this.respond(request);
       else {
-        this.queue.addPartial(request, (responses) => machine.query?.(request.queries, responses) ?? "answered");
+        this.queue.addPartial(
+          request,
+          (responses) => machine.query?.(request.queries, responses, request.room) ?? "answered",
+        );
         wake();
       }
     }
@@ -140,6 +145,7 @@ export class Reads {
   resume(): void {
     const { queue } = this;
     this.turnBytes = 0;
+    this.responses.shrink(); // each of a thousand groups would keep the buffer of its largest response
     if (this.isRunningBlocked) return;
     for (let first = queue.takePartial(); first !== null; first = queue.takePartial()) {
       this.respond(first.request, first.continuation, true);

@@ -27,7 +27,7 @@ export interface ReplicatedMachine extends MachineHooks {
    * Appends the responses to `queries` to `responses`, without changing the state. If a machine omits this method, a read
    * is a barrier: its callback runs when the state may be read.
    */
-  query?(queries: Uint8Array, responses: ByteWriter): QueryResult;
+  query?(queries: Uint8Array, responses: ByteWriter, room?: ReadRoom): QueryResult;
   /** Captures the state at {@link appliedIndex}. Further entries may be applied while the source is read. */
   snapshot(): ImageSource;
   /** Starts to replace the state with a snapshot taken at `index`. Nothing changes until {@link ImageSink.finish}. */
@@ -113,7 +113,7 @@ export interface PayloadFormat {
  * Unless the query is answered, the driver discards what was written to `responses`.
  * - `servedAt`: the responses reflect the state at this index, at which a query of several turns began.
  * - `needsLeader`: only the leader can respond.
- * - `tooLarge`: the response exceeds its limit.
+ * - `tooLarge`: the response exceeds its limit, or its room.
  * - `unsettled`: the query must be repeated after the entry that is being applied.
  * - `corrupt`: a stored value failed its check.
  * - A function: the query continues in a later turn.
@@ -128,6 +128,14 @@ export type QueryResult =
   | "corrupt"
   | QueryContinuation
   | PendingQuery;
+
+/** The memory that the responses of one read may take. */
+export interface ReadRoom {
+  /** Asked before the responses grow to `bytes`, and when they are complete. False ends the read as too large. */
+  fits(bytes: number): boolean;
+  /** Lowers the size of a page, for a reader that continues with the next page by itself. */
+  readonly pageBytesMax?: number | undefined;
+}
 
 export interface PendingQuery {
   readonly waitsFor: Waiting;

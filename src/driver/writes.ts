@@ -147,6 +147,7 @@ export class Writes {
 
   onApplied(entry: Entry): void {
     this.waiters.onApplied(entry, this.results.peek(), this.raft.view.leader);
+    this.results.shrink();
   }
 
   /** A snapshot will replace everything up to `index`. */

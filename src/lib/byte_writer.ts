@@ -1,9 +1,11 @@
 /** A growable buffer for appending big-endian values. The caller decides whether to copy the result. */
 import { assert } from "./assert.ts";
 import { ProaError } from "./errors.ts";
+import { release } from "./release.ts";
 
 const utf8 = new TextEncoder();
 const noBuffer = new Uint8Array(0);
+const keptBytesMax = 256 * 1024;
 
 /** A range of a writer whose bytes arrive later. */
 export interface Hole {
@@ -12,6 +14,8 @@ export interface Hole {
 }
 
 export class ByteWriter {
+  /** Called with the length that is needed, before the buffer grows. It throws to prevent the allocation. */
+  beforeGrowth: ((bytes: number) => void) | null = null;
   private buffer: Uint8Array<ArrayBuffer>;
   private end = 0;
   /**
@@ -170,6 +174,14 @@ export class ByteWriter {
     this.end = 0;
   }
 
+  /** Like {@link reset}, but frees a buffer that has grown large. Its views become empty. */
+  shrink(): void {
+    this.reset();
+    if (this.buffer.length <= keptBytesMax) return;
+    release(this.buffer);
+    this.buffer = new Uint8Array(keptBytesMax / 64);
+  }
+
   /** Discards everything after the first `length` bytes. */
   truncate(length: number): void {
     assert(length <= this.end, "truncation beyond the end");
@@ -186,6 +198,7 @@ export class ByteWriter {
   }
 
   private grow(needed: number): void {
+    this.beforeGrowth?.(needed);
     const grown = new Uint8Array(Math.max(needed, this.buffer.length * 2, this.takenCapacity));
     grown.set(this.buffer.subarray(0, this.end));
     this.buffer = grown;

@@ -19,7 +19,10 @@ interface AdmittedWrite {
 
 /** How long a transaction that needs a corrupt value waits for the leader to hand over. Milliseconds. */
 const handoverMs = 1000;
-/** What the unfinished transactions may read together. A transaction that reads very little never waits. Bytes. */
+/**
+ * What the unfinished transactions may read together, so that their results fit into those of one log entry. A
+ * transaction that reads very little never waits. Bytes.
+ */
 const readBytesMax = 16 * 1024 * 1024;
 const exemptBytesMax = 4096;
 
@@ -51,7 +54,7 @@ export class ValueWaits {
     if (areSingleKeyCommands(body)) return null;
     const earlier = this.admitted.get(body);
     if (earlier !== undefined) return this.checkLoaded(group, earlier);
-    const bytes = node.bytesReadBy(group, body);
+    const bytes = node.view(group).role === "leader" ? node.bytesReadBy(group, body) : 0;
     if (bytes === 0) return null;
     if (bytes > exemptBytesMax && this.readBytes > 0 && this.readBytes + bytes > readBytesMax)
       this.throttled.push(connection);

@@ -8,7 +8,7 @@ import { isSingleKey } from "../lib/key_order.ts";
 import { Scratch } from "../lib/scratch.ts";
 import { type CommandCursor, type KeyRange, type StoredState, keyText } from "../wire/mod.ts";
 import { History } from "./history.ts";
-import { type HistoryView, type KeyView, type PinnedRows, Views } from "./views/mod.ts";
+import { type HistoryView, type KeyView, type PinnedRows, type RetainedChanges, Views } from "./views/mod.ts";
 import {
   type KeyBatch,
   type KeyNumber,
@@ -73,6 +73,10 @@ export class KeySpace {
     this.history = new History(this.versions);
     this.table = new KeyTable(hashSeed);
     this.views = new Views(this.table, this.versions);
+  }
+
+  get retained(): RetainedChanges {
+    return this.views.retained;
   }
 
   /** How many keys exist. */
@@ -217,9 +221,11 @@ export class KeySpace {
   *compact(revision: number, budget: WorkBudget, { retain = false } = {}): Work {
     const target = Math.min(revision, this.revision);
     if (target <= this.history.compactedRevision) return;
+    this.retained.beforeCompaction(this.history, target);
     this.history.compactTo(target);
     this.compactedKeys = new CompactedKeys();
     yield* inSteps((keysMax) => this.dropChanges(keysMax, retain), budget);
+    this.retained.afterCompaction();
     yield* inSteps((keysMax) => this.leases.aliases.compact(target, keysMax), budget);
     yield* inSteps((keysMax) => this.times.compact(target, keysMax), budget);
     this.versions.defragment();
@@ -227,12 +233,14 @@ export class KeySpace {
 
   /** Drops changes that are compacted, at most `limit`. Returns how many. */
   private dropChanges(limit: number, retain: boolean): number {
-    const { versions, table } = this;
+    const { versions, table, retained } = this;
     const { rows } = versions;
+    const aliasOf = (lease: number): bigint => this.aliasOf(lease);
     const tombstones: Row[] = [];
     const dropped = this.history.drop(limit, (change) => {
       if (retain && rows.modRevision(change) === this.history.compactedRevision)
         this.compactedKeys.add(table.bytes(rows.key(change)));
+      retained.onCompacted(change, aliasOf);
       const previous = rows.previous(change);
       if (previous !== noRow) {
         this.views.keepReplaced(change, previous);

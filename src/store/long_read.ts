@@ -55,7 +55,9 @@ export class LongRead {
     if (this.loading?.load.isWaiting === true) return this.loading.load;
     if (this.loading !== null && this.loading.load.error !== null) return "corrupt";
     this.loading = null;
-    if (outcome === "answered" && this.attempt !== null) responses.bytes(this.attempt.responses.peek());
+    if (outcome !== "answered" || this.attempt === null) return outcome;
+    responses.bytes(this.attempt.responses.peek());
+    this.attempt.responses.shrink();
     return outcome;
   }
 

@@ -38,6 +38,8 @@ export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";
 export * from "./store.ts";
 export { WorkBudget } from "./work.ts";
+export { responseBytesOf } from "./result_size.ts";
+export { bytesReadBy } from "./value_prefetch.ts";
 export { mayScan } from "./scan_cost.ts";
 export {
   countReadable,

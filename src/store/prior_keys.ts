@@ -30,6 +30,10 @@ export class PriorKeys implements ReadableKeys {
     return this.keys.table;
   }
 
+  get retained(): KeySpace["retained"] {
+    return this.keys.retained;
+  }
+
   get versions(): KeySpace["versions"] {
     return this.keys.versions;
   }

@@ -21,6 +21,7 @@ import type { ReadableKeys } from "./readable_keys.ts";
 import type { PriorStore } from "./prior_store.ts";
 import type { StoreState } from "./store_state.ts";
 import { encodingCost, WorkBudget } from "./work.ts";
+import type { ReadRoom } from "../driver/mod.ts";
 
 export interface ReadOptions {
   /** Reports the remaining time of leases; null if this node is not the leader. */
@@ -34,13 +35,17 @@ export interface ReadOptions {
   readonly onPage?: (revision: number) => void;
   /** The budget of the call, which several requests may share; unlimited by default. */
   readonly budget?: WorkBudget;
+  /** The memory for the responses; unlimited by default. */
+  readonly room?: ReadRoom | undefined;
+  /** Called with the revision from which a watcher has read changes. */
+  readonly onChanges?: (revision: number) => void;
 }
 
 /**
  * The outcome of a read. Except with `answered`, any responses already written must be discarded.
  *
  * - `needsClock`: a query needs a lease's remaining time, and no clock was given.
- * - `tooLarge`: the responses exceed their limit.
+ * - `tooLarge`: the responses exceed their limit, or their room.
  * - `unsettled`: a query reads data that the entry being applied is changing. Retry after that entry.
  * - `unfinished`: the budget ran out.
  * - `corrupt`: a value on disk failed its check.
@@ -59,6 +64,8 @@ export interface ReadSource {
 /** Shared by all reads: a batch is filled and served in one step. */
 const getBatch = new KeyBatch();
 const unlimited = new WorkBudget(Infinity);
+/** Leaves an encoder before its writer grows. A read changes no state, so it can end anywhere. */
+const noRoom = new Error("no room for the responses");
 
 export class QueryExecutor {
   private readonly query: QueryCursor;
@@ -80,6 +87,24 @@ export class QueryExecutor {
   }
 
   run(source: ReadSource, options: ReadOptions): ReadStatus {
+    const { responses } = this;
+    const { room } = options;
+    if (room === undefined) return this.serveAll(source, options);
+    responses.beforeGrowth = (bytes) => {
+      if (!room.fits(bytes)) throw noRoom;
+    };
+    try {
+      const status = this.serveAll(source, options);
+      return room.fits(responses.length) ? status : "tooLarge";
+    } catch (error) {
+      if (error === noRoom) return "tooLarge";
+      throw error;
+    } finally {
+      responses.beforeGrowth = null;
+    }
+  }
+
+  private serveAll(source: ReadSource, options: ReadOptions): ReadStatus {
     const { query, responses } = this;
     while (this.hasQuery) {
       if (options.clock === null && query.needsLeaseClock) return "needsClock";
@@ -154,7 +179,7 @@ export class QueryExecutor {
         );
         break;
       case "changes":
-        serveChanges(keys, query, responses, budget);
+        if (serveChanges(keys, query, responses, budget)) options.onChanges?.(query.from.revision);
         break;
       case "count":
         if (serveCount(keys, query, responses, budget)) onPage?.(query.revision ?? keys.revision);
@@ -166,10 +191,11 @@ export class QueryExecutor {
     return "answered";
   }
 
-  private serveRange(query: RangeQuery, keys: ReadableKeys, { onPage, budget = unlimited }: ReadOptions): ReadStatus {
+  private serveRange(query: RangeQuery, keys: ReadableKeys, options: ReadOptions): ReadStatus {
+    const { onPage, budget = unlimited, room } = options;
     const revision = query.revision ?? keys.revision;
     if (!isReadable(keys, revision, this.responses)) return "answered";
-    const page = this.page ?? new RangePage(query, this.responses, keys.revision);
+    const page = this.page ?? new RangePage(query, this.responses, keys.revision, room?.pageBytesMax);
     const isComplete = page.fill(keys, budget);
     this.page = isComplete ? null : page;
     if (isComplete ? page.hasMore : query.revision !== null) onPage?.(revision); // the listing continues there

@@ -32,6 +32,7 @@ export class RangePage {
     private readonly query: RangeQuery,
     private readonly responses: ByteWriter | null,
     storeRevision: number,
+    private readonly itemsBytesMax = rangeResponseBytesMax,
   ) {
     this.next = query.start;
     this.offset = responses === null ? 0 : beginRangeResponse(responses, storeRevision);
@@ -74,7 +75,7 @@ export class RangePage {
     const { count, query } = this;
     const valueLength = query.keysOnly ? 0 : versions.rows.length(row);
     const bytes = this.bytes + rangeItemBytes({ keyLength: table.length(key), valueLength });
-    this.isFull = count === query.limit || (count > 0 && bytes > rangeResponseBytesMax);
+    this.isFull = count === query.limit || (count > 0 && bytes > this.itemsBytesMax);
     if (this.isFull) return false;
     this.bytes = bytes;
     if (this.responses !== null) writeRangeItem(this.responses, table.location(key), versions.show(row), query);

@@ -2,6 +2,7 @@
 import type { KeyRange } from "../wire/mod.ts";
 import type { KeyNumber, KeyTable, Row, Versions } from "./memory/mod.ts";
 import type { WorkBudget } from "./work.ts";
+import type { RetainedChanges } from "./views/mod.ts";
 
 /** Returns whether to continue. `row` is `noRow` for a key that does not exist at the revision being read. */
 export type KeyVisitor = (key: KeyNumber, row: Row) => boolean;
@@ -24,6 +25,7 @@ export interface ReadableKeys {
   readonly versions: Versions;
   /** The keys that the compacted revision changed; empty if they were not retained. */
   readonly compactedKeys: { readonly keys: readonly string[] };
+  readonly retained: Pick<RetainedChanges, "find">;
   /** The 64-bit etcd ID of a lease, or 0. */
   aliasOf(lease: number): bigint;
   /** The state of a version, valid until the next call; null for `noRow`. */

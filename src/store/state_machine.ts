@@ -16,6 +16,7 @@ import type { RevisionTimes } from "./revision_times.ts";
 import type { Settings } from "../wire/mod.ts";
 import type { StoreFiles } from "./store_files.ts";
 import type { Spaces } from "./spaces.ts";
+import type { RetainedChanges } from "./views/mod.ts";
 
 export type { ImageSink, ImageSource, ReadStatus, ReadOptions };
 
@@ -42,6 +43,8 @@ export interface StoreMemory {
   /** The parts of `data` and `history` that cannot leave memory. */
   readonly pinnedData: number;
   readonly pinnedHistory: number;
+  /** Compacted versions that watchers still read, without their values on disk. */
+  readonly retained: number;
   /** The buffer of key names, including deleted names that have not been removed yet. It cannot exceed 2 GiB. */
   readonly names: number;
 }
@@ -73,6 +76,7 @@ export interface KeyValueStore {
   readonly revision: number;
   /** The oldest revision that can be read. */
   readonly compactedRevision: number;
+  readonly retained: RetainedChanges;
   readonly keyCount: number;
   /**
    * The cluster's agreed feature level. Data up to this level may be written even if older builds cannot read it
@@ -104,6 +108,8 @@ export interface KeyValueStore {
   prefetch(commands: Uint8Array, needsResults?: boolean): ValueLoad | null;
   /** The size of the values that valid `commands` will probably read. */
   bytesReadBy(commands: Uint8Array): number;
+  /** The probable size of the responses to valid `queries`. */
+  responseBytesOf(queries: Uint8Array): number;
   /** Prepares to serve queries in slices, after {@link read} has returned `unfinished`. */
   longRead(queries: Uint8Array): LongRead;
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */

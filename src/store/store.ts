@@ -41,6 +41,7 @@ import { StoreState } from "./store_state.ts";
 import { commandCost, WorkBudget } from "./work.ts";
 import { featureLevels } from "../wire/mod.ts";
 import { mark } from "../lib/simulation.ts";
+import { responseBytesOf } from "./result_size.ts";
 
 /** The factor by which the history may exceed its memory limit while clients are paginating. */
 const heldBytesFactor = 4;
@@ -145,6 +146,10 @@ export class Store implements KeyValueStore {
     return this.state.keys.times;
   }
 
+  get retained(): KeyValueStore["retained"] {
+    return this.state.keys.retained;
+  }
+
   get isApplying(): boolean {
     return this.summary !== null;
   }
@@ -166,6 +171,7 @@ export class Store implements KeyValueStore {
       history: history.bytes,
       pinnedData: dataBytes - (large === null ? 0 : largeDataBytes),
       pinnedHistory: history.bytes - (large === null ? 0 : history.largeBytes),
+      retained: this.retained.bytes,
       values: versions.heldBytes,
       names: table.keyBytesHeld,
       keyCount: this.restoring === null ? this.keyCount : table.size,
@@ -276,6 +282,10 @@ export class Store implements KeyValueStore {
 
   bytesReadBy(commands: Uint8Array): number {
     return bytesReadBy(this.state.keys, commands);
+  }
+
+  responseBytesOf(queries: Uint8Array): number {
+    return responseBytesOf(this.state.keys, queries);
   }
 
   longRead(queries: Uint8Array): LongRead {

@@ -6,6 +6,7 @@ import {
   areSingleKeyCommands,
   CommandCursor,
   type Comparison,
+  rangeResponseBytesMax,
   readOnce,
   decodeQuery,
   decodeTxn,
@@ -14,6 +15,7 @@ import {
 import type { KeySpace } from "./key_space.ts";
 import { type Extent, noRow, type Row, type ValueLoad } from "./memory/mod.ts";
 import { decideComparison } from "./txn.ts";
+import { queryBytesOf } from "./result_size.ts";
 
 /** More would push the first values out of a small cache before they are used. */
 const prefetchedBytesMax = 8 * 1024 * 1024;
@@ -23,6 +25,8 @@ const comparedBytesMax = 1024 * 1024;
 
 interface Guess {
   readonly keys: KeySpace;
+  /** Whether the values that are returned count, or only those that are compared. */
+  readonly findsResults: boolean;
   comparedBytes: number;
 }
 
@@ -32,7 +36,7 @@ export function prefetchValues(keys: KeySpace, commands: Uint8Array, needsResult
   if (large?.hasAbsent !== true) return null;
   const extents = new Set<Extent>();
   let bytes = 0;
-  for (const row of rowsReadBy({ keys, comparedBytes: 0 }, commands, needsResults)) {
+  for (const row of rowsReadBy({ keys, findsResults: true, comparedBytes: 0 }, commands, needsResults)) {
     const extent = rows.extent(row);
     if (extent === 0 || large.isCached(extent)) continue;
     extents.add(extent);
@@ -41,10 +45,32 @@ export function prefetchValues(keys: KeySpace, commands: Uint8Array, needsResult
   return extents.size === 0 ? null : large.prefetch([...extents]);
 }
 
-/** The size of the values that `commands` will probably return, or compare after a read from disk. */
-export function bytesReadBy(keys: KeySpace, commands: Uint8Array): number {
+/**
+ * The size of what `commands` will probably return, or compare after a read from disk. `keys` is null if this node does
+ * not host the space.
+ */
+export function bytesReadBy(keys: KeySpace | null, commands: Uint8Array): number {
+  if (areSingleKeyCommands(commands)) return 0;
   let bytes = 0;
-  for (const row of rowsReadBy({ keys, comparedBytes: 0 }, commands, true)) bytes += keys.versions.rows.length(row);
+  if (keys !== null)
+    for (const row of rowsReadBy({ keys, findsResults: false, comparedBytes: 0 }, commands, false))
+      bytes += keys.versions.rows.length(row);
+  return bytes + resultBytesOf(keys, commands);
+}
+
+/** Earlier writes can change which branch runs, so the larger branch counts. */
+function resultBytesOf(keys: KeySpace | null, commands: Uint8Array): number {
+  let bytes = 0;
+  for (const command = new CommandCursor(commands); command.next();) {
+    const { kind } = command;
+    if (kind === "query") bytes += queryBytesOf(keys, decodeQuery(command.body()));
+    else if (kind === "once") bytes += resultBytesOf(keys, readOnce(command.body()).commands);
+    else if (kind === "as" || kind === "within") bytes += resultBytesOf(keys, wrappedCommand(command).commands);
+    else if (kind === "txn") {
+      const txn = decodeTxn(command.body());
+      bytes += Math.min(rangeResponseBytesMax, Math.max(resultBytesOf(keys, txn.then), resultBytesOf(keys, txn.else)));
+    }
+  }
   return bytes;
 }
 
@@ -52,7 +78,7 @@ function* rowsReadBy(guess: Guess, commands: Uint8Array, needsResults: boolean):
   if (areSingleKeyCommands(commands)) return;
   for (const command = new CommandCursor(commands); command.next();) {
     const { kind } = command;
-    if (kind === "once") yield* rowsReadBy(guess, readOnce(command.body()).commands, true);
+    if (kind === "once") yield* rowsReadBy(guess, readOnce(command.body()).commands, guess.findsResults);
     else if (kind === "as" || kind === "within")
       yield* rowsReadBy(guess, wrappedCommand(command).commands, needsResults);
     else if (kind === "txn") yield* rowsOfTxn(guess, command.body(), needsResults);

@@ -11,7 +11,7 @@
  *
  * The other bodies are field tables.
  */
-import type { ByteReader } from "../lib/byte_reader.ts";
+import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import {
   bool,
@@ -284,17 +284,50 @@ export function readGetResponse(reader: ByteReader): GetResponse {
 
 /** Reads a range response; keys and values are views. Throws as {@link readGetResponse}. */
 export function readRangeResponse(reader: ByteReader): RangeResponse {
-  const { status, revision, body } = readResponseEnvelope(reader);
-  if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a range`);
-  const more = bool.read(body);
-  const count = body.u32();
+  const { revision, more, count, body } = readRangeHead(reader);
   const items: RangeItem[] = [];
-  for (let i = 0; i < count; i++) {
-    const key = body.bytes(body.u16());
-    items.push({ key, state: readKeyState(body) });
-  }
+  for (let i = 0; i < count; i++) items.push(readRangeItem(body));
   expectEnd(body);
   return { revision, more, items };
+}
+
+/** A range response whose items are decoded on demand. As objects, small items take ten times their encoded size. */
+export interface EncodedRange {
+  readonly revision: number;
+  readonly more: boolean;
+  readonly lastKey: Uint8Array | null;
+  /** Can be iterated once. */
+  readonly items: Iterable<RangeItem>;
+}
+
+/** Like {@link readRangeResponse}. */
+export function readEncodedRange(reader: ByteReader): EncodedRange {
+  const { revision, more, count, body } = readRangeHead(reader);
+  const encoded = body.bytes(body.remaining);
+  const skipped = new ByteReader(encoded);
+  let lastKey: Uint8Array | null = null;
+  for (let i = 0; i < count; i++) {
+    if (i === count - 1) lastKey = skipped.bytes(skipped.u16());
+    else skipped.skip(skipped.u16());
+    skipped.skip(32);
+    skipped.skip(skipped.u32());
+  }
+  expectEnd(skipped);
+  function* items(): Iterable<RangeItem> {
+    for (const rest = new ByteReader(encoded); rest.remaining > 0;) yield readRangeItem(rest);
+  }
+  return { revision, more, lastKey, items: items() };
+}
+
+function readRangeHead(reader: ByteReader): { revision: number; more: boolean; count: number; body: ByteReader } {
+  const { status, revision, body } = readResponseEnvelope(reader);
+  if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a range`);
+  return { revision, more: bool.read(body), count: body.u32(), body };
+}
+
+function readRangeItem(body: ByteReader): RangeItem {
+  const key = body.bytes(body.u16());
+  return { key, state: readKeyState(body) };
 }
 
 /** Reads a history response; values are views. Throws {@link CorruptError}. */

@@ -61,7 +61,10 @@ export class Capacity {
   private uncachedBytesMin = 0;
 
   constructor(
-    private readonly node: Pick<Node, "id" | "hostedGroups" | "snapshottingGroups" | "storeOf" | "compactLog">,
+    private readonly node: Pick<
+      Node,
+      "id" | "hostedGroups" | "snapshottingGroups" | "storeOf" | "compactLog" | "releaseRetained"
+    >,
     private readonly resources: Resources,
   ) {
     this.memoryLimitBytes = resources.readMemoryLimit();
@@ -83,6 +86,14 @@ export class Capacity {
     this.diskAlarm = this.checkDisk();
     this.memoryAlarm = this.checkMemory();
     return this.alarms.length !== before;
+  }
+
+  /** Reads apply nothing, so their garbage could pass the limit between two measurements. */
+  relieveMemory(): void {
+    if (this.resources.residentBytes() <= residentShares.collect * this.memoryLimitBytes) return;
+    this.measureResident();
+    this.sizeCache(this.sum((memory) => pinnedBytes(memory) + memory.retained));
+    this.resources.cache.trim();
   }
 
   storage(): ReturnType<NodeHealth["storage"]> {
@@ -212,8 +223,10 @@ export class Capacity {
     const used = this.sum(pinnedBytes);
     const resident = this.measureResident();
     const { cache } = this.resources;
-    const room = Math.min(cacheShares.filled * budget - used, residentShares.cache * limit - this.uncachedBytesMin);
-    cache.bytesMax = Math.max(room, cacheShares.kept * budget);
+    const retained = this.sum((memory) => memory.retained);
+    if (retained > 0 && (used + retained > budget || this.diskAlarm !== null))
+      for (const group of this.node.hostedGroups) this.node.releaseRetained(group);
+    this.sizeCache(used + retained);
     const awaitsCache = this.memoryAlarm === null && this.isCacheShrinking;
     cache.trim();
     const low = `is low on memory (limit ${sizeText(limit)})`;
@@ -231,6 +244,15 @@ export class Capacity {
       );
     if (awaitsCache || resident <= hysteresis * residentShares.alarm * limit) return null;
     return this.alarm("process_too_large", `${low}: the process uses ${sizeText(resident)}`);
+  }
+
+  private sizeCache(usedBytes: number): void {
+    const { memoryLimitBytes: limit, memoryBudget: budget } = this;
+    const room = Math.min(
+      cacheShares.filled * budget - usedBytes,
+      residentShares.cache * limit - this.uncachedBytesMin,
+    );
+    this.resources.cache.bytesMax = Math.max(room, cacheShares.kept * budget);
   }
 
   /** The runtime lets garbage grow to a fifth of the data, which must not raise the alarm. */

@@ -142,6 +142,10 @@ export class HealthMonitor implements NodeHealth {
     this.options.clock.defer(this.options.collectGarbage);
   }
 
+  onGarbage(): void {
+    this.capacity.relieveMemory();
+  }
+
   historyBytesMax(group: GroupId): number {
     const known = this.historyLimits.get(group);
     if (known !== undefined) return known;

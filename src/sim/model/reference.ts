@@ -265,7 +265,10 @@ export class Reference {
 
   /** Checks a read's response: exactly what `query` selects at `index`. */
   checkRead(query: ReadQuery, index: Index, actual: ReadResponse): void {
-    const expected = expectedResponse(query, this.stateAt(this.positionOf(index)));
+    const state = this.stateAt(this.positionOf(index));
+    // A node may still have compacted changes, for the watchers of a large revision.
+    const isRetained = query.kind === "changes" && !("error" in actual);
+    const expected = expectedResponse(query, state, isRetained);
     check(
       isDeepStrictEqual(actual, expected),
       "C5",

@@ -18,9 +18,9 @@ export interface HistoricalView {
   find(span: KeySpan, revision: number): readonly FoundKey[];
 }
 
-export function expectedResponse(query: ReadQuery, view: HistoricalView): ReadResponse {
+export function expectedResponse(query: ReadQuery, view: HistoricalView, isRetained = false): ReadResponse {
   const { revision, compactedRevision } = view;
-  if (query.kind === "changes") return expectedChanges(view, query);
+  if (query.kind === "changes") return expectedChanges(view, query, isRetained);
   if (query.kind === "history") {
     const wanted = versionsOf(view, query.key, query.below ?? Infinity);
     const changes = wanted.slice(0, query.limit ?? Infinity).map((change) => reported(change, false));
@@ -52,10 +52,10 @@ export function versionsOf(view: HistoricalView, key: string, below = Infinity):
   return readable.filter((change) => change.revision < below);
 }
 
-function expectedChanges(view: HistoricalView, query: WatchQuery): ReadResponse {
+function expectedChanges(view: HistoricalView, query: WatchQuery, isRetained: boolean): ReadResponse {
   const { revision, compactedRevision } = view;
   const { from } = query;
-  if (from.revision <= compactedRevision) return { error: "COMPACTED", revision: compactedRevision };
+  if (from.revision <= compactedRevision && !isRetained) return { error: "COMPACTED", revision: compactedRevision };
   const changes = view.changesAfter(from.revision - 1);
   const first = changes.filter((change) => change.revision === from.revision).slice(from.skip);
   const later = changes.filter((change) => change.revision > from.revision);

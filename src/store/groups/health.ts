@@ -19,6 +19,8 @@ export interface NodeHealth {
   onApplied(group: GroupId, entry: Entry): void;
   /** Called after a group has released its state, to load a snapshot. */
   onReleased(): void;
+  /** Called after large requests have left much garbage. */
+  onGarbage(): void;
   /** The most history that fits into the memory of every member of the group. Bytes. */
   historyBytesMax(group: GroupId): number;
   /** Whether the disk has room for another snapshot of the group. */
@@ -37,6 +39,7 @@ export const noopHealth: NodeHealth = {
   reportedPolicyRevision: () => 0,
   onApplied: () => undefined,
   onReleased: () => undefined,
+  onGarbage: () => undefined,
   historyBytesMax: () => Infinity,
   hasRoomForSnapshot: () => true,
   diskReserveBytes: () => 0,

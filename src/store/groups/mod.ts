@@ -16,6 +16,7 @@ export type {
   MembershipOutcome,
   MembershipRequest,
   ReadOutcome,
+  ReadRoom,
   Rejection,
   RejectionReason,
   ReplicaStatus,

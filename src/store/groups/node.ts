@@ -5,6 +5,7 @@
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog, EventData } from "../../events/mod.ts";
 import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, KeyValueStore, ValueLoad } from "../mod.ts";
+import { bytesReadBy, responseBytesOf } from "../mod.ts";
 import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
 import type { GroupId, NodeId, RaftState, Server } from "../../raft/mod.ts";
@@ -12,7 +13,6 @@ import {
   type CatchUpState,
   assertLimits,
   type Clock,
-  type Consistency,
   type Group,
   type HostedGroup,
   type MembershipOutcome,
@@ -32,7 +32,7 @@ import { groupZero, HostedGroups } from "./hosted_groups.ts";
 import { NodeHeartbeats } from "./node_heartbeats.ts";
 import type { NodePorts } from "./ports.ts";
 import { type GuardedChange, type GuardedOutcome, NodeRemover } from "./removals.ts";
-import type { GroupView, NodeMetrics, NodeService, OpenImage } from "./service.ts";
+import type { GroupView, NodeMetrics, NodeRead, NodeService, OpenImage } from "./service.ts";
 import { LeaderBalancer } from "./leader_balancer.ts";
 import { SetbackDetector } from "./time_recorder.ts";
 import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
@@ -164,6 +164,7 @@ export class Node implements NodeService {
       term,
       leader,
       revision: store.revision,
+      compactedRevision: store.compactedRevision,
       appliedIndex: store.appliedIndex,
       isApplying: store.isApplying,
       ready: ready && catchUp.state === "current" && this.health.outOfService === null,
@@ -187,7 +188,17 @@ export class Node implements NodeService {
   }
 
   bytesReadBy(group: GroupId, commands: Uint8Array): number {
-    return this.inspect(group).role.kind === "leader" ? this.storeOf(group).bytesReadBy(commands) : 0;
+    return this.hosts(group) ? this.storeOf(group).bytesReadBy(commands) : bytesReadBy(null, commands);
+  }
+
+  responseBytesOf(group: GroupId, queries: Uint8Array): number {
+    return this.hosts(group) ? this.storeOf(group).responseBytesOf(queries) : responseBytesOf(null, queries);
+  }
+
+  /** Frees the compacted changes that watchers still read. */
+  releaseRetained(group: GroupId): void {
+    this.groupOf(group).machine.retention.releaseAll(this.clock.now());
+    this.turns.wake(this.groups.of(group));
   }
 
   isReadingDisk(group: GroupId): boolean {
@@ -343,13 +354,10 @@ export class Node implements NodeService {
     this.turns.wake(this.groups.of(group));
   }
 
-  read(
-    group: GroupId,
-    request: { readonly queries: Uint8Array; readonly count: number; readonly consistency: Consistency },
-    done: ReadRequest["done"],
-  ): void {
+  read(group: GroupId, request: NodeRead, done: ReadRequest["done"]): void {
     if (this.health.outOfService !== null) return done({ kind: "notApplied", reason: "stopping", leader: null });
-    this.groupOf(group).read({ queries: request.queries, count: request.count, done }, request.consistency);
+    const { queries, count, room, consistency } = request;
+    this.groupOf(group).read({ queries, count, room, done }, consistency);
     this.turns.wake(this.groups.of(group));
   }
 

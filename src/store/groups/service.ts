@@ -23,6 +23,7 @@ import type {
   MembershipRequest,
   PeerLoad,
   ReadOutcome,
+  ReadRoom,
   TransferOutcome,
   WriteOutcome,
   WriteRequest,
@@ -52,8 +53,10 @@ export interface NodeService {
   growthBy(group: GroupId, commands: Uint8Array): Steps<number>;
   /** How many keys the transactions in valid `commands` can visit, after other commands of `backlogBytes`. */
   scanCost(group: GroupId, commands: Uint8Array, backlogBytes: number): Steps<number>;
-  /** On a leader, the size of the values that valid `commands` will probably read; otherwise 0. */
+  /** The size of what valid `commands` will probably read. Accepts any group. */
   bytesReadBy(group: GroupId, commands: Uint8Array): number;
+  /** The probable size of the responses to valid `queries`. Accepts any group. */
+  responseBytesOf(group: GroupId, queries: Uint8Array): number;
   /** Starts to load the values on disk that valid `commands` will read. Null if there is nothing to wait for. */
   prefetch(group: GroupId, commands: Uint8Array): ValueLoad | null;
   /** The spaces other than `default`, as applied on this node. Each change produces a new object. */
@@ -88,11 +91,7 @@ export interface NodeService {
    */
   write(group: GroupId, request: WriteRequest, done: (outcome: WriteOutcome) => void): void;
   /** Answers `count` queries (wire/rpc_codec, already validated) at one index. The bytes must not change until `done`. */
-  read(
-    group: GroupId,
-    request: { readonly queries: Uint8Array; readonly count: number; readonly consistency: Consistency },
-    done: (outcome: ReadOutcome) => void,
-  ): void;
+  read(group: GroupId, request: NodeRead, done: (outcome: ReadOutcome) => void): void;
   /** Hands leadership to `to`, or to the most caught-up voter when null. Only the leader can. Ends within an election timeout. */
   transferLeader(group: GroupId, to: NodeId | null, done: (outcome: TransferOutcome) => void): void;
   /**
@@ -139,6 +138,14 @@ export interface NodeService {
   readonly servers: readonly Server[];
 }
 
+export interface NodeRead {
+  readonly queries: Uint8Array;
+  readonly count: number;
+  readonly consistency: Consistency;
+  /** Default: unlimited. */
+  readonly room?: ReadRoom | undefined;
+}
+
 /** A snapshot of the state and its log position. */
 export interface OpenImage {
   readonly meta: SnapshotMeta;
@@ -152,6 +159,8 @@ export interface GroupView {
   readonly term: Term;
   readonly leader: NodeId | null;
   readonly revision: number;
+  /** The oldest revision that can be read. */
+  readonly compactedRevision: number;
   readonly appliedIndex: Index;
   /** Whether an entry with a heavy command is partly applied. Reads see the previous state until it is complete. */
   readonly isApplying: boolean;

@@ -20,6 +20,7 @@ import type {
   PayloadFormat,
   Propose,
   QueryResult,
+  ReadRoom,
   InPlaceRestore,
 } from "../../driver/mod.ts";
 import {
@@ -36,6 +37,7 @@ import { LeaseExpiryManager } from "./lease_expiry.ts";
 import type { NodeLimits } from "./options.ts";
 import { TimeRecorder } from "./time_recorder.ts";
 import { Compactor } from "./compactor.ts";
+import { ChangeRetention } from "./change_retention.ts";
 
 /** The layout of the store's log entries. */
 export const storeFormat: PayloadFormat = {
@@ -68,6 +70,7 @@ export class StoreMachine implements ReplicatedMachine {
   readonly format = storeFormat;
   readonly leases: LeaseExpiryManager;
   readonly compactor: Compactor;
+  readonly retention: ChangeRetention;
   /** Called after each turn that changed the revision. */
   readonly revisionListeners = new Set<() => void>();
   /** Called for each page of a listing except the last, with the listing's revision. */
@@ -81,6 +84,8 @@ export class StoreMachine implements ReplicatedMachine {
   policyFloor: PolicyFloor = { revision: 0 };
   private readonly timeRecorder: TimeRecorder;
   private readonly onPage: (revision: number) => void;
+  private readonly onChanges: (revision: number) => void;
+  private readonly now: () => Millis;
   private announcedRevision = 0;
   /** The reads that wait for the disk, and whether a compaction waits for one of them. */
   waitingReads = 0;
@@ -112,6 +117,9 @@ export class StoreMachine implements ReplicatedMachine {
       this.compactor.holds.renew(revision, context.now());
       for (const listener of this.pageListeners) listener(revision);
     };
+    this.now = context.now;
+    this.retention = new ChangeRetention(store);
+    this.onChanges = (revision) => this.retention.onRead(revision, context.now());
     this.onTurnStart(1);
   }
 
@@ -162,6 +170,7 @@ export class StoreMachine implements ReplicatedMachine {
       const postpone = (): void => void (this.isPostponed = this.waitingReads > 0);
       if (revision > 0) for (const listener of this.compactionListeners) listener(revision, postpone);
       if (this.isWaiting) return false;
+      if (revision > 0) this.retention.beforeCompaction(this.now());
     }
     const stamp = entry.kind === "commands" ? payloadStamp(entry.payload) : 0;
     if (stamp !== 0 && stamp !== this.policyFloor.revision) this.policyFloor = { revision: stamp };
@@ -181,19 +190,19 @@ export class StoreMachine implements ReplicatedMachine {
     }
   }
 
-  query(queries: Uint8Array, responses: ByteWriter): QueryResult {
-    const end = this.store.read(queries, responses, this.readOptions(this.newReads));
+  query(queries: Uint8Array, responses: ByteWriter, room?: ReadRoom): QueryResult {
+    const end = this.store.read(queries, responses, this.readOptions(this.newReads, room));
     if (typeof end === "object")
-      return this.counted("next" in end ? end : { waitsFor: end, next: (into) => this.query(queries, into) });
+      return this.counted("next" in end ? end : { waitsFor: end, next: (into) => this.query(queries, into, room) });
     if (end !== "unfinished") return end === "needsClock" ? "needsLeader" : end;
     // The partial responses are dropped, so that reads hold no memory while they wait for their turn.
     const read = this.store.longRead(queries);
-    return (nextResponses) => this.continueRead(read, nextResponses);
+    return (nextResponses) => this.continueRead(read, nextResponses, room);
   }
 
-  private continueRead(read: LongRead, responses: ByteWriter): QueryResult {
-    const end = read.step(responses, this.readOptions(this.longReads));
-    const next = (nextResponses: ByteWriter): QueryResult => this.continueRead(read, nextResponses);
+  private continueRead(read: LongRead, responses: ByteWriter, room: ReadRoom | undefined): QueryResult {
+    const end = read.step(responses, this.readOptions(this.longReads, room));
+    const next = (nextResponses: ByteWriter): QueryResult => this.continueRead(read, nextResponses, room);
     if (typeof end === "object") return this.counted({ waitsFor: end, next });
     // An entry that waits may take long to finish, so the read begins again after it instead of polling.
     if (end === "unfinished") return read.isAtLeaseQuery && this.isApplying && this.isWaiting ? "unsettled" : next;
@@ -213,9 +222,10 @@ export class StoreMachine implements ReplicatedMachine {
     };
   }
 
-  private readOptions(budget: WorkBudget): ReadOptions {
+  private readOptions(budget: WorkBudget, room: ReadRoom | undefined): ReadOptions {
     const clock = this.leases.isLeading ? this.leases : null;
-    return { clock, responsesBytesMax: this.limits.responseBytesMax, onPage: this.onPage, budget };
+    const { onPage, onChanges } = this;
+    return { clock, responsesBytesMax: this.limits.responseBytesMax, onPage, onChanges, budget, room };
   }
 
   openRange(range: CursorRange): RangeCursor | null {
@@ -246,12 +256,13 @@ export class StoreMachine implements ReplicatedMachine {
   }
 
   get deadline(): Millis {
-    return this.leases.deadline;
+    return Math.min(this.leases.deadline, this.retention.deadline);
   }
 
   tick(now: Millis): void {
     this.leases.run(now);
     this.timeRecorder.tick();
+    this.retention.tick(now);
   }
 
   beforeWrite(stamp: number): void {

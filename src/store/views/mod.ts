@@ -5,4 +5,5 @@
 export type { HistoryView } from "./history_view.ts";
 export type { KeyView } from "./key_view.ts";
 export type { PinnedRows } from "./pinned_rows.ts";
+export type { RetainedChanges, RetainedRun } from "./retained_changes.ts";
 export { Views } from "./views.ts";

@@ -8,8 +8,10 @@ import { type KeyNumber, type KeyTable, noRow, type OrderedKeys, type Row, type 
 import { KeyView } from "./key_view.ts";
 import { PinnedRows } from "./pinned_rows.ts";
 import type { ViewPorts } from "./view_ports.ts";
+import { RetainedChanges } from "./retained_changes.ts";
 
 export class Views {
+  readonly retained: RetainedChanges;
   private keyViews: readonly KeyView[] = [];
   private historyViews: readonly HistoryView[] = [];
   private pins: readonly PinnedRows[] = [];
@@ -24,6 +26,10 @@ export class Views {
     private readonly table: KeyTable,
     private readonly versions: Versions,
   ) {
+    this.retained = new RetainedChanges(table, versions, {
+      row: (row) => this.discardUnretained(row),
+      key: (key) => this.discardUnretainedKey(key),
+    });
     this.ports = {
       table,
       versions,
@@ -54,7 +60,7 @@ export class Views {
     const pin = new PinnedRows(this.ports, () => {
       this.pins = this.pins.filter((other) => other !== pin);
       for (const row of pin.deferredRows.splice(0)) this.drop(row);
-      for (const key of pin.deferredKeys.splice(0)) this.discardKey(key);
+      for (const key of pin.deferredKeys.splice(0)) this.discardUnretainedKey(key);
     });
     this.pins = [...this.pins, pin];
     return pin;
@@ -72,12 +78,20 @@ export class Views {
 
   /** Frees `row` as soon as no view needs it. */
   discard(row: Row): void {
+    if (!this.retained.takeRow(row)) this.discardUnretained(row);
+  }
+
+  private discardUnretained(row: Row): void {
     if (this.isNeeded(row)) this.forgotten.add(row);
     else this.drop(row);
   }
 
   /** Removes `key`, which has no versions left, as soon as no view is open. */
   discardKey(key: KeyNumber): void {
+    if (!this.retained.takeKey(key)) this.discardUnretainedKey(key);
+  }
+
+  private discardUnretainedKey(key: KeyNumber): void {
     if (this.areOpen) this.deferredKeys.add(key);
     else this.deleteKey(key);
   }
@@ -90,7 +104,7 @@ export class Views {
 
   /** While its deletion was deferred, a key may have been written again, and even deleted again. */
   private deleteKey(key: KeyNumber): void {
-    if (!this.table.has(key) || this.table.newest(key) !== noRow) return;
+    if (!this.table.has(key) || this.table.newest(key) !== noRow || this.retained.holdsKey(key)) return;
     for (const pin of this.pins) if (pin.find(key) !== noRow) return void pin.deferredKeys.push(key);
     this.table.delete(key);
   }
