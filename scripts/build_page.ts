@@ -80,9 +80,8 @@ async function buildPage(): Promise<void> {
 }
 
 /** Two triangles: the sails of a proa. */
-const icon = `data:image/svg+xml,${encodeURIComponent(
-  '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><path fill="#0a5ba8" d="M9 1v10h6zM8 3v8H2z"/><path fill="#5f788a" d="M1 12h14l-3 3H4z"/></svg>',
-)}`;
+const icon =
+  "data:image/svg+xml,<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'><path fill='%230a5ba8' d='M9 1v10h6zM8 3v8H2z'/><path fill='%235f788a' d='M1 12h14l-3 3H4z'/></svg>";
 
 function digest(text: string): string {
   return `sha256-${createHash("sha256").update(text).digest("base64")}`;
