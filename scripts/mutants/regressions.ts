@@ -210,15 +210,15 @@ export const regressionMutants: readonly Mutant[] = [
   ),
   regression(
     "watchers do not wait for room in the output",
-    { file: "src/net/http/output_budget.ts", find: "if (bytes <= exemptBytesMax)", replace: "if (bytes >= 0)" },
+    { file: "src/protocols/etcd/range_watch.ts", find: "return isTaken;", replace: "return true;" },
     { file: largeEventTests, title: "waiting etcd watchers" },
   ),
   regression(
     "an overload cancels an etcd watch",
     {
       file: "src/protocols/etcd/range_watch.ts",
-      find: 'page.code === "OVERLOADED"',
-      replace: 'page.code === "INTERNAL"',
+      find: 'page.code !== "OVERLOADED"',
+      replace: 'page.code !== "INTERNAL"',
     },
     { file: largeEventTests, title: "outlasts an overload" },
   ),

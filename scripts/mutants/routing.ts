@@ -38,13 +38,13 @@ export const routingMutants: readonly Mutant[] = [
     "call.unsent = null",
     "",
   ),
-  mutant("a request is counted again for each attempt", router, "if (pending.counted) return true;", ""),
+  mutant("a request is counted again for each attempt", router, "pending.counted ||=", "pending.counted ="),
   mutant("a stop does not drain", assembly, "running.defer(() => drain(node, service))", ""),
   mutant(
     "a stop does not wait for forwarded writes",
     router,
     "if (this.pendingCount === 0) resolve();",
-    "if (this.pendingCount === this.countedRequests) resolve();",
+    "if (this.pendingCount === this.counted.count) resolve();",
   ),
   mutant(
     "a lease is checked while another user attaches a key",

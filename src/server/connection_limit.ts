@@ -1,8 +1,8 @@
 /** Bounds the clients of a node by its file descriptors: closes idle connections, refuses new ones, and logs both. */
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
-import { InputBudget } from "../net/http/input_budget.ts";
-import { outputLimitsFor, receivingBytesMaxFor } from "../net/http/limits.ts";
+import type { InputBudget } from "../net/http/input_budget.ts";
+import { outputLimitsFor } from "../net/http/limits.ts";
 import { OutputBudget } from "../net/http/output_budget.ts";
 import type { ConnectionLimit, ServerRequest } from "../net/http/types.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
@@ -12,6 +12,7 @@ import type { Access } from "../service/access/access.ts";
 import { groupZero } from "../service/group.ts";
 import { peerHeader } from "../service/routing/leader_connections.ts";
 import { forwardTargetOf } from "../service/routing/peer_http.ts";
+import type { MemoryBudget } from "../lib/memory/mod.ts";
 
 /** The minimum interval between warnings, so that clients cannot flood the log. Milliseconds. */
 const warningIntervalMs = 60_000;
@@ -37,7 +38,8 @@ export interface ConnectionLimitOptions {
   readonly logger: Logger;
   /** How many more files and connections the process could open when the service port began to listen. */
   readonly spareDescriptors: number;
-  readonly memoryLimitBytes: number;
+  readonly memory: MemoryBudget;
+  readonly input: InputBudget;
   readonly access: Access;
 }
 
@@ -61,15 +63,19 @@ export function newConnectionLimit(
     logger.log("warn", "client connection limit reached", { connections: connectionsMax(), ...counts, reason });
   };
   const slow = { closed: 0, loggedAt: -Infinity };
-  const output = new OutputBudget(() => {
-    slow.closed++;
-    if (clock.now() < slow.loggedAt + warningIntervalMs) return;
-    slow.loggedAt = clock.now();
-    logger.log("warn", "closing slow clients", { closed: slow.closed, reason: "too much output is unread" });
-  }, outputLimitsFor(options.memoryLimitBytes));
+  const output = new OutputBudget(
+    () => {
+      slow.closed++;
+      if (clock.now() < slow.loggedAt + warningIntervalMs) return;
+      slow.loggedAt = clock.now();
+      logger.log("warn", "closing slow clients", { closed: slow.closed, reason: "too much output is unread" });
+    },
+    outputLimitsFor(options.memory.bytesMax),
+    options.memory,
+  );
   return {
     output,
-    input: new InputBudget(receivingBytesMaxFor(options.memoryLimitBytes)),
+    input: options.input,
     connectionsMax,
     idleMsMin,
     reserve: { size: reserveSize, isPeer: (request) => isPeer(request, access) },

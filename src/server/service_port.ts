@@ -48,6 +48,8 @@ import type { JwtTokens } from "../auth/jwt.ts";
 import { TokenSharing, type TokenStorage } from "../service/access/token_sharing.ts";
 import type { FaultInjection } from "./fault_injection.ts";
 import { withTimeoutOrNull } from "../lib/sleep.ts";
+import { MemoryBudget, type Reservation } from "../lib/memory/mod.ts";
+import { ClientWork } from "../service/work.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;
@@ -115,7 +117,14 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     jwt: options.jwt ?? null,
     trust: tls?.trust ?? null,
   });
-  const router = new Router({ node, clock, platform, logger, limits, links, security, access });
+  const bodies = new BodyReceiver(clock, limits);
+  const { budget: input } = bodies;
+  const memory = new MemoryBudget(limits.workBytesMax, {
+    clock,
+    inputBytes: () => input.bytesMax - input.bytesLeft,
+    onGarbage: () => node.health.onGarbage(),
+  });
+  const router = new Router({ node, clock, platform, logger, limits, links, security, access, memory });
   const pipeline: Pipeline = new Pipeline({
     node,
     clock,
@@ -125,16 +134,22 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     raiseLevel: (call, level) => agreeOnLevel({ ...call, context }, level),
   });
   const { spareDescriptors = Infinity } = options;
-  const { memoryLimitBytes } = limits;
-  const connectionLimit = newConnectionLimit({ node, clock, logger, access, spareDescriptors, memoryLimitBytes });
+  const connectionLimit = newConnectionLimit({
+    node,
+    clock,
+    logger,
+    access,
+    spareDescriptors,
+    memory,
+    input,
+  });
   const { output } = connectionLimit;
   const newWatches = ({ name: space, id: group }: NamedSpace): Watches =>
-    new Watches({ node, clock, limits, access, output, space, group });
+    new Watches({ node, clock, limits, access, memory, space, group });
   const watches = newWatches({ name: defaultSpace, id: groupZero });
   const events = new EventStreams({ node, clock, limits });
   const snapshots = new SnapshotStreams({ node, clock, platform, limits });
   const surveys = new NodeSurveys({ node, clock, access, router, platform });
-  const bodies = new BodyReceiver(clock, limits);
   const requests = new RequestCounts();
   const { page = null } = options;
   const allRoutes = routesWith({
@@ -172,6 +187,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     platform,
     limits,
     bodies,
+    memory,
     output,
     requests,
     machine,
@@ -263,6 +279,7 @@ async function handleRequest(
   request: ServerRequest,
   upgrade: Upgrade,
 ): Promise<ServerResponse> {
+  let memory: Reservation | undefined;
   try {
     originCheck.check(request.headers);
     const deadline = context.clock.now() + timeoutOf(request.headers, context.limits);
@@ -282,7 +299,8 @@ async function handleRequest(
     const caller = context.access.callerOf(request);
     const label = `${request.method} ${matched.route ?? "other"}`;
     const forwardedTo = forwardTargetOf(request.headers);
-    const exchange = { context, routes, request, target, upgrade, deadline, caller, label, forwardedTo };
+    memory = context.memory.open(new ClientWork(caller, request.client));
+    const exchange = { context, routes, request, target, upgrade, deadline, caller, label, forwardedTo, memory };
     const rejection = route === undefined ? null : await awaitCaughtUp(exchange, route, inSpace?.name ?? defaultSpace);
     if (rejection !== null) return rejection;
     const identifyingAt = context.clock.now();
@@ -299,5 +317,7 @@ async function handleRequest(
     if (matched.route === null)
       deny({ context, caller: context.access.callerOf(request), label: `${request.method} other` }, error);
     return errorResponse(context, error);
+  } finally {
+    memory?.closeAfterTurn();
   }
 }

@@ -16,6 +16,8 @@ import { nodeTimeoutMs } from "./limits.ts";
 import type { ServiceRequest } from "./request.ts";
 import type { ForwardTarget } from "./routing/peer_http.ts";
 import type { AccessRequirement } from "../api/route_definition.ts";
+import type { Reservation } from "../lib/memory/mod.ts";
+import { smallUploadBytesMax } from "../net/http/upload.ts";
 
 export interface Call {
   readonly context: ServiceContext;
@@ -30,6 +32,10 @@ export interface Call {
   readonly idempotency?: { readonly id: RequestId; readonly fingerprint: Uint8Array | null } | undefined;
   /** Allows a value as large as the etcd API can store. */
   readonly hasLargeValue?: boolean;
+  /** Keeps the memory for the results of this call. Without it, they are counted only until the end of their turn. */
+  readonly memory?: Reservation | undefined;
+  /** See {@link ServiceRequest.pageBytesMax}. */
+  readonly pageBytesMax?: number;
   /** Set if another node forwarded the call: the role in which it addressed this node. */
   readonly forwardedTo?: ForwardTarget | undefined;
 }
@@ -187,6 +193,10 @@ function send<T>(
     isFromLeader,
     isLocal,
     hasLargeValue: call.hasLargeValue,
+    memory: call.memory,
+    pageBytesMax: call.pageBytesMax,
+    // Large writes take their turns in the memory budget, so the few that run at once can wait for the leader's queue.
+    waitsIfOverloaded: kind === "write" && call.memory !== undefined && body.length > smallUploadBytesMax,
   };
   return new Promise((resolve, reject) => {
     context.pipeline.submit(request, (outcome) => {

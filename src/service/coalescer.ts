@@ -7,12 +7,14 @@ import type { Rules } from "../auth/rules.ts";
 import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
-import { payloadHeaderBytesMax, resultsEnd } from "../wire/mod.ts";
+import { areSingleKeyCommands, payloadHeaderBytesMax, resultsEnd } from "../wire/mod.ts";
 import type { ServiceContext } from "./context.ts";
 import { nodeTimeoutMs } from "./limits.ts";
 import { deliver, isCausedByContent, type ServiceOutcome, type ServiceRequest } from "./request.ts";
 import type { RouteOutcome } from "./routing/router.ts";
 import { mark } from "../lib/simulation.ts";
+import type { Reservation } from "../lib/memory/mod.ts";
+import { smallUploadBytesMax } from "../net/http/upload.ts";
 
 /** Appends one command or query. It may throw a {@link ProaError}. */
 export type Encode = (writer: ByteWriter) => void;
@@ -42,6 +44,8 @@ interface MergedCall {
 const batchBytesMin = 1024;
 /** The usual size of a full log entry. */
 const batchBytesMax = 256 * 1024;
+/** A larger call runs on its own, so that no small call waits with it. Bytes. */
+const mergedBytesMax = 64 * 1024;
 /** Fewer reads are merged, because each may return a value of the maximum size. */
 const callsMax = { write: 1024, read: 32 } as const;
 /** With fewer calls in flight, waiting would add latency and save little. */
@@ -64,8 +68,8 @@ export class Coalescer {
     private readonly template: CallTemplate,
   ) {}
 
-  /** Throws what `encode` throws, and then does not call `done`. */
-  submit(encode: Encode, done: OnResponse): void {
+  /** Throws what `encode` throws, and then does not call `done`. A transaction that reads needs the `memory` of its call. */
+  submit(encode: Encode, done: OnResponse, memory?: Reservation): void {
     const batch = this.open ?? this.begin();
     const { writer, calls, rules } = batch;
     const start = writer.length;
@@ -76,13 +80,21 @@ export class Coalescer {
       throw error;
     }
     const call = { start, end: writer.length, done };
-    if (rules.enabled && !this.context.pipeline.accepts(this.single(batch, call))) {
-      const request = this.requestOf(writer.peek().slice(start), 1);
+    const isBulk = writer.length - start > mergedBytesMax || (memory !== undefined && this.readsMuch(batch, call));
+    if (isBulk || (rules.enabled && !this.context.pipeline.accepts(this.single(batch, call)))) {
+      const request = { ...this.requestOf(writer.peek().slice(start), 1), memory, isPaid: true };
       writer.truncate(start);
       return this.context.pipeline.submit(request, (outcome) => respond(call, outcome));
     }
     calls.push(call);
     if (writer.length > batchBytesMax || calls.length === callsMax[this.template.kind]) this.flush();
+  }
+
+  private readsMuch(batch: OpenBatch, call: MergedCall): boolean {
+    const { node, group, pipeline } = this.context;
+    const request = this.single(batch, call);
+    if (areSingleKeyCommands(request.body)) return false;
+    return pipeline.precheck(request) === null && node.bytesReadBy(group, request.body) > smallUploadBytesMax;
   }
 
   private begin(): OpenBatch {
@@ -103,7 +115,11 @@ export class Coalescer {
     const { writer, rules, calls } = batch;
     const { pipeline, router, clock } = this.context;
     this.expectedBytes = Math.max(batchBytesMin, Math.min(2 * batchBytesMax, Math.ceil(writer.length * 1.1)));
-    const merged = { ...this.requestOf(writer.peek().subarray(headroom.length), calls.length), inFrame: true };
+    const merged = {
+      ...this.requestOf(writer.peek().subarray(headroom.length), calls.length),
+      inFrame: true,
+      isMerged: true,
+    };
     const deadline = clock.now() + nodeTimeoutMs(merged.timeoutMs);
     // Without authentication only the format can be wrong, and one pass over the batch checks that.
     if (!rules.enabled && !pipeline.accepts(merged)) return this.split(batch, deadline);
@@ -143,7 +159,7 @@ export class Coalescer {
     const { pipeline, clock } = this.context;
     const timeoutMs = Math.max(1, Math.floor(deadline - clock.now()));
     for (const call of batch.calls)
-      pipeline.submit({ ...this.single(batch, call), timeoutMs }, (outcome) => respond(call, outcome));
+      pipeline.submit({ ...this.single(batch, call), timeoutMs, isPaid: true }, (outcome) => respond(call, outcome));
   }
 
   private single({ writer }: OpenBatch, { start, end }: MergedCall): ServiceRequest {

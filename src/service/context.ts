@@ -17,6 +17,7 @@ import type { Json } from "../api/types.ts";
 import type { ServicePlatform } from "./platform.ts";
 import type { OutputBudget } from "../net/http/output_budget.ts";
 import type { UsedCertificate } from "../net/tls/node_tls.ts";
+import type { MemoryBudget } from "../lib/memory/mod.ts";
 
 /** The service as seen from one space. This node may or may not host that space. */
 export interface ServiceContext {
@@ -33,6 +34,8 @@ export interface ServiceContext {
   readonly snapshots: SnapshotStreams;
   readonly surveys: NodeSurveys;
   readonly bodies: BodyReceiver;
+  /** The budget for all work in flight. */
+  readonly memory: MemoryBudget;
   /** The unsent output of all client connections. */
   readonly output: OutputBudget;
   readonly requests: RequestCounts;

@@ -244,3 +244,8 @@ export function responseTooLargeError(): ProaError {
     hint: "read fewer keys in one request",
   });
 }
+
+/** The error has no reason of its own, and may come from a node of an earlier release. */
+export function isResponseTooLarge({ message }: ProaError): boolean {
+  return message === responseTooLargeError().message;
+}

@@ -1,9 +1,14 @@
 /** Every limit of the service port, with its unit and its reason. */
 import { receivingBytesMaxFor } from "../net/http/limits.ts";
+import { rangeResponseBytesMax as rangePageBytesMax } from "../wire/mod.ts";
 
 export interface ServiceLimits {
   /** The memory that the process must stay under. */
   readonly memoryLimitBytes: number;
+  /** The budget for all work in flight: requests, responses, and the copies in between. Bytes. */
+  readonly workBytesMax: number;
+  /** The responses to one read of several queries, which are in memory together. Bytes. */
+  readonly readBytesMax: number;
   /** The default time that a request waits for a leader and a quorum. It covers a few elections. Milliseconds. */
   readonly timeoutMsDefault: number;
   /** The longest wait that a request may ask for, so that no client parks requests here. Milliseconds. */
@@ -18,7 +23,7 @@ export interface ServiceLimits {
   readonly batchResponseBytesMax: number;
   /** The keys and values in an etcd response that is assembled in memory. Bytes. */
   readonly rangeResponseBytesMax: number;
-  /** The total size of request bodies being received, which bounds the memory of slow or concurrent uploads. Bytes. */
+  /** The part of the budget for input that is being received, over all protocols. Bytes. */
   readonly receivingBytesMax: number;
   /** The largest WebSocket message: a batch must fit into one log entry. Bytes. */
   readonly messageBytesMax: number;
@@ -51,6 +56,8 @@ export interface ServiceLimits {
 
 export const defaultServiceLimits: ServiceLimits = {
   memoryLimitBytes: Infinity,
+  workBytesMax: 1024 * 1024 * 1024,
+  readBytesMax: 64 * 1024 * 1024,
   timeoutMsDefault: 5000,
   timeoutMsMax: 60_000,
   valueBytesMax: 1024 * 1024,
@@ -75,13 +82,21 @@ export const defaultServiceLimits: ServiceLimits = {
 
 /** The default limits, lowered to fit a memory limit. Building a response takes several times its size. */
 export function serviceLimitsFor(memoryLimitBytes: number): ServiceLimits {
-  const { rangeResponseBytesMax } = defaultServiceLimits;
+  const { workBytesMax, readBytesMax, rangeResponseBytesMax, heldBytesMax } = defaultServiceLimits;
   return {
     ...defaultServiceLimits,
     memoryLimitBytes,
+    workBytesMax: Math.min(workBytesMax, memoryLimitBytes / 4),
+    readBytesMax: Math.min(readBytesMax, memoryLimitBytes / 16),
+    heldBytesMax: Math.min(heldBytesMax, Math.max(16 * 1024 * 1024, memoryLimitBytes / 8)),
     rangeResponseBytesMax: Math.min(rangeResponseBytesMax, memoryLimitBytes / 32),
     receivingBytesMax: receivingBytesMaxFor(memoryLimitBytes),
   };
+}
+
+/** The size of a page that this node reads for a longer response, and of a response that it assembles at once. Bytes. */
+export function pieceSizesOf({ workBytesMax }: ServiceLimits): { readonly page: number; readonly assembled: number } {
+  return { page: Math.min(rangePageBytesMax, workBytesMax / 64), assembled: workBytesMax / 64 };
 }
 
 /**

@@ -9,7 +9,6 @@ import { resolveHost } from "./join/host_lookup.ts";
 export interface ServicePlatform extends Platform {
   readonly passwords: PasswordHasher;
   readonly cryptography: Cryptography;
-  residentBytes(): number;
   readonly resolveHost: typeof resolveHost;
   openBackupTarget(address: string, options: TargetOptions): Promise<BackupTarget>;
 }
@@ -18,7 +17,6 @@ export const systemServicePlatform: ServicePlatform = {
   ...systemPlatform,
   passwords: scryptHasher,
   cryptography: x509Cryptography,
-  residentBytes: () => process.memoryUsage.rss(),
   resolveHost,
   openBackupTarget: (address, options) => openTarget(address, { ...options, env: process.env }),
 };

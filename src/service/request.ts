@@ -5,6 +5,8 @@ import { reportInternalError } from "../net/http/failure_boundary.ts";
 import type { Index } from "../raft/mod.ts";
 import { type ChangesQuery, readResult, type RpcRequest } from "../wire/mod.ts";
 import type { Caller } from "./access/caller.ts";
+import type { Reservation } from "../lib/memory/mod.ts";
+import type { ClientConnection } from "../net/http/client_connection.ts";
 
 /** Encoded commands or queries. The service owns `body` until the request ends. */
 export interface ServiceRequest extends Omit<RpcRequest, "requestId" | "kind" | "proof"> {
@@ -13,6 +15,16 @@ export interface ServiceRequest extends Omit<RpcRequest, "requestId" | "kind" | 
   readonly caller?: Caller;
   /** Set if the writes of the connection must keep their order. */
   readonly connection?: object;
+  /** The connection that is charged for the memory of a request without {@link memory}. */
+  readonly client?: ClientConnection | undefined;
+  /** The caller's reservation, which has paid for `body`. It keeps the memory for the result after the request has ended. */
+  readonly memory?: Reservation | undefined;
+  /** Set if a reservation other than {@link memory} has paid for `body`. */
+  readonly isPaid?: boolean;
+  /** Lowers the size of a page that this node serves, for a caller that continues with the next page. Bytes. */
+  readonly pageBytesMax?: number | undefined;
+  /** Set for the merged small calls of several clients, which never wait for memory together. */
+  readonly isMerged?: boolean;
   /** Names the request in the audit log if it is denied. */
   readonly label?: string | undefined;
   /** Replaces the digest of the commands when a retry is compared with the first request under its id. */
@@ -43,6 +55,9 @@ export interface WatchPoll {
   readonly query: ChangesQuery;
   readonly timeoutMs: number;
   readonly caller: Caller;
+  readonly client?: ClientConnection | undefined;
+  /** Set if a poll that waits for memory keeps its place in the queue after its timeout. */
+  readonly outwaitsTimeout?: boolean;
   /** How often the poll was forwarded already. */
   readonly hops?: number;
   readonly label?: string | undefined;

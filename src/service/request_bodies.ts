@@ -6,6 +6,9 @@ import { invalidRequest, ProaError } from "../lib/errors.ts";
 import { readJson } from "../lib/json.ts";
 import type { Clock } from "../store/groups/mod.ts";
 import type { ServiceLimits } from "./limits.ts";
+import type { Reservation } from "../lib/memory/mod.ts";
+import { smallUploadBytesMax, Upload } from "../net/http/upload.ts";
+import { noMemoryError } from "./work.ts";
 
 export interface BodyRequest {
   /** Every error begins with "Cannot <action>: <what>". */
@@ -14,10 +17,16 @@ export interface BodyRequest {
   readonly bytesMax: number;
   /** The deadline for receiving the body, on the receiver's clock. */
   readonly deadline: number;
+  /** The reservation of the call, which takes memory for `copies` of a large body. */
+  readonly memory?: Reservation | undefined;
+  readonly copies?: number;
 }
 
+/** How many copies of a body exist until its write is complete. JSON is also decoded into text and into objects. */
+export const bodyCopies = { bytes: 4, json: 6 };
+
 export class BodyReceiver {
-  /** For the bytes that have arrived of all incomplete bodies. A declared length costs the client nothing, so it does not count. */
+  /** For the input that has arrived over any protocol. A declared length costs the client nothing, so it does not count. */
   readonly budget: InputBudget;
   private readonly clock: Clock;
 
@@ -37,10 +46,14 @@ export class BodyReceiver {
     const { body, client } = request;
     if (body === null) return new Uint8Array(0);
     const input = new InputBuffer();
+    const { memory, copies = bodyCopies.bytes, deadline } = bodyRequest;
+    let upload: Upload | null = null;
+    let isWaitingForMemory = false;
     let failure: ProaError | null = null;
     return new Promise((resolve, reject) => {
       const end = (): void => {
         cancelTimer();
+        upload?.cancel();
         input.skip();
         this.budget.release(holder);
       };
@@ -52,7 +65,16 @@ export class BodyReceiver {
         client,
         drop: (reason) => fail((reason === "late" ? timeoutError : overloaded)(bodyRequest)),
       };
-      const cancelTimer = this.clock.at(bodyRequest.deadline, () => holder.drop("late"));
+      const cancelTimer = this.clock.at(deadline, () =>
+        fail(isWaitingForMemory ? noMemoryError(bodyRequest.action) : timeoutError(bodyRequest)),
+      );
+      const hasFailed = (): boolean => failure !== null;
+      const awaitMemory = async (isGranted: Promise<boolean>): Promise<void> => {
+        isWaitingForMemory = true;
+        this.budget.hold(holder, input.length, "queued");
+        if (!(await isGranted)) throw noMemoryError(bodyRequest.action);
+        isWaitingForMemory = false;
+      };
       // After a failure, the loop ends with the next chunk, or with the response, when the server abandons the body.
       const read = async (): Promise<void> => {
         for await (const chunk of body) {
@@ -62,8 +84,15 @@ export class BodyReceiver {
             throw tooLarge(bodyRequest, `more than ${bodyRequest.bytesMax} bytes`);
           if (input.length === declared) continue; // the body is complete
           input.trim();
+          if (upload === null && memory !== undefined && input.length > smallUploadBytesMax) {
+            upload = new Upload(memory);
+            await awaitMemory(upload.begin(copies * (declared || Math.min(bodyRequest.bytesMax, 2 ** 20)), deadline));
+            if (hasFailed()) return upload.cancel();
+          }
           this.budget.hold(holder, input.length, "incomplete");
         }
+        if (memory !== undefined && input.length > smallUploadBytesMax)
+          await awaitMemory((upload ?? new Upload(memory)).complete(copies * input.length, deadline));
         resolve(new Uint8Array(input.bytes));
         end();
       };

@@ -21,6 +21,14 @@ export async function spend(weight: number): Promise<void> {
   if (budget.isSpent() || weight >= turnWeight) await budget.renewal;
 }
 
+/** The memory of a decoded key or version, without its bytes. */
+export const objectBytes = 256;
+
+/** A list in a JSON value whose items are produced while it is encoded. It can be encoded once. */
+export class LazyList<T> {
+  constructor(readonly items: Iterable<T>) {}
+}
+
 /** Whether `value` is too large for one slice. */
 export function isHeavy(value: unknown): boolean {
   return weightOf(value) > sliceWeightMax;
@@ -30,6 +38,7 @@ export function isHeavy(value: unknown): boolean {
 export function weightOf(value: unknown): number {
   if (typeof value === "string" || value instanceof Uint8Array) return value.length / bytesPerWeight;
   if (typeof value !== "object" || value === null) return 0;
+  if (value instanceof LazyList) return sliceWeightMax + 1;
   if (Array.isArray(value) && value.length > sliceWeightMax) return value.length;
   let weight = Array.isArray(value) ? value.length : 1;
   for (const part of Object.values(value)) if ((weight += weightOf(part)) > sliceWeightMax) break;
@@ -37,20 +46,26 @@ export function weightOf(value: unknown): number {
 }
 
 /** Consecutive parts of `items`. A heavy item gets a slice of its own. */
-export async function* slicesOf<T>(items: readonly T[]): AsyncGenerator<readonly T[]> {
-  for (let start = 0, end = 0; start < items.length; start = end) {
-    let weight = 0;
-    for (; end < items.length; end++) {
-      const added = Math.max(1, weightOf(items[end]));
-      if (end > start && weight + added > sliceWeightMax) break;
-      weight += added;
+export async function* slicesOf<T>(items: Iterable<T>): AsyncGenerator<readonly T[]> {
+  let slice: T[] = [];
+  let weight = 0;
+  for (const item of items) {
+    const added = Math.max(1, weightOf(item));
+    if (slice.length > 0 && weight + added > sliceWeightMax) {
+      await spend(weight);
+      yield slice;
+      slice = [];
+      weight = 0;
     }
-    await spend(weight);
-    yield items.slice(start, end);
+    slice.push(item);
+    weight += added;
   }
+  if (slice.length === 0) return;
+  await spend(weight);
+  yield slice;
 }
 
-export async function mapInSlices<T, U>(items: readonly T[], convert: (item: T) => U): Promise<U[]> {
+export async function mapInSlices<T, U>(items: Iterable<T>, convert: (item: T) => U): Promise<U[]> {
   const converted: U[] = [];
   for await (const slice of slicesOf(items)) for (const item of slice) converted.push(convert(item));
   return converted;
@@ -90,38 +105,4 @@ export async function concatInSlices(parts: readonly Uint8Array[]): Promise<Uint
     }
   }
   return whole;
-}
-
-/** The text of `JSON.stringify` for plain objects, lists and scalars, followed by `end`. */
-export async function jsonInSlices(value: unknown, end = ""): Promise<string | Uint8Array> {
-  if (!isHeavy(value)) return JSON.stringify(value) + end;
-  const parts: Uint8Array[] = [];
-  await appendJson(value, (text) => parts.push(Buffer.from(text)));
-  return concatInSlices([...parts, Buffer.from(end)]);
-}
-
-async function appendJson(value: unknown, append: (text: string) => void): Promise<void> {
-  if (typeof value !== "object" || value === null || !isHeavy(value)) {
-    await spend(weightOf(value));
-    return append(JSON.stringify(value));
-  }
-  let separator = "";
-  if (Array.isArray(value)) {
-    append("[");
-    for await (const slice of slicesOf<unknown>(value)) {
-      append(separator);
-      if (slice.length === 1) await appendJson(slice[0], append);
-      else append(JSON.stringify(slice).slice(1, -1));
-      separator = ",";
-    }
-    return append("]");
-  }
-  append("{");
-  for (const [name, part] of Object.entries(value)) {
-    if (part === undefined) continue;
-    append(`${separator}${JSON.stringify(name)}:`);
-    await appendJson(part, append);
-    separator = ",";
-  }
-  append("}");
 }

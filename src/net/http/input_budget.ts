@@ -2,9 +2,8 @@
  * Limits the memory and the time that waiting input takes. When the budget is exceeded, the input that has made no
  * progress for the longest time is dropped, so a client cannot keep others out by holding the budget.
  *
- * Input counts from its arrival until a handler takes it; a declared length does not count. There are three budgets:
- * HTTP bodies and JSON streams; the messages of each HTTP/2 listener; and WebSocket messages together with unprocessed
- * HTTP/1.1 input. An IP address that holds no more than an equal part of a budget loses nothing.
+ * Input counts from its arrival until a handler takes it; a declared length does not count. All protocols of a node
+ * share it, as a part of the memory budget. An IP address that holds no more than an equal part of a budget loses nothing.
  */
 import type { ClientConnection } from "./client_connection.ts";
 import { catchInternalErrors } from "./failure_boundary.ts";

@@ -35,10 +35,10 @@ export const defaultOutputLimits: OutputLimits = {
   stalledMs: 2000,
 };
 
-/** The default limits, lowered to fit a node's memory limit. */
-export function outputLimitsFor(memoryLimitBytes: number): OutputLimits {
-  const totalBytesMax = Math.min(defaultOutputLimits.totalBytesMax, memoryLimitBytes / 8);
-  const stalledBytesMax = Math.min(defaultOutputLimits.stalledBytesMax, totalBytesMax / 2);
+/** The default limits, lowered to fit a node's memory budget. Output beyond that budget comes from many small responses. */
+export function outputLimitsFor(workBytesMax: number): OutputLimits {
+  const totalBytesMax = Math.min(defaultOutputLimits.totalBytesMax, Math.max(workBytesMax, 16 * 1024 * 1024));
+  const stalledBytesMax = Math.min(defaultOutputLimits.stalledBytesMax, totalBytesMax / 4);
   return { ...defaultOutputLimits, totalBytesMax, stalledBytesMax };
 }
 

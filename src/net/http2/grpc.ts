@@ -7,6 +7,7 @@ import { grpcCodes, type GrpcStatus } from "./status.ts";
 import { StreamCall } from "./stream_call.ts";
 import type { ResponseStream, Http2Handler, RequestReceiver } from "./types.ts";
 import { UnaryCall } from "./unary_call.ts";
+import type { MemoryBudget } from "../../lib/memory/mod.ts";
 
 export interface GrpcOptions {
   /** By path: `/package.Service/Method`. */
@@ -15,6 +16,8 @@ export interface GrpcOptions {
   readonly messageBytesMax: number;
   /** The memory limit for all incoming messages that are incomplete or wait for their method. Bytes. */
   readonly receivingBytesMax: number;
+  /** The budgets that the node's other ports share. Default: an input budget of `receivingBytesMax`, and no waiting. */
+  readonly shared?: { readonly input: InputBudget; readonly memory: MemoryBudget };
   /**
    * Checks the headers first, and returns the status with which to reject the call. On a connection without TLS,
    * headers that were admitted once are not checked again.
@@ -37,7 +40,7 @@ export class GrpcHandler implements Http2Handler {
 
   constructor(private readonly options: GrpcOptions) {
     for (const [path, method] of options.methods) if (options.isPaced?.(path) === true) this.paced.add(method);
-    this.budget = new InputBudget(options.receivingBytesMax);
+    this.budget = options.shared?.input ?? new InputBudget(options.receivingBytesMax);
   }
 
   request(stream: ResponseStream, headers: readonly HeaderField[]): RequestReceiver {
@@ -55,6 +58,7 @@ export class GrpcHandler implements Http2Handler {
         method,
         messageBytesMax,
         budget: this.budget,
+        memory: this.options.shared?.memory,
         isPaced: this.paced.has(method),
       });
     const call = new StreamCall(stream, headers, { messageBytesMax, budget: this.budget });

@@ -9,6 +9,7 @@ import type { MessageSource } from "./sliced_message.ts";
 import type { HeaderField } from "./static_table.ts";
 import { grpcCodes, type GrpcStatus } from "./status.ts";
 import type { ResponseStream } from "./types.ts";
+import type { Reservation } from "../../lib/memory/mod.ts";
 
 /** Appends one message to the writer. */
 export type WriteMessage = (writer: ByteWriter) => void;
@@ -33,11 +34,15 @@ export interface GrpcCall extends CallHead {
 }
 
 export interface UnaryGrpcCall extends GrpcCall {
+  /** The reservation that has paid for a large request. It is closed when the call ends. */
+  readonly memory?: Reservation | null;
   /** Like {@link respond}, but encodes the message only as fast as the client reads it. Closes `source`. */
   respondFrom(source: MessageSource): void;
 }
 
 export interface StreamGrpcCall extends GrpcCall {
+  /** Takes ownership of the next part of a message, which `restBytes` more follow. No other message may be sent meanwhile. */
+  sendPart(part: Uint8Array, restBytes: number): void;
   /** Holds back messages and the end of the request stream, until each `pause` was followed by one `resume`. */
   pause(): void;
   resume(): void;

@@ -64,7 +64,7 @@ export class MessageReader {
   }
 
   /** The size of the first message with its prefix, or of the prefix while that is incomplete. */
-  private get firstBytes(): number {
+  get firstBytes(): number {
     return this.input.length < prefixBytes ? prefixBytes : prefixBytes + u32At(this.input.bytes, 1);
   }
 }

@@ -12,6 +12,10 @@ export interface MessageSource {
   writeNext(writer: ByteWriter, bytesMin: number): void;
   /** Called after each {@link writeNext} of a source that leaves gaps. The part is sent once it calls `done` without an error. After an error, the client is asked to retry. */
   complete?(writer: ByteWriter, done: (error: Error | null) => void): void;
+  /** Asked before each part. After false, `resume` is called once it is worth asking again. */
+  hasRoom?(resume: () => void): boolean;
+  /** Called when the stream has taken a part. */
+  onPartSent?(): void;
   /** Called when the call has ended for any reason. Must be idempotent. */
   close(): void;
 }
@@ -21,7 +25,7 @@ export const sliceBytes = 256 * 1024;
 
 export class SliceSender {
   /** Reused once the stream has sent the previous slice. */
-  private readonly slice = new ByteWriter(sliceBytes);
+  private slice = new ByteWriter(sliceBytes);
   private bytesLeft: number;
   private isScheduled = false;
 
@@ -58,6 +62,11 @@ export class SliceSender {
 
   private encode(): void {
     const { slice, source } = this;
+    if (source.hasRoom?.(() => this.unlessClosed(() => this.encode())) === false) {
+      if (slice.length === 0) this.slice = new ByteWriter(0); // a waiting response holds no buffer
+      return;
+    }
+    slice.reserve(sliceBytes - slice.length);
     const start = slice.length;
     source.writeNext(slice, sliceBytes - 16 * 1024); // the last item usually fits without growing the buffer
     const bytes = slice.length - start;
@@ -74,6 +83,7 @@ export class SliceSender {
     this.bytesLeft -= bytes;
     this.stream.write(slice.peek());
     slice.reset();
+    this.source.onPartSent?.();
     if (this.bytesLeft === 0) this.onSent();
     else this.resume();
   }

@@ -115,6 +115,12 @@ export class Http2Stream implements ResponseStream {
     this.maybeSendWindowUpdate();
   }
 
+  allow(bytes: number): void {
+    if (this.hasRequest || this.isAbandoned || this.isFinished || bytes <= 0) return;
+    this.port.sendWindowUpdate(this.id, bytes);
+    this.receivedBytes -= bytes;
+  }
+
   pace(start: () => void): void {
     this.port.pacer.add(this, start);
   }

@@ -2,10 +2,12 @@
 import type { DropReason, InputBudget, InputHolder } from "../http/input_budget.ts";
 import { TimeSlice } from "../http/time_slice.ts";
 import { Call, dropStatuses, type GrpcReceiver, type StreamGrpcCall } from "./grpc_call.ts";
-import { MessageReader } from "./message_reader.ts";
+import { MessageReader, prefixBytes } from "./message_reader.ts";
 import type { HeaderField } from "./static_table.ts";
 import type { GrpcStatus } from "./status.ts";
 import type { ResponseStream, RequestReceiver } from "./types.ts";
+import { assert } from "../../lib/assert.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
 
 /** Messages wait while the method has paused the call, the client has a backlog, or the time slice is spent. */
 export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall, InputHolder {
@@ -16,6 +18,8 @@ export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall,
   private awaitsDrain = false;
   /** Whether the client has ended its side, and the method has not been told yet. */
   private isEndPending = false;
+  /** What is missing of a message that is sent in parts. Bytes. */
+  private restBytes = 0;
 
   constructor(
     stream: ResponseStream,
@@ -25,6 +29,19 @@ export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall,
     super(stream, headers);
     this.reader = new MessageReader(messageBytesMax);
     this.budget = budget;
+  }
+
+  sendPart(part: Uint8Array, restBytes: number): void {
+    if (this.isFinished) return;
+    this.begin();
+    if (this.restBytes === 0) {
+      const prefix = new ByteWriter(prefixBytes);
+      prefix.u8(0); // not compressed
+      prefix.u32(part.length + restBytes);
+      this.stream.write(prefix.peek());
+    } else assert(part.length + restBytes === this.restBytes, "a message does not have its declared length");
+    this.restBytes = restBytes;
+    this.stream.write(part);
   }
 
   pause(): void {

@@ -51,6 +51,8 @@ export interface ResponseStream {
   /** Stops and restarts extending the client's window for this stream. */
   pause(): void;
   resume(): void;
+  /** Extends the client's window by `bytes` at once, for a message that is known to be larger. */
+  allow(bytes: number): void;
   /** Calls `start` when the connection has room for another response, unless the stream is cancelled first. */
   pace(start: () => void): void;
 }

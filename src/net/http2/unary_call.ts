@@ -7,15 +7,25 @@ import { type MessageSource, sliceBytes, SliceSender } from "./sliced_message.ts
 import type { HeaderField } from "./static_table.ts";
 import { grpcCodes } from "./status.ts";
 import type { ResponseStream, RequestReceiver } from "./types.ts";
+import type { MemoryBudget, Reservation } from "../../lib/memory/mod.ts";
+import { smallUploadBytesMax, Upload } from "../http/upload.ts";
 
 interface UnaryOptions {
   readonly method: GrpcMethod & { readonly kind: "unary" };
   readonly messageBytesMax: number;
   readonly budget: InputBudget;
+  readonly memory: MemoryBudget | undefined;
   readonly isPaced: boolean;
 }
 
+/** A large request is decoded, encoded as a command, and copied into the log and to each follower. */
+const requestCopies = 4;
+
 export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, InputHolder {
+  memory: Reservation | null = null;
+  private upload: Upload | null = null;
+  private isWaitingForMemory = false;
+  private isComplete = false;
   private sender: SliceSender | null = null;
   private isCancelled = false;
   /** Null before any data arrives, and if the message arrived in one chunk. */
@@ -59,6 +69,12 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
 
   closed(): void {
     this.sender?.close();
+    this.upload?.cancel();
+    this.memory?.closeAfterTurn();
+    this.dropInput();
+  }
+
+  private dropInput(): void {
     this.reader?.clear();
     this.message = null;
     this.options.budget.release(this);
@@ -88,7 +104,7 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
   }
 
   private start(message: Uint8Array): void {
-    if (!this.options.isPaced) return this.run(message);
+    if (!this.options.isPaced || this.memory !== null) return this.run(message); // a large request has had its turn
     this.message = message;
     this.stream.pace(() => {
       if (this.message !== null) this.run(this.message);
@@ -99,7 +115,7 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
   }
 
   private run(message: Uint8Array): void {
-    this.closed();
+    this.dropInput();
     this.hasStarted = true;
     this.cancelHandler = this.options.method.call(message, this);
   }
@@ -115,8 +131,30 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
     else if (isLast && !reader.hasMessage)
       this.end({ code: grpcCodes.internal, message: "a unary call has no request message" });
     if (this.isFinished) return this.closed();
-    if (isLast) return this.start(reader.take());
+    const isLarge = reader.firstBytes > smallUploadBytesMax + 1024 && this.options.memory !== undefined;
+    if (isLast && !isLarge) return this.start(reader.take());
+    this.isComplete = isLast;
+    if (isLarge && !this.isWaitingForMemory && (isLast || this.upload === null))
+      this.awaitMemory(reader).catch((error: unknown) => this.stream.fail(error));
     reader.trim();
-    budget.hold(this, reader.length, "incomplete");
+    budget.hold(this, reader.length, this.isWaitingForMemory ? "queued" : "incomplete");
+  }
+
+  /** Gives the client no window for the rest of a large message, and does not start the call, until there is memory. */
+  private async awaitMemory(reader: MessageReader): Promise<void> {
+    const { stream, client, options } = this;
+    if (options.memory === undefined) return;
+    this.memory ??= options.memory.open({ owner: options.memory.ownerOf(client), connection: client, kind: "call" });
+    const upload = (this.upload ??= new Upload(this.memory));
+    const bytes = requestCopies * reader.firstBytes;
+    this.isWaitingForMemory = true;
+    stream.pause();
+    if (!this.isComplete) await upload.begin(bytes);
+    if (this.isComplete) await upload.complete(bytes);
+    this.isWaitingForMemory = false;
+    if (this.isEnded()) return upload.cancel();
+    if (this.isComplete) return this.start(reader.take());
+    stream.allow(reader.firstBytes - reader.length);
+    options.budget.hold(this, reader.length, "incomplete");
   }
 }

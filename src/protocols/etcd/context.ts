@@ -8,6 +8,7 @@ import type { ResponseHeader } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import type { EtcdSettings } from "./settings.ts";
 import { requestTimeoutMs, type StoreAccess } from "./store_access.ts";
+import type { Reservation } from "../../lib/memory/mod.ts";
 
 /** Responds when there are changes, or at the timeout. Returns a function that cancels the poll. */
 export type Poll = ServiceContext["watches"]["poll"];
@@ -32,6 +33,17 @@ export interface EtcdContext {
   readonly clusterId: Id;
   /** The context for one stream, whose client stays authenticated while it is open; see `keepAuthenticated`. */
   readonly ofStream: () => EtcdContext;
+}
+
+/** The context for one call, or one step of a stream, whose results take memory from `memory`. */
+export function withMemory(context: EtcdContext, memory: Reservation): EtcdContext {
+  return {
+    ...context,
+    store: context.store.within(memory),
+    get term() {
+      return context.term;
+    },
+  };
 }
 
 /** A response header. `revision` defaults to this node's revision. */

@@ -17,6 +17,9 @@ import { JsonMessageError, parseMessage } from "./proto/json.ts";
 import { jsonTextInSlices } from "./proto/large_messages.ts";
 import { fieldsMaxOf } from "./request_size.ts";
 import type { ContextOf, Rpc, RpcCall, StreamRpc, UnaryRpc } from "./rpc.ts";
+import type { Reservation } from "../../lib/memory/mod.ts";
+import { withMemory } from "./context.ts";
+import { ClientWork } from "../../service/work.ts";
 
 /**
  * How long a stream's status waits for the first message. It exceeds the request timeout, so that a timeout gets its
@@ -34,7 +37,7 @@ const metadataPrefix = "grpc-metadata-";
 type StreamCall = Omit<RpcCall, "onGone">;
 
 /** Receives a request body, subject to the limits. */
-export type ReceiveBody = (request: ServerRequest) => Promise<Uint8Array>;
+export type ReceiveBody = (request: ServerRequest, memory: Reservation) => Promise<Uint8Array>;
 
 export class JsonGateway {
   private readonly rpcs = new Map<string, Rpc>();
@@ -72,20 +75,30 @@ export class JsonGateway {
     const { headers, client } = request;
     const metadata = (name: string): string | null => headers.get(name) ?? headers.get(metadataPrefix + name);
     let user: Caller | undefined;
+    let memory: Reservation | undefined;
     try {
       const context = this.contextOf({ client, metadata });
       ({ user } = context);
-      if (rpc.kind === "unary") return await this.call(rpc, request, { context, metadata });
-      return await this.stream(rpc, request, { context: context.ofStream(), metadata });
+      if (rpc.kind === "stream")
+        return await this.stream(rpc, request, { context: context.ofStream(), client, metadata });
+      memory = context.service.memory.open(new ClientWork(user, client));
+      return await this.call(rpc, request, { context: withMemory(context, memory), client, metadata }, memory);
     } catch (error) {
       return errorResponse(statusOf(error, user));
+    } finally {
+      memory?.closeAfterTurn();
     }
   }
 
-  private async call(rpc: UnaryRpc, request: ServerRequest, call: StreamCall): Promise<ServerResponse> {
+  private async call(
+    rpc: UnaryRpc,
+    request: ServerRequest,
+    call: StreamCall,
+    memory: Reservation,
+  ): Promise<ServerResponse> {
     const message = parseMessage(
       rpc.request,
-      await this.receive(request),
+      await this.receive(request, memory),
       fieldsMaxOf(rpc.request, call.context.settings),
     );
     if (rpc.purpose !== "probe") await confirmCredentials(call.context); // the message may come long after the headers
@@ -95,6 +108,7 @@ export class JsonGateway {
       .then((found) => jsonTextInSlices(rpc.response, found));
     const { listener: onDisconnect } = disconnect;
     if (onDisconnect === undefined) return new ServerResponse(await responseText, { headers: json });
+    memory.close(); // such a call may wait for hours
     const { promise: result, resolve, reject } = Promise.withResolvers<string | Uint8Array>();
     const fail = (error: EtcdError): void => {
       reject(error);

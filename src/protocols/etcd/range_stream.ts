@@ -2,7 +2,8 @@
 import type { MessageOf } from "./proto/schema.ts";
 import type { RangeStreamResponse, RangeRequest, KeyValue } from "./proto/kv_messages.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
-import { checkRange, isPlain, isDefaultOrder, RangeReader, keyOverheadBytes } from "./ranges.ts";
+import { isDefaultOrder, isPlain } from "./range_selection.ts";
+import { checkRange, RangeReader, keyOverheadBytes } from "./ranges.ts";
 import { EtcdError } from "./errors.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { rangeOf, keyValueOf } from "./key_values.ts";

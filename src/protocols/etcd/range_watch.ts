@@ -13,11 +13,14 @@ import {
 import type { EtcdContext } from "./context.ts";
 import { rangeOf } from "./key_values.ts";
 import { confirmCredentials } from "./permission.ts";
-import type { WatchCreateRequest } from "./proto/kv_messages.ts";
+import type { WatchCreateRequest, WatchResponse } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
-import { encodeEvent, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
+import { bytesOf, encodeEvent, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
 import { pause } from "../../lib/sleep.ts";
 import { pageSize } from "../../lib/simulation.ts";
+import type { Reservation, Work } from "../../lib/memory/mod.ts";
+import { CompactedError, sendLargeRevision, tooLargeReason } from "./large_revision.ts";
+import type { StoreAccess } from "./store_access.ts";
 
 /** The most revisions in one response from the history, as in etcd. */
 const batchRevisionsMax = 1000;
@@ -33,10 +36,19 @@ const overloadPauseMs = 100;
 
 const filters = { noPut: 0, noDelete: 1 } as const;
 
+/** The memory of an encoded event, without its bytes. */
+const eventOverheadBytes = 128;
+/** An event, the message that has it, and the copy that the socket keeps. JSON also has it as objects and as text. */
+const eventCopies = { grpc: 3, json: 7 };
+
+/** Why the server cancels a watch. */
+export type Cancellation = Partial<Pick<WatchResponse, "compact_revision" | "cancel_reason">>;
+
 /** What a watch needs from its stream. */
 export interface WatchOwner {
   readonly context: EtcdContext;
   readonly outbox: WatchOutbox;
+  readonly work: Work;
   /** Shared by all streams of the port. */
   readonly counts: { catchingUp: number };
   /** Schedules a call of {@link RangeWatch.catchUp}. */
@@ -51,6 +63,7 @@ export class RangeWatch implements Subscriber, Recipient {
   readonly startRevision: number;
   /** Whether events were sent in the current progress interval. */
   hasSent = false;
+  isStopped = false;
   /** Null while the watch is behind. */
   feed: ChangeFeed | null = null;
   private readonly wantsPuts: boolean;
@@ -58,9 +71,10 @@ export class RangeWatch implements Subscriber, Recipient {
   /** The revision from which the watch subscribed, or from which it must read the history. */
   private from = 0;
   private isReplaying = true;
-  private isStopped = false;
-  /** Whether the next response has waited for room in the node's output. */
-  private hasWaited = false;
+  /** Whether the watch has neither subscribed nor read the history yet. */
+  private isNew = true;
+  /** The reservation of the response that is being read from the history. */
+  private memory: Reservation | null = null;
 
   constructor(
     private readonly owner: WatchOwner,
@@ -89,12 +103,13 @@ export class RangeWatch implements Subscriber, Recipient {
     if (!feed.subscribe(this, { from, storeRevision })) return this.onDropped(from);
     this.feed = feed;
     this.from = from;
-    this.isReplaying = false;
+    this.isReplaying = this.isNew = false;
   }
 
   stop(): void {
     this.isStopped = true;
     this.feed?.unsubscribe(this);
+    if (this.owner.outbox.isClosed) this.memory?.close();
     this.owner.outbox.discard(this);
   }
 
@@ -107,8 +122,8 @@ export class RangeWatch implements Subscriber, Recipient {
       return this.onDropped(this.feed?.unsubscribe(this) ?? this.from);
     const events: Uint8Array[] = [];
     for (const change of changes) if (this.wants(change)) events.push(encodeEvent(change, this.range.previous));
-    // Events that join the queue of a busy stream are shared, and take no room.
-    if (outbox.isIdle && !context.service.output.admit(bytesOf(events), { hasWaited: false }))
+    // Events that join the queue of a busy stream are counted there.
+    if (outbox.isIdle && !this.takeForTurn(this.memoryOf(events)))
       return this.onDropped(this.feed?.unsubscribe(this) ?? this.from);
     this.deliver(events, changes.at(-1)?.state.modRevision ?? 0);
   }
@@ -120,76 +135,155 @@ export class RangeWatch implements Subscriber, Recipient {
   }
 
   /**
-   * Delivers one response from the history and resumes after it. If the history is compacted, returns the oldest revision
-   * from which a watch can start. Throws a {@link ProaError} if the history cannot be read.
+   * Delivers one response from the history and resumes after it, or returns why the watch must be cancelled. Throws if the
+   * history cannot be read.
    */
-  async catchUp(): Promise<number | null> {
-    const { counts, context } = this.owner;
+  async catchUp(): Promise<Cancellation | null> {
+    const { counts, context, work } = this.owner;
+    const memory = (this.memory = context.service.memory.open(work));
     counts.catchingUp++;
-    const outcome = await this.readBatch().finally(() => counts.catchingUp--);
-    if (typeof outcome !== "string") return outcome;
-    // The wait is part of the call, so that the stream reports no progress meanwhile.
-    if (outcome === "overloaded") await pause(context.service.clock, overloadPauseMs);
-    else await new Promise<void>((resolve) => context.service.output.whenRoom(resolve));
-    this.hasWaited = true;
-    if (!this.isStopped) this.owner.onUnsynced(this);
-    return null;
+    try {
+      return await this.readBatch(context.store.within(memory), memory);
+    } catch (error) {
+      if (!(error instanceof CompactedError)) throw error;
+      // Revision 1 has no changes, and counts as compacted in a store that was never compacted.
+      return error.revision === 1 ? this.finish([], 2) : { compact_revision: error.revision };
+    } finally {
+      counts.catchingUp--;
+      this.memory = null;
+      memory.closeAfterTurn();
+    }
   }
 
-  private async readBatch(): Promise<number | "overloaded" | "noRoom" | null> {
-    const batch = { events: [] as Uint8Array[], bytes: 0, revisions: 0, revision: 0 };
+  private async readBatch(store: StoreAccess, memory: Reservation): Promise<Cancellation | null> {
+    const { counts, context, outbox } = this.owner;
+    const { node, group, limits } = context.service;
+    // Compacted changes remain only for the watchers that were up to date.
+    const { compactedRevision = 0 } = this.isNew && node.hosts(group) ? node.view(group) : {};
+    if (this.from < compactedRevision) throw new CompactedError(compactedRevision);
+    const isOneMessage = !this.takesFragments && !outbox.sendsParts;
+    const gatheredBytesMax = Math.min(replayBytesMax, limits.workBytesMax / 16);
+    const revisionBytesMax = isOneMessage ? limits.rangeResponseBytesMax : gatheredBytesMax;
+    /** `start` is the position of the first event of `revision`. */
+    const batch = { events: [] as Uint8Array[], bytes: 0, revisions: 0, revision: 0, start: 0 };
     for (let position = { revision: this.from, skip: 0 }; ;) {
-      const page = await this.read(position);
-      if (this.isStopped) return null;
-      if (page instanceof ProaError) {
-        if (page.code === "OVERLOADED") return "overloaded"; // clients would not resume a watch after this error
-        if (page.code !== "COMPACTED" || page.revision === undefined) throw page;
-        // Revision 1 has no changes, and counts as compacted in a store that was never compacted.
-        return page.revision === 1 ? this.finish([], 2) : Math.max(page.revision, position.revision + 1);
-      }
-      const bytesMax = this.isReplaying && this.owner.counts.catchingUp <= replaysMax ? replayBytesMax : lagBytesMax;
+      const page = await this.read(store, position);
+      if (page === null || this.isStopped) return null;
+      this.isNew = false;
+      const bytesMax = Math.min(
+        gatheredBytesMax,
+        this.isReplaying && counts.catchingUp <= replaysMax ? Infinity : lagBytesMax,
+      );
       for (const change of page.changes) {
         const { modRevision } = change.state;
         if (!this.wants(change)) continue;
-        if (
-          modRevision !== batch.revision &&
-          (batch.bytes >= bytesMax || batch.revisions++ === pageSize(batchRevisionsMax))
-        )
-          return this.finish(batch.events, modRevision);
+        if (modRevision !== batch.revision) {
+          if (batch.bytes >= bytesMax || batch.revisions++ === pageSize(batchRevisionsMax))
+            return this.finish(batch.events, modRevision);
+          batch.start = batch.events.length;
+        }
         const event = encodeEvent(change, this.range.previous);
         batch.events.push(event);
         batch.bytes += event.length;
         batch.revision = modRevision;
       }
       position = page.next;
+      memory.add(this.memoryOf(batch.events) - memory.bytes);
       if (position.revision > page.revision && position.skip === 0) return this.finish(batch.events, position.revision);
+      const isUnfinished = position.revision === batch.revision;
+      if (
+        isUnfinished &&
+        batch.bytes + (isOneMessage ? eventOverheadBytes * batch.events.length : 0) > revisionBytesMax
+      ) {
+        if (batch.start > 0) return this.finish(batch.events.slice(0, batch.start), batch.revision);
+        if (isOneMessage) return { cancel_reason: tooLargeReason(revisionBytesMax) };
+        batch.events = [];
+        return this.sendRevision(batch.revision, store, memory);
+      }
+      await nextTurn(context.service.clock);
+    }
+  }
+
+  private async sendRevision(revision: number, store: StoreAccess, memory: Reservation): Promise<Cancellation | null> {
+    const { outbox } = this.owner;
+    const pages = (): AsyncIterable<Uint8Array[]> => this.pagesOf(revision, store, memory);
+    const reason = await sendLargeRevision({
+      outbox,
+      recipient: this,
+      revision: this.headerRevision(revision),
+      pages,
+      memory,
+    });
+    if (reason !== null) return { cancel_reason: reason };
+    this.hasSent = true;
+    if (!this.isStopped) this.resume(revision + 1);
+    return null;
+  }
+
+  /** Continues after a cancellation by the client, because a response that has begun must be complete. */
+  private async *pagesOf(revision: number, store: StoreAccess, memory: Reservation): AsyncGenerator<Uint8Array[]> {
+    for (let position = { revision, skip: 0 }; position.revision === revision;) {
+      memory.shrinkTo(0);
+      const page = await this.read(store, position);
+      if (page === null) return;
+      position = page.next;
+      const changes = page.changes.filter((change) => change.state.modRevision === revision && this.wants(change));
+      yield changes.map((change) => encodeEvent(change, this.range.previous));
       await nextTurn(this.owner.context.service.clock);
     }
   }
 
-  private async read(from: ChangesPosition): Promise<ChangesResponse | ProaError> {
-    const {
-      store,
-      level,
-      service: { node, spaces, space, group },
-    } = this.owner.context;
+  /** Null once the stream is closed. Throws {@link CompactedError}. */
+  private async read(store: StoreAccess, from: ChangesPosition): Promise<ChangesResponse | null> {
+    for (const { outbox, context } = this.owner; !outbox.isClosed;) {
+      const page = await this.readOnce(store, from);
+      if (!(page instanceof ProaError)) return page;
+      if (page.code === "COMPACTED" && page.revision !== undefined)
+        throw new CompactedError(page.revision === 1 ? 1 : Math.max(page.revision, from.revision + 1));
+      if (page.code !== "OVERLOADED") throw page;
+      await pause(context.service.clock, overloadPauseMs); // clients would not resume a watch after this error
+    }
+    return null;
+  }
+
+  private async readOnce(store: StoreAccess, from: ChangesPosition): Promise<ChangesResponse | ProaError> {
+    const { level, service, user } = this.owner.context;
+    const { node, spaces, space, group } = service;
     if (!spaces.has(group)) throw spaces.unknown(space);
     const query = { ...this.range, from, extended: node.hosts(group) || level.isAgreed };
     const reader = await store.read((writer) => writeChanges(writer, query), 1, "stale").catch(asProaError);
     if (reader instanceof ProaError) return reader;
-    const { service, user } = this.owner.context;
     if (mustConfirmChanges(service, user.credentials)) await confirmCredentials(this.owner.context);
     // A read in flight may outlast the removal of its node, but a watch may not.
     return service.access.trust?.checkRemoval(user.credentials) ?? changesOrError(reader.bytes(reader.remaining));
   }
 
-  private finish(events: Uint8Array[], next: number): "noRoom" | null {
-    const { router, group, output } = this.owner.context.service;
-    if (!output.admit(bytesOf(events), { hasWaited: this.hasWaited })) return "noRoom";
-    this.hasWaited = false;
-    this.deliver(events, Math.max(next - 1, router.viewOf(group).revision)); // as in etcd, the header has the current revision
+  private finish(events: Uint8Array[], next: number): null {
+    if (this.isStopped) return null;
+    this.deliver(events, this.headerRevision(next - 1));
     this.resume(next);
     return null;
+  }
+
+  /** As in etcd, the header of a response from the history has the current revision. */
+  private headerRevision(lastRevision: number): number {
+    const { router, group } = this.owner.context.service;
+    return Math.max(lastRevision, router.viewOf(group).revision);
+  }
+
+  private memoryOf(events: readonly Uint8Array[]): number {
+    const copies = this.owner.outbox.sendsParts ? eventCopies.grpc : eventCopies.json;
+    return copies * bytesOf(events) + eventOverheadBytes * events.length;
+  }
+
+  /** Whether there is memory for sending events in this turn. */
+  private takeForTurn(bytes: number): boolean {
+    const { context, work } = this.owner;
+    if (bytes <= context.service.memory.exemptBytesMax) return true;
+    const memory = context.service.memory.open(work);
+    const isTaken = memory.tryTake(bytes);
+    memory.closeAfterTurn();
+    return isTaken;
   }
 
   private wants({ state }: Change): boolean {
@@ -201,10 +295,6 @@ export class RangeWatch implements Subscriber, Recipient {
     this.hasSent = true;
     this.owner.outbox.add(this, { events, revision });
   }
-}
-
-function bytesOf(events: readonly Uint8Array[]): number {
-  return events.reduce((bytes, { length }) => bytes + length, 0);
 }
 
 /** The query of a watch, without its position. */

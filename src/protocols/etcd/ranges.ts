@@ -2,7 +2,7 @@
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { successor, nextStart } from "../../lib/key_order.ts";
-import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
+import { objectBytes, spend } from "../../service/slices.ts";
 import type { KeyRange, RangeItem } from "../../wire/mod.ts";
 import {
   readCountResponse,
@@ -13,13 +13,15 @@ import {
   writeRange,
 } from "../../wire/mod.ts";
 import { EtcdError, etcdError } from "./errors.ts";
-import { keyValueOf, noBytes, rangeOf } from "./key_values.ts";
+import { keyValueOf, rangeOf } from "./key_values.ts";
 import { type KeyValue, type RangeRequest, type RangeResponse, sortOrders, sortTargets } from "./proto/kv_messages.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import type { StoreAccess } from "./store_access.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
 import { sizeText } from "../../lib/size.ts";
 import { pagesOf } from "../../lib/pages.ts";
+import { isPlain, Selection } from "./range_selection.ts";
+import { isResponseTooLarge } from "../../service/errors.ts";
 
 /** The revisions and framing of one key in a response, approximately. */
 export const keyOverheadBytes = 32;
@@ -80,70 +82,20 @@ async function readWith(reader: RangeReader, request: RangeRequest): Promise<Fou
 async function readAndSelect(request: RangeRequest, range: KeyRange, reader: RangeReader): Promise<FoundRange> {
   const byValue = sortTargets[request.sort_target] === "VALUE";
   const defersValues = request.limit > 0 && !request.keys_only && !byValue;
-  const all = await reader.items(range, { limit: null, keysOnly: defersValues || (request.keys_only && !byValue) });
-  const { kvs, more } = await filterAndSort(all.kvs, request);
+  const keysOnly = defersValues || (request.keys_only && !byValue);
+  const selection = new Selection(request);
+  const kept = new KeptKeys(reader.store);
+  let count = 0;
+  for await (const { items } of reader.pages(range, { limit: null, keysOnly })) {
+    count += items.length;
+    await selection.add(items.map(({ key, state }) => keyValueOf(key, state, { keysOnly })));
+    if (selection.hasSurplus && !kept.fits(selection.candidates)) await selection.dropSurplus();
+    kept.set(selection.candidates);
+  }
+  const { kvs, more } = await selection.finish();
   const selected = defersValues ? await reader.withValues(kvs) : kvs;
-  return { revision: reader.revision, kvs: selected, more, count: all.kvs.length };
+  return { revision: reader.revision, kvs: selected, more, count };
 }
-
-/** Filters and sorts the keys of a range, which are given in key order, as the request specifies. */
-export async function filterAndSort(
-  all: readonly KeyValue[],
-  request: RangeRequest,
-): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
-  const filtered = hasFilters(request)
-    ? await filterInSlices(all, (kv) => matchesFilters(kv, request))
-    : limitsBeforeSorting(request)
-      ? all.slice(0, request.limit + 1)
-      : all;
-  const sorted = isDefaultOrder(request) ? filtered : await sortInSlices(filtered, orderOf(request));
-  const more = request.limit > 0 && sorted.length > request.limit;
-  const limited = more ? sorted.slice(0, request.limit) : sorted;
-  return { kvs: request.keys_only ? await mapInSlices(limited, (kv) => ({ ...kv, value: noBytes })) : limited, more };
-}
-
-/** As in etcd, a request with a sort target but no sort order sorts only the first `limit` + 1 keys. */
-function limitsBeforeSorting({ sort_order: order, sort_target: target, limit }: RangeRequest): boolean {
-  return limit > 0 && sortOrders[order] === "NONE" && sortTargets[target] !== "KEY";
-}
-
-/** Whether the request wants keys in ascending order, unfiltered. */
-export function isPlain(request: RangeRequest): boolean {
-  return isDefaultOrder(request) && !hasFilters(request);
-}
-
-export function isDefaultOrder({ sort_order: order, sort_target: target }: RangeRequest): boolean {
-  return sortTargets[target] === "KEY" && sortOrders[order] !== "DESCEND";
-}
-
-function hasFilters(request: RangeRequest): boolean {
-  const { min_mod_revision, max_mod_revision, min_create_revision, max_create_revision } = request;
-  return min_mod_revision !== 0 || max_mod_revision !== 0 || min_create_revision !== 0 || max_create_revision !== 0;
-}
-
-function matchesFilters({ mod_revision: mod, create_revision: create }: KeyValue, request: RangeRequest): boolean {
-  const { min_mod_revision, max_mod_revision, min_create_revision, max_create_revision } = request;
-  return (
-    (max_mod_revision === 0 || mod <= max_mod_revision) &&
-    (min_mod_revision === 0 || mod >= min_mod_revision) &&
-    (max_create_revision === 0 || create <= max_create_revision) &&
-    (min_create_revision === 0 || create >= min_create_revision)
-  );
-}
-
-function orderOf({ sort_order, sort_target }: RangeRequest): (a: KeyValue, b: KeyValue) => number {
-  const sign = sortOrders[sort_order] === "DESCEND" ? -1 : 1;
-  const compare = comparisons[sortTargets[sort_target] ?? "KEY"];
-  return (a, b) => sign * compare(a, b);
-}
-
-const comparisons: Readonly<Record<(typeof sortTargets)[number], (a: KeyValue, b: KeyValue) => number>> = {
-  KEY: (a, b) => Buffer.compare(a.key, b.key),
-  VERSION: (a, b) => a.version - b.version,
-  CREATE: (a, b) => a.create_revision - b.create_revision,
-  MOD: (a, b) => a.mod_revision - b.mod_revision,
-  VALUE: (a, b) => Buffer.compare(a.value, b.value),
-};
 
 /** Reads everything at one revision: the requested revision, or that of the first response. */
 export class RangeReader {
@@ -151,7 +103,7 @@ export class RangeReader {
   revision = 0;
 
   constructor(
-    private readonly store: StoreAccess,
+    readonly store: StoreAccess,
     private readonly consistency: "linearizable" | "stale",
     private at: number | null,
   ) {}
@@ -162,28 +114,38 @@ export class RangeReader {
     { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
   ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
     const kvs: KeyValue[] = [];
-    const budget = new ResponseBudget(this.store);
+    const kept = new KeptKeys(this.store);
     let hasMore = false;
     for await (const { items, next } of this.pages(range, { limit, keysOnly })) {
-      const page = items.map(({ key, state }) => keyValueOf(key, state, { keysOnly }));
-      budget.spend(page);
-      for (const kv of page) kvs.push(kv);
+      for (const { key, state } of items) kvs.push(keyValueOf(key, state, { keysOnly }));
+      kept.set(kvs);
       hasMore = next !== null;
     }
     return { kvs, more: hasMore };
   }
 
-  /** Reads the range in pages. */
-  pages(
+  /** Reads the range in pages. The memory of each page returns to the call's reservation when the next is requested. */
+  async *pages(
     range: KeyRange,
     { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
   ): AsyncGenerator<{ readonly items: readonly RangeItem[]; readonly next: Uint8Array | null }> {
-    return pagesOf({ start: range.start, limit }, async ({ start, limit: left }) => {
+    const { memory } = this.store;
+    const pages = pagesOf({ start: range.start, limit }, async ({ start, limit: left }) => {
       const limit = Math.min(left ?? Infinity, pageSize(pageKeysMax));
+      const bytesBefore = memory?.bytes ?? 0;
       const { items, more } = await this.page({ start, end: range.end }, { limit, keysOnly });
+      memory?.add(objectBytes * items.length);
+      const heldBytes = (memory?.bytes ?? 0) - bytesBefore;
       await spend(items.length + 1);
-      return { items, next: nextStart(more, items.at(-1)?.key) };
+      return { items, next: nextStart(more, items.at(-1)?.key), heldBytes };
     });
+    for await (const page of pages) {
+      try {
+        yield page;
+      } finally {
+        memory?.give(page.heldBytes);
+      }
+    }
   }
 
   /** How many keys there are in the range. */
@@ -207,12 +169,15 @@ export class RangeReader {
       const keys = kvs.slice(begin, begin + pageSize(valuesPerBatch));
       const responses = await this.query((writer) => {
         for (const { key } of keys) writeGetAt(writer, { key, revision: this.at });
-      }, keys.length);
+      }, keys.length).catch((error: unknown) => {
+        throw error instanceof ProaError && isResponseTooLarge(error) ? tooLarge(this.store.responseBytesMax) : error;
+      });
       for (const { key } of keys) {
         const { state } = readGetResponse(responses);
         if (state !== null) found.push(keyValueOf(key, state));
       }
       budget.spend(found.slice(begin));
+      this.store.memory?.add(memoryOf(found.slice(begin)) / 2); // the read has kept the other half
       await spend(keys.length);
     }
     return found;
@@ -238,6 +203,41 @@ export class RangeReader {
     if (this.revision === 0) this.revision = revision;
     this.at ??= revision;
   }
+}
+
+/** Applies the size limit of a response to a list that changes, and keeps memory for it in the call's reservation. */
+class KeptKeys {
+  private list: readonly KeyValue[] = [];
+  private count = 0;
+  private bytes = 0;
+  private heldBytes = 0;
+
+  constructor(private readonly store: StoreAccess) {}
+
+  /** A list that was passed before must only have grown since. */
+  fits(kvs: readonly KeyValue[]): boolean {
+    if (kvs !== this.list || kvs.length < this.count) this.count = this.bytes = 0;
+    this.list = kvs;
+    for (const { key, value } of kvs.slice(this.count)) this.bytes += keyOverheadBytes + key.length + value.length;
+    this.count = kvs.length;
+    return this.bytes <= this.store.responseBytesMax;
+  }
+
+  /** Throws if the list exceeds the limit. */
+  set(kvs: readonly KeyValue[]): void {
+    if (!this.fits(kvs)) throw tooLarge(this.store.responseBytesMax);
+    const bytes = responseCopies * this.bytes + objectBytes * kvs.length;
+    this.store.memory?.add(bytes - this.heldBytes);
+    this.heldBytes = bytes;
+  }
+}
+
+/** The keys and values, their encoded parts, the whole message, and the copy that is sent. */
+const responseCopies = 4;
+
+/** The memory that `kvs` take until their response is sent. */
+export function memoryOf(kvs: readonly KeyValue[]): number {
+  return kvs.reduce((bytes, { key, value }) => bytes + objectBytes + responseCopies * (key.length + value.length), 0);
 }
 
 /** Applies the size limit of a response to all ranges of a transaction together. */

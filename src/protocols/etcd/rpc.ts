@@ -13,17 +13,21 @@ import {
   type UnaryGrpcCall,
 } from "../../net/http2/mod.ts";
 import { isHeavy } from "../../service/slices.ts";
-import type { EtcdContext } from "./context.ts";
+import { type EtcdContext, withMemory } from "./context.ts";
 import { etcdError, statusOfError, statusOfFailure } from "./errors.ts";
 import { decodeMessage, writeMessage } from "./proto/binary.ts";
 import { encodeInSlices } from "./proto/large_messages.ts";
 import type { Fields, MessageOf, MessageType } from "./proto/schema.ts";
 import { fieldsMaxOf } from "./request_size.ts";
+import type { ClientConnection } from "../../net/http/client_connection.ts";
+import { ClientWork } from "../../service/work.ts";
 
 /** The properties of a call besides its messages. */
 export interface RpcCall {
   /** The store and services, bound to the client's identity. */
   readonly context: EtcdContext;
+  /** Is charged for the memory of the call. */
+  readonly client?: ClientConnection | undefined;
   /** A request header, by its lowercase name; null if it is absent. */
   readonly metadata: (name: string) => string | null;
   /** Called at most once, if the client cancels or disconnects before the call ends. */
@@ -59,6 +63,8 @@ export interface Sink<S> {
   send(message: S): void;
   /** Sends a message that is already in protobuf form. Only gRPC streams have this. */
   readonly sendEncoded?: GrpcCall["send"];
+  /** Sends a message in protobuf form in parts. Only gRPC streams have this. */
+  readonly sendPart?: StreamGrpcCall["sendPart"];
   end(status?: GrpcStatus): void;
   /** The output that the client has not read yet. Bytes. */
   readonly unreadBytes: number;
@@ -184,6 +190,7 @@ function delegateTo<S>(sink: Sink<S>): Omit<Sink<S>, "unreadBytes"> {
   return {
     send: (message) => sink.send(message),
     ...(sink.sendEncoded && { sendEncoded: sink.sendEncoded }),
+    ...(sink.sendPart && { sendPart: sink.sendPart }),
     end: (status) => sink.end(status),
     pause: () => sink.pause(),
     resume: () => sink.resume(),
@@ -241,16 +248,28 @@ function runUnary(
     hasResponded = true;
     call.respondFrom(source);
   };
-  const rpcCall: RpcCall = { context, metadata, respondFrom, onGone: (listener) => (disconnect.listener = listener) };
-  const fail = (error: unknown): void => call.end(statusOfFailure(error, context.user));
+  const work = new ClientWork(context.user, call.client);
+  const memory = call.memory ?? context.service.memory.open(work);
+  memory.work = work;
+  const onGone: RpcCall["onGone"] = (listener) => {
+    disconnect.listener = listener;
+    memory.close(); // such a call may wait for hours
+  };
+  const rpcCall: RpcCall = { context: withMemory(context, memory), client: call.client, metadata, respondFrom, onGone };
+  const fail = (error: unknown): void => {
+    memory.close();
+    call.end(statusOfFailure(error, context.user));
+  };
   try {
     rpc
       .handle(decodeMessage(rpc.request, message, fieldsMaxOf(rpc.request, context.settings)), rpcCall)
       .then(async (result) => {
-        if (hasResponded) return;
-        if (!isHeavy(result)) return call.respond((writer) => writeMessage(writer, rpc.response, result));
-        const encoded = await encodeInSlices(rpc.response, result);
-        call.respond((writer) => writer.bytes(encoded));
+        if (hasResponded) return memory.close();
+        const encoded = isHeavy(result) ? await encodeInSlices(rpc.response, result) : null;
+        call.respond((writer) =>
+          encoded === null ? writeMessage(writer, rpc.response, result) : writer.bytes(encoded),
+        );
+        memory.closeAfterTurn();
       })
       .catch(fail);
   } catch (error) {
@@ -265,10 +284,11 @@ function openStream(
   context: EtcdContext,
 ): ReturnType<Extract<GrpcMethod, { kind: "stream" }>["open"]> {
   const receiver = rpc.open(
-    { context, metadata: (name) => call.metadata(name) },
+    { context, client: call.client, metadata: (name) => call.metadata(name) },
     {
       send: (result) => call.send((writer) => writeMessage(writer, rpc.response, result)),
       sendEncoded: (write) => call.send(write),
+      sendPart: (part, restBytes) => call.sendPart(part, restBytes),
       end: (status) => call.end(status),
       pause: () => call.pause(),
       resume: () => call.resume(),

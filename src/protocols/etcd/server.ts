@@ -18,7 +18,7 @@ import { Compactions } from "./compactions.ts";
 import { withMetrics } from "./call_metrics.ts";
 import { electionService } from "./election_service.ts";
 import { leaderPatience, withInterceptors } from "./interceptors.ts";
-import { forbidden, JsonGateway } from "./json_gateway.ts";
+import { forbidden, JsonGateway, type ReceiveBody } from "./json_gateway.ts";
 import { JsonWebSocket, subprotocolHeaders } from "./json_web_socket.ts";
 import { kvService } from "./kv_service.ts";
 import { leaseService } from "./lease_service.ts";
@@ -40,15 +40,20 @@ import { featureLevels } from "../../wire/mod.ts";
 import type { Listen } from "../../net/http/stream.ts";
 import { healthService } from "./health_service.ts";
 import { watchBackendQuota } from "./quota.ts";
+import { bodyCopies } from "../../service/request_bodies.ts";
 
 const http2Limits = {
   streamsMax: 10_000,
-  streamWindowBytes: 4 * 1024 * 1024,
   connectionWindowBytes: 16 * 1024 * 1024,
   headerBytesMax: 64 * 1024,
   unsentBytesMax: 256 * 1024,
   controlBytesMax: 8 * 1024 * 1024,
 };
+
+/** What a client may send of a large request before the memory budget admits it. */
+function streamWindowBytesFor(memoryLimitBytes: number): number {
+  return Math.floor(Math.min(4 * 1024 * 1024, Math.max(128 * 1024, memoryLimitBytes / 2048)));
+}
 
 /** Requests that can have large responses. A connection delays them while its client is not reading. */
 const pacedPaths = /^\/(?:etcdserverpb\.KV\/(?:Range|Txn)|v3\w*\/kv\/(?:range|txn)|metrics)/;
@@ -125,11 +130,13 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const rpcs = rpcsOf(members, traffic, compactions)
     .map((rpc) => withInterceptors(rpc, members, patience))
     .map((rpc) => withMetrics(rpc, service.requests, traffic));
-  const receive = (request: ServerRequest): Promise<Uint8Array> =>
+  const receive: ReceiveBody = (request, memory) =>
     service.bodies.receive(request, {
       action: "read the request",
       what: "the body",
       bytesMax: jsonBytesMax,
+      memory,
+      copies: bodyCopies.json,
       deadline: clock.now() + service.limits.timeoutMsDefault,
     });
   const peers = new PeerSamples(service);
@@ -203,7 +210,8 @@ function serve(
           if (tls !== null) checkClient(call.client, "/", tls);
         }),
       ),
-    limits: http2Limits,
+    shared: { input: service.bodies.budget, memory: service.memory },
+    limits: { ...http2Limits, streamWindowBytes: streamWindowBytesFor(service.limits.memoryLimitBytes) },
     isPaced: (path) => pacedPaths.test(path),
     fetch,
   });

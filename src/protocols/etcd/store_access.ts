@@ -8,6 +8,8 @@ import { type CallTemplate, Coalescer } from "../../service/coalescer.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { type CommandResult, readResult } from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
+import type { Reservation } from "../../lib/memory/mod.ts";
+import { pieceSizesOf } from "../../service/limits.ts";
 
 /** The request timeout of etcd. Clients with a shorter deadline give up on their own. Milliseconds. */
 export const requestTimeoutMs = 7000;
@@ -19,15 +21,27 @@ export type Callback<T> = (outcome: T | ProaError) => void;
 
 export class StoreAccess {
   private readonly writes: Coalescer;
-  private readonly gets: Partial<Record<Consistency, Coalescer>> = {};
+  private readonly gets: Partial<Record<Consistency, Coalescer>>;
 
   constructor(
     private readonly service: ServiceContext,
     private readonly caller: Caller,
     /** The newest revision of a write that this port acknowledged to any client of the space. */
     readonly acknowledged: { revision: number },
+    /** Set for one call: the access of its client, and the reservation that keeps the memory for its results. */
+    private readonly call: { readonly client: StoreAccess; readonly memory: Reservation } | null = null,
   ) {
-    this.writes = new Coalescer(service, this.template("write", "linearizable"));
+    this.writes = call?.client.writes ?? new Coalescer(service, this.template("write", "linearizable"));
+    this.gets = call?.client.gets ?? {};
+  }
+
+  /** The same access for one call. */
+  within(memory: Reservation): StoreAccess {
+    return new StoreAccess(this.service, this.caller, this.acknowledged, { client: this, memory });
+  }
+
+  get memory(): Reservation | undefined {
+    return this.call?.memory;
   }
 
   /** The size limit of a response that is assembled in memory. */
@@ -49,12 +63,16 @@ export class StoreAccess {
 
   /** Runs the command that `append` writes. Throws what `append` throws. */
   write(append: Append, done: Callback<CommandResult>): void {
-    this.writes.submit(append, (outcome) => {
-      if (outcome instanceof ProaError) return done(outcome);
-      const result = readResult(outcome);
-      this.acknowledged.revision = Math.max(this.acknowledged.revision, result.revision);
-      done(result);
-    });
+    this.writes.submit(
+      append,
+      (outcome) => {
+        if (outcome instanceof ProaError) return done(outcome);
+        const result = readResult(outcome);
+        this.acknowledged.revision = Math.max(this.acknowledged.revision, result.revision);
+        done(result);
+      },
+      this.memory,
+    );
   }
 
   /** Runs the query for one key that `append` writes. */
@@ -85,7 +103,7 @@ export class StoreAccess {
   }
 
   private submit(template: CallTemplate, append: Append, count: number): Promise<ByteReader> {
-    const { pipeline, group } = this.service;
+    const { pipeline, group, limits } = this.service;
     const writer = new ByteWriter();
     append(writer);
     // Unlike the native client, etcd clients do not retry after an overload error.
@@ -96,6 +114,8 @@ export class StoreAccess {
       count,
       body: writer.take(),
       waitsIfOverloaded: true,
+      memory: this.memory,
+      pageBytesMax: pieceSizesOf(limits).page,
     };
     return new Promise((resolve, reject) => {
       pipeline.submit(request, (outcome) => {

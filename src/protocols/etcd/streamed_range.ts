@@ -8,8 +8,12 @@ import { etcdLeaseId } from "./lease_ids.ts";
 import { writeMessage } from "./proto/binary.ts";
 import { type RangeRequest, RangeResponse } from "./proto/kv_messages.ts";
 import { itemBytes, writeItem } from "./proto/stored_key_value.ts";
-import { isPlain, readRange, tooLarge } from "./ranges.ts";
+import { isPlain } from "./range_selection.ts";
+import { readRange, tooLarge } from "./ranges.ts";
 import { eventLoop, nextTurn } from "../../lib/event_loop.ts";
+import type { Reservation } from "../../lib/memory/mod.ts";
+import { noMemoryError } from "../../service/work.ts";
+import { requestTimeoutMs } from "./store_access.ts";
 
 /** The largest message that gRPC clients accept. */
 const messageBytesMax = 2 ** 31 - 1;
@@ -17,11 +21,14 @@ const messageBytesMax = 2 ** 31 - 1;
 const turnKeysMax = 4096;
 /** How much of a response with values on disk is read before it begins. Bytes. */
 const checkedBytesMin = 256 * 1024;
+/** What the cursor holds for each key until the response has ended. Bytes. */
+const pinnedKeyBytes = 12;
 
 /** Returns null if the request must take the general path, which also reports a revision that was just compacted. */
 export async function streamRange(context: EtcdContext, request: RangeRequest): Promise<MessageSource | null> {
   const { node, group } = context.service;
-  if (request.count_only || !isPlain(request) || !node.hosts(group)) return null;
+  const { memory } = context.store;
+  if (request.count_only || !isPlain(request) || !node.hosts(group) || memory === undefined) return null;
   if (node.corruptionOf(group) !== null) return null; // a stream cannot be redirected, nor end with a status
   // The count passes the request pipeline, which authorizes and audits the range and waits for the read index.
   const { revision, count } = await readRange(context.store, { ...request, count_only: true });
@@ -29,32 +36,75 @@ export async function streamRange(context: EtcdContext, request: RangeRequest): 
   const head = written(writeMessage, RangeResponse, { header: headerOf(context, revision) });
   const tail = written(writeMessage, RangeResponse, { more: count > limit, count });
   const range = { ...rangeOf(request.key, request.range_end), revision: request.revision || revision, limit };
+  const take = async (bytes: number): Promise<void> => {
+    if (!(await memory.take(bytes, context.service.clock.now() + requestTimeoutMs))) throw noMemoryError("read");
+  };
+  const cursorBytes = pinnedKeyBytes * Math.min(count, limit);
+  await take(cursorBytes);
   const cursor = node.hosts(group) ? node.openRange(group, range) : null;
   if (cursor === null) return null;
-  let source: MessageSource | null = null;
+  let source: MeasuredSource | null = null;
   try {
-    source = await measureRange(cursor, { head, tail }, request.keys_only);
-    return source;
+    source = await measureRange(cursor, { head, tail, take }, request.keys_only);
+    return source && paced(source, memory, cursorBytes);
   } finally {
     if (source === null) cursor.close();
   }
 }
 
+interface MeasuredSource extends MessageSource {
+  /** The memory for encoding one part. */
+  readonly partBytes: number;
+}
+
+/** Each part takes its turn in the memory budget. `call` has the memory for the first part. */
+function paced(source: MeasuredSource, call: Reservation, cursorBytes: number): MessageSource {
+  if (source.bytes <= call.budget.exemptBytesMax) return source;
+  const memory = call.budget.open(call.work); // the reservation of the call ends when the response begins
+  memory.add(cursorBytes + source.partBytes);
+  call.close();
+  return {
+    ...source,
+    onPartSent() {
+      memory.shrinkTo(cursorBytes);
+      memory.handOver();
+    },
+    hasRoom(resume) {
+      if (memory.bytes > cursorBytes || memory.tryTake(source.partBytes)) return true;
+      memory.wait(source.partBytes, resume);
+      return false;
+    },
+    close() {
+      memory.close();
+      source.close();
+    },
+  };
+}
+
 async function measureRange(
   cursor: RangeCursor,
-  { head, tail }: { readonly head: Uint8Array; readonly tail: Uint8Array },
+  {
+    head,
+    tail,
+    take,
+  }: { readonly head: Uint8Array; readonly tail: Uint8Array; readonly take: (bytes: number) => Promise<void> },
   keysOnly: boolean,
-): Promise<MessageSource | null> {
+): Promise<MeasuredSource | null> {
   let bytes = head.length + tail.length;
+  let itemBytesMax = 0;
   for (;;) {
     const progress = cursor.collect(turnKeysMax, (key, state, alias) => {
-      bytes += itemBytes(key, state, etcdLeaseId(state.lease, alias), keysOnly);
+      const size = itemBytes(key, state, etcdLeaseId(state.lease, alias), keysOnly);
+      bytes += size;
+      itemBytesMax = Math.max(itemBytesMax, size);
     });
     if (bytes > messageBytesMax) throw tooLarge(messageBytesMax);
     if (progress === "compacted") return null;
     if (progress === "complete") break;
     await nextTurn(eventLoop);
   }
+  const partBytes = 3 * Math.min(bytes, checkedBytesMin + itemBytesMax);
+  await take(partBytes);
   const writeItems = (writer: ByteWriter, bytesMin: number): void => {
     const write: Parameters<RangeCursor["next"]>[0] = (key, state, alias) =>
       writeItem(writer, key, state, etcdLeaseId(state.lease, alias), keysOnly);
@@ -73,6 +123,7 @@ async function measureRange(
   }
   return {
     bytes,
+    partBytes,
     writeNext(writer, bytesMin) {
       if (start !== null) writer.bytes(start);
       if (start === null || !checksStart) writeItems(writer, bytesMin);

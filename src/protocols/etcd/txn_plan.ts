@@ -20,7 +20,8 @@ import {
 import { etcdError } from "./errors.ts";
 import { keyValueOf, leaseOf, rangeOf, textOf } from "./key_values.ts";
 import type { KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp } from "./proto/kv_messages.ts";
-import { filterAndSort, type FoundRange, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
+import { filterAndSort } from "./range_selection.ts";
+import { type FoundRange, memoryOf, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
 import type { StoreAccess } from "./store_access.ts";
 import type { ObservedKey } from "./txn_compare.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
@@ -84,7 +85,9 @@ export class TxnPlan {
       const { request_range: range, request_put: put, request_delete_range: remove } = operation;
       const queried = this.queriedRange(operation);
       const logged = queried === null ? [] : await completeKeys(results.next().value);
-      let [keys, past] = [logged ?? [], range && this.historical.get(range)];
+      let keys = logged ?? [];
+      let past = range && this.historical.get(range);
+      store.memory?.add(memoryOf(keys) / 2); // the write has kept the other half
       if (logged === null && queried !== null) {
         // The range was too large for the log, so it is read now.
         mark("etcd: range read after its transaction");

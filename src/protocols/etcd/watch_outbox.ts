@@ -10,6 +10,7 @@ import type { Id } from "./proto/schema.ts";
 import { sendEncoded, type Sink } from "./rpc.ts";
 import { messageBytesMaxOf } from "./settings.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
+import type { Reservation, Work } from "../../lib/memory/mod.ts";
 
 /** Events are queued while the client has more than this unread. Bytes. */
 const unreadBytesMax = 256 * 1024;
@@ -40,6 +41,7 @@ export function encodeEvent(change: Change, wantsPrevious: boolean): Uint8Array 
   scratch.reset();
   writeMessage(scratch, WatchResponse, { events: [event] });
   const bytes = scratch.copied();
+  if (bytes.length > 2 ** 21) scratch.shrink();
   cache.set(change, bytes);
   return bytes;
 }
@@ -63,26 +65,53 @@ export class WatchOutbox {
   private queuedBytes = 0;
   private header: { readonly revision: number; readonly bytes: Uint8Array } | null = null;
   private isSending = false;
+  /** Set while one large response is being sent: the notifications that must follow it. */
+  private delayed: Partial<WatchResponse>[] | null = null;
+  /** What is missing of a message that is sent in parts. Bytes. */
+  private restBytes = 0;
+  private wakeSender: (() => void) | null = null;
+  /** Holds the queued events. */
+  private readonly memory: Reservation;
 
   constructor(
     private readonly context: EtcdContext,
     private readonly sink: Sink<Partial<WatchResponse>>,
-  ) {}
+    work: Work,
+  ) {
+    this.memory = context.service.memory.open(work);
+  }
+
+  get isClosed(): boolean {
+    return this.memory.isClosed;
+  }
+
+  /** Whether a message can be sent in parts. */
+  get sendsParts(): boolean {
+    return this.sink.sendPart !== undefined;
+  }
+
+  close(): void {
+    this.memory.close();
+    this.wakeSender?.();
+  }
 
   /** Whether every event was sent and the client has room for more. */
   get isIdle(): boolean {
-    return this.queued.size === 0 && !this.isSending && this.sink.unreadBytes <= pageSize(unreadBytesMax);
+    const isSending = this.isSending || this.delayed !== null;
+    return this.queued.size === 0 && !isSending && this.sink.unreadBytes <= pageSize(unreadBytesMax);
   }
 
   get isFull(): boolean {
-    return this.queuedBytes > pageSize(queuedBytesMax);
+    const { budget } = this.memory;
+    return this.queuedBytes > (budget.hasSpareRoom ? pageSize(queuedBytesMax) : budget.exemptBytesMax);
   }
 
   /** Sends a response without events. */
   notify(response: Partial<WatchResponse>, revision?: number): void {
     const header = headerOf(this.context, revision);
     this.sentRevision = Math.max(this.sentRevision, header.revision);
-    this.sink.send({ ...response, header });
+    if (this.delayed === null) this.sink.send({ ...response, header });
+    else this.delayed.push({ ...response, header });
   }
 
   /** Takes ownership of `batch`. */
@@ -97,6 +126,8 @@ export class WatchOutbox {
       this.queuedBytes += referenceBytes + (this.counted.has(event) ? 0 : event.length);
       this.counted.add(event);
     }
+    this.memory.add(this.queuedBytes - this.memory.bytes);
+    this.memory.handOver();
   }
 
   discard(recipient: Recipient): void {
@@ -104,7 +135,8 @@ export class WatchOutbox {
   }
 
   flush(): void {
-    if (this.isSending) return;
+    this.wakeSender?.();
+    if (this.isSending || this.delayed !== null) return;
     for (const [recipient, batch] of this.queued) {
       if (this.sink.unreadBytes > pageSize(unreadBytesMax)) return;
       this.queued.delete(recipient);
@@ -112,9 +144,46 @@ export class WatchOutbox {
     }
     this.counted.clear();
     this.queuedBytes = 0;
+    this.memory.shrinkTo(0);
   }
 
-  private send({ id, takesFragments }: Recipient, { events, revision }: Batch): void {
+  /** Runs `send`, which sends one response over many turns. The stream takes no request and sends nothing else meanwhile. */
+  async exclusively<T>(send: () => Promise<T>): Promise<T> {
+    const delayed: Partial<WatchResponse>[] = (this.delayed = []);
+    this.sink.pause();
+    try {
+      return await send();
+    } finally {
+      // After an error that ends the stream, the message may be incomplete.
+      if (this.restBytes === 0) {
+        this.delayed = null;
+        for (const response of delayed) this.sink.send(response);
+        this.flush();
+        this.sink.resume();
+      }
+    }
+  }
+
+  /** Resolves when the client has room for more, or the stream is closed. `memory` waits for the client meanwhile. */
+  async whenRead(memory: Reservation): Promise<void> {
+    memory.handOver();
+    while (this.sink.unreadBytes > pageSize(unreadBytesMax) && !this.isClosed)
+      await new Promise<void>((resolve) => (this.wakeSender = resolve));
+  }
+
+  /** Begins a response whose events of `eventBytes` follow with {@link continueMessage}. */
+  beginMessage({ id }: Recipient, revision: number, eventBytes: number): void {
+    this.sentRevision = Math.max(this.sentRevision, revision);
+    this.continueMessage(written(writeHead, this.headerAt(revision), id), eventBytes);
+  }
+
+  continueMessage(part: Uint8Array, restBytes: number): void {
+    this.restBytes = restBytes;
+    this.sink.sendPart?.(part, restBytes);
+  }
+
+  /** Sends at once. With `hasMore`, further fragments of the same response follow. */
+  send({ id, takesFragments }: Recipient, { events, revision }: Batch, { hasMore } = { hasMore: false }): void {
     const header = this.headerAt(revision);
     const parts = takesFragments
       ? fragmentsOf(events, messageBytesMaxOf(this.context.settings) - header.length)
@@ -123,10 +192,9 @@ export class WatchOutbox {
     this.isSending = true; // The sink may report free room from inside a send.
     for (const part of parts) {
       const write = (writer: ByteWriter): void => {
-        writer.bytes(header);
-        writer.u8(watchIdTag);
-        writeVarint(writer, id);
-        if (part !== parts.at(-1)) writer.bytes(Uint8Array.of(fragmentTag, 1));
+        writer.reserve(header.length + 16 + bytesOf(part));
+        writeHead(writer, header, id);
+        if (hasMore || part !== parts.at(-1)) writer.bytes(Uint8Array.of(fragmentTag, 1));
         for (const event of part) writer.bytes(event);
       };
       sendEncoded(this.sink, WatchResponse, write);
@@ -141,6 +209,16 @@ export class WatchOutbox {
     }
     return this.header.bytes;
   }
+}
+
+function writeHead(writer: ByteWriter, header: Uint8Array, id: Id): void {
+  writer.bytes(header);
+  writer.u8(watchIdTag);
+  writeVarint(writer, id);
+}
+
+export function bytesOf(events: readonly Uint8Array[]): number {
+  return events.reduce((bytes, { length }) => bytes + length, 0);
 }
 
 /** Each fragment is smaller than `bytesMax` or has a single event. */

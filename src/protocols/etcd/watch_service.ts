@@ -9,11 +9,12 @@ import { etcdError, statusOfFailure } from "./errors.ts";
 import { keepAuthenticated, authorizeWatch } from "./permission.ts";
 import { WatchRequest, WatchResponse, type WatchCreateRequest } from "./proto/kv_messages.ts";
 import type { Id, MessageOf } from "./proto/schema.ts";
-import { queryOf, RangeWatch, type WatchOwner } from "./range_watch.ts";
-import { type Rpc, type Sink, streaming, type StreamReceiver } from "./rpc.ts";
+import { type Cancellation, queryOf, RangeWatch, type WatchOwner } from "./range_watch.ts";
+import { type Rpc, type RpcCall, type Sink, streaming, type StreamReceiver } from "./rpc.ts";
 import { WatchOutbox } from "./watch_outbox.ts";
 import { deny } from "../../service/call.ts";
 import { mark } from "../../lib/simulation.ts";
+import { ClientWork } from "../../service/work.ts";
 
 /** The ID in a progress response for the whole stream, and in the refusal of a watch. */
 const noWatch = -1;
@@ -34,13 +35,15 @@ export function watchService(counts: WatchCounts = { watches: 0, catchingUp: 0 }
       ["/etcdserverpb.Watch/Watch", "/v3/watch"],
       WatchRequest,
       WatchResponse,
-      ({ context }, sink) => new WatchStream(context, sink, counts),
+      ({ context, client }, sink) => new WatchStream(context, sink, { counts, client }),
     ),
   ];
 }
 
 class WatchStream implements StreamReceiver<Request>, WatchOwner {
   readonly outbox: WatchOutbox;
+  readonly counts: WatchCounts;
+  readonly work: ClientWork;
   private readonly watches = new Map<Id, RangeWatch>();
   /** These watches take turns to read the history. */
   private readonly unsynced = new Set<RangeWatch>();
@@ -57,9 +60,11 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   constructor(
     readonly context: EtcdContext,
     private readonly sink: Sink<Partial<WatchResponse>>,
-    readonly counts: WatchCounts,
+    { counts, client }: { readonly counts: WatchCounts; readonly client: RpcCall["client"] },
   ) {
-    this.outbox = new WatchOutbox(context, sink);
+    this.counts = counts;
+    this.work = new ClientWork(context.user, client, "stream");
+    this.outbox = new WatchOutbox(context, sink, this.work);
     this.stopListening = context.service.node.onChange(() => this.checkPermissions());
   }
 
@@ -85,6 +90,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
 
   cancelled(): void {
     this.isClosed = true;
+    this.outbox.close();
     this.stopListening();
     this.cancelProgressTimer?.();
     this.cancelProgressWait?.();
@@ -154,11 +160,11 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     this.outbox.notify({ watch_id: noWatch, created: true, canceled: true, cancel_reason: reason });
   }
 
-  private cancel(id: Id, compactRevision = 0): void {
+  private cancel(id: Id, cause: Cancellation = {}): void {
     const watch = this.watches.get(id);
     if (watch === undefined) return;
     this.remove(watch);
-    this.outbox.notify({ watch_id: id, canceled: true, compact_revision: compactRevision });
+    this.outbox.notify({ watch_id: id, canceled: true, ...cause });
   }
 
   private remove(watch: RangeWatch): void {
@@ -183,8 +189,8 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     for (const watch of this.unsynced) {
       if (!this.outbox.isIdle) break; // `drained` continues.
       this.unsynced.delete(watch);
-      const compactRevision = await watch.catchUp();
-      if (compactRevision !== null) this.cancel(watch.id, compactRevision);
+      const cancellation = await watch.catchUp();
+      if (cancellation !== null && this.watches.get(watch.id) === watch) this.cancel(watch.id, cancellation);
       await nextTurn(this.context.service.clock);
     }
     this.isCatchingUp = false;

@@ -30,6 +30,7 @@ import {
 import { isLargeWrite, writeInParts } from "./large_writes.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
+import type { ClientConnection } from "../../net/http/client_connection.ts";
 
 const utf8 = new TextEncoder();
 
@@ -55,6 +56,9 @@ const forwardedBytesMax = 8 * 1024 * 1024;
 const waitingBytesMax = 1024 * 1024;
 const waitingFrameBytes = 4096;
 
+/** The buffer of a larger response is freed at once. Bytes. */
+const keptBytesMax = 2 * 1024 * 1024;
+
 export class RpcService implements WebSocketHandler {
   readonly messageBytesMax: number;
   /** Shared by all connections, because a response is encoded and sent synchronously. */
@@ -76,7 +80,7 @@ export class RpcService implements WebSocketHandler {
   open(socket: ServerWebSocket, handshake: ServerRequest): WebSocketReceiver {
     const space = this.options.spaceOf(handshake);
     const caller = this.options.context.access.callerOf(handshake);
-    const session = new RpcSession(socket, { caller, space, ...this.options }, this.writer);
+    const session = new RpcSession(socket, { caller, space, client: handshake.client, ...this.options }, this.writer);
     if (space !== null) this.inSpaces.add(session);
     session.onClosed = () => void this.inSpaces.delete(session);
     return session;
@@ -99,7 +103,11 @@ class RpcSession implements WebSocketReceiver {
   constructor(
     private readonly socket: ServerWebSocket,
     /** `space` is the space in the connection's path. Frames address it as group 0. */
-    private readonly options: RpcServiceOptions & { readonly caller: Caller; readonly space: string | null },
+    private readonly options: RpcServiceOptions & {
+      readonly caller: Caller;
+      readonly space: string | null;
+      readonly client: ClientConnection;
+    },
     private readonly writer: ByteWriter,
   ) {
     this.anonymous = options.context.access.callerOfDelegationToken(null, options.caller);
@@ -227,7 +235,8 @@ class RpcSession implements WebSocketReceiver {
     if (kind === "status") this.sendStatus(request, caller);
     else if (kind === "watch") this.poll(request, caller);
     else {
-      const submitted = { ...request, kind, caller, label: labels[kind], isRaw: true, connection: this };
+      const { client } = this.options;
+      const submitted = { ...request, kind, caller, label: labels[kind], isRaw: true, connection: this, client };
       if (isLargeWrite(submitted)) detach(this.writeLarge(request, submitted));
       else pipeline.submit(submitted, (outcome) => this.end(request, outcome));
     }
@@ -294,10 +303,10 @@ class RpcSession implements WebSocketReceiver {
 
     const poll = { cancel: (): void => undefined };
     this.polls.add(poll);
-    const { context } = this.options;
+    const { context, client } = this.options;
     const inSpace =
       group === groupZero ? context : { ...context, group, space: spaceOf({ node: context.node, group }) };
-    poll.cancel = watchChanges(inSpace, { query, timeoutMs, caller, hops, label: labels.watch }, (outcome) => {
+    poll.cancel = watchChanges(inSpace, { query, timeoutMs, caller, client, hops, label: labels.watch }, (outcome) => {
       this.polls.delete(poll);
       this.end(request, outcome);
     });
@@ -335,6 +344,7 @@ class RpcSession implements WebSocketReceiver {
     const { term, leader, appliedIndex } = view;
     const revision = access.freshness.hasCaughtUp(group) ? view.revision : 0;
     writer.reset();
+    if (outcome.kind === "done") writer.reserve(outcome.body.length + 64);
     writeResponseHeader(writer, { status: statusOf(outcome), requestId, leader, term, revision, appliedIndex });
     switch (outcome.kind) {
       case "done":
@@ -347,6 +357,7 @@ class RpcSession implements WebSocketReceiver {
         unreachable(outcome);
     }
     this.socket.send(writer.peek());
+    if (writer.length > keptBytesMax) writer.shrink();
   }
 
   /** Disconnects a client that sends requests but reads no responses, which would exhaust memory. */

@@ -47,7 +47,6 @@ export class ScratchCluster {
     this.platform = {
       ...systemServicePlatform,
       openWebSocket: (endpoint, path, { headers }) => network.openWebSocket(endpoint, path, headers),
-      residentBytes: () => 0,
       fetch: refuse,
       resolveHost: refuse,
       openBackupTarget: refuse,

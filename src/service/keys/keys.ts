@@ -11,11 +11,11 @@ import {
   type KeyRange,
   type KeyState,
   leaseError,
-  type RangeResponse,
+  type EncodedRange,
   type RangeQuery,
   readGetResponse,
   readHistoryResponse,
-  readRangeResponse,
+  readEncodedRange,
   type Txn,
   writeDeleteRange,
   writeGetAt,
@@ -48,12 +48,12 @@ export function readKey(
 export type Page<Answer> = Answer & { readonly applied: Index };
 
 /** Reads one page of a range. */
-export function listKeys(call: Call, range: Read<RangeQuery>): Promise<Page<RangeResponse>> {
+export function listKeys(call: Call, range: Read<RangeQuery>): Promise<Page<EncodedRange>> {
   return query(
     call,
     range.consistency,
     (writer) => writeRange(writer, range),
-    (response, applied) => ({ ...readRangeResponse(response.copy()), applied }),
+    (response, applied) => ({ ...readEncodedRange(response.copy()), applied }),
   );
 }
 

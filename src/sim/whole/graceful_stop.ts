@@ -13,10 +13,19 @@ export async function checkIdleRouters(cluster: WholeCluster): Promise<void> {
   let busy = cluster.up;
   // Nodes make requests of their own, so each one only has to be idle once.
   const haveBeenIdle = (): boolean => {
-    busy = busy.filter((host) => cluster.wholeNodeOf(host)?.service?.context.router.isIdle === false);
+    busy = busy.filter((host) => {
+      const context = cluster.wholeNodeOf(host)?.service?.context;
+      return (
+        context !== undefined && (!context.router.isIdle || context.memory.usedBytes + context.memory.waitingCount > 0)
+      );
+    });
     return busy.length === 0;
   };
-  await cluster.eventually(haveBeenIdle, "U20", () => `n${busy[0]?.id} still counts a request without clients`);
+  await cluster.eventually(
+    haveBeenIdle,
+    "U20",
+    () => `n${busy[0]?.id} still counts a request or its memory without clients`,
+  );
 }
 
 /** The last step of a run. */

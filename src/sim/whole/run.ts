@@ -44,6 +44,9 @@ export async function runWholeSeed(
     cluster.trace.note(name.length, () => `mark: ${name}`);
   };
   simulation.pageSizeMax = pick(streamOf(seed, "pages"), [1, 2, 3, Infinity, Infinity, Infinity]);
+  // In a small budget, ordinary requests wait for their turn, and a revision of a few keys is large.
+  const workBytesMax = pick(streamOf(seed, "memory"), [2048, 32 * 1024, null, null]);
+  if (workBytesMax !== null) cluster.serviceLimits = { workBytesMax };
   await loadBackupDownload();
   const stopObserving = observeLibrary((name) => coverage.add("library", name));
   await runInVirtualTime(cluster, () => runCluster(cluster));

@@ -11,8 +11,8 @@ import { createRequest } from "./more_calls.ts";
 
 const value = new Uint8Array(1_000_000).fill(0x76);
 const watchers = 24;
-/** The node may hold 8 MiB of output, which is a sixth of what its watchers receive. */
-const limits = { memoryLimitBytes: 64 * 2 ** 20 };
+/** The node may hold 16 MiB of output, which is a third of what its watchers receive. */
+const limits = { workBytesMax: 16 * 2 ** 20 };
 
 /** Resolves to the size of the value and the previous value in the first event from revision 3 on. */
 type Watcher = (node: TestNode, etcdPort: number) => Promise<number>;
@@ -81,7 +81,7 @@ test.each([
       await until(() => context.watches.count === watchers);
       await node.client.put("k", value);
     }
-    await until(() => context.output.waitingCount >= watchers || received > 0);
+    await until(() => context.memory.waitingCount >= watchers || received > 0);
     expect(received).toBe(0);
     context.output.update(backlog, 0);
     expect(await Promise.all(sizes)).toEqual(Array(watchers).fill(2 * value.length));

@@ -8,12 +8,13 @@ import { encodeInSlices, jsonTextInSlices } from "../../../src/protocols/etcd/pr
 import { readRange } from "../../../src/protocols/etcd/ranges.ts";
 import { StoreAccess } from "../../../src/protocols/etcd/store_access.ts";
 import { anonymousCaller } from "../../../src/service/access/caller.ts";
-import { jsonInSlices, sortInSlices } from "../../../src/service/slices.ts";
+import { sortInSlices } from "../../../src/service/slices.ts";
 import { leasesPageMax, writeLease, writePut } from "../../../src/wire/mod.ts";
 import { bytes, withEtcdNode } from "./etcd_cluster.ts";
 import { is, put, range, remove, txn } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
 import type { TestNode } from "../../cluster/single_node.ts";
+import { jsonInSlices } from "../../../src/service/json_parts.ts";
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const textOf = (json: string | Uint8Array): string => Buffer.from(json as Uint8Array).toString();

@@ -1,9 +1,10 @@
 /** Encodes messages of any size without blocking the event loop. The results equal those of binary.ts and json.ts. */
 import { ByteWriter } from "../../../lib/byte_writer.ts";
-import { concatInSlices, isHeavy, jsonInSlices, slicesOf } from "../../../service/slices.ts";
+import { concatInSlices, isHeavy, LazyList, slicesOf } from "../../../service/slices.ts";
 import { writeMessage, writeMessageHead } from "./binary.ts";
 import { jsonOfMessage } from "./json.ts";
 import type { Fields, MessageType, NamedField } from "./schema.ts";
+import { jsonInSlices } from "../../../service/json_parts.ts";
 
 type Values = Readonly<Record<string, unknown>>;
 
@@ -30,21 +31,24 @@ async function partsOf(type: MessageType<Fields>, message: Values): Promise<read
   return parts;
 }
 
-export async function jsonTextInSlices(type: MessageType<Fields>, message: Values): Promise<string | Uint8Array> {
-  return jsonInSlices(isHeavy(message) ? await jsonOfLargeMessage(type, message) : jsonOfMessage(type, message));
+export function jsonTextInSlices(type: MessageType<Fields>, message: Values): Promise<string | Uint8Array> {
+  return jsonInSlices(lazyJsonOf(type, message));
 }
 
-async function jsonOfLargeMessage(type: MessageType<Fields>, message: Values): Promise<Values> {
+/** The items of a long list are converted while they are encoded. */
+function lazyJsonOf(type: MessageType<Fields>, message: Values): Values {
+  if (!isHeavy(message)) return jsonOfMessage(type, message);
   const json: Record<string, unknown> = {};
-  for await (const { field, items, heavy } of fieldSlicesOf(type, message)) {
+  for (const field of type.list) {
     const { name, isRepeated } = field;
-    const value =
-      heavy === null
-        ? jsonOfMessage(type, { [name]: isRepeated ? items : items[0] })[name]
-        : await jsonOfLargeMessage(heavy.type, heavy.message);
-    if (!isRepeated) json[name] = value;
-    else
-      for (const item of heavy === null ? (value as unknown[]) : [value]) ((json[name] ??= []) as unknown[]).push(item);
+    const value = message[name];
+    const convert = (item: unknown): unknown => {
+      if (field.message !== null) return lazyJsonOf(field.message(), item as Values);
+      return (jsonOfMessage(type, { [name]: [item] })[name] as readonly unknown[])[0];
+    };
+    if (!isHeavy(value) || (!isRepeated && field.message === null))
+      json[name] = jsonOfMessage(type, { [name]: value })[name];
+    else json[name] = isRepeated ? new LazyList((value as readonly unknown[]).values().map(convert)) : convert(value);
   }
   return json;
 }

@@ -5,11 +5,12 @@ import { runsOf } from "../../../client/rpc/runs.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
-import { ServerResponse } from "../../../net/http/response.ts";
+import type { ServerResponse } from "../../../net/http/response.ts";
 import { submit } from "../../../service/call.ts";
-import { concatInSlices, mapInSlices, spend, weightOf } from "../../../service/slices.ts";
+import { getInPieces } from "../../../service/keys/many_gets.ts";
+import { mapInSlices, spend, weightOf } from "../../../service/slices.ts";
 import type { Exchange } from "../request/exchange.ts";
-import { viewHeaders, warnAbout, largeJsonResponse } from "../request/responses.ts";
+import { jsonPartsResponse, largeJsonResponse, warnAbout } from "../request/responses.ts";
 import { txnOfJson, txnResultJson } from "./txn_json.ts";
 import { runTransaction } from "../../../service/keys/keys.ts";
 import { idempotent } from "./idempotency.ts";
@@ -24,10 +25,7 @@ export const batchHandlers = routeHandlers({
   "POST /v1/batch": (exchange, { body }) => runBatch(exchange, body),
   async "POST /v1/txn"(exchange, { body }) {
     const txn = txnOfJson(body);
-    return largeJsonResponse(
-      exchange.context,
-      await txnResultJson(txn, await runTransaction(idempotent(exchange), txn)),
-    );
+    return largeJsonResponse(exchange, txnResultJson(txn, await runTransaction(idempotent(exchange), txn)));
   },
 });
 
@@ -36,9 +34,12 @@ async function runBatch(exchange: Exchange, json: unknown): Promise<ServerRespon
   const operations = await operationsOf(json, exchange);
   const response: BatchResponse = { results: [], bytesLeft: limits.batchResponseBytesMax };
   for (const run of runsOf(operations)) await runOne(exchange, run, response);
-  const body = await concatInSlices([Buffer.from('{"results":['), ...response.results, Buffer.from("]}\n")]);
-  const headers = { ...viewHeaders(exchange.context), "content-type": "application/json" };
-  return new ServerResponse(body, { status: 200, headers });
+  const parts = [Buffer.from('{"results":['), ...response.results, Buffer.from("]}\n")];
+  return jsonPartsResponse(
+    exchange,
+    parts.values(),
+    parts.reduce((sum, { length }) => sum + length, 0),
+  );
 }
 
 interface BatchResponse {
@@ -84,16 +85,23 @@ async function runOne(exchange: Exchange, run: readonly Item[], response: BatchR
     const reason = `the response to the batch exceeds ${exchange.context.limits.batchResponseBytesMax} bytes`;
     throw new ProaError("TOO_LARGE", `Cannot get: ${reason}`, { hint: "read the remaining keys in another batch" });
   };
-  const add = (text: string): number =>
-    response.results.push(Buffer.from(response.results.length > 0 ? `,${text}` : text));
+  const add = (text: string): void => {
+    const part = Buffer.from(response.results.length > 0 ? `,${text}` : text);
+    response.results.push(part);
+    exchange.memory.add(part.length);
+  };
   try {
     charge("");
     const batch = { kind, consistency: "linearizable", count: run.length, body: writer.peek() } as const;
-    const reader = await submit(exchange, batch, (responses) => responses.copy());
-    for (const { operation } of run) {
-      const text = charge(JSON.stringify(resultJson(operation.decode(reader))));
-      add(text);
-      await spend(1 + weightOf(text));
+    const pieces =
+      kind === "read" ? getInPieces(exchange, batch) : [await submit(exchange, batch, (all) => all.copy())];
+    const operations = run.values();
+    for await (const reader of pieces) {
+      for (let next; reader.remaining > 0 && (next = operations.next()).done !== true;) {
+        const text = charge(JSON.stringify(resultJson(next.value.operation.decode(reader))));
+        add(text);
+        await spend(1 + weightOf(text));
+      }
     }
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;

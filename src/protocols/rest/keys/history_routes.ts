@@ -4,7 +4,7 @@ import { invalidRequest } from "../../../lib/errors.ts";
 import { timeText } from "../../../lib/moment.ts";
 import { timesOf } from "../../../service/keys/times.ts";
 import { listVersions, type Page } from "../../../service/keys/keys.ts";
-import { mapInSlices } from "../../../service/slices.ts";
+import { LazyList, objectBytes } from "../../../service/slices.ts";
 import type { HistoryResponse, KeyState } from "../../../wire/mod.ts";
 import { resolveAt } from "./at_parameter.ts";
 import { routeHandlers } from "../request/handlers.ts";
@@ -18,19 +18,17 @@ export const historyHandlers = routeHandlers({
     const below =
       query.at === undefined ? (query.below ?? null) : (await resolveAt(exchange, query, "below")).revision + 1;
     const page = await listVersions(exchange, { key, below, limit, consistency });
+    exchange.memory.add(objectBytes * page.versions.length);
     const revisions = page.versions.map(({ modRevision }) => modRevision);
-    return largeJsonResponse(
-      exchange.context,
-      await historyPage(key, page, await timesOf(exchange, revisions, consistency)),
-    );
+    return largeJsonResponse(exchange, historyPage(key, page, await timesOf(exchange, revisions, consistency)));
   },
 });
 
-async function historyPage(
+function historyPage(
   key: Uint8Array,
   page: Page<HistoryResponse>,
   times: readonly (number | null)[],
-): Promise<Json<"history">> {
+): Omit<Json<"history">, "versions"> & { readonly versions: LazyList<Json<"history">["versions"][number]> } {
   const { revision, compactedRevision, applied, more, versions } = page;
   const oldest = versions.at(-1);
   return {
@@ -38,10 +36,12 @@ async function historyPage(
     compacted_revision: compactedRevision,
     applied,
     ...jsonBytes("key", key),
-    versions: await mapInSlices([...versions.entries()], ([position, state]) => {
-      const timeMs = times[position] ?? null;
-      return { ...versionJson(state), ...(timeMs !== null && { time: timeText(timeMs) }) };
-    }),
+    versions: new LazyList(
+      versions.values().map((state, position) => {
+        const timeMs = times[position] ?? null;
+        return { ...versionJson(state), ...(timeMs !== null && { time: timeText(timeMs) }) };
+      }),
+    ),
     more,
     ...(more && oldest !== undefined && { below: oldest.modRevision }),
   };

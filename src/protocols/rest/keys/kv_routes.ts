@@ -73,12 +73,12 @@ async function putKey(
   key: Uint8Array,
   query: Query<"PUT /v1/kv/{key}">,
 ): Promise<Json<"writeResult">> {
-  const { context, request, deadline } = exchange;
+  const { context, request, deadline, memory } = exchange;
   const leaseOptions = leaseOptionsOf(exchange, query);
   const condition = conditionOf(exchange, "put");
   const hasLargeValue = query.large === true;
   const bytesMax = (hasLargeValue ? commandHardLimits : context.limits).valueBytesMax;
-  const value = await context.bodies.receive(request, { action: "put", what: "the value", bytesMax, deadline });
+  const value = await context.bodies.receive(request, { action: "put", what: "the value", bytesMax, deadline, memory });
   const result = requireApplied(
     "put",
     await writeKey(
@@ -120,9 +120,9 @@ async function listRange(exchange: Exchange, query: Query<"GET /v1/kv">): Promis
   const at = query.at === undefined ? null : await resolveAt(exchange, query, "revision");
   const revision = at?.revision ?? query.revision ?? null;
   const page = await listKeys(exchange, { ...range, limit, keysOnly, revision, consistency });
-  const json = await rangePage(page, { applied: page.applied, keysOnly });
+  const json = rangePage(page, { applied: page.applied, keysOnly });
   return largeJsonResponse(
-    exchange.context,
+    exchange,
     at === null ? json : { at_revision: at.revision, at_time: timeText(at.timeMs), ...json },
   );
 }

@@ -9,7 +9,7 @@ import {
   decodeQuery,
   type KeyRange,
   readGetResponse,
-  readRangeResponse,
+  readEncodedRange,
   readTxnResult,
   type Txn,
   type TxnOperationResult,
@@ -20,7 +20,7 @@ import {
   writeRange,
   writeTxnQuery,
 } from "../../../wire/mod.ts";
-import { rangePage } from "./kv_json.ts";
+import { type LazyPage, rangePage } from "./kv_json.ts";
 import {
   comparisonFields,
   invalidTxn as invalid,
@@ -32,7 +32,8 @@ import {
 import { versionJson } from "../../../client/watch/event_json.ts";
 import type { Json } from "../../../api/types.ts";
 
-type OperationJson = Json<"txnResult">["results"][number];
+type ResultJson = Json<"txnResult">["results"][number];
+type OperationJson = ResultJson | ({ readonly op: "range" } & Pick<LazyPage, "kvs" | "more" | "next">);
 
 const readOp = opReader(txnFields, invalid);
 const comparisonNames = namesOf(comparisonFields);
@@ -117,21 +118,21 @@ const encoders: Record<keyof typeof txnFields, (writer: ByteWriter, json: JsonOb
 };
 
 /** The result of `txn`: the branch that ran, and a result for each of its operations. `body` is the encoded result. */
-export async function txnResultJson(
+export function txnResultJson(
   txn: Txn,
   { revision, body }: { readonly revision: number; readonly body: Uint8Array },
-): Promise<Json<"txnResult">> {
+): Omit<Json<"txnResult">, "results"> & { readonly results: readonly OperationJson[] } {
   const { succeeded, operations } = readTxnResult(body);
   const cursor = new CommandCursor(succeeded ? txn.then : txn.else);
   const results: OperationJson[] = [];
   for (const result of operations) {
     assert(cursor.next(), "results and operations differ in number");
-    results.push(await operationJson(cursor, result));
+    results.push(operationJson(cursor, result));
   }
   return { succeeded, revision, results };
 }
 
-async function operationJson(operation: CommandCursor, result: TxnOperationResult): Promise<OperationJson> {
+function operationJson(operation: CommandCursor, result: TxnOperationResult): OperationJson {
   switch (result.kind) {
     case "put":
       return { op: "put", mod_revision: result.modRevision };
@@ -147,7 +148,7 @@ async function operationJson(operation: CommandCursor, result: TxnOperationResul
         return state === null ? { op: "get", found: false } : { op: "get", found: true, ...versionJson(state) };
       }
       const keysOnly = query.kind === "range" && query.keysOnly;
-      const { kvs, more, next } = await rangePage(readRangeResponse(reader), { applied: 0, keysOnly });
+      const { kvs, more, next } = rangePage(readEncodedRange(reader), { applied: 0, keysOnly });
       return { op: "range", kvs, more, ...(next !== undefined && { next }) };
     }
   }

@@ -7,6 +7,7 @@ import type { ServiceLimits } from "../../../service/limits.ts";
 import type { Target } from "./target.ts";
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import type { RouteName } from "../../../api/routes.ts";
+import type { Reservation } from "../../../lib/memory/mod.ts";
 
 export type RequestHeaders = ServerRequest["headers"];
 
@@ -22,6 +23,8 @@ export interface Route {
 /** A call that arrived over HTTP. */
 export interface Exchange extends Call {
   readonly request: ServerRequest;
+  /** Closed when the response begins. */
+  readonly memory: Reservation;
   readonly target: Target;
   readonly upgrade: Upgrade;
   /** The routes that this node serves. */

@@ -8,7 +8,7 @@ import { ServerResponse } from "../../../net/http/response.ts";
 import type { Exchange, Handler } from "./exchange.ts";
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { jsonResponse } from "./responses.ts";
-import { jsonOfBody } from "../../../service/request_bodies.ts";
+import { bodyCopies, jsonOfBody } from "../../../service/request_bodies.ts";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { placeholders } from "../../../api/parameters.ts";
 import { hasMoreValues } from "../../../lib/json.ts";
@@ -25,6 +25,7 @@ export interface HandlerInput<R extends AnyRouteName> {
 /** What a node or a replica knows about a request before it reads the input. */
 export interface Received extends Pick<Exchange, "request" | "target" | "deadline"> {
   readonly context: Pick<Exchange["context"], "bodies" | "limits">;
+  readonly memory?: Exchange["memory"];
 }
 
 type Result<R extends AnyRouteName> = ResponseBody<R> | ServerResponse;
@@ -72,10 +73,10 @@ function placeholderParser(route: AnyRouteName): ((path: string) => unknown) | u
 /** Several times the values of the largest valid batch or transaction. Parsing millions of values blocks the node. */
 const valuesMax = 65_536;
 
-async function receiveJson(name: AnyRouteName, { context, request, deadline }: Received): Promise<unknown> {
+async function receiveJson(name: AnyRouteName, { context, request, deadline, memory }: Received): Promise<unknown> {
   const { action = "", bodyBytesMax: max = "jsonBytesMax", parsesBody }: RouteDefinition = allRoutes[name];
   const bytesMax = typeof max === "number" ? max : context.limits[max];
-  const bodyRequest = { action, what: "the body", bytesMax, deadline };
+  const bodyRequest = { action, what: "the body", bytesMax, deadline, memory, copies: bodyCopies.json };
   const body = await context.bodies.receive(request, bodyRequest);
   if (parsesBody !== true) return parseBody(name, body);
   const decoded = body.length > valuesMax ? decodeText(body) : null;

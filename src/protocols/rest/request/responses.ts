@@ -7,7 +7,10 @@ import type { ServedGroup } from "../../../service/group.ts";
 import type { Router } from "../../../service/routing/router.ts";
 import { clusterHeader } from "../../../client/cluster_choice.ts";
 import { statusOf } from "../../../api/http.ts";
-import { jsonInSlices } from "../../../service/slices.ts";
+import { bodyOfParts, jsonParts } from "../../../service/json_parts.ts";
+import { pieceSizesOf } from "../../../service/limits.ts";
+import { isHeavy } from "../../../service/slices.ts";
+import type { Exchange } from "./exchange.ts";
 
 export type ResponseHeaders = Readonly<Record<string, string>>;
 
@@ -61,10 +64,25 @@ export function jsonResponse(from: Responder, options: ResponseOptions, value: u
   });
 }
 
-/** A response with status 200 that can hold megabytes, encoded in slices. */
-export async function largeJsonResponse(from: Responder, value: unknown): Promise<ServerResponse> {
-  const headers = { ...viewHeaders(from), "content-type": "application/json" };
-  return new ServerResponse(await jsonInSlices(value, "\n"), { status: 200, headers });
+/** A response with status 200 that can hold megabytes. `value` may have lazy lists. */
+export async function largeJsonResponse(exchange: Exchange, value: unknown): Promise<ServerResponse> {
+  if (!isHeavy(value)) return jsonResponse(exchange.context, { status: 200 }, value);
+  // The reservation has room for each result of the store, and for as much again.
+  return jsonPartsResponse(exchange, jsonParts(value, "\n"), exchange.memory.bytes / 2);
+}
+
+/** A response with status 200 whose JSON comes in parts. Their source holds `sourceBytes` until the last part. */
+export async function jsonPartsResponse(
+  { context, memory }: Exchange,
+  parts: Parameters<typeof bodyOfParts>[0],
+  sourceBytes: number,
+): Promise<ServerResponse> {
+  const headers = { ...viewHeaders(context), "content-type": "application/json" };
+  const assembledBytesMax = pieceSizesOf(context.limits).assembled;
+  const body = await bodyOfParts(parts, { memory, assembledBytesMax, sourceBytes });
+  return new ServerResponse(body, {
+    headers: body instanceof ReadableStream ? { ...headers, ...chunkedHeaders } : headers,
+  });
 }
 
 export function bytesResponse(

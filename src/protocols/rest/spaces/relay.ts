@@ -9,10 +9,10 @@ import { chunkedHeaders } from "../request/responses.ts";
 const relayedHeaders = ["accept", "content-type", "last-event-id"];
 
 export async function relayToHost(exchange: Exchange): Promise<ServerResponse> {
-  const { context, request, target, caller, deadline, forwardedTo } = exchange;
+  const { context, request, target, caller, deadline, forwardedTo, memory } = exchange;
   const { router, group, bodies, limits } = context;
   const action = "forward the request";
-  const bodyRequest = { action, what: "the body", bytesMax: limits.batchBytesMax, deadline };
+  const bodyRequest = { action, what: "the body", bytesMax: limits.batchBytesMax, deadline, memory };
   const relayed: Record<string, string> = {};
   for (const name of relayedHeaders) {
     const value = request.headers.get(name);

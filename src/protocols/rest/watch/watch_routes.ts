@@ -98,11 +98,15 @@ class Watch {
             controller.enqueue(typeof next === "string" ? utf8.encode(next) : next);
           } catch (error) {
             if (!(error instanceof ProaError)) throw error;
+            this.state?.close();
             controller.enqueue(utf8.encode(`event: error\ndata: ${JSON.stringify(error)}\n\n`));
             controller.close();
           }
         },
-        cancel: () => this.cancelPoll(),
+        cancel: () => {
+          this.cancelPoll();
+          this.state?.close();
+        },
       },
       { highWaterMark: 0 },
     );
@@ -135,8 +139,10 @@ class Watch {
 
   private poll(timeoutMs: number): Promise<Polled> {
     return new Promise((resolve, reject) => {
-      const { context, caller, label } = this.exchange;
-      this.cancelPoll = watchChanges(context, { query: this.query, timeoutMs, caller, label }, (outcome) => {
+      const { context, caller, label, request } = this.exchange;
+      const outwaitsTimeout = this.unfinished !== null;
+      const poll = { query: this.query, timeoutMs, caller, label, client: request.client, outwaitsTimeout };
+      this.cancelPoll = watchChanges(context, poll, (outcome) => {
         if (outcome.kind === "failed") reject(outcome.error);
         else resolve({ batch: EventBatch.of(outcome.body), next: readChangesSummary(outcome.body).next });
       });

@@ -5,8 +5,9 @@ import type { Call } from "../../../service/call.ts";
 import type { KeyRange } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
 import { pageSize } from "../../../lib/simulation.ts";
-import { pagesOf } from "../../../lib/pages.ts";
 import { listKeys } from "../../../service/keys/keys.ts";
+import { pieceSizesOf } from "../../../service/limits.ts";
+import { ClientWork } from "../../../service/work.ts";
 
 /** Bounds the work of one turn. */
 const pageKeysMax = 4096;
@@ -15,28 +16,42 @@ export interface WatchState {
   readonly revision: number;
   /** Only the last event has an id, so an interrupted stream restarts from the first. */
   readonly events: AsyncIterator<string, void>;
+  /** Ends a read that waits for memory. */
+  close(): void;
 }
 
 /** Reads the first page. Rejects like any other read. */
 export async function readState(exchange: Exchange, range: KeyRange): Promise<WatchState> {
-  const { clock, limits } = exchange.context;
+  const { clock, limits, memory: budget } = exchange.context;
   const read = async (call: Call, start: Uint8Array, revision: number | null) => {
     const query = { start, end: range.end, limit: pageSize(pageKeysMax), keysOnly: false, revision };
-    const page = await listKeys(call, { ...query, consistency: "linearizable" });
-    return { ...page, revision: revision ?? page.revision, next: nextStart(page.more, page.items.at(-1)?.key) };
+    const page = await listKeys(
+      { ...call, pageBytesMax: pieceSizesOf(limits).page },
+      { ...query, consistency: "linearizable" },
+    );
+    const next = nextStart(page.more, page.lastKey ?? undefined);
+    const events = Array.from(page.items, ({ key, state }) =>
+      eventJson({ key, modRevision: state.modRevision, now: state, previous: null }),
+    );
+    const data = { revision: revision ?? page.revision, initial: true, events, ...(next !== null && { more: true }) };
+    const text = `${next === null ? `id: ${data.revision}\n` : ""}data: ${JSON.stringify(data)}\n\n`;
+    return { revision: data.revision, next, text };
   };
+  let memory = exchange.memory;
   const first = await read(exchange, range.start, null);
-  const pages = pagesOf({ start: range.start }, async ({ start, revision }) =>
-    revision === null ? first : read({ ...exchange, deadline: clock.now() + limits.timeoutMsDefault }, start, revision),
-  );
+  const { revision } = first;
+  let { next } = first;
+  const texts = [first.text];
   async function* events(): AsyncGenerator<string, void> {
-    for await (const { revision, items, next } of pages) {
-      const events = items.map(({ key, state }) =>
-        eventJson({ key, modRevision: state.modRevision, now: state, previous: null }),
-      );
-      const data = { revision, initial: true, events, ...(next !== null && { more: true }) };
-      yield `${next === null ? `id: ${revision}\n` : ""}data: ${JSON.stringify(data)}\n\n`;
+    for (;;) {
+      yield texts.pop() ?? ""; // no variable keeps a page while the client reads it
+      if (next === null) return;
+      memory = budget.open(new ClientWork(exchange.caller, exchange.request.client, "stream"));
+      const call = { ...exchange, memory, deadline: clock.now() + limits.timeoutMsMax };
+      const page = await read(call, next, revision).finally(() => memory.closeAfterTurn());
+      ({ next } = page);
+      texts.push(page.text);
     }
   }
-  return { revision: first.revision, events: events() };
+  return { revision, events: events(), close: () => memory.close() };
 }

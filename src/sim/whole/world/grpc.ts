@@ -126,6 +126,7 @@ export class SimChannel {
     let receiver: GrpcReceiver | null = null;
     let unreadBytes = 0;
     const inbox: Uint8Array[] = [];
+    const parts: Uint8Array[] = [];
     const deliver = (): void => {
       for (let next; pauses === 0 && cancellations.has(listener) && (next = inbox.shift()) !== undefined;)
         receiver?.message(next);
@@ -150,6 +151,10 @@ export class SimChannel {
           if (method.kind === "stream") this.client.send(0, () => onRead(writer.length));
           listener.onMessage(writer.peek());
         });
+      },
+      sendPart(part, restBytes) {
+        parts.push(part);
+        if (restBytes === 0) call.send((writer) => parts.splice(0).forEach((bytes) => writer.bytes(bytes)));
       },
       respond(write) {
         call.send(write);

@@ -111,7 +111,6 @@ export class WholeNode {
       wallTime,
       passwords: simHasher(clock),
       cryptography: this.security?.cryptography ?? x509Cryptography,
-      residentBytes: () => (machine.isMemoryFull ? gibibyte : 0),
       resolveHost: (name) => Promise.resolve([sockets.names.get(name) ?? []].flat()),
       openBackupTarget: (address) => Promise.resolve(memoryTarget(address, cluster, clock)),
     };
@@ -120,7 +119,7 @@ export class WholeNode {
     const assembly: Assembly = {
       config: { ...config, ...own, ...(this.security !== null && { transportKind: "tcp" }) },
       ports: { ...ports, transport: peerPort, wallTime },
-      health: { ...healthOf(machine, cache, platform), process: random.integer(1, 2 ** 30) },
+      health: { ...healthOf(machine, cache), process: random.integer(1, 2 ** 30) },
       founding: cluster.plan.faults.has("levels") ? null : { acceptsConnections },
     };
     const assembled = assembleNode(assembly, this.running);
@@ -198,14 +197,14 @@ export class WholeNode {
   }
 }
 
-function healthOf(machine: MachineState, cache: ValueCache, platform: ServicePlatform): Assembly["health"] {
+function healthOf(machine: MachineState, cache: ValueCache): Assembly["health"] {
   const healthy = healthInMemory(cache, gibibyte);
   const freeBytes = (): number => (machine.isDiskFull ? (machine.freeBytes ?? gibibyte / 100) : gibibyte);
   return {
     ...healthy,
     disk: { ...healthy.disk, measure: () => ({ available: freeBytes(), size: gibibyte }) },
     readMemoryLimit: () => machine.memoryLimitBytes ?? gibibyte,
-    residentBytes: () => platform.residentBytes(),
+    residentBytes: () => (machine.isMemoryFull ? gibibyte : 0),
     quarantine: machine.quarantine ?? null,
     saveQuarantine: ({ alarm }) => check(false, "U10", () => `a healthy node was quarantined: ${alarm.message}`),
   };
