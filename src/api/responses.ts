@@ -259,6 +259,18 @@ export const machine = z.object({
     .object({ resident_bytes: number, limit_bytes: number.nullable() })
     .nullable()
     .describe("the memory of the process, and the limit that its alarm refers to"),
+  work: z
+    .object({
+      used_bytes: number,
+      limit_bytes: number,
+      waits: number.describe("how often work had to wait in the last 5 to 10 minutes"),
+      largest: z
+        .object({ user: text.nullable(), address: text.nullable(), percent: number })
+        .nullable()
+        .describe("the user, or else the address, that has held the most memory in that time"),
+    })
+    .optional()
+    .describe("the memory budget for work in flight; only for root"),
   disk: z
     .object({
       file_system: text.nullable(),

@@ -1,4 +1,4 @@
-/** Unusable files, slow disks, low disk space, and too few file descriptors. */
+/** Unusable files, slow disks, low disk space, a full memory budget, and too few file descriptors. */
 import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
@@ -30,6 +30,7 @@ export function resourceFindings(examination: Examination): readonly Finding[] {
     ...groupByMachine(examination, machines.filter(lacksDescriptors)).map((group) =>
       descriptorsFinding(examination, group),
     ),
+    ...machines.flatMap((each) => budgetFindings(examination, each)),
   ];
 }
 
@@ -108,6 +109,15 @@ function fullDiskFindings(examination: Examination, { nodes, here, machine, text
     });
     return { severity: "warning", check: "disk_space", nodes, here, message, command };
   });
+}
+
+function budgetFindings(examination: Examination, [id, { work }]: NodeMachine): readonly Finding[] {
+  if (work === undefined || work.waits === 0 || work.largest === null) return [];
+  const { user, address, percent } = work.largest;
+  const client = user === null ? `the client at ${address ?? "an unknown address"}` : `user ${user}`;
+  const message = `large requests waited for memory on node ${id}: ${client} used ${percent}% of it`;
+  const command = restartCommandWith(examination, id, "--memory-limit SIZE");
+  return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, command }];
 }
 
 function lacksDescriptors([, { descriptors }]: NodeMachine): boolean {

@@ -7,12 +7,14 @@ import type { BackupStatus } from "../backup/schedule.ts";
 import type { RequestCounts } from "./request_counts.ts";
 import type { Sample } from "./sample.ts";
 import type { UsedCertificate } from "../../net/tls/node_tls.ts";
+import type { MemoryBudget } from "../../lib/memory/mod.ts";
 
 /** Everything that the metrics of one scrape are read from. */
 export interface Readings {
   readonly status: NodeStatus;
   readonly node: NodeMetrics;
   readonly storage?: Json<"status">["storage"];
+  readonly work?: Pick<MemoryBudget, "bytesMax" | "usedBytes" | "outputBytes" | "waitingCount" | "counts">;
   readonly requests: RequestCounts;
   readonly watchers: number;
   readonly backup?: BackupStatus;

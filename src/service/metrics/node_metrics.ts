@@ -111,6 +111,51 @@ const storage = (
   return { name, type, help, read: (readings) => readings.storage?.[field] ?? null };
 });
 
+const work: readonly Metric[] = [
+  {
+    name: "proa_work_memory_bytes",
+    type: "gauge",
+    help: "The part of the memory budget that requests, responses and watch events hold",
+    read: ({ work }) => work?.usedBytes ?? null,
+  },
+  {
+    name: "proa_work_memory_limit_bytes",
+    type: "gauge",
+    help: "The memory budget for work in flight",
+    read: ({ work }) => (work === undefined ? null : Math.floor(work.bytesMax)),
+  },
+  {
+    name: "proa_work_output_bytes",
+    type: "gauge",
+    help: "The part of the memory budget that waits for clients to read",
+    read: ({ work }) => work?.outputBytes ?? null,
+  },
+  {
+    name: "proa_work_waiting",
+    type: "gauge",
+    help: "Calls and streams that wait for the memory budget",
+    read: ({ work }) => work?.waitingCount ?? null,
+  },
+  {
+    name: "proa_work_waits_total",
+    type: "counter",
+    help: "Waits for the memory budget",
+    read: ({ work }) => work?.counts.waits ?? null,
+  },
+  {
+    name: "proa_work_waits_abandoned_total",
+    type: "counter",
+    help: "Waits for the memory budget that a timeout or the client has ended",
+    read: ({ work }) => work?.counts.abandoned ?? null,
+  },
+  {
+    name: "proa_work_wait_seconds_total",
+    type: "counter",
+    help: "Time spent in the waits for the memory budget that have ended",
+    read: ({ work }) => (work === undefined ? null : work.counts.waitedMs / 1000),
+  },
+];
+
 /** The standard process metrics of Prometheus exporters. */
 const processes: readonly Metric[] = [
   {
@@ -186,6 +231,7 @@ export const nodeMetrics: readonly Metric[] = [
   ...transport,
   ...disk,
   ...storage,
+  ...work,
   ...certificates,
   ...processes,
   ...build,

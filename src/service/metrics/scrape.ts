@@ -36,6 +36,7 @@ export function scraper(extra: readonly Metric[], need: AccessRequirement): Scra
         status,
         node: node.metrics(groupZero),
         storage: node.health.storage(),
+        work: call.context.memory,
         requests,
         backup: backupStatus(node, call.context.platform.wallTime()),
         watchers: watches.count,

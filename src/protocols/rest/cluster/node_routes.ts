@@ -9,6 +9,8 @@ import { reauthorize } from "../../../service/call.ts";
 import type { Json, Query } from "../../../api/types.ts";
 import { scrapeMetrics, measureTimeoutMs } from "../../../service/metrics/scrape.ts";
 import { withTimeoutOrNull } from "../../../lib/sleep.ts";
+import type { MemoryBudget } from "../../../lib/memory/mod.ts";
+import { partsOfOwner } from "../../../service/work.ts";
 
 const noStore = { status: 200, headers: { "cache-control": "no-store" } };
 
@@ -82,6 +84,7 @@ async function describeMachine(
     start,
     descriptors: process && { open: process.openDescriptors, max: process.descriptorsMax },
     memory: process && { resident_bytes: process.residentBytes, limit_bytes: Number.isFinite(limit) ? limit : null },
+    ...(isRoot && { work: workJson(context.memory) }),
     disk: data && {
       file_system: data.fileSystem,
       available_bytes: data.available,
@@ -97,5 +100,15 @@ async function describeMachine(
     })),
     ...(files && { files }),
     sync_ms: syncMs === null ? null : Math.round(syncMs * 100) / 100,
+  };
+}
+
+function workJson(memory: MemoryBudget): NonNullable<Json<"machine">["work"]> {
+  const { waits, largest } = memory.recentUse();
+  return {
+    used_bytes: memory.usedBytes,
+    limit_bytes: Math.floor(memory.bytesMax),
+    waits,
+    largest: largest && { ...partsOfOwner(largest.owner), percent: Math.round(100 * largest.share) },
   };
 }
