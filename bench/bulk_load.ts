@@ -1,0 +1,92 @@
+/**
+ * Checks that bulk calls cannot end a node. Three nodes run in memory cgroups with 1,024 descriptors each. Concurrent
+ * callers draw large calls of every protocol, with fast, slow and stalled readers, during backups and joins. A quiet
+ * client measures small requests meanwhile. Linux only; needs write access to its own memory cgroup.
+ *
+ *     bun bench/bulk_load.ts [--proa dist/proa | --etcd PROGRAM] [--minutes 60] [--seed 1] [--data 1GB]
+ *                            [--limit 256MiB] [--callers 12] [--secure] [--only KIND...]
+ *
+ * `--only` takes kinds such as `grpc-range-sorted` or `join`, or groups such as `rest` or `rpc-watch`. `--secure` creates
+ * the cluster with `--init`, and makes the quiet client a separate user. The seed fixes the draws, but not their timing.
+ * The ranges that calls delete, and a second space, add about 100 MB and 5% to `--data`.
+ *
+ * Exits with 1 if a node ended or raised an alarm, a put or renewal of the quiet client failed, a kind of call never
+ * succeeded, or a response was wrong. With `--etcd`, these findings are printed, but do not change the exit status.
+ */
+import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { seededRandom } from "../src/lib/random.ts";
+import { pollAlarms } from "./bulk_load/alarms.ts";
+import { Callers } from "./bulk_load/callers.ts";
+import { Cluster } from "./bulk_load/cluster.ts";
+import { datasetOf } from "./bulk_load/data.ts";
+import { loadData } from "./bulk_load/loader.ts";
+import { parseOptions } from "./bulk_load/options.ts";
+import { Outcomes } from "./bulk_load/outcomes.ts";
+import { Pools } from "./bulk_load/pools.ts";
+import type { QuietSample } from "./bulk_load/quiet_client.ts";
+import { runQuietClient } from "./bulk_load/quiet_results.ts";
+import { failuresOf, progressOf, tablesOf } from "./bulk_load/report.ts";
+import { messageOf } from "./bulk_load/retry.ts";
+import { headOf } from "./markdown.ts";
+
+/** How long the calls in flight may continue after the last draw. Calls that take longer are not counted. */
+const graceMs = 15_000;
+const taskPauseMs = 5000;
+
+const options = parseOptions();
+const cluster = new Cluster(options);
+const outcomes = new Outcomes();
+const pools = new Pools(cluster, outcomes);
+const datasets = new Map(cluster.spaces.map((space) => [space, datasetOf(space, options.dataBytes)]));
+const callers = new Callers({ cluster, datasets, pools, outcomes, kinds: options.kinds }, seededRandom(options.seed));
+const quiet: QuietSample[] = [];
+const results = { cluster, outcomes, quiet };
+let failures: readonly string[] | null = null;
+
+process.on("exit", () => cluster.stop({ keepLogs: failures?.length !== 0 }));
+const interrupted = new Promise<never>((_, reject) => {
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"])
+    process.on(signal, () => reject(new Error(`Stopped by ${signal}`)));
+});
+
+console.log(headOf(["bun bench/bulk_load.ts", ...process.argv.slice(2)].join(" ")));
+await Promise.race([cluster.start(), interrupted]).catch((error: unknown) => {
+  console.error(messageOf(error));
+  process.exit(1);
+});
+monitor();
+const error = await Promise.race([run(), interrupted]).then(() => null, messageOf);
+const required = error === null ? [...options.kinds, ...options.tasks].map(({ name }) => name) : [];
+failures = [...(error === null ? [] : [error]), ...failuresOf(results, required)];
+if (callers.running.length > 0) log(`still in flight, and not counted: ${callers.running.join(", ")}`);
+console.log(`\n${tablesOf(results)}`);
+console.log(failures.length === 0 ? "passed" : failures.map((failure) => `failed: ${failure}`).join("\n"));
+process.exit(failures.length > 0 && options.product === "proa" ? 1 : 0);
+
+async function run(): Promise<void> {
+  await loadData(cluster, datasets);
+  if (options.kinds.some((kind) => kind.pool !== undefined)) await pools.fillAll();
+  log(`loaded: ${progressOf(results)}`);
+  const signal = AbortSignal.timeout(options.minutes * 60_000);
+  const loops = [
+    ...Array.from({ length: options.callers }, () => callers.runCaller(signal)),
+    ...options.tasks.map(async ({ name, run: task }) => {
+      for (; !signal.aborted; await sleep(taskPauseMs)) await outcomes.record(name, () => task(cluster));
+    }),
+  ];
+  await Promise.race([Promise.all(loops), sleep(options.minutes * 60_000 + graceMs), runQuietClient(cluster, quiet)]);
+}
+
+function monitor(): void {
+  setInterval(() => cluster.nodes.forEach((node) => node.sample()), 250);
+  setInterval(() => void pollAlarms(cluster), 2000);
+  setInterval(() => log(progressOf(results)), 30_000);
+  for (const node of cluster.nodes)
+    node.onKilled = (cause) =>
+      log(`${node.name} ended: ${cause}; in flight: ${callers.running.join(", ") || "no bulk call"}`);
+}
+
+function log(text: string): void {
+  console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
+}
