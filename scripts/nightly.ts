@@ -2,6 +2,7 @@
  * Runs the checks that are too slow for CI, and the randomized tests with new seeds. docs/internals/testing.md lists the
  * steps. Each step runs even if an earlier one has failed. The step `platforms` builds a release, unless `PROA_RELEASE`
  * names the folder of one. `--file` limits the step `released` to the test files whose paths contain a word.
+ * `--minutes` is 60 by default for the step `memory`, and 20 for the other steps.
  *
  *     npm run nightly [-- [--seed FIRST] [--minutes N] [--file WORD]... [STEP...]]
  */
@@ -14,13 +15,13 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     seed: { type: "string" },
-    minutes: { type: "string", default: "20" },
+    minutes: { type: "string" },
     file: { type: "string", multiple: true, default: [] },
   },
 });
 /** By default, each day has its own million seeds. */
 const seed = Number(values.seed ?? (Math.floor(Date.now() / 86_400_000) % 4000) * 1_000_000);
-const seconds = Math.ceil(60 * Number(values.minutes));
+const seconds = Math.ceil(60 * Number(values.minutes ?? 20));
 const jobs = String(availableParallelism());
 const sim = ["dist/proa", "sim", "--seeds", `${seed}..${seed + 999_999}`, "--jobs", jobs, "--timeout", `${seconds}s`];
 const long = ["node", "scripts/run.mjs", "test:long"];
@@ -40,6 +41,10 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
   ["generated", { command: [...long, "test/long/generated/"], env: newSeeds }],
   ["released", { command: [process.execPath, "scripts/released.ts", "--jobs", jobs, ...values.file] }],
   ["suites", { command: [...long, "test/nightly/", "test/long/", "test/e2e/"], env: { ALL_SETUPS: "1" } }],
+  [
+    "memory",
+    { command: [process.execPath, "bench/bulk_load.ts", `--seed=${seed}`, `--minutes=${values.minutes ?? 60}`] },
+  ],
   ["browser", { command: [...long, "test/browser/"] }],
   ["deno", { command: ["sh", "-c", "npm run check:deno && npm run test:deno"], env: { ALL_SETUPS: "1" } }],
   ["node", { command: ["sh", "-c", "npm run test:node -- test/client/*_test.ts"] }],
