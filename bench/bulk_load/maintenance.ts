@@ -1,6 +1,5 @@
 /** The operator's work during the load: backups, and a fourth node that joins, catches up, votes and is removed. */
 import { rm } from "node:fs/promises";
-import type { Id } from "../../src/protocols/etcd/proto/schema.ts";
 import { type Cluster, type Member, peerUrlOf } from "./cluster.ts";
 import { call, methods } from "./etcd_calls.ts";
 import { downloadSnapshot } from "./etcd_kinds.ts";
@@ -66,20 +65,28 @@ function proaSteps(cluster: Cluster, { id, peer, service }: Member): MembershipS
 
 function etcdSteps(cluster: Cluster, member: Member): MembershipSteps {
   const url = peerUrlOf(member);
-  const withFound = (use: (link: Link, found: { ID: Id; isLearner: boolean } | undefined) => Promise<unknown>) => () =>
-    cluster.withMember(nextMember(cluster), async (link) => {
-      const { members } = await call(link, methods.members, { linearizable: true });
-      return use(
-        link,
-        members.find(({ peerURLs }) => peerURLs.includes(url)),
-      );
-    });
+  const find = async (link: Link) =>
+    (await call(link, methods.members, { linearizable: true })).members.find(({ peerURLs }) => peerURLs.includes(url));
+  const onMember = (use: (link: Link) => Promise<unknown>) => cluster.withMember(nextMember(cluster), use);
   return {
-    add: withFound(async (link, found) => found ?? call(link, methods.addMember, { peerURLs: [url], isLearner: true })),
-    promote: withFound(
-      async (link, found) => found?.isLearner === false || call(link, methods.promote, { ID: found?.ID ?? 0 }),
-    ),
-    remove: withFound(async (link, found) => found && call(link, methods.removeMember, { ID: found.ID })),
+    async add() {
+      await onMember(
+        async (link) => (await find(link)) ?? call(link, methods.addMember, { peerURLs: [url], isLearner: true }),
+      );
+      // A new member of etcd exits if the peer that it asks has not applied the change.
+      const found = await Promise.all(cluster.members.map((peer) => cluster.withMember(peer, find).catch(() => null)));
+      if (found.includes(undefined)) throw new Error("a member has not applied the change");
+    },
+    promote: () =>
+      onMember(async (link) => {
+        const found = await find(link);
+        if (found?.isLearner !== false) await call(link, methods.promote, { ID: found?.ID ?? 0 });
+      }),
+    remove: () =>
+      onMember(async (link) => {
+        const found = await find(link);
+        if (found !== undefined) await call(link, methods.removeMember, { ID: found.ID });
+      }),
   };
 }
 
