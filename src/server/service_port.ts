@@ -119,10 +119,10 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   });
   const bodies = new BodyReceiver(clock, limits);
   const { budget: input } = bodies;
-  const memory = new MemoryBudget(limits.workBytesMax, {
+  const memory: MemoryBudget = new MemoryBudget(limits.workBytesMax, {
     clock,
     inputBytes: () => input.bytesMax - input.bytesLeft,
-    onGarbage: () => node.health.onGarbage(),
+    onTurnover: () => node.health.onWork(memory),
   });
   const router = new Router({ node, clock, platform, logger, limits, links, security, access, memory });
   const pipeline: Pipeline = new Pipeline({

@@ -10,8 +10,8 @@ export interface BudgetPorts {
   readonly clock: Timers & { defer(callback: () => void): void };
   /** The input that connections hold. Bytes. */
   readonly inputBytes?: () => number;
-  /** Called whenever work has returned a part of the budget, which stays in use until the garbage is collected. */
-  readonly onGarbage?: () => void;
+  /** Called whenever work has taken or returned an eighth of the budget. What it returns is garbage until it is collected. */
+  readonly onTurnover?: () => void;
 }
 
 interface Waiter extends Queued {
@@ -36,8 +36,9 @@ const shares = {
   output: { call: 1 / 2, stream: 3 / 8, forwarded: Infinity },
   /** The output of a connection whose client is not reading. */
   backlog: 1 / 8,
-  garbage: 1 / 8,
+  turnover: 1 / 8,
 };
+const peakPeriodMs = 10_000;
 const exemptBytesMax = 64 * 1024;
 /** Streams hold their memory for one turn. More than this would delay heartbeats. Bytes. */
 const streamTurnBytesMax = 128 * 1024 * 1024;
@@ -57,7 +58,9 @@ export class MemoryBudget {
   };
   /** The parts of the running work that are small, forwarded, and streams. Bytes. */
   private readonly running = { small: 0, forwarded: 0, stream: 0, call: 0 };
-  private garbageBytes = 0;
+  private turnoverBytes = 0;
+  /** The highest use in the current and the previous period. */
+  private peaks = { current: 0, previous: 0, since: 0 };
   private isScheduled = false;
 
   constructor(
@@ -70,6 +73,14 @@ export class MemoryBudget {
 
   get usedBytes(): number {
     return this.accounts.total.bytes + (this.ports.inputBytes?.() ?? 0);
+  }
+
+  /** The highest {@link usedBytes} in the last 10 to 20 seconds, provided that it is read regularly. */
+  get peakBytes(): number {
+    const now = this.ports.clock.now();
+    if (now - this.peaks.since >= peakPeriodMs)
+      this.peaks = { current: this.usedBytes, previous: this.peaks.current, since: now };
+    return Math.max(this.peaks.current, this.peaks.previous);
   }
 
   /** The part of {@link usedBytes} that waits for clients. */
@@ -157,9 +168,9 @@ export class MemoryBudget {
     const charge = bytes > this.exemptBytesMax ? { bytes, use, owner: work.owner } : null;
     reservation.charge = charge;
     if (charge !== null) this.count(work, charge, 1);
-    if (before === null) return;
-    this.count(work, before, -1);
-    this.garbageBytes += Math.max(0, before.bytes - bytes);
+    if (before !== null) this.count(work, before, -1);
+    this.turnoverBytes += Math.abs((charge?.bytes ?? 0) - (before?.bytes ?? 0));
+    this.peaks.current = Math.max(this.peaks.current, this.usedBytes);
     this.schedule();
   }
 
@@ -214,16 +225,16 @@ export class MemoryBudget {
   }
 
   private schedule(): void {
-    if (this.isScheduled || (this.waitingCount === 0 && this.garbageBytes < shares.garbage * this.bytesMax)) return;
+    if (this.isScheduled || (this.waitingCount === 0 && this.turnoverBytes < shares.turnover * this.bytesMax)) return;
     this.isScheduled = true;
     this.ports.clock.defer(() => this.dispatch());
   }
 
   private dispatch(): void {
     this.isScheduled = false;
-    if (this.garbageBytes >= shares.garbage * this.bytesMax) {
-      this.garbageBytes = 0;
-      this.ports.onGarbage?.();
+    if (this.turnoverBytes >= shares.turnover * this.bytesMax) {
+      this.turnoverBytes = 0;
+      this.ports.onTurnover?.();
     }
     const { started, large, small } = this.queues;
     this.obstacle = null;

@@ -1,6 +1,6 @@
 /** Watches this node's disk and memory, sizes the cache, raises an alarm before either runs out, and reclaims disk space. */
 import type { Alarm, AlarmCause } from "../../lib/alarms.ts";
-import type { Node, NodeHealth } from "../../store/groups/mod.ts";
+import type { Node, NodeHealth, WorkInFlight } from "../../store/groups/mod.ts";
 import type { StoreMemory, ValueCache } from "../../store/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { dataFolders, type DiskSpace, type Volume } from "../../storage/mod.ts";
@@ -26,9 +26,9 @@ const overheadBytesMax = 256 * mebibyte;
 const residentFactor = 1.35;
 /**
  * Shares of the limit. Above `cache` the cache yields, and above `pressure` the history. Above `collect`, garbage is
- * collected after each `step` of growth.
+ * collected after each `step` of growth; up to `work` later while large requests run.
  */
-const residentShares = { cache: 0.72, collect: 0.75, step: 0.03, pressure: 0.78, alarm: 0.85 };
+const residentShares = { cache: 0.72, collect: 0.75, step: 0.03, work: 0.1, pressure: 0.78, alarm: 0.85 };
 /** The history is shortened when the store reaches the first share of its budget, but not below the second. */
 const historyShares = { pressure: 0.9, kept: 0.05 };
 /** The cache fills the budget up to the first share, and keeps the second however much the keys take. */
@@ -57,8 +57,10 @@ export class Capacity {
   private needsShrink = true;
   /** The least garbage in segments since the log was last compacted for lack of space. */
   private garbageBytesMin = 0;
-  /** The least resident memory besides the cache, since the last forced collection. */
+  /** The least resident memory besides the cache since the last forced collection, and the same without work in flight. */
+  private collectedBytes = 0;
   private uncachedBytesMin = 0;
+  private work: WorkInFlight = { usedBytes: 0, peakBytes: 0 };
 
   constructor(
     private readonly node: Pick<
@@ -88,12 +90,13 @@ export class Capacity {
     return this.alarms.length !== before;
   }
 
-  /** Reads apply nothing, so their garbage could pass the limit between two measurements. */
-  relieveMemory(): void {
-    if (this.resources.residentBytes() <= residentShares.collect * this.memoryLimitBytes) return;
-    this.measureResident();
+  /** Reads apply nothing, so they could pass the limit between two measurements. */
+  makeRoomFor(work: WorkInFlight): void {
+    this.work = work;
+    if (this.resources.residentBytes() + work.peakBytes <= residentShares.cache * this.memoryLimitBytes) return;
     this.sizeCache(this.sum((memory) => pinnedBytes(memory) + memory.retained));
     this.resources.cache.trim();
+    this.measureResident();
   }
 
   storage(): ReturnType<NodeHealth["storage"]> {
@@ -246,29 +249,36 @@ export class Capacity {
     return this.alarm("process_too_large", `${low}: the process uses ${sizeText(resident)}`);
   }
 
+  /** The cache leaves room for as much work in flight as there was recently. */
   private sizeCache(usedBytes: number): void {
     const { memoryLimitBytes: limit, memoryBudget: budget } = this;
-    const room = Math.min(
-      cacheShares.filled * budget - usedBytes,
-      residentShares.cache * limit - this.uncachedBytesMin,
-    );
+    const residentRoom = residentShares.cache * limit - this.uncachedBytesMin - this.work.peakBytes;
+    const room = Math.min(cacheShares.filled * budget - usedBytes, residentRoom);
     this.resources.cache.bytesMax = Math.max(room, cacheShares.kept * budget);
   }
 
-  /** The runtime lets garbage grow to a fifth of the data, which must not raise the alarm. */
+  /**
+   * The resident memory without the work in flight, which has its own limit and which rejecting puts would not shrink. The
+   * runtime lets garbage grow to a fifth of the data, which must not raise the alarm either.
+   */
   private measureResident(): number {
-    const { resources, memoryLimitBytes: limit } = this;
+    const { resources, memoryLimitBytes: limit, work } = this;
     const resident = resources.residentBytes();
     const cachedBytes = this.sum(({ cached }) => cached);
+    const lastingBytes = (bytes: number): number => Math.max(cachedBytes, bytes - work.usedBytes);
     this.uncachedBytesMin = Math.min(this.uncachedBytesMin, resident - cachedBytes);
-    const stepBytes = cachedBytes + this.uncachedBytesMin + residentShares.step * limit;
-    const isDue = resident > Math.max(residentShares.collect * limit, stepBytes);
-    const wouldAlarm = this.memoryAlarm === null && resident > residentShares.alarm * limit;
-    if ((!isDue && !wouldAlarm) || this.isCacheShrinking) return resident;
-
+    this.collectedBytes = Math.min(this.collectedBytes, resident - cachedBytes);
+    // Large requests leave garbage all the time, and each collection delays the small ones.
+    const slackBytes = Math.min(work.peakBytes, residentShares.work * limit);
+    const stepBytes = cachedBytes + this.collectedBytes + residentShares.step * limit + slackBytes / 2;
+    const isDue = resident > Math.max(residentShares.collect * limit + slackBytes, stepBytes);
+    const wouldAlarm = this.memoryAlarm === null && lastingBytes(resident) > residentShares.alarm * limit;
+    if ((!isDue && !wouldAlarm) || this.isCacheShrinking) return lastingBytes(resident);
     resources.collectGarbage();
-    this.uncachedBytesMin = resources.residentBytes() - cachedBytes;
-    return cachedBytes + this.uncachedBytesMin;
+    const collected = resources.residentBytes();
+    this.collectedBytes = collected - cachedBytes;
+    this.uncachedBytesMin = lastingBytes(collected) - cachedBytes;
+    return lastingBytes(collected);
   }
 
   private sum(bytesOf: (memory: StoreMemory) => number, groups = this.node.hostedGroups): number {

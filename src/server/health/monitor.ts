@@ -142,8 +142,8 @@ export class HealthMonitor implements NodeHealth {
     this.options.clock.defer(this.options.collectGarbage);
   }
 
-  onGarbage(): void {
-    this.capacity.relieveMemory();
+  onWork(work: Parameters<NodeHealth["onWork"]>[0]): void {
+    this.capacity.makeRoomFor(work);
   }
 
   historyBytesMax(group: GroupId): number {

@@ -2,6 +2,10 @@
 import type { Json } from "../../api/types.ts";
 import type { Alarm, HealthStatus } from "../../lib/alarms.ts";
 import type { Entry, GroupId } from "../../raft/mod.ts";
+import type { MemoryBudget } from "../../lib/memory/mod.ts";
+
+/** The memory that the budget for work in flight counts: now, and at most in the last seconds. */
+export type WorkInFlight = Pick<MemoryBudget, "usedBytes" | "peakBytes">;
 
 export interface NodeHealth {
   /** The alarm that has taken this node out of service. */
@@ -19,8 +23,8 @@ export interface NodeHealth {
   onApplied(group: GroupId, entry: Entry): void;
   /** Called after a group has released its state, to load a snapshot. */
   onReleased(): void;
-  /** Called after large requests have left much garbage. */
-  onGarbage(): void;
+  /** Called whenever large requests have taken or returned much memory. `work` stays up to date. */
+  onWork(work: WorkInFlight): void;
   /** The most history that fits into the memory of every member of the group. Bytes. */
   historyBytesMax(group: GroupId): number;
   /** Whether the disk has room for another snapshot of the group. */
@@ -39,7 +43,7 @@ export const noopHealth: NodeHealth = {
   reportedPolicyRevision: () => 0,
   onApplied: () => undefined,
   onReleased: () => undefined,
-  onGarbage: () => undefined,
+  onWork: () => undefined,
   historyBytesMax: () => Infinity,
   hasRoomForSnapshot: () => true,
   diskReserveBytes: () => 0,

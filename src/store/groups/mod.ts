@@ -26,7 +26,7 @@ export type {
 } from "../../driver/mod.ts";
 export type { Retention } from "./compactor.ts";
 export type { NodeConfig } from "./config.ts";
-export type { NodeHealth } from "./health.ts";
+export type { NodeHealth, WorkInFlight } from "./health.ts";
 export { Node } from "./node.ts";
 export { defaultLimits, type NodeLimits, smallMemoryLimits } from "./options.ts";
 export type { NodePorts } from "./ports.ts";
