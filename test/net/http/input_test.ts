@@ -26,6 +26,8 @@ import {
 } from "./wire_bytes.ts";
 import { serve } from "../../helpers/runtime.ts";
 import { until } from "../../helpers/until.ts";
+import { MemoryBudget } from "../../../src/lib/memory/mod.ts";
+import { systemClock } from "../../../src/runtime/system_clock.ts";
 
 const ignore = (): void => undefined;
 
@@ -219,4 +221,30 @@ test("a single connection may hold more output than the budget, but not without 
     await Promise.resolve();
     expect(isDestroyed).toBe(mebibytes > 200);
   }
+});
+
+test("a slow client is closed only while work waits for its output, and a fast one never", async () => {
+  const memory = new MemoryBudget(1000, { clock: systemClock });
+  const budget = new OutputBudget(ignore, { totalBytesMax: Infinity, stalledBytesMax: 100, stalledMs: 8 }, memory);
+  const closed: string[] = [];
+  const [fast, slow] = [1000, 1].map((step) => {
+    const holder = {
+      client: { address: `${step} bytes at a time` },
+      reads: 0,
+      get sentBytes() {
+        return ++this.reads * step;
+      },
+      destroy() {
+        closed.push(holder.client.address);
+        budget.update(holder, 0);
+      },
+    };
+    budget.update(holder, step === 1 ? 300 : 400);
+    return holder;
+  });
+  await until(() => slow.reads > 20);
+  expect(closed).toEqual([]);
+  expect(await memory.open({ owner: "", connection: {}, kind: "call" }).take(500)).toBe(true);
+  expect(closed).toEqual(["1 bytes at a time"]);
+  budget.update(fast, 0);
 });

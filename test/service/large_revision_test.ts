@@ -1,0 +1,123 @@
+/** A watcher that is up to date receives a delete that exceeds the history, the memory budget and any page. */
+import { expect, test } from "bun:test";
+import { WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
+import { until } from "../helpers/until.ts";
+import { bytes, text } from "../protocols/etcd/etcd_cluster.ts";
+import { createRequest } from "../protocols/etcd/more_calls.ts";
+import { keys, type SmallNode, value, withSmallNode } from "./small_node.ts";
+
+const everyKey = { key: bytes("k"), range_end: bytes("l"), prev_kv: true };
+const expected = keys.map((key) => `${key} ${value.length}`);
+
+async function* linesOf(response: Response): AsyncGenerator<string> {
+  let rest = "";
+  for await (const chunk of response.body) {
+    const lines = (rest + Buffer.from(chunk).toString()).split("\n");
+    rest = lines.pop();
+    yield* lines;
+  }
+}
+
+function gatewayWatch({ etcd }: SmallNode, fragment: boolean): Promise<Response> {
+  const create_request = { key: btoa("k"), range_end: btoa("l"), prev_kv: true, fragment };
+  return fetch(`${etcd.url}/v3/watch`, { method: "POST", body: JSON.stringify({ create_request }) });
+}
+
+/** Each resolves to the deleted keys with the lengths of their values. */
+const watchers: Record<string, (node: SmallNode) => Promise<string[]>> = {
+  async library({ client }) {
+    for await (const { events } of client.watch({ prefix: "k" }, { previous: true }))
+      return events.map(({ previous }) => `${text(previous.key)} ${previous.value.length}`);
+  },
+  async HTTP({ url }) {
+    const found: string[] = [];
+    for await (const line of linesOf(await fetch(`${url}/v1/watch?prefix=k&previous=true`))) {
+      if (!line.startsWith("data: ")) continue;
+      const { events, more } = JSON.parse(line.slice(6));
+      for (const { key, previous } of events) found.push(`${key} ${previous.value.length}`);
+      if (more !== true) return found;
+    }
+  },
+  async "etcd in one message"({ etcd }) {
+    const stream = etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    stream.send(createRequest(everyKey));
+    await stream.next();
+    return (await stream.next()).events.map(({ kv, prev_kv }) => `${text(kv.key)} ${prev_kv.value.length}`);
+  },
+  async "etcd in fragments"({ etcd }) {
+    const stream = etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    stream.send(createRequest({ ...everyKey, fragment: true }));
+    await stream.next();
+    for (const found: string[] = []; ;) {
+      const { events, fragment } = await stream.next();
+      for (const { kv, prev_kv } of events) found.push(`${text(kv.key)} ${prev_kv.value.length}`);
+      if (!fragment) return found;
+    }
+  },
+  async "gateway in fragments"(node) {
+    const found: string[] = [];
+    for await (const line of linesOf(await gatewayWatch(node, true))) {
+      const { events = [], fragment, created } = JSON.parse(line).result;
+      for (const { kv, prev_kv } of events) found.push(`${atob(kv.key)} ${atob(prev_kv.value).length}`);
+      if (fragment !== true && created !== true) return found;
+    }
+  },
+};
+
+/** Deletes the keys once `count` watchers wait, and compacts that revision before any of them has had its turn. */
+async function deleteAndCompact({ client, service, url }: SmallNode, count: number): Promise<void> {
+  const { memory, watches } = service.context;
+  await until(() => watches.count === count);
+  const other = memory.open({ owner: "", connection: {}, kind: "call" });
+  other.add(memory.bytesMax);
+  const { revision } = await client.deleteRange({ prefix: "k" });
+  await client.put("later", "1");
+  const response = await fetch(`${url}/v1/compact`, {
+    method: "POST",
+    body: JSON.stringify({ revision: revision + 1 }),
+  });
+  expect(response.status).toBe(200);
+  other.close();
+}
+
+test("watchers of every protocol receive each key with its previous value", () =>
+  withSmallNode(async (node) => {
+    const received = Promise.all(Object.values(watchers).map((watch) => watch(node)));
+    await deleteAndCompact(node, Object.keys(watchers).length);
+    expect(await received).toEqual(Object.keys(watchers).map(() => expected));
+    // The revision is retained only for the watchers that had it before them.
+    const stream = node.etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    stream.send(createRequest({ ...everyKey, start_revision: node.node.view(0).revision - 1 }));
+    await stream.next();
+    expect(await stream.next()).toMatchObject({ canceled: true, compact_revision: node.node.view(0).revision });
+  }));
+
+test("the other watches of a stream continue after a message that was sent in parts", () =>
+  withSmallNode(async (node) => {
+    const stream = node.etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    for (const request of [everyKey, everyKey, { key: bytes("later") }]) stream.send(createRequest(request));
+    await deleteAndCompact(node, 3);
+    await node.client.put("k", "new");
+    const counts: number[][] = [[], [], []];
+    while (counts.flat().length < 8) {
+      const { watch_id, events } = await stream.next();
+      counts[watch_id].push(events.length);
+    }
+    expect(counts).toEqual([
+      [0, 40, 1],
+      [0, 40, 1],
+      [0, 1],
+    ]);
+  }));
+
+test("a JSON watch without fragments ends once, with the remedy", () =>
+  withSmallNode(async (node) => {
+    const lines = linesOf(await gatewayWatch(node, false));
+    await lines.next();
+    await deleteAndCompact(node, 1);
+    expect(JSON.parse((await lines.next()).value).result).toMatchObject({
+      canceled: true,
+      cancel_reason: expect.stringContaining('create the watch with "fragment"'),
+    });
+    await lines.return(null);
+  }));

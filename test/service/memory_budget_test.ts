@@ -1,0 +1,155 @@
+/** Every protocol takes its large work from one budget. */
+import { expect, test } from "bun:test";
+import { resourceFindings } from "../../src/doctor/checks/resources.ts";
+import type { Examination } from "../../src/doctor/examination.ts";
+import { RangeRequest, RangeStreamResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
+import { until } from "../helpers/until.ts";
+import { bytes } from "../protocols/etcd/etcd_cluster.ts";
+import { opGet, opPut, put, range, txn } from "../protocols/etcd/kv_calls.ts";
+import { post } from "../protocols/etcd/more_calls.ts";
+import { keys, type SmallNode, value, withSmallNode } from "./small_node.ts";
+
+const large = "w".repeat(500_000);
+const eight = { start: "k10", end: "k18" };
+
+async function rest({ url }: SmallNode, path: string, method = "GET", body: unknown = undefined) {
+  const text = typeof body === "string" ? body : JSON.stringify(body);
+  return (await fetch(`${url}/v1/${path}`, { method, body: text, headers: { "x-proa-timeout-ms": "60000" } })).json();
+}
+
+/** Takes the whole budget, as a large request of another user does. */
+function occupy({ service }: SmallNode) {
+  const { memory } = service.context;
+  const other = memory.open({ owner: "user ada", connection: {}, kind: "call" });
+  other.add(memory.bytesMax);
+  return other;
+}
+
+const count = (text: string): number => text.split(value).length - 1;
+const gets = keys.map((key) => ({ op: "get", key }));
+
+/** Each call resolves to the expected number. */
+const calls: Record<string, readonly [number, (node: SmallNode) => Promise<number>]> = {
+  "HTTP listing": [40, async (node) => count(JSON.stringify(await rest(node, "kv?prefix=k")))],
+  "HTTP batch of gets": [40, async (node) => count(JSON.stringify(await rest(node, "batch", "POST", { ops: gets })))],
+  "HTTP transaction": [
+    8,
+    async (node) => count(JSON.stringify(await rest(node, "txn", "POST", { then: [{ op: "range", ...eight }] }))),
+  ],
+  "HTTP put": [500_000, (node) => rest(node, "kv/p1", "PUT", large).then(() => lengthOf(node, "p1"))],
+  "library listing": [40, async ({ client }) => (await Array.fromAsync(client.scan({ prefix: "k" }))).length],
+  "library gets": [40, async ({ client }) => (await Promise.all(keys.map((key) => client.get(key)))).length],
+  "library put": [500_000, (node) => node.client.put("p2", large).then(() => lengthOf(node, "p2"))],
+  "etcd range": [8, async ({ etcd }) => count((await range(etcd, eight.start, eight.end)).found)],
+  "etcd sorted range": [
+    8,
+    async ({ etcd }) => count((await range(etcd, "k", "l", { sort_order: 2, sort_target: 4, limit: 8 })).found),
+  ],
+  "etcd transaction": [
+    8,
+    async ({ etcd }) => count(await txn(etcd, { then: [opGet(eight.start, eight.end), opPut("t", "1")] })),
+  ],
+  "etcd put": [500_000, (node) => put(node.etcd, "p3", large).then(() => lengthOf(node, "p3"))],
+  "gateway range": [
+    8,
+    async ({ etcd }) =>
+      (await post(etcd, "kv/range", { key: btoa(eight.start), range_end: btoa(eight.end) }))["kvs"].length,
+  ],
+  "gateway put": [
+    500_000,
+    (node) => post(node.etcd, "kv/put", { key: btoa("p4"), value: btoa(large) }).then(() => lengthOf(node, "p4")),
+  ],
+};
+
+async function lengthOf({ client }: SmallNode, key: string): Promise<number> {
+  return (await client.get(key))?.value.length ?? 0;
+}
+
+test("large calls of every protocol wait for the budget, while small calls and probes pass", () =>
+  withSmallNode(async (node) => {
+    const { memory } = node.service.context;
+    const { id } = await rest(node, "leases", "POST", { ttl: "1m" });
+    for (const [name, [expected, call]] of Object.entries(calls)) {
+      const other = occupy(node);
+      let isDone = false;
+      const result = call(node).finally(() => (isDone = true));
+      await until(`the ${name} waits`, () => memory.waitingCount > 0 || isDone);
+      await put(node.etcd, "small", name);
+      expect(await rest(node, `leases/${id}/keep-alive`, "POST")).toMatchObject({ id });
+      expect(await (await fetch(`${node.url}/v1/kv/small`)).text()).toBe(name);
+      expect([(await fetch(`${node.url}/readyz`)).status, isDone], name).toEqual([200, false]);
+      other.close();
+      expect(await result, name).toBe(expected);
+    }
+  }));
+
+test("all large calls at once succeed within the budget and one call", () =>
+  withSmallNode(async (node) => {
+    const all = [1, 2, 3].flatMap(() => Object.values(calls));
+    expect(await Promise.all(all.map(([, call]) => call(node)))).toEqual(all.map(([expected]) => expected));
+    const { peakBytes, bytesMax, counts } = node.service.context.memory;
+    expect(counts.waits).toBeGreaterThan(0);
+    expect(peakBytes).toBeLessThan(5 * bytesMax); // the calls need 25 times the budget, and a listing twice
+  }));
+
+test("a range stream holds one page at a time", () =>
+  withSmallNode(async ({ etcd, service }) => {
+    const stream = etcd.open("etcdserverpb.KV/RangeStream", [RangeRequest, RangeStreamResponse]);
+    const { waits } = service.context.memory.counts;
+    const other = occupy({ service });
+    stream.send({ key: bytes("k"), range_end: bytes("l") });
+    let received = 0;
+    while (received < keys.length) received += (await stream.next()).range_response.kvs.length;
+    expect(service.context.memory.counts.waits).toBe(waits); // each page is small work
+    other.close();
+  }));
+
+test("a write that waits for memory is not overtaken by a later write of its connection", () =>
+  withSmallNode(async (node) => {
+    const other = occupy(node);
+    const first = node.client.put("order", large);
+    await until(() => node.service.context.memory.waitingCount > 0);
+    const second = node.client.put("order", "last");
+    await node.client.get("none"); // its frame follows that of the second put
+    other.close();
+    await Promise.all([first, second]);
+    expect(await lengthOf(node, "order")).toBe(4);
+  }));
+
+test("a call that gets no turn fails at its timeout, and metrics and doctor name the cause", () =>
+  withSmallNode(async (node) => {
+    const other = occupy(node);
+    const headers = { "x-proa-timeout-ms": "200" };
+    const responses = await Promise.all([
+      fetch(`${node.url}/v1/kv?prefix=k`, { headers }),
+      fetch(`${node.url}/v1/kv/late`, { method: "PUT", body: large, headers }),
+    ]);
+    for (const response of responses)
+      expect([response.status, await response.text()]).toEqual([
+        503,
+        expect.stringContaining("held the node's memory"),
+      ]);
+    const metrics = await (await fetch(`${node.url}/metrics`)).text();
+    expect(metrics).toMatch(/^proa_work_memory_bytes [89]\d{6}$/m);
+    expect(metrics).toMatch(/^proa_work_wait_seconds_total (?!0$)/m);
+    const machines = new Map([[1, await rest(node, "machine")]]);
+    const findings = resourceFindings({ machines, reports: [] } as unknown as Examination);
+    expect(findings.find(({ check }) => check === "memory_budget")).toMatchObject({
+      severity: "advice",
+      message: expect.stringMatching(/^large requests waited for memory on node 1: user ada used \d+% of it$/),
+    });
+    other.close();
+    expect(await lengthOf(node, "late")).toBe(0);
+  }));
+
+test("a listing that is sent while it is encoded has the same text as one that is assembled", () =>
+  withSmallNode(async (node) => {
+    const text = `${"\u0001".repeat(65_535)}😀${"é".repeat(70_000)}`;
+    await node.client.put("text", text);
+    const response = await fetch(`${node.url}/v1/kv?start=k49`);
+    const body = await response.text();
+    expect(response.headers.get("content-length")).toBeNull();
+    expect(body).toBe(`${JSON.stringify(JSON.parse(body))}\n`);
+    expect(JSON.parse(body).kvs.map((kv) => kv.value)).toEqual([value, text]);
+    expect((await fetch(`${node.url}/v1/kv?start=k49&limit=1`)).headers.get("content-length")).not.toBeNull();
+  }));
