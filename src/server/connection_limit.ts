@@ -7,7 +7,7 @@ import { OutputBudget } from "../net/http/output_budget.ts";
 import type { ConnectionLimit, ServerRequest } from "../net/http/types.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
 import { errorResponse } from "../protocols/rest/request/responses.ts";
-import { segmentDescriptorsMax } from "../storage/mod.ts";
+import { segmentDescriptorsMax, snapshotDescriptorsMax } from "../storage/mod.ts";
 import type { Access } from "../service/access/access.ts";
 import { groupZero } from "../service/group.ts";
 import { peerHeader } from "../service/routing/leader_connections.ts";
@@ -20,8 +20,8 @@ const warningIntervalMs = 60_000;
 /** Enough time for the first request of a new connection. Milliseconds. */
 const idleMsMin = 1000;
 
-/** The log, segments, snapshots that are written and read, name lookups, and connections that are being rejected. */
-const descriptorsForFiles = 12 + segmentDescriptorsMax;
+/** The log, a scheduled backup, name lookups and connections that are being rejected; then the files of all spaces. */
+const descriptorsForFiles = 8 + segmentDescriptorsMax + snapshotDescriptorsMax;
 /** Unidentified connections that the replicate port accepts before it closes the oldest. */
 const descriptorsForUnknown = 16;
 /** Replication connections to and from a peer, including undetected dead ones, and requests forwarded to it. */

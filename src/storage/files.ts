@@ -189,7 +189,10 @@ export function sectionOf(
 }
 
 /** Implements {@link RandomAccessFile.read} for a descriptor. */
-function readFully(file: number, { position, length, into }: Parameters<RandomAccessFile["read"]>[0]): Uint8Array {
+export function readFully(
+  file: number,
+  { position, length, into }: Parameters<RandomAccessFile["read"]>[0],
+): Uint8Array {
   const bytes = into !== undefined && into.length >= length ? into.subarray(0, length) : new Uint8Array(length);
   for (let done = 0; done < length;) {
     const count = readSync(file, bytes, done, length - done, position + done);

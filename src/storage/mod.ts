@@ -59,7 +59,7 @@ export {
   type Segments,
   SegmentStore,
 } from "./segments.ts";
-export { openSnapshotFiles, snapshotsDirectory } from "./snapshot_files.ts";
+export { openSnapshotFiles, snapshotDescriptorsMax, snapshotsDirectory } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
 
 export { dataFolders, DiskSpace, type Volume } from "./disk_space.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { orNull } from "../lib/system_errors.ts";
 import { TaskQueue } from "../lib/task_queue.ts";
 import { createDirectory, namesIn } from "./files.ts";
-import { syncInBackground, unlinkLargeFile } from "./large_file_removal.ts";
+import { directorySyncer, unlinkLargeFile } from "./large_file_removal.ts";
 
 /** Read, write, or create and write. */
 export type OpenFlags = "r" | "r+" | "w+";
@@ -62,7 +62,7 @@ export function systemFolder(path: string, threads = 2 * loadsMax): SegmentFolde
     read: (descriptor, into, position) => readSync(descriptor, into, 0, into.length, position),
     load: (descriptor, into, position, done) => read(descriptor, into, 0, into.length, position, done),
     sync: (descriptor, done) => fdatasync(descriptor, done),
-    syncNames: (done) => syncInBackground("directory", path, done),
+    syncNames: directorySyncer(path),
     remove(name, done) {
       if (done === undefined) rmSync(join(path, name), { force: true });
       else (unlinkLargeFile(join(path, name), { inlineBytesMax }) ?? setImmediate)(done);

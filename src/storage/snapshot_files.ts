@@ -1,15 +1,26 @@
 /**
  * Stores snapshots as files in one directory. A snapshot is written under a temporary name and renamed when it is
  * complete and durable. So an invalid file under a snapshot's name is corrupt, never unfinished (rule P10).
+ * Any number of writers and readers share a fixed number of descriptors, so none of them waits for another to finish.
  */
-import { closeSync, existsSync, fdatasyncSync, fsyncSync, openSync, renameSync, writeSync } from "node:fs";
+import { randomInt } from "node:crypto";
+import { existsSync, fdatasyncSync, fstatSync, fsyncSync, linkSync, renameSync, rmSync, writeSync } from "node:fs";
 import { join, dirname } from "node:path";
 import { assert } from "../lib/assert.ts";
 import type { GroupId } from "../raft/mod.ts";
 import { syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { createDirectory, wrapFileErrors, namesIn, openRandomAccessFile, closingAfter } from "./files.ts";
-import { syncInBackground, unlinkLargeFile } from "./large_file_removal.ts";
+import { hasCode, orNull } from "../lib/system_errors.ts";
+import { TaskQueue } from "../lib/task_queue.ts";
+import { createDirectory, wrapFileErrors, namesIn, closingAfter, closingOnError, readFully } from "./files.ts";
+import {
+  directorySyncer,
+  isLargeFile,
+  removalDescriptors,
+  syncInBackground,
+  unlinkLargeFile,
+} from "./large_file_removal.ts";
+import { SharedDescriptors, type SharedFile } from "./shared_descriptors.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { encodingWriter } from "./snapshot_encoder.ts";
 import {
@@ -26,6 +37,13 @@ import {
 const unsyncedBytesMax = 1024 * 1024;
 /** A writer that syncs in the background waits when it is this far ahead of the disk. Bytes. */
 const backlogBytesMax = 8 * unsyncedBytesMax;
+
+/** Opening a file again costs little beside a chunk of 256 KiB, so few stay open. */
+const openFilesMax = 4;
+/** How many files are synced in the background at once. Group 0 has a queue of its own, because all groups need it. */
+const syncsMax = { groupZero: 1, others: 2 };
+/** The open files, the syncs of files and of the directory, and one removal. */
+export const snapshotDescriptorsMax = openFilesMax + syncsMax.groupZero + syncsMax.others + 1 + removalDescriptors;
 
 /** The subdirectory of a data directory that holds the snapshots. */
 export const snapshotsDirectory = "snapshots";
@@ -52,15 +70,25 @@ class SnapshotFiles implements SnapshotStore {
    */
   private filesByGroup: Map<GroupId, Set<string>> | null = null;
   /** The open files by name. The blocks of a removed file are freed when its last reader closes it. */
-  private readonly openFiles = new Map<string, { readers: number; free: (() => void) | null }>();
+  private readonly openFiles = new Map<string, { readonly readers: Set<SharedFile>; free: (() => void) | null }>();
+  private readonly descriptors = new SharedDescriptors(openFilesMax);
+  private readonly syncs = { groupZero: new TaskQueue(syncsMax.groupZero), others: new TaskQueue(syncsMax.others) };
+  private readonly removals = new TaskQueue(1);
+  private readonly syncNames: TemporaryFileOwner["syncNames"];
 
-  constructor(private readonly directory: string) {}
+  constructor(private readonly directory: string) {
+    this.syncNames = directorySyncer(directory);
+  }
 
   create(meta: SnapshotMeta, wake?: () => void): SnapshotWriter {
     this.created++;
     const temporary = `${snapshotName(meta)}.${this.created}.tmp`;
     const [path, finalPath] = [join(this.directory, temporary), join(this.directory, snapshotName(meta))];
     const file = new TemporaryFile(path, {
+      descriptors: this.descriptors,
+      syncs: meta.group === 0 ? this.syncs.groupZero : this.syncs.others,
+      syncNames: this.syncNames,
+      remove: () => this.removeFile(temporary),
       rename: () => this.removeFile(snapshotName(meta), () => renameSync(path, finalPath)),
       onDone: () => this.unfinished.delete(temporary),
       wake,
@@ -118,55 +146,91 @@ class SnapshotFiles implements SnapshotStore {
   /** Need not be durable: a file that reappears after a power failure is removed again. `replace` removes it instead. */
   private removeFile(name: string, replace?: () => void): void {
     const path = join(this.directory, name);
-    const free = wrapFileErrors(`${replace ? "write" : "remove"} ${path}`, () =>
-      unlinkLargeFile(path, replace && { unlink: replace }),
-    );
     const open = this.openFiles.get(name);
+    const free = wrapFileErrors(`${replace ? "write" : "remove"} ${path}`, () => {
+      for (const reader of open?.readers ?? []) orNull(() => reader.pin(), "ENOENT");
+      const freeLater = isLargeFile(path) ? this.setAside(name, replace ? linkSync : renameSync) : null;
+      if (replace) replace();
+      else rmSync(path, { force: true });
+      return freeLater;
+    });
     this.openFiles.delete(name);
     if (open === undefined) free?.();
     else open.free = free;
   }
 
+  /**
+   * Gives a large file a temporary name, so that it needs no descriptor while it waits to be freed. Returns the function
+   * that queues it, or null if the file system refuses the name. The next start removes what a crash or an error leaves.
+   */
+  private setAside(name: string, move: (from: string, to: string) => void): (() => void) | null {
+    // No writer, not even of a later run, may take this name: the file may still be linked to a snapshot.
+    const path = join(this.directory, `${name.replace(temporarySuffix, "")}.${randomInt(2 ** 46, 2 ** 47)}.tmp`);
+    if (orNull(() => move(join(this.directory, name), path)) === null) return null;
+    return () => this.removals.add((next) => void (orNull(() => unlinkLargeFile(path)) ?? setImmediate)(next));
+  }
+
   open(name: string): SnapshotDecoder {
     assert(parseSnapshotName(name) !== null, "a snapshot has a snapshot's name");
     const path = join(this.directory, name);
+    const reading = <T>(work: () => T): T => wrapFileErrors(`read ${path}`, work);
     if (!existsSync(path)) throw new CorruptError(`snapshot ${name}: missing`);
-    const file = openRandomAccessFile(path);
-    const open = this.openFiles.get(name) ?? { readers: 0, free: null };
+    const file = reading(() => this.descriptors.open(path, "r"));
+    const { size } = closingOnError(file, () => reading(() => fstatSync(file.descriptor())));
+    const open = this.openFiles.get(name) ?? { readers: new Set(), free: null };
     this.openFiles.set(name, open);
-    open.readers++;
-    let isClosed = false;
-    const close = (): void => {
-      if (isClosed) return;
-      isClosed = true;
-      file.close();
-      if (--open.readers > 0) return;
-      if (this.openFiles.get(name) === open) this.openFiles.delete(name);
-      open.free?.();
-    };
-    return new SnapshotDecoder(name, { ...file, close });
+    open.readers.add(file);
+    return new SnapshotDecoder(name, {
+      size,
+      read: (range) => reading(() => readFully(descriptorUnlessMissing(file), range)),
+      close: () => {
+        if (!open.readers.delete(file)) return;
+        file.close();
+        if (open.readers.size > 0) return;
+        if (this.openFiles.get(name) === open) this.openFiles.delete(name);
+        open.free?.();
+      },
+    });
+  }
+}
+
+function descriptorUnlessMissing(file: SharedFile): number {
+  try {
+    return file.descriptor();
+  } catch (cause) {
+    throw hasCode(cause, "ENOENT") ? new CorruptError("missing", { cause }) : cause;
   }
 }
 
 /** The suffix of a snapshot's temporary file. */
 const temporarySuffix = /\.\d+\.tmp$/;
 
+interface TemporaryFileOwner {
+  readonly descriptors: SharedDescriptors;
+  readonly syncs: TaskQueue;
+  readonly syncNames: (done: (error: Error | null) => void) => void;
+  /** Runs on the event loop even in a background commit, so that no file is replaced after an abort. */
+  rename(): void;
+  remove(): void;
+  onDone(): void;
+  readonly wake: (() => void) | undefined;
+}
+
 /** The file of a snapshot that is being written at `path`. */
 class TemporaryFile {
   /** Null once the file is renamed or discarded. */
-  private file: number | null;
+  private file: SharedFile | null;
   private bytes = 0;
   private syncedBytes = 0;
   private isSyncing = false;
   private isCommitting = false;
   private failure: { readonly error: unknown } | null = null;
 
-  /** `rename` runs on the event loop even in a background commit, so that no file is replaced after {@link abort}. */
   constructor(
     private readonly path: string,
-    private readonly owner: { rename(): void; onDone(): void; readonly wake: (() => void) | undefined },
+    private readonly owner: TemporaryFileOwner,
   ) {
-    this.file = wrapFileErrors(`write ${path}`, () => openSync(path, "w", 0o600));
+    this.file = wrapFileErrors(`write ${path}`, () => owner.descriptors.open(path, "w"));
   }
 
   isWaiting(): boolean {
@@ -182,15 +246,15 @@ class TemporaryFile {
     this.isCommitting = this.owner.wake !== undefined;
     if (this.isCommitting) return this.syncIfDue();
     wrapFileErrors(`write ${this.path}`, () => {
-      fsyncSync(file);
+      fsyncSync(file.descriptor());
       this.rename(file);
       syncDirectory(dirname(this.path));
     });
   }
 
-  private rename(file: number): void {
+  private rename(file: SharedFile): void {
     this.file = null;
-    closeSync(file);
+    file.close();
     this.owner.rename();
     this.owner.onDone();
   }
@@ -199,10 +263,8 @@ class TemporaryFile {
     const { file } = this;
     if (file === null) return;
     this.file = null;
-    wrapFileErrors(`remove ${this.path}`, () => {
-      closeSync(file);
-      unlinkLargeFile(this.path)?.();
-    });
+    wrapFileErrors(`remove ${this.path}`, () => file.close());
+    this.owner.remove();
     this.owner.onDone();
   }
 
@@ -211,11 +273,11 @@ class TemporaryFile {
     assert(file !== null, "a snapshot that is done is not written");
     wrapFileErrors(`write ${this.path}`, () => {
       for (let done = 0; done < bytes.length;)
-        done += writeSync(file, bytes, done, bytes.length - done, this.bytes + done);
+        done += writeSync(file.descriptor(), bytes, done, bytes.length - done, this.bytes + done);
       this.bytes += bytes.length;
       if (this.owner.wake !== undefined) return this.syncIfDue();
       if (this.bytes - this.syncedBytes < unsyncedBytesMax) return;
-      fdatasyncSync(file);
+      fdatasyncSync(file.descriptor());
       this.syncedBytes = this.bytes;
     });
   }
@@ -234,7 +296,7 @@ class TemporaryFile {
 
   private sync(kind: "file" | "directory", then: () => void): void {
     this.isSyncing = true;
-    syncInBackground(kind, kind === "file" ? this.path : dirname(this.path), (syncError) => {
+    const done = (syncError: Error | null): void => {
       try {
         if (syncError !== null) throw syncError;
         this.isSyncing = false;
@@ -243,6 +305,14 @@ class TemporaryFile {
         this.failure = { error };
       }
       this.owner.wake?.();
+    };
+    if (kind === "directory") return this.owner.syncNames(done);
+    this.owner.syncs.add((next) => {
+      if (this.file === null) return void setImmediate(next); // aborted meanwhile
+      syncInBackground(kind, this.path, (error) => {
+        next();
+        done(error);
+      });
     });
   }
 }
