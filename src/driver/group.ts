@@ -35,6 +35,7 @@ import { Reads } from "./reads.ts";
 import { reject, rejectAsNonLeader } from "./rejections.ts";
 import type { Consistency, Propose, WriteRequest } from "./requests.ts";
 import { Repair } from "./repair.ts";
+import { SlotClaims, type SnapshotSlots } from "./snapshot_slots.ts";
 import { Snapshotter } from "./snapshotter.ts";
 import { Transfers } from "./transfers.ts";
 import { Writes } from "./writes.ts";
@@ -50,6 +51,8 @@ export interface GroupPorts<M extends ReplicatedMachine> {
   readonly restored: Restored;
   readonly log: LogReader;
   readonly snapshots: SnapshotStore;
+  /** Shared with the other groups of the node. Without it, the snapshots of this group never wait. */
+  readonly snapshotSlots?: SnapshotSlots | undefined;
   readonly newMachine: (context: MachineContext) => M;
   readonly random: Random;
   /** The monotonic clock. */
@@ -74,6 +77,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
   private readonly events: EventLog;
   private readonly onChange: () => void;
   private readonly now: () => Millis;
+  private readonly slots: SlotClaims;
   private readonly writes: Writes;
   private readonly reads: Reads;
   private readonly transfers: Transfers;
@@ -98,8 +102,11 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
     };
     const machine = ports.newMachine({ propose, now: ports.now, wake });
     this.machine = machine;
+    const slots = new SlotClaims(ports.snapshotSlots, wake);
+    this.slots = slots;
     this.snapshotter = new Snapshotter(options.group, options.limits, {
       store: ports.snapshots,
+      slots,
       machine,
       random,
       logger,
@@ -110,7 +117,8 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
     const quiesceAfterMs = options.group === 0 ? Infinity : options.limits.quiesceAfterMs; // other groups depend on group 0
     const idleHeartbeatMs = idleHeartbeatMsOf(options.limits);
     const raftOptions = { ...options.limits, ...options, quiesceAfterMs, idleHeartbeatMs, codec: membershipCodec };
-    this.raft = new Raft(raftOptions, restored, ports.log, random, now);
+    const queueing = ports.snapshotSlots && { takeTransferSlot: slots.take.bind(slots) };
+    this.raft = new Raft({ ...raftOptions, ...queueing }, restored, ports.log, random, now);
     if (snapshot !== null) this.raft.snapshotRestored(snapshot);
     this.catchUp = new CatchUp(this.raft.view);
     this.catchUp.onApplied(machine.appliedIndex);
@@ -230,6 +238,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
 
   /** `groupCount` groups share the turn. */
   onTurnStart(groupCount: number): void {
+    this.slots.onTurnStart();
     this.writes.onTurnStart(groupCount);
     this.machine.onTurnStart?.(groupCount);
   }

@@ -128,6 +128,8 @@ export interface ReplicaLimits {
   readonly chunkBytesMax: number;
   /** The maximum number of unacknowledged snapshot chunks per follower. */
   readonly inflightChunksMax: number;
+  /** The maximum number of snapshots of one size class that the spaces of a node write, or send to one peer, at once. */
+  readonly snapshotSlotsMax: number;
 }
 
 export const defaultReplicaLimits: ReplicaLimits = {
@@ -167,6 +169,7 @@ export const defaultReplicaLimits: ReplicaLimits = {
   snapshotSliceBytes: 128 * 1024,
   chunkBytesMax: 64 * 1024,
   inflightChunksMax: 8,
+  snapshotSlotsMax: 32,
 };
 
 /**
@@ -200,6 +203,7 @@ export function assertLimits(limits: ReplicaLimits): void {
     "snapshotSliceBytes and chunkBytesMax must be positive",
   );
   assert(limits.inflightChunksMax > 0, "inflightChunksMax must be positive");
+  assert(limits.snapshotSlotsMax > 0, "snapshotSlotsMax must be positive");
   assert(
     limits.inflightMessagesMax > 0 && limits.inflightBytesMax > 0,
     "inflightMessagesMax and inflightBytesMax must be positive",

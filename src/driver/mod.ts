@@ -11,7 +11,7 @@
  * | writes | `writes.ts`, `admission.ts`, `batcher.ts`, `waiters.ts`, `applier.ts` |
  * | reads | `reads.ts`, `read_queue.ts` |
  * | membership and leadership transfer | `membership_changes.ts`, `membership.ts`, `transfers.ts` |
- * | snapshots and log retention | `snapshotter.ts`, `snapshot_readers.ts`, `log_sampler.ts` |
+ * | snapshots and log retention | `snapshotter.ts`, `snapshot_readers.ts`, `snapshot_slots.ts`, `log_sampler.ts` |
  * | monitoring | `status.ts`, `group_metrics.ts` |
  */
 export type { CatchUpState } from "./catch_up.ts";
@@ -27,6 +27,7 @@ export type * from "./outcomes.ts";
 export type { ReplicaPorts } from "./ports.ts";
 export type { ReadRequest } from "./read_queue.ts";
 export type * from "./requests.ts";
+export { SnapshotSlots } from "./snapshot_slots.ts";
 export { type ReplicaStatus, replicaStatus, type StatusSources } from "./status.ts";
 export { DirectoryRejectedError, Turns } from "./turns.ts";
 export { VoterCheck } from "./voter_check.ts";

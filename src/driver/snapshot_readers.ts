@@ -1,4 +1,4 @@
-/** Reads snapshots for sending. Keeps one open file per follower for the duration of its transfer. */
+/** Reads snapshots for sending. Keeps one reader per follower for the duration of its transfer. */
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";

@@ -5,6 +5,7 @@ import { quorumValue } from "./quorum.ts";
 import { confirmReads } from "./read_index.ts";
 import { maybeQuiesce, mayQuiesce } from "./quiescence.ts";
 import type { Leader } from "./roles.ts";
+import { checkSnapshotStall } from "./send_snapshot.ts";
 import type { RaftState } from "./state.ts";
 import type { Millis, NodeId } from "./types.ts";
 
@@ -26,6 +27,7 @@ export function startRound(state: RaftState, leader: Leader): void {
   const quiescent = mayQuiesce(state, leader);
   leader.quiesceRound = quiescent ? leader.round : 0;
   for (const [to, progress] of leader.progress) {
+    if (progress.isLost && state.options.takeTransferSlot !== undefined) checkSnapshotStall(state, leader, progress);
     sendHeartbeat(state, { to, progress, round: leader.round, quiescent, leaseMs });
     maybeEmitPeerLost(state, to, progress);
   }

@@ -51,5 +51,10 @@ export interface RaftOptions extends AdaptiveTimeoutOptions {
   readonly chunkBytesMax: number;
   /** The maximum number of snapshot chunks in flight to one follower. */
   readonly inflightChunksMax: number;
+  /**
+   * Asked before each transfer of a snapshot, and again in every `ready` until it returns true. Other groups may wait
+   * for a transfer that has begun, so it is aborted if the follower falls silent. Default: transfers begin at once.
+   */
+  readonly takeTransferSlot?: (to: NodeId, bytes: number) => boolean;
   readonly codec: MembershipCodec;
 }

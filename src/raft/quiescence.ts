@@ -24,6 +24,9 @@ export function mayQuiesce(state: RaftState, leader: Leader): boolean {
   if (membership.outgoing.length > 0 || !state.isVoter) return false;
   for (const { isLost, matchIndex, commitIndexSent } of leader.progress.values())
     if (!isLost && (matchIndex < log.lastIndex || commitIndexSent < log.commitIndex)) return false;
+  // A transfer keeps its slot until it ends or times out, and only a leader that is awake notices the timeout.
+  if (state.options.takeTransferSlot !== undefined)
+    for (const { sending } of leader.progress.values()) if (sending !== null) return false;
   // A leader without a quorum stays awake and steps down. Otherwise the group would appear to be available.
   const reachable = membership.voters.filter((id) => leader.progress.get(id)?.isLost !== true);
   return reachable.length > membership.voters.length / 2;

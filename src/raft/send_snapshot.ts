@@ -6,6 +6,7 @@ import { assert } from "../lib/assert.ts";
 import { ChunkWindow } from "./chunk_window.ts";
 import type { InstallSnapshotResponse } from "./message.ts";
 import type { Progress } from "./progress.ts";
+import { wake } from "./quiescence.ts";
 import type { Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { EntryId, NodeId } from "./types.ts";
@@ -22,6 +23,7 @@ export function sendSnapshot(
   if (progress.sending === null) {
     if (state.snapshotIsCorrupt) return; // the driver is making another
     if (state.now < progress.snapshotRetryAt) return;
+    if (!takeSlot(state, { to, progress })) return;
     const window = newChunkWindow(state, progress);
     progress.becomeSnapshot(window);
     state.emit({ kind: "snapshot-sent", facts: { to, index: window.snapshot.index, bytes: window.snapshot.bytes } });
@@ -41,9 +43,19 @@ export function sendRepair(
     if (state.now < progress.snapshotRetryAt) return;
     if (progress.repairIndex === 0) progress.repairIndex = state.log.lastIndex;
     if (state.snapshotIsCorrupt || (state.snapshot?.index ?? 0) < progress.repairIndex) return; // see isSnapshotWanted
+    if (!takeSlot(state, { to, progress })) return;
     progress.sending = newChunkWindow(state, progress);
   }
   sendChunks(state, { to, progress });
+}
+
+/** Whether a transfer may begin now. */
+function takeSlot(state: RaftState, { to, progress }: { readonly to: NodeId; readonly progress: Progress }): boolean {
+  const { takeTransferSlot } = state.options;
+  if (takeTransferSlot === undefined) return true;
+  if (progress.isLost || !takeTransferSlot(to, state.snapshot?.bytes ?? 0)) return false;
+  wake(state); // a quiescent leader would not notice a stall
+  return true;
 }
 
 function sendChunks(state: RaftState, { to, progress }: { readonly to: NodeId; readonly progress: Progress }): void {
@@ -97,8 +109,8 @@ export function onChunkResponse(
 }
 
 /**
- * Aborts a transfer that makes no progress although the follower responds: after one election timeout (rule S6), the
- * next time after two, and so on.
+ * Aborts a transfer that makes no progress although the follower responds, or that holds a slot for a lost follower:
+ * after one election timeout (rule S6), the next time after two, and so on.
  */
 export function checkSnapshotStall(state: RaftState, leader: Leader, progress: Progress): void {
   const { sending } = progress;

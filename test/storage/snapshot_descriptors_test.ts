@@ -20,7 +20,7 @@ function descriptorsIn(directory: string): number {
 onLinux("concurrent writers and their background syncs share the descriptors", () =>
   inTempDirectory(async (directory) => {
     const store = openSnapshotFiles(directory);
-    const done = Promise.withResolvers<void>();
+    const done = Promise.withResolvers();
     let peak = 0;
     const wake = (): void => {
       peak = Math.max(peak, descriptorsIn(directory));

@@ -31,7 +31,7 @@ import {
 import type { NewGroup } from "../../storage/mod.ts";
 import type { Space } from "../../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
-import { Group, HostedGroup } from "../../driver/mod.ts";
+import { Group, HostedGroup, SnapshotSlots } from "../../driver/mod.ts";
 import type { NodePorts } from "./ports.ts";
 import { StoreMachine } from "./store_machine.ts";
 
@@ -67,6 +67,8 @@ export interface HostedGroupsPorts extends Omit<NodePorts, "timeOfDay"> {
 export class HostedGroups {
   readonly zero: HostedGroup<StoreMachine>;
   private readonly groups = new Map<GroupId, HostedGroup<StoreMachine>>();
+  /** `default` takes none: a node cannot join or serve the other spaces without it. */
+  private readonly snapshotSlots: SnapshotSlots;
   /** The index in the directory's log at which this node last dropped a group. */
   private droppedAt: Index;
   private cancelDeletion: () => void = () => undefined;
@@ -83,6 +85,7 @@ export class HostedGroups {
     private readonly ports: HostedGroupsPorts,
   ) {
     const { storage, snapshots } = ports;
+    this.snapshotSlots = new SnapshotSlots(config.limits.snapshotSlotsMax);
     const stored = storage.storedGroups();
     this.droppedAt = stored.droppedAt;
     const others = stored.groups.filter((group) => group !== groupZero);
@@ -249,6 +252,7 @@ export class HostedGroups {
         restored,
         log: storage.reader(id, () => ports.wake(hosted)),
         snapshots,
+        snapshotSlots: isZero ? undefined : this.snapshotSlots,
         newMachine: (context) =>
           new StoreMachine(ports.newMachine(id), config.limits, { ...context, wallTime, clusterLevel }),
         random: ports.random,
