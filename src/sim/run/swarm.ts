@@ -213,6 +213,7 @@ function drawLimits(seed: number, random: Random): NodeLimits {
     leaseIdleMs: electionTimeoutMs * pick(rounds, [0.2, 2, 100]),
     leaseMarginMs: 1,
     payloadBytesMax,
+    snapshotSlotsMax: drawSnapshotSlots(seed),
     ...drawBatching(streamOf(seed, "company")),
     appendBytesMax: small(1, 500, defaultLimits.appendBytesMax),
     inflightMessagesMax: small(1, 4, defaultLimits.inflightMessagesMax),
@@ -241,6 +242,11 @@ function drawBatching(random: Random): Pick<NodeLimits, "uncommittedProposalsMax
     uncommittedProposalsMax: random.integer(1, 4),
     batchBytesMin: happens(random, 0.3) ? random.integer(50, 1000) : 0,
   };
+}
+
+/** A run has few spaces, so they queue only if there is a single slot. */
+export function drawSnapshotSlots(seed: number): number {
+  return pick(streamOf(seed, "snapshot slots"), [1, 1, 1, defaultLimits.snapshotSlotsMax]);
 }
 
 /** Snapshots so frequent, and in such small chunks, that every kind of event occurs during one. */

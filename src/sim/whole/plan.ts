@@ -2,7 +2,7 @@
 import { type FaultName, type Plan, type PlanOverrides, wholeFaultNames } from "../run/plan.ts";
 import { streamOf, pick, happens, between, sample } from "../run/random_draws.ts";
 import { defaultLimits } from "../../store/groups/mod.ts";
-import { drawPlan, drawValues } from "../run/swarm.ts";
+import { drawPlan, drawSnapshotSlots, drawValues } from "../run/swarm.ts";
 
 /** The shares of runs with the faults that are too important to leave to the mix. */
 const shares: Partial<Record<FaultName, number>> = {
@@ -62,6 +62,7 @@ export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
       applyKeysMax: pick(random, [2, defaultLimits.applyKeysMax, defaultLimits.applyKeysMax]),
       chunkBytesMax: 2000,
       inflightChunksMax: 4,
+      snapshotSlotsMax: drawSnapshotSlots(seed),
     },
   };
 }
