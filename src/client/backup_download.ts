@@ -105,7 +105,7 @@ export function corruptBackupError(problem: string): ProaError {
 export async function* snapshotChunks(body: ReadableStream<Uint8Array>, transfer: Transfer): AsyncIterable<Uint8Array> {
   const check = new DigestCheck();
   for await (const chunk of chunksOf(body, transfer)) {
-    check.update(chunk);
+    check.add(chunk);
     yield chunk;
   }
   if (!check.isIntact()) throw interruptedError(transfer, "the received data does not match its digest");
@@ -157,6 +157,14 @@ export class DigestCheck {
     this.hash.update(hashed);
     this.tail = new Uint8Array(joined.subarray(hashed.length));
     return hashed;
+  }
+
+  /** Like {@link update}, but copies only the end of `bytes`. */
+  add(bytes: Uint8Array): void {
+    const end = bytes.length - digestBytes;
+    if (end < 0) return void this.update(bytes);
+    this.hash.update(this.tail).update(bytes.subarray(0, end));
+    this.tail = new Uint8Array(bytes.subarray(end));
   }
 
   /** Whether the received file is complete and intact. Call it once, after the last piece. */
