@@ -110,7 +110,7 @@ async function* copy(
   const transfer = { from: "the host of the space", clock, idleTimeoutMs: limits.snapshotPauseMsMax };
   for await (const bytes of snapshotChunks(source, transfer)) {
     encoder.update(bytes);
-    yield new Uint8Array(bytes);
+    yield bytes as Chunk; // no stream of a node uses shared memory
   }
 }
 

@@ -33,10 +33,17 @@ export class DirectoryTarget implements BackupTarget {
     return files;
   }
 
-  async write(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  async write(
+    name: string,
+    chunks: AsyncIterable<Uint8Array>,
+    onConsumed?: (chunk: Uint8Array) => void,
+  ): Promise<void> {
     try {
       if ((await mkdir(this.directory, { recursive: true, mode: 0o700 })) !== undefined) this.options.onCreated?.();
-      await streamToFile(this.addressOf(name), this.whileRoomIsLeft(chunks), { isInternal: true, isSecret: true });
+      await streamToFile(this.addressOf(name), this.whileRoomIsLeft(chunks, onConsumed), {
+        isInternal: true,
+        isSecret: true,
+      });
     } catch (error) {
       this.fail(error);
     }
@@ -63,7 +70,10 @@ export class DirectoryTarget implements BackupTarget {
   }
 
   /** Throws DISK_FAILED before a chunk would take space that the node's data needs. */
-  private async *whileRoomIsLeft(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+  private async *whileRoomIsLeft(
+    chunks: AsyncIterable<Uint8Array>,
+    onConsumed?: (chunk: Uint8Array) => void,
+  ): AsyncIterable<Uint8Array> {
     const { dataDisk } = this.options;
     const isShared = dataDisk !== undefined && (await isSameDisk(this.directory, dataDisk.directory));
     let allowedBytes = 0;
@@ -82,6 +92,7 @@ export class DirectoryTarget implements BackupTarget {
       }
       allowedBytes -= chunk.length;
       yield chunk;
+      onConsumed?.(chunk);
     }
   }
 

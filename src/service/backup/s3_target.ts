@@ -18,6 +18,7 @@ import type { S3Address } from "./s3_address.ts";
 import { credentialsError, type FailedCall, storeError, targetError } from "./s3_errors.ts";
 import { S3Transport } from "./s3_transport.ts";
 import { ProaError } from "../../lib/errors.ts";
+import { release } from "../../lib/release.ts";
 import { withBundledRequire } from "../../runtime/bundled_require.ts";
 import { credentialProgramFailure } from "../../runtime/credential_program.ts";
 import { isError } from "../../lib/system_errors.ts";
@@ -110,13 +111,17 @@ export class S3Target implements BackupTarget {
     return files;
   }
 
-  async write(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  async write(
+    name: string,
+    chunks: AsyncIterable<Uint8Array>,
+    onConsumed?: (chunk: Uint8Array) => void,
+  ): Promise<void> {
     const { client, sendOptions } = this;
     const object = this.objectOf(name);
     const parts: CompletedPart[] = [];
     let UploadId: string | undefined;
     try {
-      for await (const Body of partsOf(readingAhead(chunks, this.timeoutMs / 6))) {
+      for await (const Body of partsOf(readingAhead(chunks, this.timeoutMs / 6), onConsumed)) {
         const content = { ...object, Body, ContentMD5: createHash("md5").update(Body).digest("base64") };
         if (parts.length === 0 && Body.length < partBytes) {
           await client.send(new PutObjectCommand(content), sendOptions);
@@ -239,7 +244,10 @@ async function* readingAhead(chunks: AsyncIterable<Uint8Array>, intervalMs: numb
 }
 
 /** Reuses one buffer: a part is valid until the next one is requested. */
-async function* partsOf(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+async function* partsOf(
+  chunks: AsyncIterable<Uint8Array>,
+  onConsumed?: (chunk: Uint8Array) => void,
+): AsyncIterable<Uint8Array> {
   const part = new Uint8Array(partBytes);
   let filled = 0;
   for await (const chunk of chunks) {
@@ -250,6 +258,8 @@ async function* partsOf(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8A
       filled = (filled + taken.length) % partBytes;
       if (filled === 0) yield part;
     }
+    onConsumed?.(chunk);
   }
   if (filled > 0) yield part.subarray(0, filled);
+  release(part); // the verification follows at once
 }

@@ -5,9 +5,9 @@ export interface BackupTarget {
   /** The address of one file, as `proa backup restore` accepts it. */
   addressOf(name: string): string;
   list(): Promise<readonly StoredFile[]>;
-  /** The file appears only once it is complete and durable. */
-  write(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void>;
-  /** With `bytesMax`, the target may omit the rest of the file. */
+  /** The file appears only once it is complete and durable. `onConsumed` may receive each chunk after its last use. */
+  write(name: string, chunks: AsyncIterable<Uint8Array>, onConsumed?: (chunk: Uint8Array) => void): Promise<void>;
+  /** With `bytesMax`, the target may omit the rest of the file. The caller owns the chunks. */
   read(name: string, bytesMax?: number): AsyncIterable<Uint8Array>;
   remove(name: string): Promise<void>;
   /** Removes what interrupted writes have left of the files that `isAbandoned` selects. */

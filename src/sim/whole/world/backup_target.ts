@@ -48,7 +48,7 @@ export function memoryTarget(address: string, world: TargetWorld, clock: Clock):
     },
     async *read(name) {
       await request("read");
-      yield files.get(name) ?? new Uint8Array(0);
+      yield new Uint8Array(files.get(name) ?? []); // the caller frees it
     },
     async remove(name) {
       // Checked when the node decides, because a request that is on its way cannot be withdrawn.
