@@ -3,22 +3,39 @@
  * Slices are sized by weight: 1 for each object or list item, and 1 for each 512 bytes. All requests share one budget.
  */
 import { SharedBudget } from "../lib/time_budget.ts";
+import { eventLoop } from "../lib/event_loop.ts";
+import { RingQueue } from "../lib/ring_queue.ts";
 
 /** The weight of a slice, unless a single item is heavier. */
-const sliceWeightMax = 512;
+export const sliceWeightMax = 512;
 /** The budget does not time the work before its start. A step of this weight takes about a whole budget. */
 const turnWeight = 4096;
 const bytesPerWeight = 512;
 const comparisonsPerWeight = 8;
 
+/** A lighter step may belong to a small request, and does not queue behind the slices of large ones. */
+const queuedWeightMin = sliceWeightMax / 8;
+
 const budget = new SharedBudget();
 let untimedWeight = 0;
+const waiting = new RingQueue<() => void>();
 
-/** Counts work, and reads the clock about once for each slice. Resolves in the next turn if the budget is spent. */
+/** Counts work, and reads the clock about once for each slice. Resolves in a later turn if the budget is spent. */
 export async function spend(weight: number): Promise<void> {
   if ((untimedWeight += weight) < sliceWeightMax / 2) return;
   untimedWeight = 0;
-  if (budget.isSpent() || weight >= turnWeight) await budget.renewal;
+  if (!budget.isSpent() && weight < turnWeight) return;
+  if (weight < queuedWeightMin) return budget.renewal ?? undefined;
+  await new Promise<void>((resolve) => {
+    waiting.push(resolve);
+    eventLoop.defer(resumeNext);
+  });
+}
+
+/** Requests resume one at a time, because a turn would otherwise take a slice for each of them. */
+function resumeNext(): void {
+  if (budget.isSpent()) eventLoop.defer(resumeNext);
+  else waiting.shift()?.();
 }
 
 /** The memory of a decoded key or version, without its bytes. */

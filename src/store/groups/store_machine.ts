@@ -49,6 +49,8 @@ export const storeFormat: PayloadFormat = {
 
 /** The smallest slice of a group that shares a turn with many others. Keys. */
 const sliceKeysMin = 128;
+/** While a long read runs, reads get this fraction of a slice. */
+const longReadDivisor = 4;
 
 /** The oldest access policy under which a replica may be served. Each change produces a new object. */
 export interface PolicyFloor {
@@ -95,6 +97,7 @@ export class StoreMachine implements ReplicatedMachine {
   /** This group's budget in the current turn, for applying and for each of the two kinds of reads. Keys. */
   private sliceKeys = 0;
   private applyCostBeforeTurn = 0;
+  private longCostBeforeTurn = 0;
   private readonly newReads = new WorkBudget();
   private readonly longReads = new WorkBudget();
 
@@ -156,8 +159,11 @@ export class StoreMachine implements ReplicatedMachine {
     const { applyKeysMax } = this.limits;
     this.sliceKeys = Math.min(applyKeysMax, Math.max(sliceKeysMin, Math.floor(applyKeysMax / groupCount)));
     this.applyCostBeforeTurn = this.store.applyCost;
-    this.newReads.begin(this.sliceKeys);
-    this.longReads.begin(this.sliceKeys);
+    // A long read goes on for many turns, and each step of a small request would wait for one of them.
+    const longKeys = Math.ceil(this.sliceKeys / longReadDivisor);
+    this.newReads.begin(this.longReads.total > this.longCostBeforeTurn ? longKeys : this.sliceKeys);
+    this.longCostBeforeTurn = this.longReads.total;
+    this.longReads.begin(longKeys);
   }
 
   apply(entry: Entry, results: ByteWriter | null): boolean {

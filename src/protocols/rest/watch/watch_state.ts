@@ -8,14 +8,18 @@ import { pageSize } from "../../../lib/simulation.ts";
 import { listKeys } from "../../../service/keys/keys.ts";
 import { pieceSizesOf } from "../../../service/limits.ts";
 import { ClientWork } from "../../../service/work.ts";
+import { jsonParts } from "../../../service/json_parts.ts";
+import { concatInSlices, LazyList } from "../../../service/slices.ts";
 
-/** Bounds the work of one turn. */
+type Chunk = Uint8Array<ArrayBuffer>;
+
+/** Bounds the size of one event. */
 const pageKeysMax = 4096;
 
 export interface WatchState {
   readonly revision: number;
   /** Only the last event has an id, so an interrupted stream restarts from the first. */
-  readonly events: AsyncIterator<string, void>;
+  readonly events: AsyncIterator<Chunk | string, void>;
   /** Ends a read that waits for memory. */
   close(): void;
 }
@@ -30,19 +34,25 @@ export async function readState(exchange: Exchange, range: KeyRange): Promise<Wa
       { ...query, consistency: "linearizable" },
     );
     const next = nextStart(page.more, page.lastKey ?? undefined);
-    const events = Array.from(page.items, ({ key, state }) =>
+    const events = Iterator.from(page.items).map(({ key, state }) =>
       eventJson({ key, modRevision: state.modRevision, now: state, previous: null }),
     );
-    const data = { revision: revision ?? page.revision, initial: true, events, ...(next !== null && { more: true }) };
-    const text = `${next === null ? `id: ${data.revision}\n` : ""}data: ${JSON.stringify(data)}\n\n`;
-    return { revision: data.revision, next, text };
+    const data = {
+      revision: revision ?? page.revision,
+      initial: true,
+      events: new LazyList(events),
+      ...(next !== null && { more: true }),
+    };
+    const head = Buffer.from(`${next === null ? `id: ${data.revision}\n` : ""}data: `);
+    const text = await concatInSlices([head, ...(await Array.fromAsync(jsonParts(data, "\n\n")))]);
+    return { revision: data.revision, next, text: text as Chunk };
   };
   let memory = exchange.memory;
   const first = await read(exchange, range.start, null);
   const { revision } = first;
   let { next } = first;
   const texts = [first.text];
-  async function* events(): AsyncGenerator<string, void> {
+  async function* events(): AsyncGenerator<Chunk | string, void> {
     for (;;) {
       yield texts.pop() ?? ""; // no variable keeps a page while the client reads it
       if (next === null) return;
