@@ -1,6 +1,6 @@
 /** Dispatches requests to handlers. A request without a handler is rejected here, with the valid alternatives. */
 import { invalidRequest, type ProaError } from "../../lib/errors.ts";
-import type { ServerResponse } from "../../net/http/response.ts";
+import { ServerResponse } from "../../net/http/response.ts";
 import { isMemberCertificate } from "../../service/access/ca_trust.ts";
 import { holdUntilCaughtUp, isGateOpen } from "../../service/access/startup_gate.ts";
 import { authorize, withRequirement } from "../../service/call.ts";
@@ -21,7 +21,7 @@ import {
   type RouteMethod,
   timeoutOf,
 } from "./request/exchange.ts";
-import { emptyResponse, errorResponse, jsonResponse, viewHeaders, withWarning } from "./request/responses.ts";
+import { emptyResponse, errorResponse, viewHeaders, withWarning } from "./request/responses.ts";
 import type { SpaceTarget } from "./spaces/in_space.ts";
 import { relayToHost } from "./spaces/relay.ts";
 import { watchHandlers } from "./watch/watch_routes.ts";
@@ -32,6 +32,9 @@ import { joinHandlers } from "./cluster/join_routes.ts";
 import { spaceHandlers } from "./spaces/space_routes.ts";
 import { accessHandlers } from "./access_routes.ts";
 import { routeHandlers } from "./request/handlers.ts";
+
+/** Generating the document blocks the node for a quarter of a second. */
+const openapiTexts = new WeakMap<object, string>();
 
 const metaHandlers = routeHandlers({
   "GET /rpc"({ context, request, upgrade }) {
@@ -47,7 +50,10 @@ const metaHandlers = routeHandlers({
   async "GET /v1/openapi.json"({ context, routes }) {
     const { openapiDocument } = await import("../../api/openapi.ts");
     const names = routes.flatMap(({ methods }) => Object.values(methods).map(({ name }) => name));
-    return jsonResponse(context, { status: 200 }, openapiDocument(names, context.node.status(groupZero).version));
+    const text =
+      openapiTexts.get(routes) ?? `${JSON.stringify(openapiDocument(names, context.node.status(groupZero).version))}\n`;
+    openapiTexts.set(routes, text);
+    return new ServerResponse(text, { headers: { ...viewHeaders(context), "content-type": "application/json" } });
   },
 });
 
