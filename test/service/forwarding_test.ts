@@ -51,6 +51,30 @@ test("a forwarded write that gets no response is reported as unknown before the 
     expect(result.timeoutMs).toBeLessThan(361); // a tenth of the time stays here
   }));
 
+test("a request with a short timeout does not end the other requests to a leader that is busy for two seconds", () =>
+  inVirtualTime(async ({ cluster, world, leader, follower }) => {
+    const { handlers } = new StubServer((socket, asked) =>
+      world.timeline.after(2000, () => answerOk(socket, { ...asked, body: new Uint8Array(21) })),
+    );
+    await cluster.setHandlers(leader.id, handlers);
+    const impatient = put(follower, 1200);
+    await world.sleep(100);
+    expect([(await put(follower)).status, (await impatient).status]).toEqual([200, 504]);
+  }));
+
+test("a small node replaces its connection to the leader after a large message, which frees the buffers", () =>
+  inVirtualTime({ limits: { workBytesMax: 2 ** 25 } }, async ({ world, follower }) => {
+    const sockets = new Set<object>();
+    const putBytes = async (bytes: number): Promise<number> => {
+      const ops = [1, 2, 3].map((key) => ({ op: "put", key: `k${key}`, value: "v".repeat(bytes / 3) }));
+      expect((await send(follower.url, "POST /v1/txn", { body: JSON.stringify({ then: ops }) })).status).toBe(200);
+      await world.sleep(10);
+      return sockets.size;
+    };
+    world.sockets.onSend = ({ client }) => void (client.process.id === follower.id && sockets.add(client));
+    expect([await putBytes(3), await putBytes(3), await putBytes(2_400_000), await putBytes(3)]).toEqual([1, 1, 1, 2]);
+  }));
+
 test("an unknown outcome or a final rejection is returned to the client without a retry", () =>
   inVirtualTime(async (scene) => {
     for (const code of ["OUTCOME_UNKNOWN", "OVERLOADED"] as const) {

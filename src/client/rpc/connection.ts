@@ -63,6 +63,10 @@ export interface RpcConnectionOptions {
 
 /** A timer that is this late shows that the process was stalled, so responses may be waiting unread. Milliseconds. */
 export const stallMs = 250;
+
+const bufferBytes = 64 * 1024;
+/** The buffer of a larger request is not kept. Bytes. */
+const keptBytesMax = 1280 * 1024;
 /** How long the closing handshake may take. Milliseconds. */
 const closingMsMax = 500;
 
@@ -81,7 +85,7 @@ interface Call {
 export class RpcConnection {
   private readonly options: RpcConnectionOptions;
   private readonly deadlines: Deadlines<Call>;
-  private readonly writer = new ByteWriter(64 * 1024);
+  private writer = new ByteWriter(bufferBytes);
   /** The requests that await a response, oldest first. */
   private readonly calls = new Map<number, Call>();
   private socket: ClientSocket | null = null;
@@ -138,9 +142,11 @@ export class RpcConnection {
     this.deadlines.add(call);
     if (socket?.readyState === openState) {
       socket.send(this.writer.peek());
+      if (this.writer.length > keptBytesMax) this.writer = new ByteWriter(bufferBytes);
       return;
     }
     call.unsent = this.writer.take();
+    if (call.unsent.length > keptBytesMax) this.writer = new ByteWriter(bufferBytes);
     if (socket === null && !this.isResolvingTls) this.connect();
   }
 

@@ -134,7 +134,8 @@ export class ForwardMonitor {
     this.suspects.delete(id);
     // A ping that fails at once proves nothing: the node may have left the cluster, or be finishing its requests.
     const hasTimedOut = clock.now() >= dueAt && clock.now() - dueAt <= stallMs;
-    if (hasTimedOut && this.connections.silentMs(id) >= suspectTimeoutMs)
-      for (const request of earlier) if (this.waiting.has(request)) request.abort?.();
+    if (!hasTimedOut || this.connections.silentMs(id) < suspectTimeoutMs) return;
+    this.connections.dropSilent(id);
+    for (const request of earlier) if (this.waiting.has(request)) request.abort?.();
   }
 }

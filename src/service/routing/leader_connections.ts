@@ -1,6 +1,6 @@
 /** The connections over which requests are forwarded to leaders. Each is opened on first use. */
 import { diagnose } from "../../client/http/diagnose.ts";
-import { type Interruption, RpcConnection, type RpcOutcome } from "../../client/rpc/connection.ts";
+import { type Interruption, noResponse, RpcConnection, type RpcOutcome } from "../../client/rpc/connection.ts";
 import { plainHttp, type Security } from "../../client/security.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
@@ -9,6 +9,7 @@ import { type Access, ownCaller } from "../access/access.ts";
 import { groupZero } from "../group.ts";
 import type { PeerLinks } from "./peer_links.ts";
 import type { Platform } from "../../runtime/platform.ts";
+import type { ServiceLimits } from "../limits.ts";
 
 /**
  * How long a request waits for a connection. Well below client timeouts, so that the next leader can still be tried.
@@ -18,8 +19,14 @@ const promptConnectMs = 1000;
 /** The limit for a connection that opens in the background, where it delays no request. Milliseconds. */
 const backgroundConnectMs = 20_000;
 
-/** All clients share a connection, so it is dropped only after this silence. Less than the timeout of a ping. */
-const silenceMsMin = 900;
+/**
+ * All clients share a connection, and a busy leader may be silent for a second or two. So a request with a short timeout
+ * drops the connection only after this silence, which is less than the default timeout. Milliseconds.
+ */
+const silenceMsMin = 4000;
+
+/** A connection is kept after a message of this size, however small the memory budget. Bytes. */
+const keptBytesMin = 2 * 1024 * 1024;
 
 /** How long the diagnosis of a failed TLS connection may take, and how long its result is used. Milliseconds. */
 const diagnosisMs = 1000;
@@ -35,6 +42,7 @@ export interface LeaderConnectionsOptions {
   /** Injects faults into requests between nodes; null in production. */
   readonly links: PeerLinks | null;
   readonly security: Security;
+  readonly limits: Pick<ServiceLimits, "workBytesMax">;
 }
 
 interface Diagnosis {
@@ -57,9 +65,13 @@ export class LeaderConnections {
   private readonly slowConnections = new Map<string, RpcConnection>();
   /** The latest diagnosis of each endpoint. */
   private readonly diagnoses = new Map<string, Diagnosis>();
+  /** The connections that have carried a message above {@link keptBytesMax}. */
+  private readonly enlarged = new Set<RpcConnection>();
+  private readonly keptBytesMax: number;
   private closed = false;
 
-  constructor({ node, clock, platform, links, security, access }: LeaderConnectionsOptions) {
+  constructor({ node, clock, platform, links, security, access, limits }: LeaderConnectionsOptions) {
+    this.keptBytesMax = Math.max(keptBytesMin, limits.workBytesMax / 16);
     this.access = access;
     this.node = node;
     this.clock = clock;
@@ -105,6 +117,11 @@ export class LeaderConnections {
       connection.disconnect({ reason: "the leader has changed", isAbandoned: true });
   }
 
+  /** Ends the requests to a node that has not responded to a ping. */
+  dropSilent(id: NodeId): void {
+    for (const connection of this.connectionsTo(id)) connection.disconnect(noResponse);
+  }
+
   close(): void {
     this.closed = true;
     for (const connection of [...this.connections.values(), ...this.slowConnections.values()]) connection.close();
@@ -116,7 +133,10 @@ export class LeaderConnections {
     if (connection.isOpen) {
       // Nothing tests an unused connection, so it could still lead to the old address of a node that has moved.
       if (distant?.isOpen === true && distant.inFlight === 0) distant.disconnect({ reason: "it is not needed" });
-      return connection.request(request, done);
+      return connection.request(request, (outcome) => {
+        this.replaceIfEnlarged(connection, request, outcome);
+        done(outcome);
+      });
     }
     if (distant?.isOpen === true) return distant.request(request, done);
     const startedAt = this.clock.now();
@@ -126,6 +146,17 @@ export class LeaderConnections {
       if (outcome.kind === "notSent" && wasSlow && !this.closed) this.connectInBackground(endpoint);
       const isUnexplained = outcome.kind === "notSent" && outcome.cause === "connection_failed";
       done(isUnexplained ? { ...outcome, ...this.certificateRefusal(endpoint) } : outcome);
+    });
+  }
+
+  /** The runtime's WebSocket never shrinks its buffers, so only a new connection frees what a large message took. */
+  private replaceIfEnlarged(connection: RpcConnection, { body }: Pick<RpcRequest, "body">, outcome: RpcOutcome): void {
+    const responseBytes = outcome.kind === "done" ? outcome.response.body.length : 0;
+    if (Math.max(body.length, responseBytes) > this.keptBytesMax) this.enlarged.add(connection);
+    if (this.enlarged.size === 0 || connection.inFlight > 0) return;
+    this.clock.defer(() => {
+      if (connection.inFlight === 0 && this.enlarged.delete(connection))
+        connection.disconnect({ reason: "its buffers are too large" });
     });
   }
 
