@@ -10,6 +10,9 @@ import type { Runtime } from "./runtime.ts";
 import { provideAclFunctions } from "../lib/acl.ts";
 import { provideWindowsFunctions } from "../lib/windows.ts";
 
+/** Nothing has replaced this function. */
+const deprecated: { shrink(): void } = Bun;
+
 if (process.platform === "win32") provideWindowsFunctions(bunWindowsFunctions);
 provideAclFunctions(openBunAcls);
 
@@ -25,6 +28,7 @@ export const bunRuntime: Runtime = {
   version: Bun.version,
   self: [process.execPath, ...self],
   collectGarbage: () => Bun.gc(true),
+  discardCode: () => deprecated.shrink(),
   prepareToServe: (memory = "normal", mayReexecute = true) => {
     Bun.unsafe.setJITPolicy(1);
     if (mayReexecute)

@@ -23,6 +23,8 @@ export interface Runtime {
   shortenDnsCache?(): void;
   /** Frees unreachable memory now, if the runtime would not do so before much more is allocated. */
   collectGarbage(): void;
+  /** Discards the compiled code after the current turn. Absent if the runtime cannot. */
+  discardCode?(): void;
   /** Environment variables for a node that this process starts, so that the node need not re-execute itself. */
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   /** Opens (and creates) a SQLite database. Throws {@link SqliteError}. */

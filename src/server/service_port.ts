@@ -121,9 +121,10 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   const { budget: input } = bodies;
   const memory: MemoryBudget = new MemoryBudget(limits.workBytesMax, {
     clock,
-    inputBytes: () => input.bytesMax - input.bytesLeft,
     onTurnover: () => node.health.onWork(memory),
   });
+  memory.addGauge(() => input.bytesMax - input.bytesLeft + node.health.snapshotBytes);
+  node.health.onWork(memory);
   const router = new Router({ node, clock, platform, logger, limits, links, security, access, memory });
   const pipeline: Pipeline = new Pipeline({
     node,
@@ -148,7 +149,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     new Watches({ node, clock, limits, access, memory, space, group });
   const watches = newWatches({ name: defaultSpace, id: groupZero });
   const events = new EventStreams({ node, clock, limits });
-  const snapshots = new SnapshotStreams({ node, clock, platform, limits });
+  const snapshots = new SnapshotStreams({ node, clock, platform, limits, logger });
   const surveys = new NodeSurveys({ node, clock, access, router, platform });
   const requests = new RequestCounts();
   const { page = null } = options;

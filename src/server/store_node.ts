@@ -40,6 +40,7 @@ import type { Disposals } from "../lib/disposals.ts";
 import { mentionsUsers, readCommitted, storeRules } from "./checks/store_rules.ts";
 import { authorityIn } from "../service/join/join_records.ts";
 import type { FileReport } from "../runtime/host_statistics.ts";
+import type { Runtime } from "../runtime/runtime.ts";
 
 export interface StoreNode {
   readonly node: Node;
@@ -123,6 +124,7 @@ async function attachStore(
     shrinkLog: (copyBytesMax) => storage.shrink(copyBytesMax),
     readMemoryLimit: () => (settings.isMemoryLimitDetected === true ? memoryLimit() : settings.memoryLimitBytes),
     collectGarbage: () => runtime.collectGarbage(),
+    ...(runtime.discardCode && { discardCode: throttledDiscard(runtime) }),
     retention: settings.etcdMember?.retention,
     residentBytes: () => process.memoryUsage.rss(),
     quarantine: readQuarantine(data, id),
@@ -246,4 +248,17 @@ function openPeerPortError(id: number): ProaError {
     reason: "open_peer_port",
     hint: "protect the port with --cluster-key-file or --cert, or accept the risk with --insecure",
   });
+}
+
+/** Hot code is compiled again at once, so discarding it more often would only slow the node down. Milliseconds. */
+const discardIntervalMs = 20_000;
+
+function throttledDiscard(runtime: Pick<Runtime, "discardCode">): () => boolean {
+  let discardedAt = -Infinity;
+  return () => {
+    if (systemClock.now() < discardedAt + discardIntervalMs) return false;
+    discardedAt = systemClock.now();
+    runtime.discardCode?.();
+    return true;
+  };
 }

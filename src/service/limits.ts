@@ -80,13 +80,16 @@ export const defaultServiceLimits: ServiceLimits = {
   retryMs: 100,
 };
 
+/** What a busy node takes for the runtime and its code, which is much of a small limit. */
+const runtimeBytes = 128 * 1024 * 1024;
+
 /** The default limits, lowered to fit a memory limit. Building a response takes several times its size. */
 export function serviceLimitsFor(memoryLimitBytes: number): ServiceLimits {
   const { workBytesMax, readBytesMax, rangeResponseBytesMax, heldBytesMax } = defaultServiceLimits;
   return {
     ...defaultServiceLimits,
     memoryLimitBytes,
-    workBytesMax: Math.min(workBytesMax, memoryLimitBytes / 4),
+    workBytesMax: Math.min(workBytesMax, Math.max(memoryLimitBytes / 8, (memoryLimitBytes - runtimeBytes) / 4)),
     readBytesMax: Math.min(readBytesMax, memoryLimitBytes / 16),
     heldBytesMax: Math.min(heldBytesMax, Math.max(16 * 1024 * 1024, memoryLimitBytes / 8)),
     rangeResponseBytesMax: Math.min(rangeResponseBytesMax, memoryLimitBytes / 32),

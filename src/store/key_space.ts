@@ -79,6 +79,10 @@ export class KeySpace {
     return this.views.retained;
   }
 
+  get viewUsage(): Views["usage"] {
+    return this.views.usage;
+  }
+
   /** How many keys exist. */
   get size(): number {
     return this.order.size;

@@ -53,7 +53,8 @@ export class Sessions {
   private readonly sessions = new Map<string, Session>();
   private readonly queue = new RingQueue<SavedResponse>();
   private readonly hash = new StateHash();
-  private bytes = 0;
+  /** The memory of the stored responses. */
+  bytes = 0;
   /** An unknown session that began before this index is expired. */
   private startIndexMin = 0;
   /** How many responses were ever saved. */

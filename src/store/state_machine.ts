@@ -45,6 +45,11 @@ export interface StoreMemory {
   readonly pinnedHistory: number;
   /** Compacted versions that watchers still read, without their values on disk. */
   readonly retained: number;
+  /** The responses that are stored for repeated requests. */
+  readonly responses: number;
+  /** The number of open snapshots, and about what they keep of the versions that have been replaced since they began. */
+  readonly viewCount: number;
+  readonly viewed: number;
   /** The buffer of key names, including deleted names that have not been removed yet. It cannot exceed 2 GiB. */
   readonly names: number;
 }

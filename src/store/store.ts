@@ -172,6 +172,8 @@ export class Store implements KeyValueStore {
       pinnedData: dataBytes - (large === null ? 0 : largeDataBytes),
       pinnedHistory: history.bytes - (large === null ? 0 : history.largeBytes),
       retained: this.retained.bytes,
+      responses: this.state.sessions.bytes,
+      ...this.state.keys.viewUsage,
       values: versions.heldBytes,
       names: table.keyBytesHeld,
       keyCount: this.restoring === null ? this.keyCount : table.size,

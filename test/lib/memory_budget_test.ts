@@ -138,3 +138,24 @@ test("calls that wait while they hold memory all finish, and only one exceeds th
     expect([unfinished, budget.usedBytes, budget.waitingCount], `seed ${seed}`).toEqual([0, 0, 0]);
   }
 });
+
+test("large calls that begin with a small piece stop starting once those that wait hold their share", () => {
+  const { budget, settle, open, ask } = setUp();
+  ask("running", open("eve"), 1000);
+  for (let count = 0; count < 100; count++) {
+    const call = open("ada");
+    if (call.tryTake(64)) call.wait(500, () => undefined);
+  }
+  expect(budget.usedBytes).toBe(1000 + 5 * 64);
+  ask("another user", open("bob"), 64);
+  expect(settle()).toEqual(["running", "another user"]);
+});
+
+test("a gauge leaves less to share, but work still runs alone", () => {
+  const { budget, settle, open, ask } = setUp();
+  const remove = budget.addGauge(() => 900);
+  for (const name of ["a", "b"]) ask(name, open(name), 200);
+  expect([settle(), budget.usedBytes]).toEqual([["a"], 1100]);
+  remove();
+  expect([settle(), budget.usedBytes]).toEqual([["b"], 400]);
+});

@@ -6,7 +6,7 @@ import { defaultServiceLimits, serviceLimitsFor } from "../../src/service/limits
 test("budgets shrink with the memory limit, and never exceed their defaults", () => {
   expect(outputLimitsFor(128e6)).toMatchObject({ totalBytesMax: 128e6, stalledBytesMax: 32e6 });
   expect(serviceLimitsFor(512e6)).toMatchObject({
-    workBytesMax: 128e6,
+    workBytesMax: (512e6 - 2 ** 27) / 4,
     receivingBytesMax: 64e6,
     rangeResponseBytesMax: 16e6,
   });

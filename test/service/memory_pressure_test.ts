@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { defaultSegmentLimits } from "../../src/storage/mod.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
 
 const value = "v".repeat(10_000);
 /** Leaves about 300 kB for keys and history. */
@@ -53,4 +54,23 @@ test("the history of an idle space yields to new keys in another space", () =>
       await world.sleep(1000);
     }
     expect(leader.node.storeOf(0).memory.history).toBeLessThan(100_000);
+  }));
+
+test("while snapshots keep too many replaced versions, the newest download ends and a new one waits", () =>
+  inVirtualTime({ limits: { memoryLimitBytes: 2_000_000 } }, async ({ world, leader, newSession }) => {
+    const { library } = newSession();
+    const putAll = () => Promise.all(Array.from({ length: 900 }, (_, key) => library.put(`k${key}`, "")));
+    const { snapshots, memory, clock } = leader.service.context;
+    await putAll();
+    const [oldest, newest] = [await snapshots.open(), await snapshots.open()].map((snapshot) => snapshot.stream());
+    await putAll();
+    await library.admin.compact((await library.put("last", "")).revision);
+    await world.sleep(4000);
+    expect(String(await rejection(Array.fromAsync(newest)))).toContain("interrupted");
+    expect(memory.usedBytes).toBeGreaterThan(900 * 250);
+    expect(String(await rejection(snapshots.open(0, clock.now() + 500)))).toContain("held the node's memory");
+    expect((await Array.fromAsync(oldest)).length).toBeGreaterThan(0);
+    (await snapshots.open(0, clock.now() + 5000)).close();
+    await world.sleep(2000);
+    expect(memory.usedBytes).toBe(0);
   }));

@@ -10,6 +10,11 @@ export class Account {
   /** Held until a client has read its response. */
   outputBytes = 0;
 
+  /** Held by work that waits for more. */
+  get waitingBytes(): number {
+    return this.bytes - this.runningBytes - this.outputBytes;
+  }
+
   add(use: Use, bytes: number): void {
     this.bytes += bytes;
     if (use === "running") this.runningBytes += bytes;
@@ -94,7 +99,7 @@ export class Accounts {
     const sums = new Map(previous.used);
     for (const [owner, used] of current.used) sums.set(owner, (sums.get(owner) ?? 0) + used);
     const [first] = [...sums].sort(([, a], [, b]) => b - a);
-    const all = sums.values().reduce((sum, used) => sum + used, 0);
+    const all = [...sums.values()].reduce((sum, used) => sum + used, 0);
     const largest = first === undefined ? null : { owner: first[0], share: first[1] / all };
     return { waits: current.waits + previous.waits, largest };
   }

@@ -1,15 +1,13 @@
 /** Decides which work may take memory now, and in which order the other work follows. mod.ts has the rules. */
 import type { Timers } from "../deadlines.ts";
 import { mark } from "../simulation.ts";
-import { Accounts, type RecentUse } from "./accounts.ts";
+import { Accounts, type RecentUse, type Use } from "./accounts.ts";
 import { FairQueue, type Queued, type Verdict } from "./fair_queue.ts";
 import { Reservation, type Work } from "./reservation.ts";
 
 export interface BudgetPorts {
   /** Must contain the exceptions of its callbacks. */
   readonly clock: Timers & { defer(callback: () => void): void };
-  /** The input that connections hold. Bytes. */
-  readonly inputBytes?: () => number;
   /** Called whenever work has taken or returned an eighth of the budget. What it returns is garbage until it is collected. */
   readonly onTurnover?: () => void;
 }
@@ -28,6 +26,8 @@ const shares = {
   /** One small reservation, and all of them together. */
   small: 1 / 16,
   allSmall: 1 / 8,
+  /** What waiting work may hold before no further small work starts. Large work often begins with a small piece. */
+  waiting: { owner: 1 / 4, all: 1 / 2 },
   connection: 1 / 2,
   owner: 3 / 4,
   /** The total up to which streams take more, and the output up to which small work starts. */
@@ -58,6 +58,7 @@ export class MemoryBudget {
   };
   /** The parts of the running work that are small, forwarded, and streams. Bytes. */
   private readonly running = { small: 0, forwarded: 0, stream: 0, call: 0 };
+  private readonly gauges = new Set<() => number>();
   private turnoverBytes = 0;
   /** The highest use in the current and the previous period. */
   private peaks = { current: 0, previous: 0, since: 0 };
@@ -72,12 +73,15 @@ export class MemoryBudget {
   }
 
   get usedBytes(): number {
-    return this.accounts.total.bytes + (this.ports.inputBytes?.() ?? 0);
+    let bytes = this.accounts.total.bytes;
+    for (const bytesOf of this.gauges) bytes += bytesOf();
+    return bytes;
   }
 
   /** The highest {@link usedBytes} in the last 10 to 20 seconds, provided that it is read regularly. */
   get peakBytes(): number {
     const now = this.ports.clock.now();
+    this.peaks.current = Math.max(this.peaks.current, this.usedBytes);
     if (now - this.peaks.since >= peakPeriodMs)
       this.peaks = { current: this.usedBytes, previous: this.peaks.current, since: now };
     return Math.max(this.peaks.current, this.peaks.previous);
@@ -107,6 +111,18 @@ export class MemoryBudget {
   /** Costs nothing until the reservation exceeds {@link exemptBytesMax}. The caller closes it. */
   open(work: Work): Reservation {
     return new Reservation(this, work);
+  }
+
+  /**
+   * Counts memory that has a limit of its own and must not wait, until the returned function is called. It leaves less to
+   * share, but keeps no work from running alone.
+   */
+  addGauge(bytesOf: () => number): () => void {
+    this.gauges.add(bytesOf);
+    return () => {
+      this.gauges.delete(bytesOf);
+      this.schedule();
+    };
   }
 
   recentUse(): RecentUse {
@@ -188,8 +204,11 @@ export class MemoryBudget {
   }
 
   private fitsAsSmall(reservation: Reservation, bytes: number): boolean {
-    const { bytesMax } = this;
+    const { bytesMax, accounts } = this;
+    const ownBytes = bytesIn(reservation, "waiting");
     return (
+      accounts.ofOwner(reservation.work.owner).waitingBytes - ownBytes <= shares.waiting.owner * bytesMax &&
+      accounts.total.waitingBytes - ownBytes <= shares.waiting.all * bytesMax &&
       this.running.small + bytes <= shares.allSmall * bytesMax &&
       this.outputBytes <= shares.nearlyFull * bytesMax &&
       !this.isBacklogged(reservation)
@@ -275,6 +294,6 @@ export class MemoryBudget {
   }
 }
 
-function bytesIn({ charge }: Reservation, use: "running" | "output"): number {
+function bytesIn({ charge }: Reservation, use: Use): number {
   return charge?.use === use ? charge.bytes : 0;
 }

@@ -1,11 +1,12 @@
 /**
  * The memory budget for work in flight, which all protocols of a node share.
  *
- * A call opens a {@link Reservation}, and takes bytes before it allocates them. Input and output of the connections count
- * too, but cannot wait, because they exist already. With a budget of B, a reservation may grow by the first rule that applies:
+ * A call opens a {@link Reservation}, and takes bytes before it allocates them. Input, output, open snapshots and backups
+ * count too, but do not wait here. With a budget of B, a reservation may grow by the first rule that applies:
  *
  *     exempt     it stays below B/1024, at most 64 KiB; it is then not even counted
  *     small      it stays below B/16, and small work together below B/8; so small work never waits for large work
+ *                (it pauses while work that waits for more holds B/4 for its owner, or B/2 in total)
  *     shared     the total stays below B, its owner below 3/4 B, and its connection below B/2
  *     alone      no other large work is running, and at most B/2 waits for clients
  *

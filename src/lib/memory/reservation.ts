@@ -1,7 +1,7 @@
 /** The part of the memory budget that one call holds. */
 import { assert } from "../assert.ts";
 import type { Use } from "./accounts.ts";
-import type { MemoryBudget } from "./memory_budget.ts";
+import type { Timers } from "../deadlines.ts";
 
 /** On whose behalf memory is taken. */
 export interface Work {
@@ -18,6 +18,17 @@ export interface Work {
   readonly kind: "call" | "stream" | "forwarded";
 }
 
+/** What a reservation and its holder use of `MemoryBudget`. */
+interface Budget {
+  readonly ports: { readonly clock: Timers & { defer(callback: () => void): void } };
+  readonly exemptBytesMax: number;
+  readonly hasSpareRoom: boolean;
+  open(work: Work): Reservation;
+  admitsNow(reservation: Reservation, bytes: number): boolean;
+  enqueue(reservation: Reservation, bytes: number, callbacks: { onGranted(): void; resume(): void }): () => void;
+  update(reservation: Reservation): void;
+}
+
 export class Reservation {
   bytes = 0;
   isClosed = false;
@@ -29,7 +40,7 @@ export class Reservation {
 
   /** `work` may be replaced once the caller is identified. */
   constructor(
-    readonly budget: MemoryBudget,
+    readonly budget: Budget,
     public work: Work,
   ) {}
 

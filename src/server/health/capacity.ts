@@ -14,6 +14,8 @@ export interface Resources {
   readonly shrinkLog: (copyBytesMax: number) => void;
   readonly readMemoryLimit: () => number;
   readonly collectGarbage: () => void;
+  /** Frees the compiled code after this turn, unless that was done recently. Returns whether it will. */
+  readonly discardCode?: () => boolean;
   readonly residentBytes: () => number;
 }
 
@@ -35,6 +37,10 @@ const historyShares = { pressure: 0.9, kept: 0.05 };
 const cacheShares = { filled: 0.8, kept: 0.02 };
 /** The memory alarm clears at this share of the threshold that raised it. */
 const clearingShare = 0.95;
+/** Above this share of the limit, the alarm names the responses that are stored for repeated requests. */
+const notableResponsesShare = 1 / 16;
+/** Below this limit, the compiled code is a notable part of the memory. */
+const discardLimitBytes = 1024 * mebibyte;
 /** What a key costs beyond its name and value: in memory, and in a snapshot. */
 const keyMemoryBytes = 160;
 const keySnapshotBytes = 48;
@@ -44,11 +50,14 @@ const referenceBytes = 20;
 const logRoomBytes = 4 * mebibyte;
 /** A store addresses its key names with 31 bits. The rest is a margin for writes in flight. */
 const namesBytesMax = 1792 * mebibyte;
+/** An open snapshot reads values ahead, and buffers what it has encoded. */
+const viewBufferBytes = 3 * mebibyte;
 /** Shrinking the log blocks the node, so it copies no more than this. */
 const copyBytesMax = 16 * mebibyte;
 
 export class Capacity {
   memoryLimitBytes: number;
+  snapshotBytes = 0;
   private diskAlarm: Alarm | null = null;
   private memoryAlarm: Alarm | null = null;
   /** Free bytes beyond the threshold of the disk alarm. */
@@ -224,6 +233,7 @@ export class Capacity {
     const { memoryLimitBytes: limit, memoryBudget: budget } = this;
     const hysteresis = this.memoryAlarm === null ? 1 : clearingShare;
     const used = this.sum(pinnedBytes);
+    this.snapshotBytes = this.sum(snapshotBytes);
     const resident = this.measureResident();
     const { cache } = this.resources;
     const retained = this.sum((memory) => memory.retained);
@@ -246,7 +256,10 @@ export class Capacity {
         `has reached the limit of ${sizeText(namesBytesMax)} for the key names of one space`,
       );
     if (awaitsCache || resident <= hysteresis * residentShares.alarm * limit) return null;
-    return this.alarm("process_too_large", `${low}: the process uses ${sizeText(resident)}`);
+    const responses = this.sum((memory) => memory.responses);
+    const hint = `, of which stored responses take ${sizeText(responses)} (see the setting request_bytes)`;
+    const usage = `the process uses ${sizeText(resident)}${responses > notableResponsesShare * limit ? hint : ""}`;
+    return this.alarm("process_too_large", `${low}: ${usage}`);
   }
 
   /** The cache leaves room for as much work in flight as there was recently. */
@@ -258,27 +271,33 @@ export class Capacity {
   }
 
   /**
-   * The resident memory without the work in flight, which has its own limit and which rejecting puts would not shrink. The
+   * The resident memory without the recent work, which has its own limit and which rejecting puts would not shrink. The
    * runtime lets garbage grow to a fifth of the data, which must not raise the alarm either.
    */
   private measureResident(): number {
-    const { resources, memoryLimitBytes: limit, work } = this;
+    const { resources, memoryLimitBytes: limit } = this;
+    const { usedBytes, peakBytes } = this.work;
     const resident = resources.residentBytes();
     const cachedBytes = this.sum(({ cached }) => cached);
-    const lastingBytes = (bytes: number): number => Math.max(cachedBytes, bytes - work.usedBytes);
     this.uncachedBytesMin = Math.min(this.uncachedBytesMin, resident - cachedBytes);
     this.collectedBytes = Math.min(this.collectedBytes, resident - cachedBytes);
     // Large requests leave garbage all the time, and each collection delays the small ones.
-    const slackBytes = Math.min(work.peakBytes, residentShares.work * limit);
-    const stepBytes = cachedBytes + this.collectedBytes + residentShares.step * limit + slackBytes / 2;
-    const isDue = resident > Math.max(residentShares.collect * limit + slackBytes, stepBytes);
-    const wouldAlarm = this.memoryAlarm === null && lastingBytes(resident) > residentShares.alarm * limit;
-    if ((!isDue && !wouldAlarm) || this.isCacheShrinking) return lastingBytes(resident);
+    const slackBytes = Math.min(peakBytes, residentShares.work * limit);
+    const stepBytes = cachedBytes + this.collectedBytes + residentShares.step * limit;
+    const postponedBytes = Math.max(residentShares.collect * limit + slackBytes, stepBytes + slackBytes / 2);
+    const isDue = resident > Math.max(stepBytes, Math.min(limit, postponedBytes));
+    const workBytes = peakBytes + slackBytes; // the allocator returns the memory of finished work only later
+    const wouldAlarm = this.memoryAlarm === null && resident - workBytes > residentShares.alarm * limit;
+    if ((!isDue && !wouldAlarm) || this.isCacheShrinking) return resident - workBytes;
     resources.collectGarbage();
     const collected = resources.residentBytes();
     this.collectedBytes = collected - cachedBytes;
-    this.uncachedBytesMin = lastingBytes(collected) - cachedBytes;
-    return lastingBytes(collected);
+    this.uncachedBytesMin = Math.max(0, this.collectedBytes - usedBytes);
+    // Bulk calls of many kinds leave up to 40 MB of compiled code. Compiling again is cheaper than an alarm or a kill.
+    const isCritical = collected > limit || collected - workBytes > residentShares.alarm * limit;
+    const awaitsDiscard =
+      isCritical && limit < discardLimitBytes && resources.discardCode?.() === true && this.memoryAlarm === null;
+    return awaitsDiscard ? 0 : collected - workBytes;
   }
 
   private sum(bytesOf: (memory: StoreMemory) => number, groups = this.node.hostedGroups): number {
@@ -298,6 +317,10 @@ function bytesForNewFiles(volume: Volume | null): number {
 /** The memory that the cache cannot give back. */
 function pinnedBytes({ pinnedData, pinnedHistory, keyCount, largeCount }: StoreMemory): number {
   return pinnedData + pinnedHistory + keyMemoryBytes * keyCount + referenceBytes * largeCount;
+}
+
+function snapshotBytes(memory: StoreMemory): number {
+  return memory.viewed + memory.viewCount * Math.min(viewBufferBytes, imageBytes(memory));
 }
 
 /** The size of the snapshot that a leader sends. */

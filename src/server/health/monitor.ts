@@ -104,6 +104,10 @@ export class HealthMonitor implements NodeHealth {
     return this.capacity.memoryLimitBytes;
   }
 
+  get snapshotBytes(): number {
+    return this.capacity.snapshotBytes;
+  }
+
   blocking(group: GroupId, commands: Uint8Array): Alarm | null {
     const alarm = this.alarms.length === 0 ? null : this.capacityAlarmOf(group);
     return alarm !== null && this.node.storeOf(group).addsData(commands) ? alarm : null;

@@ -18,6 +18,9 @@ import { ownCaller } from "../access/access.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { isError } from "../../lib/system_errors.ts";
 
+/** One part of an upload, and what is read ahead of it. */
+const bufferBytes = 16 * 1024 * 1024;
+
 export interface RunOptions {
   readonly context: ServiceContext;
   readonly logger: Logger;
@@ -172,6 +175,7 @@ export class BackupRun {
     };
     const reserveBytes = (): number => node.health.diskReserveBytes();
     const dataDisk = start === null ? undefined : { directory: start.directory, reserveBytes };
+    const stopCounting = context.memory.addGauge(() => bufferBytes);
     try {
       await work(
         await platform.openBackupTarget(to, { timeoutMs: limits.snapshotPauseMsMax, signal, dataDisk, onCreated }),
@@ -180,6 +184,8 @@ export class BackupRun {
     } catch (error) {
       this.isOutOfRoom ||= error instanceof ProaError && error.code === "DISK_FAILED";
       this.errors.set(step, isError(error) ? error : new Error(String(error)));
+    } finally {
+      stopCounting();
     }
   }
 

@@ -1,5 +1,8 @@
 /**
  * Streams saved snapshots to clients. Limits concurrency, encodes at each client's pace, and cancels stalled streams.
+ *
+ * An open snapshot keeps the versions that writes replace, so its memory grows with the writes and cannot be reserved.
+ * While the snapshots of a node take too much, new downloads wait and the newest is cancelled. The oldest can then finish.
  */
 import { nextTurn } from "../../lib/event_loop.ts";
 import { CorruptError, proa, ProaError } from "../../lib/errors.ts";
@@ -11,6 +14,10 @@ import { groupZero, type ServedGroup, spaceOf } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
 import { featureLevels } from "../../wire/mod.ts";
 import type { Platform } from "../../runtime/platform.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { sizeText } from "../../lib/size.ts";
+import { sliceWeightMax, spend } from "../slices.ts";
+import { noMemoryError } from "../work.ts";
 
 export interface SnapshotStreamsOptions {
   readonly node: NodeService;
@@ -19,18 +26,30 @@ export interface SnapshotStreamsOptions {
   readonly limits: ServiceLimits;
 }
 
+/** The part of the memory limit that the snapshots of a node may take while it sends several, and while it sends one. */
+const memoryShares = { several: 1 / 8, one: 1 / 4 };
+/** Longer than the interval at which the node measures its memory. Milliseconds. */
+const checkMs = 1500;
+const waitStepMs = 100;
+
 export class SnapshotStreams {
+  /** Oldest first. */
   private readonly streams = new Set<SnapshotStream>();
+  private cancelCheck: (() => void) | null = null;
   private stopped = false;
 
-  constructor(private readonly options: SnapshotStreamsOptions) {}
+  constructor(private readonly options: SnapshotStreamsOptions & { readonly logger: Logger }) {}
 
   /**
    * Opens a snapshot of the applied state, as soon as no entry is partly applied. Rejects with OVERLOADED, STOPPING or
-   * NO_LEADER.
+   * NO_LEADER. Waits for memory until `deadline`.
    */
-  async open(group = groupZero): Promise<SnapshotStream> {
+  async open(group = groupZero, deadline = 0): Promise<SnapshotStream> {
     const { node, limits, clock } = this.options;
+    while (this.streams.size > 0 && this.exceeds(memoryShares.several)) {
+      if (clock.now() + waitStepMs >= deadline) throw noMemoryError("save a snapshot");
+      await new Promise<void>((resolve) => clock.at(clock.now() + waitStepMs, resolve));
+    }
     // The entry may wait for the disk, so a check in every turn would be a busy loop.
     while (!this.stopped && node.hosts(group) && node.view(group).isApplying)
       await new Promise<void>((resolve) => clock.at(clock.now() + 1, resolve));
@@ -55,13 +74,36 @@ export class SnapshotStreams {
       this.streams.delete(stream),
     );
     this.streams.add(stream);
+    this.scheduleCheck();
     return stream;
   }
 
   /** Cancels all active streams. */
   stop(): void {
     this.stopped = true;
+    this.cancelCheck?.();
     for (const stream of [...this.streams]) stream.close();
+  }
+
+  private exceeds(share: number): boolean {
+    const { node, limits } = this.options;
+    return node.health.snapshotBytes > share * limits.memoryLimitBytes;
+  }
+
+  private scheduleCheck(): void {
+    const { node, clock, logger } = this.options;
+    this.cancelCheck ??= clock.at(clock.now() + checkMs, () => {
+      this.cancelCheck = null;
+      const newest = [...this.streams].at(-1);
+      if (newest === undefined) return;
+      this.scheduleCheck();
+      if (!this.exceeds(this.streams.size > 1 ? memoryShares.several : memoryShares.one)) return;
+      logger.log("warn", "snapshot download cancelled", {
+        reason: `open snapshots keep ${sizeText(node.health.snapshotBytes)} of versions that writes have replaced`,
+        hint: "download one snapshot at a time, over a faster link, or raise the memory limit",
+      });
+      newest.close();
+    });
   }
 }
 
@@ -146,6 +188,7 @@ export class SnapshotStream {
             const { image } = this.contents;
             if (image.isWaiting === true) await new Promise<void>((resolve) => image.whenReady?.(resolve));
             else await nextTurn(this.options.clock);
+            await spend(sliceWeightMax); // concurrent downloads take turns with each other and with large responses
             if (this.closed) return;
             try {
               this.encodeSlice();

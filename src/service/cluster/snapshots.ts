@@ -14,7 +14,7 @@ export const openSnapshot = operation<"linearizable" | "stale", SnapshotStream>(
     await newestRevision(call, consistency);
     // That read may have been forwarded, but the snapshot is of the local replica.
     if (consistency === "linearizable") await awaitApplied(call);
-    const snapshot = await snapshots.open(group);
+    const snapshot = await snapshots.open(group, call.deadline);
     try {
       // The space may have advanced while the snapshot was opened, and the policy must be at least as new.
       if (group !== groupZero) await newestRevision(call, "stale");

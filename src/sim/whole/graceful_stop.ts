@@ -16,7 +16,9 @@ export async function checkIdleRouters(cluster: WholeCluster): Promise<void> {
     busy = busy.filter((host) => {
       const context = cluster.wholeNodeOf(host)?.service?.context;
       return (
-        context !== undefined && (!context.router.isIdle || context.memory.usedBytes + context.memory.waitingCount > 0)
+        context !== undefined &&
+        (!context.router.isIdle ||
+          context.memory.usedBytes + context.memory.waitingCount > context.node.health.snapshotBytes)
       );
     });
     return busy.length === 0;

@@ -12,6 +12,8 @@ export interface NodeHealth {
   readonly outOfService: Alarm | null;
   /** The current memory limit; null if it is not monitored. */
   readonly memoryLimitBytes: number | null;
+  /** The memory of the snapshots that are being written, transferred or downloaded, at the last measurement. */
+  readonly snapshotBytes: number;
   /** The alarm that forbids proposing `commands` on this node now. */
   blocking(group: GroupId, commands: Uint8Array): Alarm | null;
   status(): HealthStatus;
@@ -23,7 +25,7 @@ export interface NodeHealth {
   onApplied(group: GroupId, entry: Entry): void;
   /** Called after a group has released its state, to load a snapshot. */
   onReleased(): void;
-  /** Called whenever large requests have taken or returned much memory. `work` stays up to date. */
+  /** Called at the start, and whenever large requests have taken or returned much memory. `work` stays up to date. */
   onWork(work: WorkInFlight): void;
   /** The most history that fits into the memory of every member of the group. Bytes. */
   historyBytesMax(group: GroupId): number;
@@ -44,6 +46,7 @@ export const noopHealth: NodeHealth = {
   onApplied: () => undefined,
   onReleased: () => undefined,
   onWork: () => undefined,
+  snapshotBytes: 0,
   historyBytesMax: () => Infinity,
   hasRoomForSnapshot: () => true,
   diskReserveBytes: () => 0,

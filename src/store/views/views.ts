@@ -10,6 +10,10 @@ import { PinnedRows } from "./pinned_rows.ts";
 import type { ViewPorts } from "./view_ports.ts";
 import { RetainedChanges } from "./retained_changes.ts";
 
+/** Estimates for a version with its key and a small value, and for its entries in the maps of a view. */
+const versionBytes = 250;
+const referenceBytes = 80;
+
 export class Views {
   readonly retained: RetainedChanges;
   private keyViews: readonly KeyView[] = [];
@@ -36,6 +40,12 @@ export class Views {
       onVisited: (row) => this.releaseIfUnused(row),
       onClose: (view) => this.onClose(view),
     };
+  }
+
+  /** `viewed` is in bytes. Each view has its own references to the versions that it keeps. */
+  get usage(): { readonly viewCount: number; readonly viewed: number } {
+    const viewCount = this.keyViews.length;
+    return { viewCount, viewed: this.forgotten.size * (versionBytes + viewCount * referenceBytes) };
   }
 
   private get areOpen(): boolean {

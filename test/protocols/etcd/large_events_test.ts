@@ -94,7 +94,14 @@ test("an etcd watch outlasts an overload of the node's reads", () =>
   withEtcdCluster(async (client, { world, follower, client: writer }) => {
     for (let i = 0; i < 2; i++) await writer.put("k", new Uint8Array(1_048_576));
     await until(() => follower.node.view(0).revision === 3);
-    world.stateOf(follower).isMemoryFull = true; // one large read a second, and a read waits for seven
+    const { memory } = follower.service.context;
+    const others = [1, 1 / 16, 1 / 16].map((share) => {
+      const other = memory.open({ owner: "user ada", connection: {}, kind: "call" });
+      other.add(share * memory.bytesMax); // small work has a share of its own
+      world.timeline.after(70_000, () => other.close()); // later than any timeout
+      return other;
+    });
     const clients = await Promise.all(Array.from({ length: 12 }, () => client.withMetadata({})));
     expect(await Promise.all(clients.map(etcdEventBytes))).toEqual(Array(12).fill(2 * 1_048_576));
+    expect(others[0].isClosed).toBe(true);
   }));

@@ -193,6 +193,33 @@ test("garbage is collected before resident memory raises the alarm, once for eac
   expect(measure(9e8, 0)).toEqual([4, 1]);
 });
 
+test("recent work raises no alarm, and a small node discards its compiled code before it raises one", () => {
+  const process = { resident: 0, discards: 0 };
+  const { memory } = new DiskStore().store;
+  const capacity = new Capacity(
+    { id: 1, hostedGroups: [0], snapshottingGroups: [], storeOf: () => ({ memory: { ...memory, responses: 2e7 } }) },
+    {
+      disk: unmeasuredDisk,
+      cache: new ValueCache(),
+      readMemoryLimit: () => 2e8,
+      residentBytes: () => process.resident,
+      collectGarbage() {},
+      discardCode: () => ++process.discards === 1,
+    },
+  );
+  const measure = (resident: number, peakBytes: number) => {
+    capacity.makeRoomFor({ usedBytes: 0, peakBytes });
+    process.resident = resident;
+    capacity.measure();
+    process.resident = 0;
+    return [process.discards, capacity.alarms.length];
+  };
+  expect(measure(1.9e8, 2e7)).toEqual([0, 0]);
+  expect(measure(1.9e8, 0)).toEqual([1, 0]);
+  expect(measure(1.9e8, 0)).toEqual([2, 1]);
+  expect(capacity.alarms[0].message).toEndWith("stored responses take 19 MiB (see the setting request_bytes)");
+});
+
 test("the history yields to other resident memory before that raises the alarm", () => {
   const store = { memory: { pinnedData: 1e7, pinnedHistory: 3e8, names: 0, cached: 0, keyCount: 0, largeCount: 0 } };
   const historyAllowedAt = (residentBytes: number) => {
