@@ -212,6 +212,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
       context,
       logger,
       spaceOf: ({ url }) => spaceTargetOf(parseTarget(url).path)?.name ?? null,
+      isPeer: (handshake) => connectionLimit.reserve?.isPeer(handshake) === true,
     }),
   });
   await server.bound;

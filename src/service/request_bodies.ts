@@ -7,7 +7,7 @@ import { readJson } from "../lib/json.ts";
 import type { Clock } from "../store/groups/mod.ts";
 import type { ServiceLimits } from "./limits.ts";
 import type { Reservation } from "../lib/memory/mod.ts";
-import { smallUploadBytesMax, Upload } from "../net/http/upload.ts";
+import { smallUploadBytesMax, Upload, writeCopies } from "../net/http/upload.ts";
 import { noMemoryError } from "./work.ts";
 
 export interface BodyRequest {
@@ -23,7 +23,7 @@ export interface BodyRequest {
 }
 
 /** How many copies of a body exist until its write is complete. JSON is also decoded into text and into objects. */
-export const bodyCopies = { bytes: 4, json: 6 };
+export const bodyCopies = { bytes: writeCopies, json: writeCopies + 2 };
 
 export class BodyReceiver {
   /** For the input that has arrived over any protocol. A declared length costs the client nothing, so it does not count. */

@@ -110,10 +110,23 @@ test("a write that waits for memory is not overtaken by a later write of its con
     const first = node.client.put("order", large);
     await until(() => node.service.context.memory.waitingCount > 0);
     const second = node.client.put("order", "last");
-    await node.client.get("none"); // its frame follows that of the second put
+    await rest(node, "kv/none"); // the second put is sent meanwhile
     other.close();
     await Promise.all([first, second]);
     expect(await lengthOf(node, "order")).toBe(4);
+  }));
+
+test("a WebSocket is not read while its large frame waits for the budget", () =>
+  withSmallNode(async (node) => {
+    const { memory, bodies } = node.service.context;
+    const other = occupy(node);
+    const put = node.client.put("huge", "h".repeat(7_000_000), { large: true, timeoutMs: 60_000 });
+    await until(() => memory.waitingCount > 0);
+    const receivedBytes = bodies.budget.bytesMax - bodies.budget.bytesLeft;
+    other.close();
+    await put;
+    expect(receivedBytes).toBeGreaterThan(0);
+    expect(receivedBytes).toBeLessThan(3_500_000);
   }));
 
 test("a call that gets no turn fails at its timeout, and metrics and doctor name the cause", () =>

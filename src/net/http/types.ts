@@ -6,6 +6,7 @@ import type { InputBudget } from "./input_budget.ts";
 import type { ConnectionTimeouts } from "./limits.ts";
 import type { OutputBudget } from "./output_budget.ts";
 import type { ByteStream, Listen, StreamReceiver } from "./stream.ts";
+import type { Reservation } from "../../lib/memory/mod.ts";
 
 export interface ServeOptions {
   readonly hostname: string;
@@ -85,8 +86,10 @@ export interface WebSocketHandler {
 }
 
 export interface WebSocketReceiver {
-  /** The receiver owns `data`. */
-  message(data: Uint8Array): void;
+  /** Opens the reservation for a large message. The connection is not read further until that has room for the message. */
+  reserve?(): Reservation | null;
+  /** The receiver owns `data`, and closes `memory`. */
+  message(data: Uint8Array, memory?: Reservation): void;
   /** All output has been sent. */
   drained?(): void;
   /** Called once; no message follows. */

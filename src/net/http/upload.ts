@@ -1,38 +1,66 @@
 /** Backpressure for a large request: its client sends the rest only once the memory budget has room for the whole. */
 import type { Reservation } from "../../lib/memory/mod.ts";
 
-/** A slower client gives its memory back, and waits again with the complete request. Milliseconds. */
-const transferMsMax = 250;
+/** A slower client gives its memory back, and waits again with the complete request. */
+const transfer = { msMin: 250, reservedBytesPerMs: 32 * 1024 };
 
 /** A request of at most this size never waits. Bytes. */
 export const smallUploadBytesMax = 16 * 1024;
 
+/**
+ * How many copies of a large write exist in a cluster until it is applied. It is received, encoded as a command,
+ * forwarded, batched, sent to each follower, and stored. Counting them where the write arrives also protects the leader.
+ */
+export const writeCopies = 8;
+
 export class Upload {
   private heldBytes = 0;
+  private hasBegun = false;
   private cancelTimer: (() => void) | null = null;
 
-  constructor(private readonly memory: Reservation) {}
+  constructor(readonly memory: Reservation) {}
 
   /** Resolves when the client may continue; with false at `deadline`, or if the reservation was closed. */
   async begin(bytes: number, deadline = Infinity): Promise<boolean> {
-    const { clock } = this.memory.budget.ports;
     if (!(await this.memory.take(bytes, deadline))) return false;
-    this.heldBytes = bytes;
-    this.cancelTimer = clock.at(clock.now() + transferMsMax, () => {
-      this.memory.give(this.heldBytes);
-      this.heldBytes = 0;
-    });
+    this.onBegun(bytes);
     return true;
   }
 
   /** Like {@link begin}, when the request is complete. The reservation then keeps `bytes`. */
-  complete(bytes: number, deadline = Infinity): Promise<boolean> {
+  async complete(bytes: number, deadline = Infinity): Promise<boolean> {
+    if (this.tryComplete(bytes)) return true;
+    if (!(await this.memory.take(bytes - this.heldBytes, deadline))) return false;
+    this.heldBytes = bytes;
+    return true;
+  }
+
+  /** Like {@link begin}, if that needs no wait or has happened before. */
+  tryBegin(bytes: number): boolean {
+    if (!this.hasBegun && this.memory.tryTake(bytes)) this.onBegun(bytes);
+    return this.hasBegun;
+  }
+
+  /** Like {@link complete}, if that needs no wait. */
+  tryComplete(bytes: number): boolean {
     this.cancel();
     this.memory.give(this.heldBytes - bytes);
-    return bytes <= this.heldBytes ? Promise.resolve(true) : this.memory.take(bytes - this.heldBytes, deadline);
+    if (bytes > this.heldBytes && !this.memory.tryTake(bytes - this.heldBytes)) return false;
+    this.heldBytes = bytes;
+    return true;
   }
 
   cancel(): void {
     this.cancelTimer?.();
+  }
+
+  private onBegun(bytes: number): void {
+    const { clock } = this.memory.budget.ports;
+    this.hasBegun = true;
+    this.heldBytes = bytes;
+    this.cancelTimer = clock.at(clock.now() + transfer.msMin + bytes / transfer.reservedBytesPerMs, () => {
+      this.memory.give(this.heldBytes);
+      this.heldBytes = 0;
+    });
   }
 }

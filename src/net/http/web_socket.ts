@@ -11,6 +11,7 @@ import { ServerResponse } from "./response.ts";
 import type { SupervisedStream } from "./supervised_stream.ts";
 import { TimeSlice } from "./time_slice.ts";
 import type { ServerRequest, ServerWebSocket, SwitchedProtocol, WebSocketHandler, WebSocketReceiver } from "./types.ts";
+import { smallUploadBytesMax, Upload, writeCopies } from "./upload.ts";
 
 /** Larger messages are written directly instead of being coalesced. */
 const coalescedBytesMax = 16 * 1024;
@@ -63,6 +64,8 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   private readonly payload = new InputBuffer();
   /** The fragments of the current message. Null between messages. */
   private fragments: InputBuffer | null = null;
+  /** Set while a large message arrives. */
+  private upload: Upload | null = null;
   private isClosed = false;
   private hasPeerEnded = false;
   private readonly pausedBy = new Set<object>();
@@ -134,10 +137,10 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     this.close(1001, "the node stops");
   }
 
-  /** Frames that only wait for the next turn are still delivered. */
+  /** Frames that only wait for the next turn or for memory are still delivered. */
   ended(): void {
     this.hasPeerEnded = true;
-    if (!this.pausedBy.has(this.slice)) this.end();
+    if (!this.pausedBy.has(this.slice) && (this.upload === null || !this.pausedBy.has(this.upload))) this.end();
   }
 
   closed(): void {
@@ -146,6 +149,8 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     this.input.skip();
     this.payload.skip();
     this.fragments = null;
+    this.upload?.cancel();
+    this.upload?.memory.close();
     this.stream.inputBudget.release(this);
     this.receiver.close();
   }
@@ -174,7 +179,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
       const frame = (this.frame ??= this.readHeader());
       if (frame === null) break;
       payload.push(input.take(Math.min(input.length, frame.length - payload.length)), frame.length);
-      if (payload.length < frame.length) break;
+      if (!this.hasMemoryFor(frame) || payload.length < frame.length) break;
       this.frame = null;
       const view = payload.take();
       // A small message must not keep a large buffer alive.
@@ -192,6 +197,30 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     this.isSocketPaused = !this.isSocketPaused;
     if (this.isSocketPaused) this.stream.pause();
     else this.stream.resume();
+  }
+
+  /** Pauses the connection if the message of `frame` must wait for the memory budget. */
+  private hasMemoryFor({ opcode, isLast, length }: Frame): boolean {
+    const messageBytes = (this.fragments?.length ?? 0) + length;
+    if (messageBytes <= smallUploadBytesMax || opcode >= opcodes.close) return true;
+    if (this.upload === null) {
+      const memory = this.receiver.reserve?.() ?? null;
+      if (memory === null) return true;
+      this.upload = new Upload(memory);
+    }
+    const { upload } = this;
+    const bytes = writeCopies * messageBytes;
+    const isComplete = isLast && this.payload.length === length;
+    if (isComplete ? upload.tryComplete(bytes) : upload.tryBegin(bytes)) return true;
+    this.pause(upload);
+    void (isComplete ? upload.complete(bytes) : upload.begin(bytes)).then(() => this.resume(upload));
+    return false;
+  }
+
+  private deliver(message: Uint8Array): void {
+    const memory = this.upload?.memory;
+    this.upload = null;
+    this.receiver.message(message, memory);
   }
 
   private charge(): void {
@@ -225,11 +254,11 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
         return;
       default: {
         if (isLast) this.stream.inputBudget.release(this);
-        if (isLast && this.fragments === null) return this.receiver.message(payload);
+        if (isLast && this.fragments === null) return this.deliver(payload);
         const fragments = this.fragments ?? new InputBuffer();
         fragments.push(payload);
         this.fragments = isLast ? null : fragments;
-        if (isLast) this.receiver.message(fragments.take());
+        if (isLast) this.deliver(fragments.take());
       }
     }
   }

@@ -8,7 +8,7 @@ import type { HeaderField } from "./static_table.ts";
 import { grpcCodes } from "./status.ts";
 import type { ResponseStream, RequestReceiver } from "./types.ts";
 import type { MemoryBudget, Reservation } from "../../lib/memory/mod.ts";
-import { smallUploadBytesMax, Upload } from "../http/upload.ts";
+import { smallUploadBytesMax, Upload, writeCopies } from "../http/upload.ts";
 
 interface UnaryOptions {
   readonly method: GrpcMethod & { readonly kind: "unary" };
@@ -17,9 +17,6 @@ interface UnaryOptions {
   readonly memory: MemoryBudget | undefined;
   readonly isPaced: boolean;
 }
-
-/** A large request is decoded, encoded as a command, and copied into the log and to each follower. */
-const requestCopies = 4;
 
 export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, InputHolder {
   memory: Reservation | null = null;
@@ -146,7 +143,7 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
     if (options.memory === undefined) return;
     this.memory ??= options.memory.open({ owner: options.memory.ownerOf(client), connection: client, kind: "call" });
     const upload = (this.upload ??= new Upload(this.memory));
-    const bytes = requestCopies * reader.firstBytes;
+    const bytes = writeCopies * reader.firstBytes;
     this.isWaitingForMemory = true;
     stream.pause();
     if (!this.isComplete) await upload.begin(bytes);

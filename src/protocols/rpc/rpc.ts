@@ -31,6 +31,8 @@ import { isLargeWrite, writeInParts } from "./large_writes.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
+import type { Reservation } from "../../lib/memory/mod.ts";
+import { ClientWork } from "../../service/work.ts";
 
 const utf8 = new TextEncoder();
 
@@ -44,6 +46,8 @@ export interface RpcServiceOptions {
   readonly logger: Logger;
   /** The space that the path of a handshake names; null for `/rpc` itself. */
   readonly spaceOf: (handshake: ServerRequest) => string | null;
+  /** Whether another node opens the connection, to forward requests that have had their turn in its memory budget. */
+  readonly isPeer?: (handshake: ServerRequest) => boolean;
 }
 
 /** The names of requests in the audit log. */
@@ -80,7 +84,10 @@ export class RpcService implements WebSocketHandler {
   open(socket: ServerWebSocket, handshake: ServerRequest): WebSocketReceiver {
     const space = this.options.spaceOf(handshake);
     const caller = this.options.context.access.callerOf(handshake);
-    const session = new RpcSession(socket, { caller, space, client: handshake.client, ...this.options }, this.writer);
+    const { context, logger, isPeer } = this.options;
+    const { client } = handshake;
+    const work = isPeer?.(handshake) === true ? null : new ClientWork(caller, client);
+    const session = new RpcSession(socket, { context, logger, caller, space, client, work }, this.writer);
     if (space !== null) this.inSpaces.add(session);
     session.onClosed = () => void this.inSpaces.delete(session);
     return session;
@@ -98,15 +105,19 @@ class RpcSession implements WebSocketReceiver {
   /** The group of the space in the path, when this connection first found it. */
   private firstGroup: GroupId | undefined;
   private waitingBytes = 0;
+  /** The reservation of the large frame that is being dispatched. A write keeps it until its end. */
+  private frameMemory: Reservation | undefined;
   private closed = false;
 
   constructor(
     private readonly socket: ServerWebSocket,
     /** `space` is the space in the connection's path. Frames address it as group 0. */
-    private readonly options: RpcServiceOptions & {
+    private readonly options: Pick<RpcServiceOptions, "context" | "logger"> & {
       readonly caller: Caller;
       readonly space: string | null;
       readonly client: ClientConnection;
+      /** Null if large frames need not wait for memory. */
+      readonly work: ClientWork | null;
     },
     private readonly writer: ByteWriter,
   ) {
@@ -120,7 +131,27 @@ class RpcSession implements WebSocketReceiver {
     this.postponed.resume();
   }
 
-  message(frame: Uint8Array): void {
+  reserve(): Reservation | null {
+    const { context, work } = this.options;
+    return work === null ? null : context.memory.open(work);
+  }
+
+  message(frame: Uint8Array, memory?: Reservation): void {
+    this.frameMemory = memory;
+    try {
+      this.receive(frame);
+    } finally {
+      this.takeFrameMemory()?.close();
+    }
+  }
+
+  private takeFrameMemory(): Reservation | undefined {
+    const memory = this.frameMemory;
+    this.frameMemory = undefined;
+    return memory;
+  }
+
+  private receive(frame: Uint8Array): void {
     if (this.closed || this.isTooSlow()) return;
     const request = this.decode(frame);
     const mayBeLarge =
@@ -236,20 +267,27 @@ class RpcSession implements WebSocketReceiver {
     else if (kind === "watch") this.poll(request, caller);
     else {
       const { client } = this.options;
-      const submitted = { ...request, kind, caller, label: labels[kind], isRaw: true, connection: this, client };
-      if (isLargeWrite(submitted)) detach(this.writeLarge(request, submitted));
-      else pipeline.submit(submitted, (outcome) => this.end(request, outcome));
+      const memory = kind === "write" ? this.takeFrameMemory() : undefined;
+      const label = labels[kind];
+      const submitted = { ...request, kind, caller, label, isRaw: true, connection: this, client, memory };
+      const done = (outcome: ServiceOutcome): void => {
+        memory?.closeAfterTurn();
+        this.end(request, outcome);
+      };
+      if (isLargeWrite(submitted)) detach(this.writeLarge(submitted, done));
+      else pipeline.submit(submitted, done);
     }
     const renewal = access.renewalOf(caller);
     if (renewal !== undefined) this.waitFor(renewal, request);
   }
 
   /** Later frames wait, so that the writes of a connection keep their order. */
-  private async writeLarge(frame: RpcRequest, request: ServiceRequest): Promise<void> {
+  private async writeLarge(request: ServiceRequest, done: (outcome: ServiceOutcome) => void): Promise<void> {
     this.socket.pause(request);
     try {
-      this.end(frame, await writeInParts(this.options.context, request));
+      done(await writeInParts(this.options.context, request));
     } finally {
+      request.memory?.closeAfterTurn();
       this.socket.resume(request);
     }
   }
