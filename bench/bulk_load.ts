@@ -4,7 +4,7 @@
  * client measures small requests meanwhile. Linux only; needs write access to its own memory cgroup.
  *
  *     bun bench/bulk_load.ts [--proa dist/proa | --etcd PROGRAM] [--minutes 60] [--seed 1] [--data 1GB]
- *                            [--limit 256MiB] [--callers 12] [--secure] [--only KIND...]
+ *                            [--limit 256MiB] [--callers CORES] [--secure] [--only KIND...]
  *
  * `--only` takes kinds such as `grpc-range-sorted` or `join`, or groups such as `rest` or `rpc-watch`. `--secure` creates
  * the cluster with `--init`, and makes the quiet client a separate user. The seed fixes the draws, but not their timing.

@@ -17,7 +17,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [core, whole, fuzz, generated, released, suites, browser, deno, node, programs, platforms, mutants]
+        step:
+          [core, whole, fuzz, generated, released, suites, memory, browser, deno, node, programs, platforms, mutants]
     container:
       image: node:22-bookworm
       options: --privileged --init # tests create network namespaces and mount file systems

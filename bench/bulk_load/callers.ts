@@ -32,6 +32,8 @@ export class Callers {
   readonly running: string[] = [];
   /** Kinds are drawn without replacement, so that a short run reaches every kind. */
   private readonly drawn = new Set<Kind>();
+  /** A download takes minutes, so without this limit most callers would be downloading. */
+  private isDownloading = false;
 
   constructor(
     private readonly load: Load,
@@ -42,7 +44,9 @@ export class Callers {
   async runCaller(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const kind = this.drawKind();
+      this.isDownloading ||= kind?.isDownload === true;
       if (kind !== null) await this.runDraw(kind, seededRandom(this.random.integer(0, 2 ** 32 - 1)));
+      if (kind?.isDownload) this.isDownloading = false;
       await sleep(50); // a node that is down rejects calls at once
     }
   }
@@ -55,7 +59,9 @@ export class Callers {
   }
 
   private drawAmong(needsPool: boolean): Kind | null {
-    const kinds = this.load.kinds.filter((kind) => (kind.pool !== undefined) === needsPool);
+    const kinds = this.load.kinds.filter(
+      (kind) => (kind.pool !== undefined) === needsPool && !(kind.isDownload && this.isDownloading),
+    );
     if (kinds.length === 0) return null;
     if (kinds.every((kind) => this.drawn.has(kind))) for (const kind of kinds) this.drawn.delete(kind);
     const remaining = kinds.filter((kind) => !this.drawn.has(kind));

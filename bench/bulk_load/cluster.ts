@@ -59,8 +59,12 @@ export class Cluster {
       this.joinToken ||= /proa1-[\w-]+/.exec(await this.proa(["token", "create", "--ttl=0"]))?.[0] ?? "";
     }
     for (const member of this.members) await this.untilServing(member);
-    if (product === "proa")
+    if (product === "proa") {
       await retry("create a space", () => this.proa(["space", "create", sideSpace, "--voters=1,2"]));
+      // As docs/operating/sizing.md advises. Every member stores these responses, so they cannot follow its own limit.
+      for (const space of this.spaces)
+        await this.proa(["cluster", "set", `request_bytes=${limitBytes / 32}`, `--space=${space}`]);
+    }
     if (isSecure) await this.addQuietUser();
   }
 

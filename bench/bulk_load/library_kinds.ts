@@ -52,9 +52,10 @@ export const libraryKinds: readonly Kind[] = [
     name: "rpc-watch-previous",
     pool: "watches",
     async run(call) {
-      // The writes of the quiet client cause a progress notification, which shows that the watch is up to date.
-      const watch = call.link.library.watch(call.span.range, { previous: true, progress: true });
-      await expectDeletes(call, changesOf(watch, call.onWatching));
+      const { library } = call.link;
+      const watch = library.watch(call.span.range, { previous: true, progress: true });
+      // The put causes a progress notification, which shows that the watch is up to date.
+      await Promise.all([expectDeletes(call, changesOf(watch, call.onWatching)), library.put("scratch/tick", "")]);
     },
   },
   { name: "rpc-watch-replay", isDefaultSpaceOnly: true, run: replay },

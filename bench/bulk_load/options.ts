@@ -8,6 +8,7 @@ import type { Kind } from "./kind.ts";
 import { libraryKinds } from "./library_kinds.ts";
 import { backUp, joinAndLeave } from "./maintenance.ts";
 import { restKinds } from "./rest_kinds.ts";
+import { availableParallelism } from "node:os";
 
 export interface Options extends ClusterOptions {
   readonly minutes: number;
@@ -34,7 +35,7 @@ export function parseOptions(): Options {
       seed: { type: "string", default: "1" },
       data: { type: "string", default: "1GB" },
       limit: { type: "string", default: "256MiB" },
-      callers: { type: "string", default: "12" },
+      callers: { type: "string", default: `${Math.max(2, availableParallelism())}` },
       only: { type: "string", multiple: true, default: [] },
       secure: { type: "boolean", default: false },
     },
