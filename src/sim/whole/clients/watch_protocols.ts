@@ -165,6 +165,8 @@ export class EtcdWatches {
   /** `oldest` returns the revision that the node had applied at the request. */
   private readonly requested: { readonly watch: Watch; readonly oldest: () => number }[] = [];
   private readonly cancelled = new Set<Watch>();
+  /** The events of a response that continues in the next fragment, by watch ID. */
+  private readonly fragments = new Map<WatchResponse["watch_id"], WatchResponse["events"]>();
   private readonly stream: ClientStream<object>;
 
   constructor(
@@ -212,7 +214,11 @@ export class EtcdWatches {
 
   private onResponse(response: WatchResponse): void {
     const { open } = this;
-    const { header, watch_id: id, created, canceled, events } = response;
+    const { header, watch_id: id, created, canceled } = response;
+    // A cancellation discards the fragments before it, as in etcd's client.
+    const events = canceled ? [] : [...(this.fragments.get(id) ?? []), ...response.events];
+    this.fragments.delete(id);
+    if (response.fragment) return void this.fragments.set(id, events);
     const revision = header?.revision ?? 0;
     if (created && canceled) {
       this.requested.shift();
