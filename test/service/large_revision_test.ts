@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { until } from "../helpers/until.ts";
 import { bytes, text } from "../protocols/etcd/etcd_cluster.ts";
-import { createRequest } from "../protocols/etcd/more_calls.ts";
+import { createRequest, post } from "../protocols/etcd/more_calls.ts";
 import { keys, type SmallNode, value, withSmallNode } from "./small_node.ts";
 
 const everyKey = { key: bytes("k"), range_end: bytes("l"), prev_kv: true };
@@ -120,4 +120,12 @@ test("a JSON watch without fragments ends once, with the remedy", () =>
       cancel_reason: expect.stringContaining('create the watch with "fragment"'),
     });
     await lines.return(null);
+  }));
+
+test("a delete whose previous values do not fit into a response says that it was applied", () =>
+  withSmallNode(async ({ etcd, client }) => {
+    for (let count = 0; count < 50; count++) await client.put(`k9${count}`, value); // beyond the results of a transaction
+    const { message } = await post(etcd, "kv/deleterange", { key: btoa("k"), range_end: btoa("l"), prev_kv: true });
+    expect(message).toMatch(/the keys were deleted, but their previous values exceed 1 MiB: .* at revision \d+$/);
+    expect(await client.get("k10")).toBeNull();
   }));

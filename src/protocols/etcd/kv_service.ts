@@ -17,7 +17,7 @@ import {
 } from "../../wire/mod.ts";
 import { compactedRevision, done, newestRevision, readKey, runAtomically } from "./commands.ts";
 import { callOf, type EtcdContext, headerOf } from "./context.ts";
-import { etcdError } from "./errors.ts";
+import { EtcdError, etcdError } from "./errors.ts";
 import { fastPut, fastRange } from "./fast_calls.ts";
 import { ensurePermitted, permissionsOfPut } from "./key_permissions.ts";
 import { checkPut, keyValueOf, leaseOf, rangeOf } from "./key_values.ts";
@@ -48,6 +48,8 @@ import { exceedsQuota, rejectOverQuota } from "./quota.ts";
 import { serverStream } from "./server_stream.ts";
 import { rangeParts } from "./range_stream.ts";
 import { afterChange } from "../../service/call.ts";
+import { sizeText } from "../../lib/size.ts";
+import { grpcCodes } from "../../net/http2/mod.ts";
 
 export function kvService(): readonly Rpc[] {
   const range = unary(["/etcdserverpb.KV/Range", "/v3/kv/range"], RangeRequest, RangeResponse, handleRange);
@@ -176,11 +178,12 @@ export async function deleteKeys(
   }
   // The deleted keys did not fit into one response, so read them at the previous revision.
   const before = new RangeReader(store, "linearizable", revision - 1);
-  return {
-    revision,
-    deleted,
-    previous: (await afterChange(before.items(range, { limit: null, keysOnly: false }))).kvs,
-  };
+  const { kvs } = await afterChange(before.items(range, { limit: null, keysOnly: false })).catch((error: unknown) => {
+    if (!(error instanceof EtcdError) || error.code !== grpcCodes.resourceExhausted) throw error;
+    const reason = `the keys were deleted, but their previous values exceed ${sizeText(store.responseBytesMax)}`;
+    throw new EtcdError(error.code, `etcdserver: ${reason}: read them in pages at revision ${revision - 1}`);
+  });
+  return { revision, deleted, previous: kvs };
 }
 
 /** Discards the history before `revision`. Returns the store's revision. */
