@@ -15,6 +15,8 @@ export interface Exception {
 
 const sharedPeriods = "If jobs with different periods shared a lock, the rarer job was skipped.";
 
+const memoryBudget = "Large requests could exceed the memory limit. The report of a machine now shows their budget.";
+
 export const exceptions: readonly Exception[] = [
   {
     file: "test/client/once_per_test.ts",
@@ -55,15 +57,27 @@ export const exceptions: readonly Exception[] = [
     ],
   },
   {
+    file: "test/e2e/transcripts_test.ts",
+    title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
+    corrects: memoryBudget,
+    edits: [
+      {
+        path: "test/e2e/routes.txt",
+        find: '"limit_bytes":"disk"',
+        replace: '"limit_bytes":"work":"used_bytes":"limit_bytes":"waits":"largest":"disk"',
+      },
+    ],
+  },
+  {
     file: "test/long/protocols/rest/openapi_test.ts",
     title: "real responses match the OpenAPI document and cover everything in it",
-    corrects:
-      "Running commands took a new cluster for their own. The status now has a lineage, which tells them apart.",
+    corrects: `Running commands took a new cluster for their own. The status now has a lineage. ${memoryBudget}`,
     edits: [
       {
         path: "test/protocols/rest/described_api.ts",
         find: "await response.clone().json()",
-        replace: 'JSON.parse(await response.clone().text(), (key, value) => (key === "lineage" ? undefined : value))',
+        replace:
+          'JSON.parse(await response.clone().text(), (key, value) => (["lineage", "work"].includes(key) ? undefined : value))',
       },
     ],
   },

@@ -115,7 +115,9 @@ function budgetFindings(examination: Examination, [id, { work }]: NodeMachine): 
   if (work === undefined || work.waits === 0 || work.largest === null) return [];
   const { user, address, percent } = work.largest;
   const client = user === null ? `the client at ${address ?? "an unknown address"}` : `user ${user}`;
-  const message = `large requests waited for memory on node ${id}: ${client} used ${percent}% of it`;
+  const message =
+    `large requests waited for memory on node ${id}, whose budget is ${sizeText(work.limit_bytes)}, and ${client} took ` +
+    `${percent}% of what was used: send fewer large requests at once, or raise the memory limit`;
   const command = restartCommandWith(examination, id, "--memory-limit SIZE");
   return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, command }];
 }
