@@ -135,6 +135,13 @@ export function requestIdOf(frame: Uint8Array): number | null {
   return reader.u32();
 }
 
+/** The timeout in the request that begins with `head`, without any check of the request. */
+export function requestTimeoutOf(head: Uint8Array): number {
+  const reader = new ByteReader(head);
+  reader.skip(12);
+  return reader.u32();
+}
+
 /** Appends a response header. The caller then appends the body and nothing else. */
 export function writeResponseHeader(writer: ByteWriter, header: RpcResponseHeader): void {
   writer.u8(rpcVersion);

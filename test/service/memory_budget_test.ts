@@ -8,6 +8,7 @@ import { bytes } from "../protocols/etcd/etcd_cluster.ts";
 import { opGet, opPut, put, range, txn } from "../protocols/etcd/kv_calls.ts";
 import { post } from "../protocols/etcd/more_calls.ts";
 import { keys, type SmallNode, value, withSmallNode } from "./small_node.ts";
+import { connect } from "../../src/mod.ts";
 
 const large = "w".repeat(500_000);
 const eight = { start: "k10", end: "k18" };
@@ -109,9 +110,10 @@ test("a range stream holds one page at a time", () =>
 test("a write that waits for memory is not overtaken by a later write of its connection", () =>
   withSmallNode(async (node) => {
     const other = occupy(node);
-    const first = node.client.put("order", large);
+    using client = connect({ endpoints: [node.endpoint], timeoutMs: 60_000, repeatUnknown: false }); // one attempt each
+    const first = client.put("order", large);
     await until(() => node.service.context.memory.waitingCount > 0);
-    const second = node.client.put("order", "last");
+    const second = client.put("order", "last");
     await rest(node, "kv/none"); // the second put is sent meanwhile
     other.close();
     await Promise.all([first, second]);
@@ -129,6 +131,21 @@ test("a WebSocket is not read while its large frame waits for the budget", () =>
     await put;
     expect(receivedBytes).toBeGreaterThan(0);
     expect(receivedBytes).toBeLessThan(3_500_000);
+  }));
+
+test("a large frame that gets no turn is rejected as not applied, and its connection continues", () =>
+  withSmallNode(async (node) => {
+    const other = occupy(node);
+    using client = connect({ endpoints: [node.endpoint], timeoutMs: 60_000 });
+    const put = client.put("late", large);
+    const { counts } = node.service.context.memory;
+    const { abandoned } = counts;
+    await until("two attempts are rejected", () => counts.abandoned >= abandoned + 2);
+    await client.put("small", "passes");
+    expect(await lengthOf(node, "late")).toBe(0);
+    other.close();
+    await put;
+    expect(await lengthOf(node, "late")).toBe(large.length);
   }));
 
 test("a call that gets no turn fails at its timeout, and metrics and doctor name the cause", () =>

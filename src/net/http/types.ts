@@ -85,9 +85,18 @@ export interface WebSocketHandler {
   open(socket: ServerWebSocket, handshake: ServerRequest): WebSocketReceiver;
 }
 
+export interface MessageClaim {
+  readonly memory: Reservation;
+  readonly patienceMs: number;
+  reject(): void;
+}
+
 export interface WebSocketReceiver {
-  /** Opens the reservation for a large message. The connection is not read further until that has room for the message. */
-  reserve?(): Reservation | null;
+  /**
+   * Opens the reservation for the large message that begins with `head`. The connection is not read further until that
+   * has room. If the connection has been behind for `patienceMs` by then, the message is discarded and `reject` is called.
+   */
+  reserve?(head: Uint8Array): MessageClaim | null;
   /** The receiver owns `data`, and closes `memory`. */
   message(data: Uint8Array, memory?: Reservation): void;
   /** All output has been sent. */

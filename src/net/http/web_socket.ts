@@ -10,11 +10,21 @@ import { backlogBytesMax } from "./limits.ts";
 import { ServerResponse } from "./response.ts";
 import type { SupervisedStream } from "./supervised_stream.ts";
 import { TimeSlice } from "./time_slice.ts";
-import type { ServerRequest, ServerWebSocket, SwitchedProtocol, WebSocketHandler, WebSocketReceiver } from "./types.ts";
+import type {
+  MessageClaim,
+  ServerRequest,
+  ServerWebSocket,
+  SwitchedProtocol,
+  WebSocketHandler,
+  WebSocketReceiver,
+} from "./types.ts";
 import { smallUploadBytesMax, Upload, writeCopies } from "./upload.ts";
 
 /** Larger messages are written directly instead of being coalesced. */
 const coalescedBytesMax = 16 * 1024;
+
+/** How much of a large message its receiver sees before it reserves memory. */
+const headBytes = 32;
 
 const opcodes = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
 
@@ -65,7 +75,11 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   /** The fragments of the current message. Null between messages. */
   private fragments: InputBuffer | null = null;
   /** Set while a large message arrives. */
-  private upload: Upload | null = null;
+  private large: { readonly claim: MessageClaim; readonly upload: Upload } | null = null;
+  /** Since when input has been left unread for lack of memory. Null while the connection is up to date. */
+  private behindSince: number | null = null;
+  /** While a message is discarded: how much of the current frame is gone. */
+  private discardedBytes: number | null = null;
   private isClosed = false;
   private hasPeerEnded = false;
   private readonly pausedBy = new Set<object>();
@@ -140,7 +154,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   /** Frames that only wait for the next turn or for memory are still delivered. */
   ended(): void {
     this.hasPeerEnded = true;
-    if (!this.pausedBy.has(this.slice) && (this.upload === null || !this.pausedBy.has(this.upload))) this.end();
+    if (!this.pausedBy.has(this.slice) && (this.large === null || !this.pausedBy.has(this.large.upload))) this.end();
   }
 
   closed(): void {
@@ -149,8 +163,8 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     this.input.skip();
     this.payload.skip();
     this.fragments = null;
-    this.upload?.cancel();
-    this.upload?.memory.close();
+    this.large?.upload.cancel();
+    this.large?.claim.memory.close();
     this.stream.inputBudget.release(this);
     this.receiver.close();
   }
@@ -178,6 +192,10 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     while (!this.isClosed && !this.isBlocked()) {
       const frame = (this.frame ??= this.readHeader());
       if (frame === null) break;
+      if (this.discardedBytes !== null && frame.opcode < opcodes.close) {
+        if (this.skipFrame(frame, this.discardedBytes)) continue;
+        break;
+      }
       payload.push(input.take(Math.min(input.length, frame.length - payload.length)), frame.length);
       if (!this.hasMemoryFor(frame) || payload.length < frame.length) break;
       this.frame = null;
@@ -191,6 +209,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
         slice.defer(() => this.resume(slice));
       }
     }
+    if (this.frame === null && input.length === 0) this.behindSince = null;
     if (this.hasPeerEnded) this.ended();
     this.charge();
     if (this.isSocketPaused === this.isBlocked()) return;
@@ -200,26 +219,56 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   }
 
   /** Pauses the connection if the message of `frame` must wait for the memory budget. */
-  private hasMemoryFor({ opcode, isLast, length }: Frame): boolean {
-    const messageBytes = (this.fragments?.length ?? 0) + length;
-    if (messageBytes <= smallUploadBytesMax || opcode >= opcodes.close) return true;
-    if (this.upload === null) {
-      const memory = this.receiver.reserve?.() ?? null;
-      if (memory === null) return true;
-      this.upload = new Upload(memory);
+  private hasMemoryFor(frame: Frame): boolean {
+    const { fragments, payload } = this;
+    const messageBytes = (fragments?.length ?? 0) + frame.length;
+    if (messageBytes <= smallUploadBytesMax || frame.opcode >= opcodes.close) return true;
+    if ((fragments?.length ?? 0) + payload.length < headBytes) return true;
+    if (this.large === null) {
+      const head = new Uint8Array(payload.bytes.subarray(0, headBytes));
+      unmask(head, frame.mask);
+      const claim = this.receiver.reserve?.(Buffer.concat([fragments?.bytes ?? new Uint8Array(0), head], headBytes));
+      if (!claim) return true;
+      this.large = { claim, upload: new Upload(claim.memory) };
     }
-    const { upload } = this;
+    const { claim, upload } = this.large;
     const bytes = writeCopies * messageBytes;
-    const isComplete = isLast && this.payload.length === length;
+    const isComplete = frame.isLast && payload.length === frame.length;
     if (isComplete ? upload.tryComplete(bytes) : upload.tryBegin(bytes)) return true;
+    // The client's timeout has been running since it sent the message, which may have been when the first wait began.
+    const deadline = (this.behindSince ??= claim.memory.budget.ports.clock.now()) + claim.patienceMs;
     this.pause(upload);
-    void (isComplete ? upload.complete(bytes) : upload.begin(bytes)).then(() => this.resume(upload));
+    void (isComplete ? upload.complete(bytes, deadline) : upload.begin(bytes, deadline)).then((isGranted) => {
+      if (!isGranted && !this.isClosed) this.stream.guard(() => this.discardMessage(claim));
+      this.resume(upload);
+    });
     return false;
   }
 
+  private discardMessage(claim: MessageClaim): void {
+    this.discardedBytes = this.payload.length;
+    this.payload.skip();
+    this.fragments?.skip();
+    this.large = null;
+    claim.memory.close();
+    claim.reject();
+  }
+
+  /** Skips a data frame of a discarded message. Returns whether the frame has ended. */
+  private skipFrame({ length, isLast }: Frame, discardedBytes: number): boolean {
+    const bytes = Math.min(this.input.length, length - discardedBytes);
+    this.input.skip(bytes);
+    this.discardedBytes = discardedBytes + bytes;
+    if (this.discardedBytes < length) return false;
+    this.frame = null;
+    this.discardedBytes = isLast ? null : 0;
+    this.fragments = isLast ? null : new InputBuffer();
+    return true;
+  }
+
   private deliver(message: Uint8Array): void {
-    const memory = this.upload?.memory;
-    this.upload = null;
+    const memory = this.large?.claim.memory;
+    this.large = null;
     this.receiver.message(message, memory);
   }
 

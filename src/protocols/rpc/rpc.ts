@@ -4,7 +4,13 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, type ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { detach, catchInternalErrors } from "../../net/http/failure_boundary.ts";
-import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "../../net/http/types.ts";
+import type {
+  MessageClaim,
+  ServerRequest,
+  ServerWebSocket,
+  WebSocketHandler,
+  WebSocketReceiver,
+} from "../../net/http/types.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { Caller, Credentials } from "../../service/access/caller.ts";
 import { holdUntilCaughtUp, isGateOpen } from "../../service/access/startup_gate.ts";
@@ -20,6 +26,7 @@ import {
   decodeQuery,
   decodeRequest,
   requestIdOf,
+  requestTimeoutOf,
   type RpcRequest,
   type RpcStatus,
   validateQueries,
@@ -32,7 +39,7 @@ import { RingQueue } from "../../lib/ring_queue.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
-import { ClientWork } from "../../service/work.ts";
+import { ClientWork, noMemoryError } from "../../service/work.ts";
 
 const utf8 = new TextEncoder();
 
@@ -131,9 +138,16 @@ class RpcSession implements WebSocketReceiver {
     this.postponed.resume();
   }
 
-  reserve(): Reservation | null {
+  /** A client takes silence for a lost node, so a frame is rejected well before its timeout. */
+  reserve(head: Uint8Array): MessageClaim | null {
     const { context, work } = this.options;
-    return work === null ? null : context.memory.open(work);
+    if (work === null) return null;
+    const frame = { requestId: requestIdOf(head) ?? 0, group: groupZero };
+    return {
+      memory: context.memory.open(work),
+      patienceMs: Math.min(requestTimeoutOf(head), context.limits.timeoutMsMax) / 2,
+      reject: () => this.respond(frame, failed(noMemoryError("receive the request"))),
+    };
   }
 
   message(frame: Uint8Array, memory?: Reservation): void {
