@@ -248,3 +248,37 @@ test("a slow client is closed only while work waits for its output, and a fast o
   expect(closed).toEqual(["1 bytes at a time"]);
   budget.update(fast, 0);
 });
+
+test("WebSocket: a message that gets no memory is skipped with all its fragments, and the next is served", async () => {
+  const memory = new MemoryBudget(100_000, { clock: systemClock });
+  const open = () => memory.open({ owner: "a", connection: {}, kind: "call" });
+  open().add(100_000);
+  const server = serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: (_, upgrade) => upgrade({}),
+    webSocket: {
+      messageBytesMax: 100_000,
+      open: (socket) => ({
+        reserve: (head) => ({ memory: open(), patienceMs: 0, reject: () => socket.send(concat("no ", head)) }),
+        message: (data) => socket.send(concat("served ", data)),
+        close: ignore,
+      }),
+    },
+  });
+  await server.bound;
+  try {
+    const middle = webSocketFrame(0x00, "b".repeat(30_000));
+    const fragments = [webSocketFrame(0x02, "aaaa"), middle, webSocketFrame(0x89, "ping"), middle];
+    const rest = [webSocketFrame(0x80, "c"), webSocketFrame(0x82, "next")];
+    const client = await new RawClient(server.port).send(concat(handshake(), ...fragments, ...rest));
+    expect((await client.read("served next")).match(/no \w+|ping|served \w+/g)).toEqual([
+      `no aaaa${"b".repeat(28)}`,
+      "ping",
+      "served next",
+    ]);
+    expect(memory.usedBytes).toBe(100_000);
+  } finally {
+    await server.stop();
+  }
+});
