@@ -286,7 +286,8 @@ export class Capacity {
     const stepBytes = cachedBytes + this.collectedBytes + residentShares.step * limit;
     const postponedBytes = Math.max(residentShares.collect * limit + slackBytes, stepBytes + slackBytes / 2);
     const isDue = resident > Math.max(stepBytes, Math.min(limit, postponedBytes));
-    const workBytes = peakBytes + slackBytes; // the allocator returns the memory of finished work only later
+    // The memory of finished work returns only later. It raises no alarm, but clearing one on its account would flap.
+    const workBytes = this.memoryAlarm === null ? peakBytes + slackBytes : usedBytes;
     const wouldAlarm = this.memoryAlarm === null && resident - workBytes > residentShares.alarm * limit;
     if ((!isDue && !wouldAlarm) || this.isCacheShrinking) return resident - workBytes;
     resources.collectGarbage();

@@ -217,6 +217,7 @@ test("recent work raises no alarm, and a small node discards its compiled code b
   expect(measure(1.9e8, 2e7)).toEqual([0, 0]);
   expect(measure(1.9e8, 0)).toEqual([1, 0]);
   expect(measure(1.9e8, 0)).toEqual([2, 1]);
+  expect(measure(1.9e8, 2e7)[1]).toBe(1);
   expect(capacity.alarms[0].message).toEndWith("stored responses take 19 MiB (see the setting request_bytes)");
 });
 
