@@ -49,7 +49,7 @@ async function buildPage(): Promise<void> {
     target: "browser",
     minify: true,
     drop: ["console.log"], // the debugging output of the editor's parser
-    define: { "process.env.NODE_ENV": '"production"' },
+    define: { "process.env.NODE_ENV": '"production"', process: "undefined" },
   });
   const [script, style] = await Promise.all([textOf("js"), textOf("css")]);
   // A string in the script may contain the tag that ends it.

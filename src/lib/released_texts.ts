@@ -34,14 +34,14 @@ export function withTimesAs(message: string, format: (timeMs: number) => string)
 
 /** A word that is quoted for a shell, or that needs no quotes. */
 const word = /(?:'[^']*'|\\'|[\w@%+=:,./-])+/g;
-/** A change to users or roles with all its arguments, or else the name of a command with its placeholder. */
-const command = new RegExp(
-  `(?<=^|[ (])(proa (?:role|user) (?:grant|add)(?: ${word.source})+(?=$| &&)|` +
-    "proa (?:doctor|(?:auth|cluster|kv|leader|lease|role|space|token|user|wait) [a-z-]+)(?:(?: --json| --user)? (?:KEY|NAME)$)?)",
-);
 
 /** Compatibility (0.3.0): hints have no parts. Returns the prose and the commands of `hint`. */
 export function releasedHintParts(hint: string): readonly (string | { readonly command: readonly string[] })[] {
+  // A change to users or roles with all its arguments, or else the name of a command with its placeholder.
+  const command = new RegExp(
+    `(?<=^|[ (])(proa (?:role|user) (?:grant|add)(?: ${word.source})+(?=$| &&)|` +
+      "proa (?:doctor|(?:auth|cluster|kv|leader|lease|role|space|token|user|wait) [a-z-]+)(?:(?: --json| --user)? (?:KEY|NAME)$)?)",
+  );
   const unquote = (text: string): string => text.replaceAll(/'([^']*)'|\\(')/g, "$1$2");
   const parts = hint
     .split(command)
