@@ -43,7 +43,13 @@ const small: typeof normal = {
   MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "100",
   BUN_JSC_heapGrowthMaxIncrease: "0.1",
   BUN_JSC_largeHeapSize: `${8 * 2 ** 20}`,
-  BUN_JSC_minEdenToOldGenerationRatio: "0.33",
+  // A full collection pauses the node ten times as long as one of new objects, so it waits until the heap has grown by a
+  // sixth. The ratio means that only if the growth above does not shrink as the heap fills a container.
+  BUN_JSC_minEdenToOldGenerationRatio: "0.078",
+  BUN_JSC_heapGrowthSteepnessFactor: "0.001",
+  // By default, every collection is full above 80% of a container's memory, which a busy node in 256 MiB always uses.
+  // The health monitor collects near the limit instead.
+  BUN_JSC_criticalGCMemoryThreshold: "1",
   BUN_GC_TIMER_INTERVAL: "1000",
   BUN_JSC_useFTLJIT: "0",
   BUN_JSC_thresholdForJITAfterWarmUp: "500",
