@@ -33,6 +33,7 @@ import { headOf } from "./markdown.ts";
 /** How long the calls in flight may continue after the last draw. Calls that take longer are not counted. */
 const graceMs = 15_000;
 const taskPauseMs = 5000;
+const slowMs = 1500;
 
 const options = parseOptions();
 const cluster = new Cluster(options);
@@ -42,6 +43,7 @@ const datasets = new Map(cluster.spaces.map((space) => [space, datasetOf(space, 
 const callers = new Callers({ cluster, datasets, pools, outcomes, kinds: options.kinds }, seededRandom(options.seed));
 const quiet: QuietSample[] = [];
 const results = { cluster, outcomes, quiet };
+let slowLoggedAt = 0;
 let failures: readonly string[] | null = null;
 
 process.on("exit", () => cluster.stop({ keepLogs: failures?.length !== 0 }));
@@ -75,16 +77,32 @@ async function run(): Promise<void> {
       for (; !signal.aborted; await sleep(taskPauseMs)) await outcomes.record(name, () => task(cluster));
     }),
   ];
-  await Promise.race([Promise.all(loops), sleep(options.minutes * 60_000 + graceMs), runQuietClient(cluster, quiet)]);
+  await Promise.race([
+    Promise.all(loops),
+    sleep(options.minutes * 60_000 + graceMs),
+    runQuietClient(cluster, onQuietSample),
+  ]);
+}
+
+/** Logs at most one failed or slow request a second, with the calls that may have caused it. */
+function onQuietSample(sample: QuietSample): void {
+  quiet.push(sample);
+  const { protocol, operation, node, ms, error: failure } = sample;
+  if ((failure === null && ms < slowMs) || performance.now() - slowLoggedAt < 1000) return;
+  slowLoggedAt = performance.now();
+  const outcome = failure === null ? "succeeded" : `failed (${failure})`;
+  log(`quiet ${protocol} ${operation} on node-${node} ${outcome} after ${ms.toFixed(0)} ms; ${callsInFlight()}`);
+}
+
+function callsInFlight(): string {
+  return `in flight: ${callers.running.join(", ") || "no bulk call"}`;
 }
 
 function monitor(): void {
   setInterval(() => cluster.nodes.forEach((node) => node.sample()), 250);
   setInterval(() => void pollAlarms(cluster), 2000);
   setInterval(() => log(progressOf(results)), 30_000);
-  for (const node of cluster.nodes)
-    node.onKilled = (cause) =>
-      log(`${node.name} ended: ${cause}; in flight: ${callers.running.join(", ") || "no bulk call"}`);
+  for (const node of cluster.nodes) node.onKilled = (cause) => log(`${node.name} ended: ${cause}; ${callsInFlight()}`);
 }
 
 function log(text: string): void {

@@ -21,6 +21,8 @@ export interface QuietPlan {
 export interface QuietSample {
   readonly protocol: Protocol;
   readonly operation: Operation;
+  /** The node that was asked, from 1. */
+  readonly node: number;
   readonly ms: number;
   readonly error: string | null;
 }
@@ -57,6 +59,7 @@ const requests: Record<Protocol, Record<Operation, (link: Link, key: string) => 
 function startLane(protocol: Protocol, ports: Ports): void {
   const connect = (): Link => new Link({ ports, identity: plan.identity, space: "default", timeoutMs });
   const operations = ["put", "get", "renew"] as const;
+  const node = plan.members.indexOf(ports) + 1;
   let current = connect();
   let turn = 0;
   const send = async (): Promise<void> => {
@@ -66,7 +69,7 @@ function startLane(protocol: Protocol, ports: Ports): void {
     const request = requests[protocol][operation](link, `quiet/${protocol}/${ports.service}`);
     const error = await within(timeoutMs + 500, request).then(() => null, messageOf);
     console.log(
-      JSON.stringify({ protocol, operation, ms: performance.now() - startedAt, error } satisfies QuietSample),
+      JSON.stringify({ protocol, operation, node, ms: performance.now() - startedAt, error } satisfies QuietSample),
     );
     if (error === null || link !== current) return;
     current = connect();

@@ -7,8 +7,8 @@ import { quietKeys, quietLease } from "./data.ts";
 import { linesOf } from "./lines.ts";
 import type { QuietPlan, QuietSample } from "./quiet_client.ts";
 
-/** Appends to `samples`. Rejects if the client exits, which it otherwise does only with this process. */
-export async function runQuietClient(cluster: Cluster, samples: QuietSample[]): Promise<never> {
+/** Rejects if the client exits, which it otherwise does only with this process. */
+export async function runQuietClient(cluster: Cluster, onSample: (sample: QuietSample) => void): Promise<never> {
   const plan: QuietPlan = {
     members: cluster.members,
     protocols: cluster.options.product === "proa" ? ["rest", "rpc", "grpc"] : ["grpc"],
@@ -19,7 +19,7 @@ export async function runQuietClient(cluster: Cluster, samples: QuietSample[]): 
   const args = [join(import.meta.dirname, "quiet_client.ts"), JSON.stringify(plan)];
   const child = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "inherit"] });
   process.prependListener("exit", () => child.kill("SIGKILL"));
-  for await (const line of linesOf(child.stdout)) samples.push(JSON.parse(line) as QuietSample);
+  for await (const line of linesOf(child.stdout)) onSample(JSON.parse(line) as QuietSample);
   throw new Error("The quiet client exited");
 }
 
