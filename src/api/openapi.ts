@@ -26,10 +26,15 @@ type Json = Readonly<Record<string, unknown>>;
 
 const schemas: Schemas = { ...requests, ...responses, ...keySchemas, nodeEvent };
 
-/** The document for a node that serves the routes `names`. */
-export function openapiDocument(names: readonly RouteName[], version: string): Json {
+/** The document for a node that serves the routes `names`. It takes a while, so `pause` is awaited before each route. */
+export async function openapiDocument(
+  names: readonly RouteName[],
+  version: string,
+  pause: () => Promise<void>,
+): Promise<Json> {
   const paths: Record<string, Record<string, Json>> = {};
   for (const name of names) {
+    await pause();
     const [method = "", own = ""] = name.split(" ");
     for (const path of name in spaceRoutes ? [own, pathInSpaces(own)] : [own])
       (paths[path] ??= {})[method.toLowerCase()] = operation(method, path, apiRoutes[name]);

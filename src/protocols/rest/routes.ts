@@ -31,10 +31,11 @@ import { clusterHandlers } from "./cluster/cluster_routes.ts";
 import { joinHandlers } from "./cluster/join_routes.ts";
 import { spaceHandlers } from "./spaces/space_routes.ts";
 import { accessHandlers } from "./access_routes.ts";
+import { sliceWeightMax, spend } from "../../service/slices.ts";
 import { routeHandlers } from "./request/handlers.ts";
 
-/** Generating the document blocks the node for a quarter of a second. */
-const openapiTexts = new WeakMap<object, string>();
+/** Generating the document takes a quarter of a second. */
+const openapiTexts = new WeakMap<object, Promise<string>>();
 
 const metaHandlers = routeHandlers({
   "GET /rpc"({ context, request, upgrade }) {
@@ -50,10 +51,15 @@ const metaHandlers = routeHandlers({
   async "GET /v1/openapi.json"({ context, routes }) {
     const { openapiDocument } = await import("../../api/openapi.ts");
     const names = routes.flatMap(({ methods }) => Object.values(methods).map(({ name }) => name));
-    const text =
-      openapiTexts.get(routes) ?? `${JSON.stringify(openapiDocument(names, context.node.status(groupZero).version))}\n`;
+    const generate = async (): Promise<string> => {
+      const document = await openapiDocument(names, context.node.status(groupZero).version, () =>
+        spend(sliceWeightMax),
+      );
+      return `${JSON.stringify(document)}\n`;
+    };
+    const text = openapiTexts.get(routes) ?? generate();
     openapiTexts.set(routes, text);
-    return new ServerResponse(text, { headers: { ...viewHeaders(context), "content-type": "application/json" } });
+    return new ServerResponse(await text, { headers: { ...viewHeaders(context), "content-type": "application/json" } });
   },
 });
 

@@ -9,6 +9,10 @@ import { nodeTimeoutMs } from "../limits.ts";
 import { groupZero } from "../group.ts";
 import { mark } from "../../lib/simulation.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { spend, weightOf } from "../slices.ts";
+
+/** Above the size of the chunks that this node encodes. Bytes. */
+const chunkBytesMax = 320 * 1024;
 
 type Consistency = "linearizable" | "stale";
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -109,8 +113,13 @@ async function* copy(
 ): AsyncGenerator<Chunk> {
   const transfer = { from: "the host of the space", clock, idleTimeoutMs: limits.snapshotPauseMsMax };
   for await (const bytes of snapshotChunks(source, transfer)) {
-    encoder.update(bytes);
-    yield bytes as Chunk; // no stream of a node uses shared memory
+    // Another host's stream delivers all that has arrived at once. The consumer may free a whole chunk, which empties it.
+    for (let at = 0, { length } = bytes; at < length; at += chunkBytesMax) {
+      const chunk = bytes.subarray(at, at + chunkBytesMax) as Chunk; // no stream of a node uses shared memory
+      await spend(weightOf(chunk));
+      encoder.update(chunk);
+      yield chunk;
+    }
   }
 }
 

@@ -8,6 +8,7 @@ import type { GroupId } from "../../raft/mod.ts";
 import { rejectionError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
+import { sliceWeightMax, spend } from "../slices.ts";
 
 export interface EventStreamsOptions {
   readonly node: NodeService;
@@ -138,6 +139,7 @@ class EventStream {
     const idleSince = this.clock.now() + keepAliveMs;
     if (this.subscription.follows && this.clock.now() < this.readyAt)
       await this.pause(this.readyAt, { untilEvent: false });
+    if (this.events.last - this.position > eventsPerChunkMax) await spend(sliceWeightMax); // a backlog is bulk work
     for (;;) {
       const denial = this.subscription.guard?.() ?? null;
       if (denial !== null) {
