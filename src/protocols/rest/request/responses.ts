@@ -99,7 +99,7 @@ export function bytesResponse(
 /** Server-sent events. `open` is not called for HEAD. */
 export function eventStreamResponse(
   { context, request }: { readonly context: Responder; readonly request: ServerRequest },
-  open: () => ReadableStream<Uint8Array<ArrayBuffer>>,
+  open: () => ReadableStream<Uint8Array>,
 ): ServerResponse {
   const headers = {
     ...viewHeaders(context),

@@ -1,7 +1,29 @@
 /** The changes of one poll as server-sent events. Streams that receive the same large changes share their encoding. */
 import { eventJson } from "../../../client/watch/event_json.ts";
-import { type Change, type ChangesPosition, haveSameChanges, readChangesResponse } from "../../../wire/mod.ts";
+import {
+  type Change,
+  type ChangesPosition,
+  decodedChangeBytes,
+  haveSameChanges,
+  readChangesResponse,
+} from "../../../wire/mod.ts";
+import { release } from "../../../lib/release.ts";
+import { pageSize } from "../../../lib/simulation.ts";
+import { jsonParts } from "../../../service/json_parts.ts";
+import { concatInSlices, isHeavy, LazyList, slicesOf } from "../../../service/slices.ts";
 
+/** A promise if the batch is large. */
+type Encoded = Uint8Array | Promise<Uint8Array>;
+
+/** The changes of one revision, or with `more` a part of them that is not the last. */
+interface RevisionEvent {
+  readonly revision: number;
+  readonly changes: readonly Change[];
+  readonly more: boolean;
+}
+
+/** A larger batch is encoded over several turns of the event loop. Bytes. */
+const unslicedBytesMax = 64 * 1024;
 /** Encoding leaves garbage of several times this size, for each stream. Bytes. */
 const sharedBytesMin = 16 * 1024;
 /** Watchers of one key are spread over a few revisions. */
@@ -12,7 +34,7 @@ let recent: readonly WeakRef<EventBatch>[] = [];
 
 export class EventBatch {
   readonly changes: readonly Change[];
-  private encoded: { readonly hasMore: boolean; readonly bytes: Uint8Array<ArrayBuffer> } | null = null;
+  private encoded: { readonly hasMore: boolean; readonly bytes: Encoded } | null = null;
 
   private constructor(private readonly response: Uint8Array) {
     ({ changes: this.changes } = readChangesResponse(response));
@@ -30,29 +52,65 @@ export class EventBatch {
     return batch;
   }
 
+  /** The memory for the changes, their text, its parts and the whole. */
+  get encodingBytes(): number {
+    return 4 * this.response.length + decodedChangeBytes * this.changes.length;
+  }
+
+  get isLarge(): boolean {
+    return this.response.length > pageSize(unslicedBytesMax);
+  }
+
   /**
    * One event for each revision. A revision that continues at `next` has `more` and no id, so that no client treats it as
    * complete. The caller must not change the bytes.
    */
-  encode(next: ChangesPosition): Uint8Array<ArrayBuffer> {
+  encode(next: ChangesPosition): Encoded {
     const { changes } = this;
     const hasMore = changes.at(-1)?.state.modRevision === next.revision;
     if (this.encoded?.hasMore === hasMore) return this.encoded.bytes;
-    let text = "";
-    for (let at = 0; at < changes.length;) {
-      const revision = changes[at]?.state.modRevision ?? 0;
-      const begin = at;
-      while (changes[at]?.state.modRevision === revision) at++;
-      text += eventText(revision, changes.slice(begin, at), next.revision === revision);
-    }
-    this.encoded = { hasMore, bytes: utf8.encode(text) };
-    return this.encoded.bytes;
+    const events = eventsOf(changes, next);
+    const bytes = this.isLarge ? encodeInSlices(events) : utf8.encode(events.map(eventText).join(""));
+    this.encoded = { hasMore, bytes };
+    return bytes;
   }
 }
 
-export function eventText(revision: number, changes: readonly Change[], more: boolean): string {
-  const data = { revision, events: changes.map(jsonOf), ...(more && { more }) };
-  return `${more ? "" : `id: ${revision}\n`}data: ${JSON.stringify(data)}\n\n`;
+function eventsOf(changes: readonly Change[], next: ChangesPosition): readonly RevisionEvent[] {
+  const events: RevisionEvent[] = [];
+  for (let at = 0; at < changes.length;) {
+    const revision = changes[at]?.state.modRevision ?? 0;
+    const begin = at;
+    while (changes[at]?.state.modRevision === revision) at++;
+    events.push({ revision, changes: changes.slice(begin, at), more: next.revision === revision });
+  }
+  return events;
+}
+
+export function eventText(event: RevisionEvent): string {
+  return `${prefixOf(event)}${JSON.stringify(dataOf(event, event.changes.map(jsonOf)))}\n\n`;
+}
+
+async function encodeInSlices(events: readonly RevisionEvent[]): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  for await (const slice of slicesOf(events)) {
+    const [event] = slice;
+    if (event !== undefined && isHeavy(event)) {
+      const data = dataOf(event, new LazyList(event.changes.values().map(jsonOf)));
+      parts.push(utf8.encode(prefixOf(event)), ...(await Array.fromAsync(jsonParts(data, "\n\n"))));
+    } else parts.push(utf8.encode(slice.map(eventText).join("")));
+  }
+  const bytes = await concatInSlices(parts);
+  for (const part of parts) release(part);
+  return bytes;
+}
+
+function prefixOf({ revision, more }: RevisionEvent): string {
+  return more ? "data: " : `id: ${revision}\ndata: `;
+}
+
+function dataOf({ revision, more }: RevisionEvent, events: unknown): Readonly<Record<string, unknown>> {
+  return { revision, events, ...(more && { more }) };
 }
 
 function jsonOf({ key, state, previous }: Change): Readonly<Record<string, unknown>> {

@@ -15,6 +15,7 @@ import { readState, type WatchState } from "./watch_state.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import type { Query } from "../../../api/types.ts";
 import { invalidWatch, watchRevisionOf } from "../../../api/parameters.ts";
+import { ClientWork } from "../../../service/work.ts";
 
 type WatchQuery = Query<"GET /v1/watch">;
 
@@ -89,7 +90,7 @@ class Watch {
   }
 
   /** Produced on demand, so nothing is buffered for a client that does not read. */
-  stream(): ReadableStream<Uint8Array<ArrayBuffer>> {
+  stream(): ReadableStream<Uint8Array> {
     return new ReadableStream(
       {
         pull: async (controller) => {
@@ -112,7 +113,7 @@ class Watch {
     );
   }
 
-  private async next(): Promise<string | Uint8Array<ArrayBuffer>> {
+  private async next(): Promise<string | Uint8Array> {
     if (this.state !== null) {
       const event = await this.state.events.next();
       if (event.done !== true) return event.value;
@@ -129,12 +130,26 @@ class Watch {
     if (changes.length > 0 || isCompleted) {
       this.reported = newest;
       this.unfinished = changes.at(-1)?.state.modRevision === next.revision ? next.revision : null;
-      const events = batch.encode(next);
-      return isCompleted ? Buffer.concat([utf8.encode(eventText(unfinished, [], false)), events]) : events;
+      const events = batch.isLarge ? await this.encodeLarge(batch, next) : await batch.encode(next);
+      return isCompleted
+        ? Buffer.concat([utf8.encode(eventText({ revision: unfinished, changes: [], more: false })), events])
+        : events;
     }
     if (!this.withProgress || next.skip > 0 || newest <= this.reported) return `: revision ${newest}\n\n`;
     this.reported = newest;
     return `event: progress\nid: ${newest}\ndata: ${JSON.stringify({ revision: newest })}\n\n`;
+  }
+
+  /** The memory of a poll is returned at the end of its turn, so the slices need a reservation that takes its place. */
+  private async encodeLarge(batch: EventBatch, next: ChangesPosition): Promise<Uint8Array> {
+    const { context, caller, request } = this.exchange;
+    const memory = context.memory.open(new ClientWork(caller, request.client, "stream"));
+    memory.add(batch.encodingBytes);
+    try {
+      return await batch.encode(next);
+    } finally {
+      memory.closeAfterTurn();
+    }
   }
 
   private poll(timeoutMs: number): Promise<Polled> {
