@@ -11,8 +11,10 @@ import type { KeySpace } from "./key_space.ts";
 
 /** The size of a range is extrapolated from this many of its first keys. */
 const sampledKeysMax = 256;
-/** What a node assumes about a space that it does not host. Bytes. */
-const assumed = { value: 1024 * 1024, valueOfMany: 4096, key: 256 };
+/** What a node assumes about a space that it does not host. Bytes, but `listed` counts leases or their keys. */
+const assumed = { value: 1024 * 1024, valueOfMany: 4096, key: 256, listed: 1024 };
+/** A listed lease or key of a lease, which takes several times its encoded size once it is decoded. */
+const listedBytes = 128;
 
 /** `keys` is null if this node does not host the space. Reads at an old revision are estimated from the current keys. */
 export function responseBytesOf(keys: KeySpace | null, queries: Uint8Array): number {
@@ -25,6 +27,11 @@ export function queryBytesOf(keys: KeySpace | null, query: Query): number {
   if (query.kind === "get")
     return keys === null ? assumed.valueOfMany : keys.versions.rows.length(keys.find(query.key));
   if (query.kind === "changes") return changesResponseBytesMax;
+  if (query.kind === "leases") return listedBytes * Math.min(query.limit, keys?.leases.size ?? assumed.listed);
+  if (query.kind === "lease")
+    return (
+      listedBytes * Math.min(query.limit, keys === null ? assumed.listed : (keys.leases.get(query.id)?.keys.size ?? 0))
+    );
   if (query.kind !== "range" && query.kind !== "history") return 0;
   if (keys !== null && query.kind === "range") return Math.min(rangeResponseBytesMax, rangeBytesOf(keys, query));
   if (keys !== null) return 0; // a history is not worth a second pass; the reader asks for twice what it lacked

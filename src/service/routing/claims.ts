@@ -108,8 +108,8 @@ export class Claim implements ReadRoom {
 }
 
 /** The bytes that a read claims before it is forwarded, because its response then arrives without a further check. */
-export function forwardedReadBytes(node: NodeService, { group, body }: ServiceRequest): number {
-  return copies.forwarded * node.responseBytesOf(group, body);
+export function forwardedReadBytes(node: NodeService, { kind, isMerged, group, body }: ServiceRequest): number {
+  return kind === "read" && isMerged !== true ? copies.forwarded * node.responseBytesOf(group, body) : 0;
 }
 
 /** Holds back a write until there is memory for it and for its results. The later writes of its connection wait too. */

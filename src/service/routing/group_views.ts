@@ -1,0 +1,31 @@
+/** The state of any group: from this node's replica, or else as a host last reported it. */
+import { BoundedMap } from "../../lib/bounded_map.ts";
+import type { GroupId } from "../../raft/mod.ts";
+import type { Clock, GroupView, NodeService } from "../../store/groups/mod.ts";
+
+export type RemoteView = Pick<GroupView, "term" | "leader" | "revision" | "appliedIndex">;
+
+/** More than the number of groups that can exist at once. */
+const remoteViewsMax = 10_000;
+/** A view without a leader expires, because clients send no request that would update it. */
+const leaderlessViewMs = 1000;
+
+export class GroupViews {
+  private readonly remote = new BoundedMap<GroupId, RemoteView & { readonly at: number }>(remoteViewsMax);
+
+  constructor(private readonly options: { readonly node: NodeService; readonly clock: Clock }) {}
+
+  of(group: GroupId): RemoteView {
+    const { node, clock } = this.options;
+    if (node.hosts(group)) return node.view(group);
+    const [leader = null] = node.locate(group);
+    const view = this.remote.get(group);
+    if (view === undefined) return { term: 0, leader, revision: 0, appliedIndex: 0 };
+    return view.leader === null && clock.now() > view.at + leaderlessViewMs ? { ...view, leader } : view;
+  }
+
+  onResponse(group: GroupId, { term, leader, revision, appliedIndex }: RemoteView): void {
+    const { node, clock } = this.options;
+    if (!node.hosts(group)) this.remote.set(group, { term, leader, revision, appliedIndex, at: clock.now() });
+  }
+}
