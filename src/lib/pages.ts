@@ -32,8 +32,8 @@ export async function* pagesOf<Cursor, P extends Page<Cursor>>(
 ): AsyncGenerator<P, void, void> {
   for (;;) {
     const page = await read({ start, limit, revision });
-    yield page;
     if (limit !== null) limit -= page.items.length;
+    yield page;
     if (page.next === null || (limit !== null && limit <= 0)) return;
     start = page.next;
     revision ??= page.revision ?? null;

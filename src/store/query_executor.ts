@@ -179,7 +179,8 @@ export class QueryExecutor {
         );
         break;
       case "changes":
-        if (serveChanges(keys, query, responses, budget)) options.onChanges?.(query.from.revision);
+        if (serveChanges(keys, query, responses, budget, options.room?.pageBytesMax))
+          options.onChanges?.(query.from.revision);
         break;
       case "count":
         if (serveCount(keys, query, responses, budget)) onPage?.(query.revision ?? keys.revision);

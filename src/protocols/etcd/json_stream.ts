@@ -106,27 +106,31 @@ export class JsonStream implements Sink<Message>, InputHolder {
   }
 
   send(message: Message): void {
+    this.sendJson([JSON.stringify(jsonOfMessage(this.rpc.response, message))]);
+  }
+
+  readonly sendJson = (parts: readonly string[]): void => {
     if (this.isEnded) return;
     this.begin();
-    this.write({ result: jsonOfMessage(this.rpc.response, message) });
+    this.write(['{"result":', ...parts, "}\n"]);
     this.charge();
-  }
+  };
 
   end(status?: GrpcStatus): void {
     if (this.isEnded) return;
     const code = status === undefined ? 200 : httpStatusOf(status.code);
     this.first.resolve(code);
-    if (status !== undefined)
-      this.write({
-        // etcd 3.6 sends `code`. Clients of earlier versions read the other fields.
-        error: {
-          code: status.code,
-          grpc_code: status.code,
-          http_code: code,
-          message: status.message,
-          http_status: reasonPhrases[code],
-        },
-      });
+    if (status !== undefined) {
+      // etcd 3.6 sends `code`. Clients of earlier versions read the other fields.
+      const error = {
+        code: status.code,
+        grpc_code: status.code,
+        http_code: code,
+        message: status.message,
+        http_status: reasonPhrases[code],
+      };
+      this.write([JSON.stringify({ error }), "\n"]);
+    }
     this.isEnded = true;
     this.wakeSender?.();
     this.requests.close();
@@ -158,8 +162,11 @@ export class JsonStream implements Sink<Message>, InputHolder {
     return this.pauses > 0 || this.unreadBytes > backlogBytesMax;
   }
 
-  private write(message: unknown): void {
-    const line = Buffer.from(`${JSON.stringify(message)}\n`);
+  /** Joining the parts first would copy a large message once more. */
+  private write(parts: readonly string[]): void {
+    const line = Buffer.allocUnsafe(parts.reduce((bytes, part) => bytes + Buffer.byteLength(part), 0));
+    let at = 0;
+    for (const part of parts) at += line.write(part, at);
     this.lines.push(line);
     this.unreadBytes += line.length;
     this.wakeSender?.();

@@ -3,7 +3,6 @@
  * they have seen, so a revision must arrive as one response: in fragments if the watch accepts them, and otherwise as one
  * message whose parts are encoded while the client reads.
  */
-import type { Reservation } from "../../lib/memory/mod.ts";
 import { mark } from "../../lib/simulation.ts";
 import { sizeText } from "../../lib/size.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
@@ -18,20 +17,26 @@ export interface LargeRevision {
   readonly recipient: Recipient & { readonly isStopped: boolean };
   /** For the header. */
   readonly revision: number;
-  /** Reads the encoded events from the start, page by page. `memory` holds the current page. */
-  readonly pages: () => AsyncIterable<readonly Uint8Array[]>;
-  readonly memory: Reservation;
+  /**
+   * Passes the encoded events to `use`, page by page from the start until it returns false, and awaits `pause` between
+   * pages. No page outlives its call of `use`, so a stream that waits holds only its unsent output.
+   */
+  readonly forEachPage: (use: (events: Uint8Array[]) => boolean, pause?: () => Promise<void>) => Promise<void>;
 }
 
-/** Returns the reason for cancelling the watch, or null. Rejects as `pages` does, or with an error that ends the stream. */
+/** Returns the reason for cancelling the watch, or null. Rejects as `forEachPage` does, or with an error that ends the stream. */
 export async function sendLargeRevision(large: LargeRevision): Promise<string | null> {
   mark("etcd: revision sent in parts");
   const { outbox, recipient } = large;
-  if (recipient.takesFragments) return outbox.exclusively(() => sendFragments(large));
   let bytes = 0;
-  for await (const events of large.pages()) bytes += bytesOf(events);
-  if (bytes > messageBytesMax) return tooLargeReason(messageBytesMax);
-  return bytes === 0 || recipient.isStopped ? null : outbox.exclusively(() => sendParts(large, bytes));
+  await large.forEachPage((events) => {
+    bytes += bytesOf(events);
+    return !recipient.isStopped;
+  });
+  if (bytes > messageBytesMax && !recipient.takesFragments) return tooLargeReason(messageBytesMax);
+  if (bytes === 0 || recipient.isStopped) return null;
+  await outbox.exclusively(() => (recipient.takesFragments ? sendFragments : sendParts)(large, bytes));
+  return null;
 }
 
 /** Why a watch ends whose revision cannot be one message. */
@@ -40,36 +45,39 @@ export function tooLargeReason(bytesMax: number): string {
   return `etcdserver: the events of one revision exceed ${sizeText(bytesMax)}: ${remedy}`;
 }
 
-/** The last event is held back, because only the last fragment may lack its flag. */
-async function sendFragments({ outbox, recipient, revision, pages, memory }: LargeRevision): Promise<null> {
-  let rest: readonly Uint8Array[] = [];
-  for await (const page of pages()) {
-    const events = [...rest, ...page];
-    rest = events.splice(-1);
-    if (events.length > 0) outbox.send(recipient, { events, revision }, { hasMore: true });
-    await outbox.whenRead(memory);
-  }
-  if (rest.length > 0) outbox.send(recipient, { events: [...rest], revision });
-  return null;
+function sendFragments(large: LargeRevision, bytes: number): Promise<void> {
+  const { outbox, recipient, revision } = large;
+  return sendPages(large, bytes, (events, restBytes) =>
+    outbox.send(recipient, { events, revision }, { hasMore: restBytes > 0 }),
+  );
 }
 
 /** A message that has begun cannot be followed by anything else, so each failure ends the stream. */
-async function sendParts({ outbox, recipient, revision, pages, memory }: LargeRevision, bytes: number): Promise<null> {
-  let restBytes = bytes;
+async function sendParts(large: LargeRevision, bytes: number): Promise<void> {
+  const { outbox, recipient, revision } = large;
   outbox.beginMessage(recipient, revision, bytes);
   try {
-    for await (const events of pages()) {
-      const part = Buffer.concat(events);
-      if (part.length > restBytes) throw interrupted();
-      restBytes -= part.length;
-      if (part.length > 0) outbox.continueMessage(part, restBytes);
-      if (restBytes === 0) return null;
-      await outbox.whenRead(memory);
-    }
+    await sendPages(large, bytes, (events, restBytes) => outbox.continueMessage(Buffer.concat(events), restBytes));
   } catch (error) {
-    if (!(error instanceof CompactedError)) throw error;
+    throw error instanceof CompactedError ? interrupted() : error;
   }
-  throw interrupted();
+}
+
+/** Rejects unless the events have exactly `bytes`. A compaction since they were measured takes their previous values. */
+async function sendPages(
+  { outbox, forEachPage }: LargeRevision,
+  bytes: number,
+  send: (events: Uint8Array[], restBytes: number) => void,
+): Promise<void> {
+  let restBytes = bytes;
+  const sendPage = (events: Uint8Array[]): boolean => {
+    restBytes -= bytesOf(events);
+    if (restBytes < 0) throw interrupted();
+    if (events.length > 0) send(events, restBytes);
+    return restBytes > 0;
+  };
+  await forEachPage(sendPage, () => outbox.whenRead());
+  if (restBytes > 0) throw interrupted();
 }
 
 /** The history no longer has the changes. `revision` is the oldest from which a watch can start. */

@@ -7,7 +7,7 @@ import { checkRange, RangeReader, keyOverheadBytes } from "./ranges.ts";
 import { EtcdError } from "./errors.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { rangeOf, keyValueOf } from "./key_values.ts";
-import type { KeyRange } from "../../wire/mod.ts";
+import type { KeyRange, RangeItem } from "../../wire/mod.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
 import { keepAuthenticated } from "./permission.ts";
 import { pageSize } from "../../lib/simulation.ts";
@@ -27,27 +27,39 @@ export async function* rangeParts(request: RangeRequest, context: EtcdContext): 
   const reader = new RangeReader(context.store, consistency, request.revision > 0 ? request.revision : null);
   const range = rangeOf(request.key, request.range_end);
   const { keys_only: keysOnly, count_only: countOnly } = request;
-  let kvs: KeyValue[] = [];
-  let [bytes, count] = [0, 0];
+  const limit = request.limit > 0 ? request.limit : null;
+  let messages: KeyValue[][] = [];
+  let count = 0;
   let rest: KeyRange | null = range;
-  const pages = countOnly ? [] : reader.pages(range, { limit: request.limit > 0 ? request.limit : null, keysOnly });
-  for await (const { items, next } of pages) {
-    const page = items.map(({ key, state }) => keyValueOf(key, state, { keysOnly }));
-    await resolveLeaseIds(context, page);
-    for (const kv of page) {
-      if (bytes >= pageSize(messageBytes)) {
-        yield { range_response: { kvs, header: null, more: false, count: 0 } };
-        [kvs, bytes] = [[], 0];
-      }
-      kvs.push(kv);
-      bytes += keyOverheadBytes + kv.key.length + kv.value.length;
-    }
-    count += page.length;
+  for await (const { items, next } of countOnly ? [] : reader.pages(range, { limit, keysOnly })) {
+    messages = await messagesOf(context, items, keysOnly);
+    count += items.length;
     rest = next && { start: next, end: range.end };
+    // Nothing of a page may remain while the next one waits for memory.
+    const keptCount = next === null || count === limit ? 1 : 0;
+    while (messages.length > keptCount)
+      yield { range_response: { kvs: messages.shift() ?? [], header: null, more: false, count: 0 } };
     keepAuthenticated(context);
   }
   if (rest !== null) count += await reader.count(rest);
+  const [kvs = []] = messages;
   yield {
     range_response: { kvs, count, more: rest !== null && !countOnly, header: headerOf(context, reader.revision) },
   };
+}
+
+async function messagesOf(context: EtcdContext, items: readonly RangeItem[], keysOnly: boolean): Promise<KeyValue[][]> {
+  const page = items.map(({ key, state }) => keyValueOf(key, state, { keysOnly }));
+  await resolveLeaseIds(context, page);
+  const messages: KeyValue[][] = [];
+  let bytes = Infinity;
+  for (const kv of page) {
+    if (bytes >= pageSize(messageBytes)) {
+      messages.push([]);
+      bytes = 0;
+    }
+    messages.at(-1)?.push(kv);
+    bytes += keyOverheadBytes + kv.key.length + kv.value.length;
+  }
+  return messages;
 }

@@ -8,6 +8,7 @@ import {
   type ChangesResponse,
   type ChangesPosition,
   type ChangesQuery,
+  decodedChangeBytes,
   writeChanges,
 } from "../../wire/mod.ts";
 import type { EtcdContext } from "./context.ts";
@@ -15,11 +16,13 @@ import { rangeOf } from "./key_values.ts";
 import { confirmCredentials } from "./permission.ts";
 import type { WatchCreateRequest, WatchResponse } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
-import { bytesOf, encodeEvent, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
+import { bytesOf, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
+import { encodeEvent } from "./watch_events.ts";
+import { mapInSlices, sliceWeightMax, spend } from "../../service/slices.ts";
 import { pause } from "../../lib/sleep.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import type { Reservation, Work } from "../../lib/memory/mod.ts";
-import { CompactedError, sendLargeRevision, tooLargeReason } from "./large_revision.ts";
+import { CompactedError, type LargeRevision, sendLargeRevision, tooLargeReason } from "./large_revision.ts";
 import type { StoreAccess } from "./store_access.ts";
 
 /** The most revisions in one response from the history, as in etcd. */
@@ -33,6 +36,9 @@ const lagBytesMax = 1024 * 1024;
 const replaysMax = 4;
 /** The pause before the history is read again after the node was overloaded. Milliseconds. */
 const overloadPauseMs = 100;
+
+/** How many events of the history are encoded before other work may run. */
+const sliceEventsMax = 128;
 
 const filters = { noPut: 0, noDelete: 1 } as const;
 
@@ -53,6 +59,16 @@ export interface WatchOwner {
   readonly counts: { catchingUp: number };
   /** Schedules a call of {@link RangeWatch.catchUp}. */
   onUnsynced(watch: RangeWatch): void;
+}
+
+/** The events of a response from the history. */
+interface Gathered {
+  events: Uint8Array[];
+  bytes: number;
+  revisions: number;
+  /** The last revision, and the position of its first event. */
+  revision: number;
+  start: number;
 }
 
 export class RangeWatch implements Subscriber, Recipient {
@@ -155,46 +171,22 @@ export class RangeWatch implements Subscriber, Recipient {
     }
   }
 
+  /** Each page is handled in a call of its own, because a suspended function keeps even the variables that it no longer uses. */
   private async readBatch(store: StoreAccess, memory: Reservation): Promise<Cancellation | null> {
-    const { counts, context, outbox } = this.owner;
+    const { context, outbox } = this.owner;
     const { node, group, limits } = context.service;
     // Compacted changes remain only for the watchers that were up to date.
     const { compactedRevision = 0 } = this.isNew && node.hosts(group) ? node.view(group) : {};
     if (this.from < compactedRevision) throw new CompactedError(compactedRevision);
     const isOneMessage = !this.takesFragments && !outbox.sendsParts;
-    const gatheredBytesMax = Math.min(replayBytesMax, limits.workBytesMax / 16);
-    const revisionBytesMax = isOneMessage ? limits.rangeResponseBytesMax : gatheredBytesMax;
-    /** `start` is the position of the first event of `revision`. */
-    const batch = { events: [] as Uint8Array[], bytes: 0, revisions: 0, revision: 0, start: 0 };
-    for (let position = { revision: this.from, skip: 0 }; ;) {
-      const page = await this.read(store, position);
-      if (page === null || this.isStopped) return null;
-      this.isNew = false;
-      const bytesMax = Math.min(
-        gatheredBytesMax,
-        this.isReplaying && counts.catchingUp <= replaysMax ? Infinity : lagBytesMax,
-      );
-      for (const change of page.changes) {
-        const { modRevision } = change.state;
-        if (!this.wants(change)) continue;
-        if (modRevision !== batch.revision) {
-          if (batch.bytes >= bytesMax || batch.revisions++ === pageSize(batchRevisionsMax))
-            return this.finish(batch.events, modRevision);
-          batch.start = batch.events.length;
-        }
-        const event = encodeEvent(change, this.range.previous);
-        batch.events.push(event);
-        batch.bytes += event.length;
-        batch.revision = modRevision;
-      }
-      position = page.next;
+    const revisionBytesMax = isOneMessage ? limits.rangeResponseBytesMax : this.gatheredBytesMax;
+    const batch: Gathered = { events: [], bytes: 0, revisions: 0, revision: 0, start: 0 };
+    for (let position: ChangesPosition | null = { revision: this.from, skip: 0 }; ;) {
+      position = await this.gatherPage(batch, position, store);
       memory.add(this.memoryOf(batch.events) - memory.bytes);
-      if (position.revision > page.revision && position.skip === 0) return this.finish(batch.events, position.revision);
+      if (position === null) return null;
       const isUnfinished = position.revision === batch.revision;
-      if (
-        isUnfinished &&
-        batch.bytes + (isOneMessage ? eventOverheadBytes * batch.events.length : 0) > revisionBytesMax
-      ) {
+      if (isUnfinished && batch.bytes + eventOverheadBytes * batch.events.length > revisionBytesMax) {
         if (batch.start > 0) return this.finish(batch.events.slice(0, batch.start), batch.revision);
         if (isOneMessage) return { cancel_reason: tooLargeReason(revisionBytesMax) };
         batch.events = [];
@@ -204,40 +196,83 @@ export class RangeWatch implements Subscriber, Recipient {
     }
   }
 
+  private get gatheredBytesMax(): number {
+    return Math.min(replayBytesMax, this.owner.context.service.limits.workBytesMax / 32);
+  }
+
+  /** Adds one page to `batch`. Returns the position of the next page; null if the batch was delivered or the watch has stopped. */
+  private async gatherPage(
+    batch: Gathered,
+    from: ChangesPosition,
+    store: StoreAccess,
+  ): Promise<ChangesPosition | null> {
+    const { counts, outbox } = this.owner;
+    const page = await this.read(store, from);
+    if (page === null || this.isStopped) return null;
+    this.isNew = false;
+    const isReplay = this.isReplaying && counts.catchingUp <= replaysMax;
+    const bytesMax = Math.min(this.gatheredBytesMax, isReplay ? Infinity : lagBytesMax);
+    for (const change of page.changes) {
+      const { modRevision } = change.state;
+      if (!this.wants(change)) continue;
+      if (modRevision !== batch.revision) {
+        if (batch.bytes >= bytesMax || batch.revisions++ === pageSize(batchRevisionsMax))
+          return this.finish(batch.events, modRevision);
+        batch.start = batch.events.length;
+      }
+      if (batch.events.length % sliceEventsMax === sliceEventsMax - 1) await spend(sliceWeightMax);
+      const event = outbox.encode(change, this.range.previous);
+      batch.events.push(event);
+      batch.bytes += event.length;
+      batch.revision = modRevision;
+    }
+    const { next } = page;
+    return next.revision > page.revision && next.skip === 0 ? this.finish(batch.events, next.revision) : next;
+  }
+
   private async sendRevision(revision: number, store: StoreAccess, memory: Reservation): Promise<Cancellation | null> {
-    const { outbox } = this.owner;
-    const pages = (): AsyncIterable<Uint8Array[]> => this.pagesOf(revision, store, memory);
-    const reason = await sendLargeRevision({
-      outbox,
-      recipient: this,
-      revision: this.headerRevision(revision),
-      pages,
-      memory,
-    });
+    const { outbox, context } = this.owner;
+    // It continues after a cancellation by the client, because a response that has begun must be complete.
+    const forEachPage: LargeRevision["forEachPage"] = async (use, pause) => {
+      memory.shrinkTo(0);
+      for (let position: ChangesPosition | null = { revision, skip: 0 }; ;) {
+        position = await this.usePage(position, store, use);
+        if (position?.revision !== revision) return;
+        await nextTurn(context.service.clock); // the connection counts the output from then on
+        memory.shrinkTo(0);
+        await pause?.();
+      }
+    };
+    const large = { outbox, recipient: this, revision: this.headerRevision(revision), forEachPage };
+    const reason = await sendLargeRevision(large);
     if (reason !== null) return { cancel_reason: reason };
     this.hasSent = true;
     if (!this.isStopped) this.resume(revision + 1);
     return null;
   }
 
-  /** Continues after a cancellation by the client, because a response that has begun must be complete. */
-  private async *pagesOf(revision: number, store: StoreAccess, memory: Reservation): AsyncGenerator<Uint8Array[]> {
-    for (let position = { revision, skip: 0 }; position.revision === revision;) {
-      memory.shrinkTo(0);
-      const page = await this.read(store, position);
-      if (page === null) return;
-      position = page.next;
-      const changes = page.changes.filter((change) => change.state.modRevision === revision && this.wants(change));
-      yield changes.map((change) => encodeEvent(change, this.range.previous));
-      await nextTurn(this.owner.context.service.clock);
-    }
+  /** Passes one page of the revision at `from` to `use`. Returns the position of the next page, if that is wanted. */
+  private async usePage(
+    from: ChangesPosition,
+    store: StoreAccess,
+    use: (events: Uint8Array[]) => boolean,
+  ): Promise<ChangesPosition | null> {
+    const page = await this.read(store, from);
+    if (page === null) return null;
+    const changes = page.changes.filter((change) => change.state.modRevision === from.revision && this.wants(change));
+    const events = await mapInSlices(changes, (change) => encodeEvent(change, this.range.previous));
+    store.memory?.add(this.memoryOf(events));
+    return use(events) ? page.next : null;
   }
 
   /** Null once the stream is closed. Throws {@link CompactedError}. */
   private async read(store: StoreAccess, from: ChangesPosition): Promise<ChangesResponse | null> {
     for (const { outbox, context } = this.owner; !outbox.isClosed;) {
       const page = await this.readOnce(store, from);
-      if (!(page instanceof ProaError)) return page;
+      if (!(page instanceof ProaError)) {
+        store.memory?.add(decodedChangeBytes * page.changes.length);
+        return page;
+      }
       if (page.code === "COMPACTED" && page.revision !== undefined)
         throw new CompactedError(page.revision === 1 ? 1 : Math.max(page.revision, from.revision + 1));
       if (page.code !== "OVERLOADED") throw page;

@@ -124,7 +124,10 @@ export class RangeReader {
     return { kvs, more: hasMore };
   }
 
-  /** Reads the range in pages. The memory of each page returns to the call's reservation when the next is requested. */
+  /**
+   * Reads the range in pages. When the next page is requested, the memory of a page returns to the call's reservation, and
+   * its list is emptied: a suspended function would keep the items, although it no longer uses them.
+   */
   async *pages(
     range: KeyRange,
     { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
@@ -137,12 +140,13 @@ export class RangeReader {
       memory?.add(objectBytes * items.length);
       const heldBytes = (memory?.bytes ?? 0) - bytesBefore;
       await spend(items.length + 1);
-      return { items, next: nextStart(more, items.at(-1)?.key), heldBytes };
+      return { items: [...items], next: nextStart(more, items.at(-1)?.key), heldBytes };
     });
     for await (const page of pages) {
       try {
         yield page;
       } finally {
+        page.items.length = 0;
         memory?.give(page.heldBytes);
       }
     }

@@ -65,6 +65,8 @@ export interface Sink<S> {
   readonly sendEncoded?: GrpcCall["send"];
   /** Sends a message in protobuf form in parts. Only gRPC streams have this. */
   readonly sendPart?: StreamGrpcCall["sendPart"];
+  /** Sends a message whose JSON text is the concatenation of `parts`. Only streams of the gateway have this. */
+  readonly sendJson?: (parts: readonly string[]) => void;
   end(status?: GrpcStatus): void;
   /** The output that the client has not read yet. Bytes. */
   readonly unreadBytes: number;
@@ -191,6 +193,7 @@ function delegateTo<S>(sink: Sink<S>): Omit<Sink<S>, "unreadBytes"> {
     send: (message) => sink.send(message),
     ...(sink.sendEncoded && { sendEncoded: sink.sendEncoded }),
     ...(sink.sendPart && { sendPart: sink.sendPart }),
+    ...(sink.sendJson && { sendJson: sink.sendJson }),
     end: (status) => sink.end(status),
     pause: () => sink.pause(),
     resume: () => sink.resume(),

@@ -1,11 +1,10 @@
-/** Encodes each event once for all watches, and sends the events of one stream as fast as its client reads them. */
-import { ByteWriter, written } from "../../lib/byte_writer.ts";
+/** Sends the events of one stream as fast as its client reads them. */
+import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import type { Change } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
-import { keyValueOf } from "./key_values.ts";
-import { etcdLeaseId } from "./lease_ids.ts";
+import { encodeEvent, jsonOfEvent, jsonOfResponse } from "./watch_events.ts";
 import { writeMessage, writeVarint } from "./proto/binary.ts";
-import { eventTypes, WatchResponse } from "./proto/kv_messages.ts";
+import { WatchResponse } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { sendEncoded, type Sink } from "./rpc.ts";
 import { messageBytesMaxOf } from "./settings.ts";
@@ -21,30 +20,6 @@ const referenceBytes = 8;
 /** Protobuf tags of the varint fields that differ between responses with the same events. */
 const watchIdTag = WatchResponse.fields.watch_id.number * 8;
 const fragmentTag = WatchResponse.fields.fragment.number * 8;
-
-const encoded = { plain: new WeakMap<Change, Uint8Array>(), withPrevious: new WeakMap<Change, Uint8Array>() };
-const scratch = new ByteWriter();
-
-/** The change as one element of `WatchResponse.events`. */
-export function encodeEvent(change: Change, wantsPrevious: boolean): Uint8Array {
-  const previous = wantsPrevious ? change.previous : null;
-  const cache = previous === null ? encoded.plain : encoded.withPrevious;
-  const known = cache.get(change);
-  if (known !== undefined) return known;
-  const { key, state, aliases } = change;
-  const event = {
-    type: eventTypes.indexOf(state.version === 0 ? "DELETE" : "PUT"),
-    kv: { ...keyValueOf(key, state), lease: etcdLeaseId(state.lease, aliases?.[0]) },
-    prev_kv:
-      previous === null ? null : { ...keyValueOf(key, previous), lease: etcdLeaseId(previous.lease, aliases?.[1]) },
-  };
-  scratch.reset();
-  writeMessage(scratch, WatchResponse, { events: [event] });
-  const bytes = scratch.copied();
-  if (bytes.length > 2 ** 21) scratch.shrink();
-  cache.set(change, bytes);
-  return bytes;
-}
 
 export interface Recipient {
   readonly id: Id;
@@ -106,6 +81,13 @@ export class WatchOutbox {
     return this.queuedBytes > (budget.hasSpareRoom ? pageSize(queuedBytesMax) : budget.exemptBytesMax);
   }
 
+  /** Encodes an event in the form of this stream, so that sending many events at once only copies them. */
+  encode(change: Change, wantsPrevious: boolean): Uint8Array {
+    const event = encodeEvent(change, wantsPrevious);
+    if (this.sink.sendJson !== undefined) jsonOfEvent(event);
+    return event;
+  }
+
   /** Sends a response without events. */
   notify(response: Partial<WatchResponse>, revision?: number): void {
     const header = headerOf(this.context, revision);
@@ -164,9 +146,8 @@ export class WatchOutbox {
     }
   }
 
-  /** Resolves when the client has room for more, or the stream is closed. `memory` waits for the client meanwhile. */
-  async whenRead(memory: Reservation): Promise<void> {
-    memory.handOver();
+  /** Resolves when the client has room for more, or the stream is closed. */
+  async whenRead(): Promise<void> {
     while (this.sink.unreadBytes > pageSize(unreadBytesMax) && !this.isClosed)
       await new Promise<void>((resolve) => (this.wakeSender = resolve));
   }
@@ -191,10 +172,15 @@ export class WatchOutbox {
     this.sentRevision = Math.max(this.sentRevision, revision);
     this.isSending = true; // The sink may report free room from inside a send.
     for (const part of parts) {
+      const fragment = hasMore || part !== parts.at(-1);
+      if (this.sink.sendJson !== undefined) {
+        this.sink.sendJson(jsonOfResponse({ header: headerOf(this.context, revision), watch_id: id, fragment }, part));
+        continue;
+      }
       const write = (writer: ByteWriter): void => {
         writer.reserve(header.length + 16 + bytesOf(part));
         writeHead(writer, header, id);
-        if (hasMore || part !== parts.at(-1)) writer.bytes(Uint8Array.of(fragmentTag, 1));
+        if (fragment) writer.bytes(Uint8Array.of(fragmentTag, 1));
         for (const event of part) writer.bytes(event);
       };
       sendEncoded(this.sink, WatchResponse, write);

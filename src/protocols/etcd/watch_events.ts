@@ -1,0 +1,51 @@
+/** Encodes each event once for all watches: as protobuf, and for the gateway also as JSON. */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { Change } from "../../wire/mod.ts";
+import { keyValueOf } from "./key_values.ts";
+import { etcdLeaseId } from "./lease_ids.ts";
+import { decodeMessage, writeMessage } from "./proto/binary.ts";
+import { jsonOfMessage } from "./proto/json.ts";
+import { Event, eventTypes, WatchResponse } from "./proto/kv_messages.ts";
+
+const jsonTexts = new WeakMap<Uint8Array, string>();
+const encoded = { plain: new WeakMap<Change, Uint8Array>(), withPrevious: new WeakMap<Change, Uint8Array>() };
+const scratch = new ByteWriter();
+
+/** The change as one element of `WatchResponse.events`. */
+export function encodeEvent(change: Change, wantsPrevious: boolean): Uint8Array {
+  const previous = wantsPrevious ? change.previous : null;
+  const cache = previous === null ? encoded.plain : encoded.withPrevious;
+  const known = cache.get(change);
+  if (known !== undefined) return known;
+  const { key, state, aliases } = change;
+  const event = {
+    type: eventTypes.indexOf(state.version === 0 ? "DELETE" : "PUT"),
+    kv: { ...keyValueOf(key, state), lease: etcdLeaseId(state.lease, aliases?.[0]) },
+    prev_kv:
+      previous === null ? null : { ...keyValueOf(key, previous), lease: etcdLeaseId(previous.lease, aliases?.[1]) },
+  };
+  scratch.reset();
+  writeMessage(scratch, WatchResponse, { events: [event] });
+  const bytes = scratch.copied();
+  if (bytes.length > 2 ** 21) scratch.shrink();
+  cache.set(change, bytes);
+  return bytes;
+}
+
+/** The JSON text of a result of {@link encodeEvent}. */
+export function jsonOfEvent(event: Uint8Array): string {
+  const known = jsonTexts.get(event);
+  if (known !== undefined) return known;
+  const [message = {}] = decodeMessage(WatchResponse, event).events;
+  const text = JSON.stringify(jsonOfMessage(Event, message));
+  jsonTexts.set(event, text);
+  return text;
+}
+
+/** The JSON text of a response, in parts. `head` has at least a header, and there is at least one event. */
+export function jsonOfResponse(head: Partial<WatchResponse>, events: readonly Uint8Array[]): readonly string[] {
+  const parts = [JSON.stringify(jsonOfMessage(WatchResponse, head)).slice(0, -1)];
+  for (const event of events) parts.push(parts.length === 1 ? ',"events":[' : ",", jsonOfEvent(event));
+  parts.push("]}");
+  return parts;
+}

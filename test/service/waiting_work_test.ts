@@ -1,0 +1,62 @@
+/** Work that waits for its next page keeps nothing of the last one, because the budget no longer counts that. */
+import { heapStats } from "bun:jsc";
+import { expect, test } from "bun:test";
+import { eventLoop, nextTurn } from "../../src/lib/event_loop.ts";
+import { until } from "../helpers/until.ts";
+import { type SmallNode, withSmallNode } from "./small_node.ts";
+
+const callers = 8;
+const range = { key: btoa("s"), range_end: btoa("t") };
+
+/** Each decoded or encoded key has at least one. */
+function liveArrays(): number {
+  Bun.gc(true);
+  return heapStats().objectTypeCounts["Uint8Array"];
+}
+
+/** Lets the calls that `start` begins read a few pages. Returns how many arrays each then keeps beyond its reservation. */
+async function uncountedArrays({ service }: SmallNode, start: () => void): Promise<number> {
+  const { memory } = service.context;
+  const before = liveArrays();
+  const unread = { address: "" }; // unread output holds back small work too
+  memory.setUnsent(unread, memory.bytesMax);
+  for (let count = 0; count < callers; count++) start();
+  for (let page = 0; page < 8; page++) {
+    await until("all calls wait", () => memory.waitingCount === callers);
+    memory.setUnsent(unread, 0);
+    await nextTurn(eventLoop);
+    memory.setUnsent(unread, memory.bytesMax);
+  }
+  await until("all calls wait", () => memory.waitingCount === callers);
+  const arrays = liveArrays() - before;
+  memory.setUnsent(unread, 0);
+  return (arrays - memory.usedBytes / 512) / callers;
+}
+
+async function putSmallKeys({ client }: SmallNode): Promise<void> {
+  await Promise.all(Array.from({ length: 20_000 }, (_, at) => client.put(`s${at}`, "v".repeat(100))));
+}
+
+test("a filtered range keeps no page while it waits", () =>
+  withSmallNode(async (node) => {
+    await putSmallKeys(node);
+    const body = JSON.stringify({ ...range, max_create_revision: 1 });
+    const calls: Promise<Response>[] = [];
+    const start = () => calls.push(fetch(`${node.etcd.url}/v3/kv/range`, { method: "POST", body }));
+    expect(await uncountedArrays(node, start)).toBeLessThan(200);
+    for (const call of calls) expect((await (await call).json()).count).toBe("20000");
+  }));
+
+test("a watch of a large revision keeps no page while it waits", () =>
+  withSmallNode(async (node) => {
+    await putSmallKeys(node);
+    const { revision } = await node.client.deleteRange({ prefix: "s" });
+    const create_request = { ...range, start_revision: revision, prev_kv: true, fragment: true };
+    const stop = new AbortController();
+    const request = { method: "POST", body: JSON.stringify({ create_request }), signal: stop.signal };
+    const calls: Promise<Response>[] = [];
+    const arrays = await uncountedArrays(node, () => calls.push(fetch(`${node.etcd.url}/v3/watch`, request)));
+    await Promise.all(calls);
+    stop.abort();
+    expect(arrays).toBeLessThan(200);
+  }));
