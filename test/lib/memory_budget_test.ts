@@ -4,9 +4,9 @@ import { MemoryBudget, type Reservation, type Work } from "../../src/lib/memory/
 import { seededRandom } from "../../src/lib/random.ts";
 import { VirtualClock } from "../helpers/virtual_clock.ts";
 
-function setUp() {
+function setUp(onTurnover?: () => number) {
   const clock = new VirtualClock();
-  const budget = new MemoryBudget(1024, { clock });
+  const budget = new MemoryBudget(1024, { clock, onTurnover });
   const granted: string[] = [];
   const settle = (): string[] => {
     while (clock.runDeferred());
@@ -31,6 +31,21 @@ test("a connection gets half of the budget and a user three quarters, so another
   for (const name of ["a4", "a5"]) ask(name, open("ada"), 256);
   ask("b1", open("bob"), 256);
   expect(settle()).toEqual(["b1"]);
+});
+
+test("large work runs one call at a time while the process has no room, and small work still passes", () => {
+  let roomBytes = 0;
+  const { settle, open, ask } = setUp(() => roomBytes);
+  const first = ask("a", open("ada"), 200);
+  settle();
+  const [second] = ["b", "c", "d"].map((name) => ask(name, open(name), 200));
+  ask("small", open("eve"), 20);
+  expect(settle()).toEqual(["small"]);
+  first.close();
+  expect(settle()).toEqual(["b"]);
+  roomBytes = 1000;
+  second.close();
+  expect(settle()).toEqual(["c", "d"]);
 });
 
 test("users take turns, and so do the connections of a user", () => {
@@ -137,6 +152,26 @@ test("calls that wait while they hold memory all finish, and only one exceeds th
     }
     expect([unfinished, budget.usedBytes, budget.waitingCount], `seed ${seed}`).toEqual([0, 0, 0]);
   }
+});
+
+test("many calls that grow in small steps finish one after another, instead of all growing in turn", () => {
+  const { clock, budget, open } = setUp();
+  let unfinished = 200;
+  const grow = (call: Reservation): void => {
+    const next = (): void => {
+      call.give(40); // a page takes more than remains of it
+      clock.defer(() => grow(call));
+    };
+    if (call.bytes >= 300) {
+      unfinished--;
+      call.close();
+    } else if (call.tryTake(70)) next();
+    else call.wait(70, next);
+  };
+  for (let count = 0; count < 200; count++) grow(open(`user ${count % 3}`));
+  while (clock.runDeferred());
+  expect(unfinished).toBe(0);
+  expect(budget.peakBytes).toBeLessThanOrEqual(1024 + 340);
 });
 
 test("large calls that begin with a small piece stop starting once those that wait hold their share", () => {

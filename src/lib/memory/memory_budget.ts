@@ -8,8 +8,11 @@ import { Reservation, type Work } from "./reservation.ts";
 export interface BudgetPorts {
   /** Must contain the exceptions of its callbacks. */
   readonly clock: Timers & { defer(callback: () => void): void };
-  /** Called whenever work has taken or returned an eighth of the budget. What it returns is garbage until it is collected. */
-  readonly onTurnover?: () => void;
+  /**
+   * Called whenever work has taken or returned an eighth of the budget, which is garbage until it is collected. Returns by
+   * how many bytes the process may still grow.
+   */
+  readonly onTurnover?: () => number;
 }
 
 interface Waiter extends Queued {
@@ -60,6 +63,8 @@ export class MemoryBudget {
   private readonly running = { small: 0, forwarded: 0, stream: 0, call: 0 };
   private readonly gauges = new Set<() => number>();
   private turnoverBytes = 0;
+  /** The use for which the process had room at the last turnover. It corrects the estimates that reservations are. */
+  private sharedBytesMax = Infinity;
   /** The highest use in the current and the previous period. */
   private peaks = { current: 0, previous: 0, since: 0 };
   private isScheduled = false;
@@ -197,9 +202,11 @@ export class MemoryBudget {
     if (bytes <= shares.small * this.bytesMax) this.running.small += sign * bytes;
   }
 
-  private queueOf({ bytes: held, work }: Reservation, bytes: number): FairQueue<Waiter> {
+  private queueOf(reservation: Reservation, bytes: number): FairQueue<Waiter> {
+    const { bytes: held, work } = reservation;
     const smallBytesMax = shares.small * this.bytesMax;
-    if (work.kind === "forwarded" || held > smallBytesMax) return this.queues.started;
+    const isStarted = held > (this.isCongested(reservation) ? this.exemptBytesMax : smallBytesMax);
+    if (work.kind === "forwarded" || isStarted) return this.queues.started;
     return held + bytes > smallBytesMax ? this.queues.large : this.queues.small;
   }
 
@@ -208,7 +215,7 @@ export class MemoryBudget {
     const ownBytes = bytesIn(reservation, "waiting");
     return (
       accounts.ofOwner(reservation.work.owner).waitingBytes - ownBytes <= shares.waiting.owner * bytesMax &&
-      accounts.total.waitingBytes - ownBytes <= shares.waiting.all * bytesMax &&
+      !this.isCongested(reservation) &&
       this.running.small + bytes <= shares.allSmall * bytesMax &&
       this.outputBytes <= shares.nearlyFull * bytesMax &&
       !this.isBacklogged(reservation)
@@ -221,7 +228,7 @@ export class MemoryBudget {
     const { owner, connection, kind } = reservation.work;
     const isStream = kind === "stream";
     const isShared =
-      this.usedBytes + bytes <= (isStream ? shares.nearlyFull : 1) * bytesMax &&
+      this.usedBytes + bytes <= Math.min(this.sharedBytesMax, (isStream ? shares.nearlyFull : 1) * bytesMax) &&
       accounts.ofOwner(owner).bytes + bytes <= shares.owner * bytesMax &&
       (accounts.find(connection)?.bytes ?? 0) + bytes <= shares.connection * bytesMax &&
       (!isStream || running.stream + bytes <= streamTurnBytesMax);
@@ -229,9 +236,15 @@ export class MemoryBudget {
     const ownBytes = bytesIn(reservation, "running");
     const otherBytes = (kind === "forwarded" ? running.forwarded : accounts.total.runningBytes) - ownBytes;
     if (kind === "forwarded") return otherBytes <= shares.allSmall * bytesMax;
+    if (this.isCongested(reservation) && otherBytes > running.forwarded) return false;
     const isAlone =
       otherBytes <= (reservation.bytes + bytes > shares.small * bytesMax ? shares.allSmall * bytesMax : 0);
     return isAlone && !this.waitsForOutput(reservation) && !this.isBacklogged(reservation);
+  }
+
+  /** Whether other work holds much while it waits. Taking turns would let all of it grow, so one call at a time must finish. */
+  private isCongested(reservation: Reservation): boolean {
+    return this.accounts.total.waitingBytes - bytesIn(reservation, "waiting") > shares.waiting.all * this.bytesMax;
   }
 
   private waitsForOutput(reservation: Reservation): boolean {
@@ -253,7 +266,7 @@ export class MemoryBudget {
     this.isScheduled = false;
     if (this.turnoverBytes >= shares.turnover * this.bytesMax) {
       this.turnoverBytes = 0;
-      this.ports.onTurnover?.();
+      this.sharedBytesMax = this.usedBytes + (this.ports.onTurnover?.() ?? Infinity);
     }
     const { started, large, small } = this.queues;
     this.obstacle = null;

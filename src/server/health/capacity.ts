@@ -28,9 +28,9 @@ const overheadBytesMax = 256 * mebibyte;
 const residentFactor = 1.35;
 /**
  * Shares of the limit. Above `cache` the cache yields, and above `pressure` the history. Above `collect`, garbage is
- * collected after each `step` of growth; up to `work` later while large requests run.
+ * collected after each `step` of growth; up to `work` later while large requests run. Above `serial`, they run one at a time.
  */
-const residentShares = { cache: 0.72, collect: 0.75, step: 0.03, work: 0.1, pressure: 0.78, alarm: 0.85 };
+const residentShares = { cache: 0.72, collect: 0.75, step: 0.03, work: 0.1, pressure: 0.78, alarm: 0.85, serial: 0.92 };
 /** The history is shortened when the store reaches the first share of its budget, but not below the second. */
 const historyShares = { pressure: 0.9, kept: 0.05 };
 /** The cache fills the budget up to the first share, and keeps the second however much the keys take. */
@@ -99,13 +99,16 @@ export class Capacity {
     return this.alarms.length !== before;
   }
 
-  /** Reads apply nothing, so they could pass the limit between two measurements. */
-  makeRoomFor(work: WorkInFlight): void {
+  /** Reads apply nothing, so they could pass the limit between two measurements. Returns the room for further work. */
+  makeRoomFor(work: WorkInFlight): number {
+    const { resources, memoryLimitBytes: limit } = this;
     this.work = work;
-    if (this.resources.residentBytes() + work.peakBytes <= residentShares.cache * this.memoryLimitBytes) return;
-    this.sizeCache(this.sum((memory) => pinnedBytes(memory) + memory.retained));
-    this.resources.cache.trim();
-    this.measureResident();
+    if (resources.residentBytes() + work.peakBytes > residentShares.cache * limit) {
+      this.sizeCache(this.sum((memory) => pinnedBytes(memory) + memory.retained));
+      resources.cache.trim();
+      this.measureResident();
+    }
+    return residentShares.serial * limit - resources.residentBytes();
   }
 
   storage(): ReturnType<NodeHealth["storage"]> {

@@ -146,8 +146,8 @@ export class HealthMonitor implements NodeHealth {
     this.options.clock.defer(this.options.collectGarbage);
   }
 
-  onWork(work: Parameters<NodeHealth["onWork"]>[0]): void {
-    this.capacity.makeRoomFor(work);
+  onWork(work: Parameters<NodeHealth["onWork"]>[0]): number {
+    return this.capacity.makeRoomFor(work);
   }
 
   historyBytesMax(group: GroupId): number {

@@ -25,8 +25,11 @@ export interface NodeHealth {
   onApplied(group: GroupId, entry: Entry): void;
   /** Called after a group has released its state, to load a snapshot. */
   onReleased(): void;
-  /** Called at the start, and whenever large requests have taken or returned much memory. `work` stays up to date. */
-  onWork(work: WorkInFlight): void;
+  /**
+   * Called at the start, and whenever large requests have taken or returned much memory. `work` stays up to date. Returns
+   * how many more bytes the process has room for.
+   */
+  onWork(work: WorkInFlight): number;
   /** The most history that fits into the memory of every member of the group. Bytes. */
   historyBytesMax(group: GroupId): number;
   /** Whether the disk has room for another snapshot of the group. */
@@ -45,7 +48,7 @@ export const noopHealth: NodeHealth = {
   reportedPolicyRevision: () => 0,
   onApplied: () => undefined,
   onReleased: () => undefined,
-  onWork: () => undefined,
+  onWork: () => Infinity,
   snapshotBytes: 0,
   historyBytesMax: () => Infinity,
   hasRoomForSnapshot: () => true,
