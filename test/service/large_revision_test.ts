@@ -110,15 +110,16 @@ test("the other watches of a stream continue after a message that was sent in pa
     ]);
   }));
 
-test("a JSON watch without fragments ends once, with the remedy", () =>
+test("a JSON watch without fragments gets a revision beyond the size of a response in one line, and continues", () =>
   withSmallNode(async (node) => {
     const lines = linesOf(await gatewayWatch(node, false));
-    await lines.next();
+    const next = async () => JSON.parse((await lines.next()).value).result;
+    await next();
     await deleteAndCompact(node, 1);
-    expect(JSON.parse((await lines.next()).value).result).toMatchObject({
-      canceled: true,
-      cancel_reason: expect.stringContaining('create the watch with "fragment"'),
-    });
+    const { events } = await next();
+    expect(events.map(({ kv, prev_kv }) => `${atob(kv.key)} ${atob(prev_kv.value).length}`)).toEqual(expected);
+    await node.client.put("k", "new");
+    expect((await next()).events).toMatchObject([{ kv: { value: btoa("new") } }]);
     await lines.return(null);
   }));
 

@@ -30,6 +30,8 @@ export class JsonStream implements Sink<Message>, InputHolder {
   unreadBytes = 0;
   /** Each line is a chunk of the response, because some clients parse one chunk at a time. */
   private readonly lines = new RingQueue<Uint8Array>();
+  /** Whether a line was too large for one chunk, and its rest is still to come. */
+  private isInMessage = false;
   private isEnded = false;
   private receiver: StreamReceiver<Message> | null = null;
   private readonly requests: JsonRequests;
@@ -109,10 +111,11 @@ export class JsonStream implements Sink<Message>, InputHolder {
     this.sendJson([JSON.stringify(jsonOfMessage(this.rpc.response, message))]);
   }
 
-  readonly sendJson = (parts: readonly string[]): void => {
+  readonly sendJson = (parts: readonly string[], hasMore = false): void => {
     if (this.isEnded) return;
     this.begin();
-    this.write(['{"result":', ...parts, "}\n"]);
+    this.write([this.isInMessage ? "" : '{"result":', ...parts, hasMore ? "" : "}\n"]);
+    this.isInMessage = hasMore;
     this.charge();
   };
 
@@ -129,7 +132,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
         message: status.message,
         http_status: reasonPhrases[code],
       };
-      this.write([JSON.stringify({ error }), "\n"]);
+      this.write([this.isInMessage ? "\n" : "", JSON.stringify({ error }), "\n"]);
     }
     this.isEnded = true;
     this.wakeSender?.();

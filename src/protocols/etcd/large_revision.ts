@@ -40,7 +40,7 @@ export async function sendLargeRevision(large: LargeRevision): Promise<string | 
 }
 
 /** Why a watch ends whose revision cannot be one message. */
-export function tooLargeReason(bytesMax: number): string {
+function tooLargeReason(bytesMax: number): string {
   const remedy = 'create the watch with "fragment", or without "prev_kv"';
   return `etcdserver: the events of one revision exceed ${sizeText(bytesMax)}: ${remedy}`;
 }
@@ -57,7 +57,7 @@ async function sendParts(large: LargeRevision, bytes: number): Promise<void> {
   const { outbox, recipient, revision } = large;
   outbox.beginMessage(recipient, revision, bytes);
   try {
-    await sendPages(large, bytes, (events, restBytes) => outbox.continueMessage(Buffer.concat(events), restBytes));
+    await sendPages(large, bytes, (events, restBytes) => outbox.continueMessage(events, restBytes));
   } catch (error) {
     throw error instanceof CompactedError ? interrupted() : error;
   }

@@ -22,7 +22,7 @@ import { mapInSlices, sliceWeightMax, spend } from "../../service/slices.ts";
 import { pause } from "../../lib/sleep.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import type { Reservation, Work } from "../../lib/memory/mod.ts";
-import { CompactedError, type LargeRevision, sendLargeRevision, tooLargeReason } from "./large_revision.ts";
+import { CompactedError, type LargeRevision, sendLargeRevision } from "./large_revision.ts";
 import type { StoreAccess } from "./store_access.ts";
 
 /** The most revisions in one response from the history, as in etcd. */
@@ -178,8 +178,9 @@ export class RangeWatch implements Subscriber, Recipient {
     // Compacted changes remain only for the watchers that were up to date.
     const { compactedRevision = 0 } = this.isNew && node.hosts(group) ? node.view(group) : {};
     if (this.from < compactedRevision) throw new CompactedError(compactedRevision);
-    const isOneMessage = !this.takesFragments && !outbox.sendsParts;
-    const revisionBytesMax = isOneMessage ? limits.rangeResponseBytesMax : this.gatheredBytesMax;
+    // Some clients of the gateway expect a whole response in each HTTP chunk, so it is split only if it cannot fit.
+    const revisionBytesMax =
+      outbox.isJson && !this.takesFragments ? limits.rangeResponseBytesMax : this.gatheredBytesMax;
     const batch: Gathered = { events: [], bytes: 0, revisions: 0, revision: 0, start: 0 };
     for (let position: ChangesPosition | null = { revision: this.from, skip: 0 }; ;) {
       position = await this.gatherPage(batch, position, store);
@@ -188,7 +189,6 @@ export class RangeWatch implements Subscriber, Recipient {
       const isUnfinished = position.revision === batch.revision;
       if (isUnfinished && batch.bytes + eventOverheadBytes * batch.events.length > revisionBytesMax) {
         if (batch.start > 0) return this.finish(batch.events.slice(0, batch.start), batch.revision);
-        if (isOneMessage) return { cancel_reason: tooLargeReason(revisionBytesMax) };
         batch.events = [];
         return this.sendRevision(batch.revision, store, memory);
       }
@@ -307,7 +307,7 @@ export class RangeWatch implements Subscriber, Recipient {
   }
 
   private memoryOf(events: readonly Uint8Array[]): number {
-    const copies = this.owner.outbox.sendsParts ? eventCopies.grpc : eventCopies.json;
+    const copies = this.owner.outbox.isJson ? eventCopies.json : eventCopies.grpc;
     return copies * bytesOf(events) + eventOverheadBytes * events.length;
   }
 

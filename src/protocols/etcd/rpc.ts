@@ -65,8 +65,8 @@ export interface Sink<S> {
   readonly sendEncoded?: GrpcCall["send"];
   /** Sends a message in protobuf form in parts. Only gRPC streams have this. */
   readonly sendPart?: StreamGrpcCall["sendPart"];
-  /** Sends a message whose JSON text is the concatenation of `parts`. Only streams of the gateway have this. */
-  readonly sendJson?: (parts: readonly string[]) => void;
+  /** Sends the JSON text of a message, which with `hasMore` continues in the next call. Only the gateway has this. */
+  readonly sendJson?: (parts: readonly string[], hasMore?: boolean) => void;
   end(status?: GrpcStatus): void;
   /** The output that the client has not read yet. Bytes. */
   readonly unreadBytes: number;

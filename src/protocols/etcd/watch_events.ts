@@ -42,10 +42,12 @@ export function jsonOfEvent(event: Uint8Array): string {
   return text;
 }
 
-/** The JSON text of a response, in parts. `head` has at least a header, and there is at least one event. */
-export function jsonOfResponse(head: Partial<WatchResponse>, events: readonly Uint8Array[]): readonly string[] {
-  const parts = [JSON.stringify(jsonOfMessage(WatchResponse, head)).slice(0, -1)];
-  for (const event of events) parts.push(parts.length === 1 ? ',"events":[' : ",", jsonOfEvent(event));
-  parts.push("]}");
-  return parts;
+/** The JSON text of a response up to its first event. `head` has at least a header. */
+export function jsonOfHead(head: Partial<WatchResponse>): string {
+  return `${JSON.stringify(jsonOfMessage(WatchResponse, head)).slice(0, -1)},"events":[`;
+}
+
+/** The text that follows {@link jsonOfHead}, for at least one event. Without `hasMore`, it ends the response. */
+export function jsonOfEvents(events: readonly Uint8Array[], hasMore: boolean): readonly string[] {
+  return events.flatMap((event, at) => [jsonOfEvent(event), hasMore || at < events.length - 1 ? "," : "]}"]);
 }

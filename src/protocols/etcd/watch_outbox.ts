@@ -2,7 +2,7 @@
 import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import type { Change } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
-import { encodeEvent, jsonOfEvent, jsonOfResponse } from "./watch_events.ts";
+import { encodeEvent, jsonOfEvent, jsonOfEvents, jsonOfHead } from "./watch_events.ts";
 import { writeMessage, writeVarint } from "./proto/binary.ts";
 import { WatchResponse } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
@@ -60,9 +60,8 @@ export class WatchOutbox {
     return this.memory.isClosed;
   }
 
-  /** Whether a message can be sent in parts. */
-  get sendsParts(): boolean {
-    return this.sink.sendPart !== undefined;
+  get isJson(): boolean {
+    return this.sink.sendJson !== undefined;
   }
 
   close(): void {
@@ -84,7 +83,7 @@ export class WatchOutbox {
   /** Encodes an event in the form of this stream, so that sending many events at once only copies them. */
   encode(change: Change, wantsPrevious: boolean): Uint8Array {
     const event = encodeEvent(change, wantsPrevious);
-    if (this.sink.sendJson !== undefined) jsonOfEvent(event);
+    if (this.isJson) jsonOfEvent(event);
     return event;
   }
 
@@ -155,12 +154,15 @@ export class WatchOutbox {
   /** Begins a response whose events of `eventBytes` follow with {@link continueMessage}. */
   beginMessage({ id }: Recipient, revision: number, eventBytes: number): void {
     this.sentRevision = Math.max(this.sentRevision, revision);
-    this.continueMessage(written(writeHead, this.headerAt(revision), id), eventBytes);
+    this.restBytes = eventBytes;
+    this.sink.sendJson?.([jsonOfHead({ header: headerOf(this.context, revision), watch_id: id })], true);
+    this.sink.sendPart?.(written(writeHead, this.headerAt(revision), id), eventBytes);
   }
 
-  continueMessage(part: Uint8Array, restBytes: number): void {
+  continueMessage(events: readonly Uint8Array[], restBytes: number): void {
     this.restBytes = restBytes;
-    this.sink.sendPart?.(part, restBytes);
+    this.sink.sendJson?.(jsonOfEvents(events, restBytes > 0), restBytes > 0);
+    this.sink.sendPart?.(Buffer.concat(events), restBytes);
   }
 
   /** Sends at once. With `hasMore`, further fragments of the same response follow. */
@@ -174,7 +176,8 @@ export class WatchOutbox {
     for (const part of parts) {
       const fragment = hasMore || part !== parts.at(-1);
       if (this.sink.sendJson !== undefined) {
-        this.sink.sendJson(jsonOfResponse({ header: headerOf(this.context, revision), watch_id: id, fragment }, part));
+        const head = jsonOfHead({ header: headerOf(this.context, revision), watch_id: id, fragment });
+        this.sink.sendJson([head, ...jsonOfEvents(part, false)]);
         continue;
       }
       const write = (writer: ByteWriter): void => {
