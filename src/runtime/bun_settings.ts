@@ -40,12 +40,13 @@ const normal: Readonly<Record<string, string>> = {
 const small: typeof normal = {
   ...normal,
   MIMALLOC_PURGE_DELAY: "0",
-  MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "100",
+  MIMALLOC_PURGE_HOLES_MIN_INTERVAL: "25",
+  MIMALLOC_PURGE_HOLES_LARGE_FLOOR: "0",
   BUN_JSC_heapGrowthMaxIncrease: "0.1",
   BUN_JSC_largeHeapSize: `${8 * 2 ** 20}`,
-  // A full collection pauses the node ten times as long as one of new objects, so it waits until the heap has grown by a
-  // sixth. The ratio means that only if the growth above does not shrink as the heap fills a container.
-  BUN_JSC_minEdenToOldGenerationRatio: "0.078",
+  // A full collection pauses the node ten times as long as one of new objects. With a ratio near or above the growth, the
+  // buffers of a single large request make every second collection a full one. The growth stays the same in a full container.
+  BUN_JSC_minEdenToOldGenerationRatio: "0.07",
   BUN_JSC_heapGrowthSteepnessFactor: "0.001",
   // By default, every collection is full above 80% of a container's memory, which a busy node in 256 MiB always uses.
   // The health monitor collects near the limit instead.
