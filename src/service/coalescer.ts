@@ -11,7 +11,7 @@ import { areSingleKeyCommands, payloadHeaderBytesMax, resultsEnd } from "../wire
 import type { ServiceContext } from "./context.ts";
 import { nodeTimeoutMs } from "./limits.ts";
 import { deliver, isCausedByContent, type ServiceOutcome, type ServiceRequest } from "./request.ts";
-import type { RouteOutcome } from "./routing/router.ts";
+import type { RouteOutcome } from "./routing/pending.ts";
 import { mark } from "../lib/simulation.ts";
 import type { Reservation } from "../lib/memory/mod.ts";
 import { smallUploadBytesMax } from "../net/http/upload.ts";

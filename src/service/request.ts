@@ -23,6 +23,8 @@ export interface ServiceRequest extends Omit<RpcRequest, "requestId" | "kind" | 
   readonly isPaid?: boolean;
   /** Lowers the size of a page that this node serves, for a caller that continues with the next page. Bytes. */
   readonly pageBytesMax?: number | undefined;
+  /** How long a read may wait for memory, in addition to its timeout. Milliseconds. */
+  readonly memoryWaitMs?: number;
   /** Set for the merged small calls of several clients, which never wait for memory together. */
   readonly isMerged?: boolean;
   /** Names the request in the audit log if it is denied. */

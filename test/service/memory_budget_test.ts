@@ -2,13 +2,16 @@
 import { expect, test } from "bun:test";
 import { resourceFindings } from "../../src/doctor/checks/resources.ts";
 import type { Examination } from "../../src/doctor/examination.ts";
-import { RangeRequest, RangeStreamResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
+import { RangeRequest, RangeResponse, RangeStreamResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { until } from "../helpers/until.ts";
 import { bytes } from "../protocols/etcd/etcd_cluster.ts";
 import { opGet, opPut, put, range, txn } from "../protocols/etcd/kv_calls.ts";
 import { post } from "../protocols/etcd/more_calls.ts";
 import { keys, type SmallNode, value, withSmallNode } from "./small_node.ts";
 import { connect } from "../../src/mod.ts";
+import { written } from "../../src/lib/byte_writer.ts";
+import { memoryWaitMs } from "../../src/protocols/etcd/store_access.ts";
+import { writeRange } from "../../src/wire/mod.ts";
 
 const large = "w".repeat(500_000);
 const eight = { start: "k10", end: "k18" };
@@ -104,6 +107,43 @@ test("a range stream holds one page at a time", () =>
     let received = 0;
     while (received < keys.length) received += (await stream.next()).range_response.kvs.length;
     expect(service.context.memory.counts.waits).toBe(waits); // each page is small work
+    other.close();
+  }));
+
+test("a read of the etcd API waits for memory beyond its timeout", () =>
+  withSmallNode(async (node) => {
+    const { pipeline } = node.service.context;
+    const query = { start: bytes("k10"), end: bytes("k18"), limit: null, keysOnly: false, revision: null };
+    const request = {
+      kind: "read",
+      consistency: "stale",
+      group: 0,
+      hops: 0,
+      count: 1,
+      body: written(writeRange, query),
+    };
+    const read = (limits: object) =>
+      new Promise((resolve) => pipeline.submit({ ...request, ...limits }, ({ kind }) => resolve(kind)));
+    const other = occupy(node);
+    const patient = read({ timeoutMs: 300, memoryWaitMs });
+    expect(await read({ timeoutMs: 400 })).toBe("failed");
+    other.close();
+    expect(await patient).toBe("done");
+  }));
+
+test("a range stops waiting for memory when its client cancels it", () =>
+  withSmallNode(async (node) => {
+    const { memory } = node.service.context;
+    const other = occupy(node);
+    for (const sort_order of [0, 2]) {
+      const call = node.etcd.open("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]);
+      call.send({ key: bytes(eight.start), range_end: bytes(eight.end), sort_order });
+      call.halfClose();
+      await until(() => memory.waitingCount === 1);
+      call.cancel();
+      await put(node.etcd, "small", "follows the cancellation");
+      expect(memory.waitingCount).toBe(0);
+    }
     other.close();
   }));
 

@@ -240,6 +240,7 @@ function problemOfTest(from: string, item: Import): string | null {
   }
   if (target !== null || specifier.startsWith("node:")) return null;
   if (specifier === "(computed)" && ["test/deno.ts", "test/long/raft_app/upgrade_test.ts"].includes(from)) return null;
+  if (specifier === "bun:jsc" && from === "test/service/waiting_work_test.ts") return null;
   if (specifier === "fast-check") return null;
   if (specifier === "zod" && from.startsWith("test/runtime/client/")) return null;
   if (specifier === "yaml" && from === "test/long/hosts_test.ts") return null;

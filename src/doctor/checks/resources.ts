@@ -117,7 +117,7 @@ function budgetFindings(examination: Examination, [id, { work }]: NodeMachine): 
   const client = user === null ? `the client at ${address ?? "an unknown address"}` : `user ${user}`;
   const message =
     `large requests waited for memory on node ${id}, whose budget is ${sizeText(work.limit_bytes)}, and ${client} took ` +
-    `${percent}% of what was used: send fewer large requests at once, or raise the memory limit`;
+    `${percent}% of what was used in the last 5 to 10 minutes: send fewer large requests at once, or raise the memory limit`;
   const command = restartCommandWith(examination, id, "--memory-limit SIZE");
   return [{ severity: "advice", check: "memory_budget", nodes: [id], here: false, message, command }];
 }

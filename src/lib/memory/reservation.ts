@@ -32,6 +32,8 @@ interface Budget {
 export class Reservation {
   bytes = 0;
   isClosed = false;
+  /** Whether the client has gone. The work may finish with the memory that it gets at once, but waits for none. */
+  isAbandoned = false;
   /** What the budget has counted for this reservation; null while it is exempt. Only the budget changes it. */
   charge: { readonly bytes: number; readonly use: Use; readonly owner: string } | null = null;
   private isHandedOver = false;
@@ -55,7 +57,7 @@ export class Reservation {
     return true;
   }
 
-  /** Queues for `bytes` more. `done` is called in a later turn, with false if the reservation was closed. Returns a cancel function. */
+  /** Queues for `bytes` more. `done` is called in a later turn, with false once closed or abandoned. Returns a cancel function. */
   wait(bytes: number, done: (isGranted: boolean) => void): () => void {
     let isPending = true;
     const waits = (this.waits ??= new Set());
@@ -83,7 +85,7 @@ export class Reservation {
       },
     });
     waits.add(abort);
-    if (this.isClosed) abort();
+    if (this.isClosed || this.isAbandoned) abort();
     else this.budget.update(this);
     return () => {
       isPending = false;
@@ -131,6 +133,11 @@ export class Reservation {
   handOver(): void {
     this.isHandedOver = true;
     this.budget.update(this);
+  }
+
+  abandon(): void {
+    this.isAbandoned = true;
+    if (this.waits !== null) for (const abort of this.waits) abort();
   }
 
   /** Idempotent. */

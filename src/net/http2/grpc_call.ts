@@ -34,6 +34,8 @@ export interface GrpcCall extends CallHead {
 }
 
 export interface UnaryGrpcCall extends GrpcCall {
+  /** The method may set it, to learn that the client has gone. It must still end the call. */
+  onCancelled?: (() => void) | null;
   /** The reservation that has paid for a large request. It is closed when the call ends. */
   readonly memory?: Reservation | null;
   /** Like {@link respond}, but encodes the message only as fast as the client reads it. Closes `source`. */

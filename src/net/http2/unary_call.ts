@@ -20,6 +20,7 @@ interface UnaryOptions {
 
 export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, InputHolder {
   memory: Reservation | null = null;
+  onCancelled: (() => void) | null = null;
   private upload: Upload | null = null;
   private isWaitingForMemory = false;
   private isComplete = false;
@@ -90,6 +91,7 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
   /** A call that cannot be cancelled runs to completion. */
   cancelled(): boolean {
     this.isCancelled = true;
+    this.onCancelled?.();
     this.cancelHandler?.();
     if (!this.hasStarted || this.sender !== null || this.cancelHandler !== undefined) this.abandon();
     return !this.isFinished;

@@ -254,6 +254,7 @@ function runUnary(
   const work = new ClientWork(context.user, call.client);
   const memory = call.memory ?? context.service.memory.open(work);
   memory.work = work;
+  call.onCancelled = () => memory.abandon();
   const onGone: RpcCall["onGone"] = (listener) => {
     disconnect.listener = listener;
     memory.close(); // such a call may wait for hours

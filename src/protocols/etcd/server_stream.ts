@@ -43,6 +43,7 @@ export function serverStream<Q extends Fields, S extends Fields>(
       drained: () => client.wake(),
       cancelled() {
         client.hasCancelled = true;
+        memory.abandon();
         client.wake();
       },
     };

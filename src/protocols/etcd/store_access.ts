@@ -13,6 +13,8 @@ import { pieceSizesOf } from "../../service/limits.ts";
 
 /** The request timeout of etcd. Clients with a shorter deadline give up on their own. Milliseconds. */
 export const requestTimeoutMs = 7000;
+/** etcd runs a range for as long as its client waits, so a read waits this much longer for memory. Milliseconds. */
+export const memoryWaitMs = 53_000;
 
 export type Append = (writer: ByteWriter) => void;
 
@@ -115,6 +117,7 @@ export class StoreAccess {
       body: writer.take(),
       waitsIfOverloaded: true,
       memory: this.memory,
+      memoryWaitMs,
       pageBytesMax: pieceSizesOf(limits).page,
     };
     return new Promise((resolve, reject) => {

@@ -13,7 +13,7 @@ import { readRange, tooLarge } from "./ranges.ts";
 import { eventLoop, nextTurn } from "../../lib/event_loop.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
 import { noMemoryError } from "../../service/work.ts";
-import { requestTimeoutMs } from "./store_access.ts";
+import { memoryWaitMs, requestTimeoutMs } from "./store_access.ts";
 
 /** The largest message that gRPC clients accept. */
 const messageBytesMax = 2 ** 31 - 1;
@@ -37,7 +37,8 @@ export async function streamRange(context: EtcdContext, request: RangeRequest): 
   const tail = written(writeMessage, RangeResponse, { more: count > limit, count });
   const range = { ...rangeOf(request.key, request.range_end), revision: request.revision || revision, limit };
   const take = async (bytes: number): Promise<void> => {
-    if (!(await memory.take(bytes, context.service.clock.now() + requestTimeoutMs))) throw noMemoryError("read");
+    const deadline = context.service.clock.now() + requestTimeoutMs + memoryWaitMs;
+    if (!(await memory.take(bytes, deadline))) throw noMemoryError("read");
   };
   const cursorBytes = pinnedKeyBytes * Math.min(count, limit);
   await take(cursorBytes);

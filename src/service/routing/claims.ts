@@ -20,6 +20,8 @@ export interface ClaimSource extends Pick<ServiceRequest, "caller" | "client" | 
 export class Claim implements ReadRoom {
   /** The size of the responses for which {@link fits} had no room; 0 if it had. */
   lackedBytes = 0;
+  /** Whether a wait has ended because the client has gone. */
+  isAbandoned = false;
   private bytes = 0;
   private reservation: Reservation | null = null;
   private cancelWait: (() => void) | null = null;
@@ -68,6 +70,7 @@ export class Claim implements ReadRoom {
     this.release();
     this.cancelWait = this.open().wait(bytes, (isGranted) => {
       this.cancelWait = null;
+      this.isAbandoned = !isGranted && this.reservation?.isAbandoned === true;
       this.bytes = isGranted ? bytes : 0;
       resume();
     });

@@ -97,7 +97,8 @@ async function encodeInSlices(events: readonly RevisionEvent[]): Promise<Uint8Ar
     const [event] = slice;
     if (event !== undefined && isHeavy(event)) {
       const data = dataOf(event, new LazyList(event.changes.values().map(jsonOf)));
-      parts.push(utf8.encode(prefixOf(event)), ...(await Array.fromAsync(jsonParts(data, "\n\n"))));
+      parts.push(utf8.encode(prefixOf(event)));
+      for await (const part of jsonParts(data, "\n\n")) parts.push(part);
     } else parts.push(utf8.encode(slice.map(eventText).join("")));
   }
   const bytes = await concatInSlices(parts);
