@@ -17,7 +17,7 @@ import { confirmCredentials } from "./permission.ts";
 import type { WatchCreateRequest, WatchResponse } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { bytesOf, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
-import { encodeEvent } from "./watch_events.ts";
+import { encodeEvent, sharedEvent } from "./watch_events.ts";
 import { mapInSlices, sliceWeightMax, spend } from "../../service/slices.ts";
 import { pause } from "../../lib/sleep.ts";
 import { pageSize } from "../../lib/simulation.ts";
@@ -137,7 +137,7 @@ export class RangeWatch implements Subscriber, Recipient {
     if (outbox.isFull || mustConfirm || access.authorizeQuery(context.user, this.range, space) !== null)
       return this.onDropped(this.feed?.unsubscribe(this) ?? this.from);
     const events: Uint8Array[] = [];
-    for (const change of changes) if (this.wants(change)) events.push(encodeEvent(change, this.range.previous));
+    for (const change of changes) if (this.wants(change)) events.push(sharedEvent(change, this.range.previous));
     // Events that join the queue of a busy stream are counted there.
     if (outbox.isIdle && !this.takeForTurn(this.memoryOf(events)))
       return this.onDropped(this.feed?.unsubscribe(this) ?? this.from);

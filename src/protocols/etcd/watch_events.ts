@@ -11,12 +11,17 @@ const jsonTexts = new WeakMap<Uint8Array, string>();
 const encoded = { plain: new WeakMap<Change, Uint8Array>(), withPrevious: new WeakMap<Change, Uint8Array>() };
 const scratch = new ByteWriter();
 
+/** Like {@link encodeEvent}, for a change of the feed, which all watches receive as the same object. */
+export function sharedEvent(change: Change, wantsPrevious: boolean): Uint8Array {
+  const cache = wantsPrevious && change.previous !== null ? encoded.withPrevious : encoded.plain;
+  let event = cache.get(change);
+  if (event === undefined) cache.set(change, (event = encodeEvent(change, wantsPrevious)));
+  return event;
+}
+
 /** The change as one element of `WatchResponse.events`. */
 export function encodeEvent(change: Change, wantsPrevious: boolean): Uint8Array {
   const previous = wantsPrevious ? change.previous : null;
-  const cache = previous === null ? encoded.plain : encoded.withPrevious;
-  const known = cache.get(change);
-  if (known !== undefined) return known;
   const { key, state, aliases } = change;
   const event = {
     type: eventTypes.indexOf(state.version === 0 ? "DELETE" : "PUT"),
@@ -28,7 +33,6 @@ export function encodeEvent(change: Change, wantsPrevious: boolean): Uint8Array 
   writeMessage(scratch, WatchResponse, { events: [event] });
   const bytes = scratch.copied();
   if (bytes.length > 2 ** 21) scratch.shrink();
-  cache.set(change, bytes);
   return bytes;
 }
 
