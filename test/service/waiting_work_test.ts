@@ -14,23 +14,26 @@ function liveArrays(): number {
   return heapStats().objectTypeCounts["Uint8Array"];
 }
 
-/** Lets the calls that `start` begins read a few pages. Returns how many arrays each then keeps beyond its reservation. */
+/** Lets the calls that `start` begins read a few pages. Returns how many arrays each then keeps without a reservation. */
 async function uncountedArrays({ service }: SmallNode, start: () => void): Promise<number> {
   const { memory } = service.context;
   const before = liveArrays();
   const unread = { address: "" }; // unread output holds back small work too
   memory.setUnsent(unread, memory.bytesMax);
   for (let count = 0; count < callers; count++) start();
-  for (let page = 0; page < 8; page++) {
-    await until("all calls wait", () => memory.waitingCount === callers);
+  const allWait = () => until("all calls wait", () => memory.waitingCount === callers);
+  await allWait();
+  // A watch holds memory for its first pages, until it knows that their revision is large.
+  for (let turnsWithout = 0; turnsWithout < 2 * callers;) {
     memory.setUnsent(unread, 0);
     await nextTurn(eventLoop);
     memory.setUnsent(unread, memory.bytesMax);
+    await allWait();
+    turnsWithout = memory.usedBytes - memory.bytesMax > memory.exemptBytesMax ? 0 : turnsWithout + 1;
   }
-  await until("all calls wait", () => memory.waitingCount === callers);
   const arrays = liveArrays() - before;
   memory.setUnsent(unread, 0);
-  return (arrays - memory.usedBytes / 512) / callers;
+  return arrays / callers;
 }
 
 async function putSmallKeys({ client }: SmallNode): Promise<void> {
@@ -43,8 +46,9 @@ test("a filtered range keeps no page while it waits", () =>
     const body = JSON.stringify({ ...range, max_create_revision: 1 });
     const calls: Promise<Response>[] = [];
     const start = () => calls.push(fetch(`${node.etcd.url}/v3/kv/range`, { method: "POST", body }));
-    expect(await uncountedArrays(node, start)).toBeLessThan(200);
+    const arrays = await uncountedArrays(node, start);
     for (const call of calls) expect((await (await call).json()).count).toBe("20000");
+    expect(arrays).toBeLessThan(200);
   }));
 
 test("a watch of a large revision keeps no page while it waits", () =>
