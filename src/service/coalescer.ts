@@ -11,6 +11,7 @@ import { areSingleKeyCommands, payloadHeaderBytesMax, resultsEnd } from "../wire
 import type { ServiceContext } from "./context.ts";
 import { nodeTimeoutMs } from "./limits.ts";
 import { deliver, isCausedByContent, type ServiceOutcome, type ServiceRequest } from "./request.ts";
+import { copies } from "./routing/claims.ts";
 import type { RouteOutcome } from "./routing/pending.ts";
 import { mark } from "../lib/simulation.ts";
 import type { Reservation } from "../lib/memory/mod.ts";
@@ -44,8 +45,12 @@ interface MergedCall {
 const batchBytesMin = 1024;
 /** The usual size of a full log entry. */
 const batchBytesMax = 256 * 1024;
-/** A larger call runs on its own, so that no small call waits with it. Bytes. */
-const mergedBytesMax = 64 * 1024;
+/**
+ * A call that is larger, or whose results are, runs on its own, so that no small call waits with it. Both limits grow with
+ * the memory budget, up to a full batch. Bytes.
+ */
+const mergedBytesMin = { call: 64 * 1024, results: smallUploadBytesMax };
+const mergedShare = 1 / 2048;
 /** Fewer reads are merged, because each may return a value of the maximum size. */
 const callsMax = { write: 1024, read: 32 } as const;
 /** With fewer calls in flight, waiting would add latency and save little. */
@@ -80,7 +85,9 @@ export class Coalescer {
       throw error;
     }
     const call = { start, end: writer.length, done };
-    const isBulk = writer.length - start > mergedBytesMax || (memory !== undefined && this.readsMuch(batch, call));
+    const isBulk =
+      writer.length - start > this.mergedBytesMax("call") ||
+      (memory !== undefined && !this.takeResults(batch, call, memory));
     if (isBulk || (rules.enabled && !this.context.pipeline.accepts(this.single(batch, call)))) {
       const request = { ...this.requestOf(writer.peek().slice(start), 1), memory, isPaid: true };
       writer.truncate(start);
@@ -90,11 +97,18 @@ export class Coalescer {
     if (writer.length > batchBytesMax || calls.length === callsMax[this.template.kind]) this.flush();
   }
 
-  private readsMuch(batch: OpenBatch, call: MergedCall): boolean {
+  private mergedBytesMax(part: keyof typeof mergedBytesMin): number {
+    return Math.max(mergedBytesMin[part], Math.min(batchBytesMax, mergedShare * this.context.limits.workBytesMax));
+  }
+
+  /** A batch never waits for memory, so a call joins it only if its results are small or get their memory now. */
+  private takeResults(batch: OpenBatch, call: MergedCall, memory: Reservation): boolean {
     const { node, group, pipeline } = this.context;
     const request = this.single(batch, call);
-    if (areSingleKeyCommands(request.body)) return false;
-    return pipeline.precheck(request) === null && node.bytesReadBy(group, request.body) > smallUploadBytesMax;
+    if (areSingleKeyCommands(request.body) || pipeline.precheck(request) !== null) return true;
+    const bytes = node.bytesReadBy(group, request.body);
+    if (bytes <= mergedBytesMin.results) return true;
+    return bytes <= this.mergedBytesMax("results") && memory.tryTake(copies.local * bytes);
   }
 
   private begin(): OpenBatch {

@@ -9,7 +9,7 @@ import { ClientWork } from "../work.ts";
  * How many copies of a request or a response exist at once. On this node, the store encodes into a buffer that doubles,
  * the protocol copies and encodes that, and the socket keeps what it cannot send. A caller keeps a result and its encoding.
  */
-const copies = { local: 4, forwarded: 2, kept: 2 };
+export const copies = { local: 4, forwarded: 2, kept: 2 };
 
 export interface ClaimSource extends Pick<ServiceRequest, "caller" | "client" | "memory" | "pageBytesMax" | "hops"> {
   /** Set for the poll of a watch. */
