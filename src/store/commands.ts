@@ -5,6 +5,7 @@
 import { Rights } from "../auth/rights.ts";
 import { Rules } from "../auth/rules.ts";
 import { assert, unreachable } from "../lib/assert.ts";
+import { release } from "../lib/release.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { encode } from "../lib/codec.ts";
 import type { Index } from "../raft/mod.ts";
@@ -281,6 +282,10 @@ function limitResponse(result: MutableResult, bytesMax: number): void {
   result.body = undefined;
 }
 
+const largeResultBytes = 256 * 1024;
+/** Enough for the header of a result and for a receipt. */
+const receiptRoomBytes = 1024;
+
 /** Returns the results of `commands`. They are stored, so they must be identical on every node. */
 function* runAll(state: StoreState, { commands, origin }: OnceRequest, context: CommandContext): Work<Uint8Array> {
   const results = new ByteWriter();
@@ -292,7 +297,11 @@ function* runAll(state: StoreState, { commands, origin }: OnceRequest, context: 
       : { ...context, responseBytesMax: txnResponseBytesMax - results.length };
     const work = applyCommand(state, command, result, inner);
     if (work !== null) yield* work;
+    // Every member builds these results, outside its memory budget, so large ones must leave no copies behind.
+    const large = command.kind === "txn" && (result.body?.length ?? 0) > largeResultBytes ? result.body : undefined;
+    if (large !== undefined) results.reserve(large.length + receiptRoomBytes);
     writeResult(results, result);
+    if (large !== undefined) release(large);
   }
   if (origin !== undefined) writeReceipt(results, origin);
   return results.take();
