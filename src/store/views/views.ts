@@ -13,6 +13,8 @@ import { RetainedChanges } from "./retained_changes.ts";
 /** Estimates for a version with its key and a small value, and for its entries in the maps of a view. */
 const versionBytes = 250;
 const referenceBytes = 80;
+/** The same for a key without versions. */
+const keyBytes = 100;
 
 export class Views {
   readonly retained: RetainedChanges;
@@ -21,8 +23,11 @@ export class Views {
   private pins: readonly PinnedRows[] = [];
   /** Versions that only views need. */
   private readonly forgotten = new Set<Row>();
-  /** Keys that only views need. */
-  private readonly deferredKeys = new Set<KeyNumber>();
+  /** Keys that only views need, each with the number of the newest view that may have it. */
+  private readonly deferredKeys = new Map<KeyNumber, number>();
+  /** Views are numbered as they are opened. The oldest comes first. */
+  private readonly numbers = new Map<object, number>();
+  private newestNumber = 0;
 
   private readonly ports: ViewPorts;
 
@@ -45,17 +50,18 @@ export class Views {
   /** `viewed` is in bytes. Each view has its own references to the versions that it keeps. */
   get usage(): { readonly viewCount: number; readonly viewed: number } {
     const viewCount = this.keyViews.length;
-    return { viewCount, viewed: this.forgotten.size * (versionBytes + viewCount * referenceBytes) };
-  }
-
-  private get areOpen(): boolean {
-    return this.keyViews.length + this.historyViews.length > 0;
+    const keysAlone = Math.max(0, this.deferredKeys.size - this.forgotten.size);
+    return {
+      viewCount,
+      viewed: this.forgotten.size * (versionBytes + viewCount * referenceBytes) + keysAlone * keyBytes,
+    };
   }
 
   /** Opens a view of the keys in `order` at the current `revision`. `order` must not change afterwards. */
   openKeys(order: OrderedKeys<KeyNumber>, revision: number): KeyView {
     const view = new KeyView({ order, revision }, this.ports);
     this.keyViews = [...this.keyViews, view];
+    this.numbers.set(view, ++this.newestNumber);
     return view;
   }
 
@@ -63,6 +69,7 @@ export class Views {
   openHistory(changes: Int32Array): HistoryView {
     const view = new HistoryView(changes, this.ports);
     this.historyViews = [...this.historyViews, view];
+    this.numbers.set(view, ++this.newestNumber);
     return view;
   }
 
@@ -96,13 +103,13 @@ export class Views {
     else this.drop(row);
   }
 
-  /** Removes `key`, which has no versions left, as soon as no view is open. */
+  /** Removes `key`, which has no versions left, as soon as the views that are open now have closed. */
   discardKey(key: KeyNumber): void {
     if (!this.retained.takeKey(key)) this.discardUnretainedKey(key);
   }
 
   private discardUnretainedKey(key: KeyNumber): void {
-    if (this.areOpen) this.deferredKeys.add(key);
+    if (this.numbers.size > 0) this.deferredKeys.set(key, this.newestNumber);
     else this.deleteKey(key);
   }
 
@@ -137,8 +144,12 @@ export class Views {
     this.keyViews = this.keyViews.filter((view) => view !== closed);
     this.historyViews = this.historyViews.filter((view) => view !== closed);
     for (const row of this.forgotten) this.releaseIfUnused(row);
-    if (this.areOpen) return;
-    for (const key of this.deferredKeys) this.deleteKey(key);
-    this.deferredKeys.clear();
+    this.numbers.delete(closed);
+    const [oldestNumber = Infinity] = this.numbers.values();
+    for (const [key, number] of this.deferredKeys) {
+      if (number >= oldestNumber) continue;
+      this.deferredKeys.delete(key);
+      this.deleteKey(key);
+    }
   }
 }
