@@ -17,6 +17,7 @@ import type { Sink, StreamReceiver, StreamRpc } from "./rpc.ts";
 
 /** The memory that a queued line takes in addition to its content. */
 const lineOverheadBytes = 128;
+const lineFeed = 0x0a;
 
 type Message = Record<string, unknown>;
 type StreamCall = Parameters<StreamRpc["open"]>[0];
@@ -32,6 +33,8 @@ export class JsonStream implements Sink<Message>, InputHolder {
   private readonly lines = new RingQueue<Uint8Array>();
   /** Whether a line was too large for one chunk, and its rest is still to come. */
   private isInMessage = false;
+  /** Whether the client has read only a part of a line. */
+  private isLinePartlyRead = false;
   private isEnded = false;
   private receiver: StreamReceiver<Message> | null = null;
   private readonly requests: JsonRequests;
@@ -178,6 +181,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
   private takeLine(): Uint8Array {
     const line = this.lines.shift() ?? new Uint8Array(0);
     this.unreadBytes -= line.length;
+    this.isLinePartlyRead = line.at(-1) !== lineFeed;
     this.budget.release(this); // reading counts as progress
     this.charge();
     if (!this.isBlocked) this.wakeReceiver?.();
@@ -193,6 +197,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
 
   private discardLines(): void {
     this.lines.clear();
+    this.isInMessage = this.isLinePartlyRead;
     this.unreadBytes = 0;
     this.budget.release(this);
   }

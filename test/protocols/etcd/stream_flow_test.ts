@@ -111,6 +111,23 @@ function callThat(handle: (sink: Sink<{ readonly TTL: number }>) => void, path =
   }));
 }
 
+test.each([
+  ["nothing", 0, []],
+  ["the first part", 1, ['{"result":{"a":']],
+] as const)(
+  "the error of a dropped JSON stream has its own line if %s of a message was read",
+  async (_, reads, before) => {
+    const { stream } = openJson(callThat(ignore));
+    stream.sendJson(['{"a":'], true);
+    stream.sendJson(["1}"], reads === 0);
+    const chunks = stream.body.values();
+    const read = reads === 0 ? [] : [(await chunks.next()).value];
+    stream.drop();
+    const lines = String(Buffer.concat([...read, ...(await Array.fromAsync(chunks))])).split("\n");
+    expect(lines).toEqual([...before, expect.stringMatching(/^{"error":/), ""]);
+  },
+);
+
 const emptyMessages = (count: number): Uint8Array => new Uint8Array(5 * count);
 
 test("a stream yields to the event loop during a flood of messages, over gRPC and JSON", async () => {
