@@ -106,3 +106,27 @@ test("a subscriber has exactly its changes up to the revision of the feed, or up
     simulation.pageSizeMax = Infinity;
   }
 });
+
+test("a compaction does not wait until the feed has read the previous values of a large delete", () => {
+  const store = new Store();
+  const [count, valueBytes] = [100, 400_000];
+  for (let at = 0; at < count; at++) apply(store, put(`k${at}`, "v".repeat(valueBytes)));
+  let readBytes = 0;
+  const feed = new ChangeFeed(new VirtualClock(), {
+    hasChangesAfter: (revision) => store.revision > revision,
+    read(query, done) {
+      const reader = read(store, written(writeChanges, query));
+      readBytes += reader.remaining;
+      done(reader.bytes(reader.remaining));
+    },
+  });
+  const dropped: string[] = [];
+  for (const key of ["k99", "other"]) {
+    const range = { start: bytes(key), end: bytes(`${key}\0`) };
+    const subscriber = { range, onChanges: () => undefined, onDropped: () => dropped.push(key) };
+    feed.subscribe(subscriber, { from: store.revision + 1, storeRevision: store.revision });
+  }
+  apply(store, { kind: "deleteRange", start: bytes("k"), end: bytes("l") });
+  expect([feed.drainTo(store.revision), dropped]).toEqual([true, ["k99"]]);
+  expect(readBytes).toBeLessThan((count * valueBytes) / 10);
+});

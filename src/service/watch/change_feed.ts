@@ -46,7 +46,6 @@ const allChanges = {
   start: new Uint8Array(0),
   end: null,
   only: null,
-  previous: true,
   extended: true,
 } as const;
 
@@ -131,7 +130,9 @@ export class ChangeFeed {
 
   private read(): void {
     this.isReading = true;
-    this.source.read({ ...allChanges, from: this.next }, (body) => {
+    // The rest of a large revision is read only to match its keys. A compaction, and so every later entry, may wait for that.
+    const previous = this.next.skip === 0;
+    this.source.read({ ...allChanges, from: this.next, previous }, (body) => {
       try {
         const response = body === null ? null : changesOrError(body);
         // After a failure, each subscriber finds the cause when it reads the history.
