@@ -229,3 +229,22 @@ test("M11 requests queued on a node are rejected when the node is removed", () =
   cluster.settle();
   expect(ends.list).toEqual(["REMOVED", "REMOVED"]);
 });
+
+test("a read that gets its memory just before its timeout blames the memory, not the leader", () => {
+  const cluster = new TestCluster({ nodes: 3 });
+  const leader = cluster.leader();
+  cluster.put(leader, "key", "v".repeat(500_000));
+  cluster.advance(100);
+  const { pipeline, memory } = pipelineOf(cluster, leader.id, { workBytesMax: 2 ** 22 });
+  const other = memory.open({ owner: "", connection: {}, kind: "call" });
+  other.add(memory.bytesMax);
+  const ends = new Ends();
+  pipeline.submit(get(5000), ends.read);
+  cluster.settle();
+  cluster.advance(4600);
+  cluster.isolate(leader.id);
+  other.close();
+  cluster.settle();
+  cluster.advance(300);
+  expect(ends.list).toEqual(["OVERLOADED"]);
+});

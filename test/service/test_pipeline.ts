@@ -6,6 +6,7 @@ import { Pipeline } from "../../src/service/pipeline.ts";
 import { Router } from "../../src/service/routing/router.ts";
 import type { TestCluster } from "../store/groups/cluster.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
+import { MemoryBudget } from "../../src/lib/memory/mod.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 
 export function pipelineOf(cluster: TestCluster, id: number, limits: Partial<ServiceLimits> = {}) {
@@ -19,7 +20,8 @@ export function pipelineOf(cluster: TestCluster, id: number, limits: Partial<Ser
     limits: { ...defaultServiceLimits, ...limits },
   };
   const access = new Access(base);
-  const router = new Router({ ...base, access, links: null, security: plainHttp });
+  const memory = new MemoryBudget(base.limits.workBytesMax, base);
+  const router = new Router({ ...base, access, memory, links: null, security: plainHttp });
   const raiseLevel = () => Promise.reject(new Error("this test must not need a higher feature level"));
-  return { router, pipeline: new Pipeline({ ...base, access, router, raiseLevel }) };
+  return { router, memory, pipeline: new Pipeline({ ...base, access, router, raiseLevel }) };
 }

@@ -22,6 +22,8 @@ export class Claim implements ReadRoom {
   lackedBytes = 0;
   /** Whether a wait has ended because the client has gone. */
   isAbandoned = false;
+  /** How long the waits that have ended took. */
+  waitedMs = 0;
   private bytes = 0;
   private reservation: Reservation | null = null;
   private cancelWait: (() => void) | null = null;
@@ -68,7 +70,10 @@ export class Claim implements ReadRoom {
   /** Gives back what the claim holds, and calls `resume` once it holds `bytes`. */
   waitFor(bytes: number, resume: () => void): void {
     this.release();
+    const { clock } = this.budget.ports;
+    const since = clock.now();
     this.cancelWait = this.open().wait(bytes, (isGranted) => {
+      this.waitedMs += clock.now() - since;
       this.cancelWait = null;
       this.isAbandoned = !isGranted && this.reservation?.isAbandoned === true;
       this.bytes = isGranted ? bytes : 0;
