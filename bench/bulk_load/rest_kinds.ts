@@ -99,11 +99,10 @@ async function history(call: Call): Promise<void> {
 
 async function batchGet(call: Call): Promise<void> {
   const span = keysToGet(call);
-  const results = await batch(
-    call.link,
-    span.keys.map((key) => ({ op: "get", key })),
-  );
-  expectValues(results.map(lengthOf), span);
+  // A final write makes the node hold all results before it responds.
+  const write = pick(call.random, [[], [{ op: "put", key: "scratch/batch", value: "written" }]]);
+  const results = await batch(call.link, [...span.keys.map((key) => ({ op: "get", key })), ...write]);
+  expectValues(results.slice(0, span.count).map(lengthOf), span);
 }
 
 async function batchPut(call: Call): Promise<void> {

@@ -36,7 +36,7 @@ export interface BodyOptions {
 
 /** The whole body, or a stream that encodes the rest of a large body as fast as the client reads. */
 export async function bodyOfParts(
-  parts: AsyncIterator<Uint8Array> | Iterator<Uint8Array>,
+  parts: AsyncIterator<Uint8Array>,
   { memory, assembledBytesMax, sourceBytes }: BodyOptions,
 ): Promise<Uint8Array | ReadableStream<Uint8Array>> {
   const first: Uint8Array[] = [];

@@ -97,9 +97,22 @@ export function serviceLimitsFor(memoryLimitBytes: number): ServiceLimits {
   };
 }
 
-/** The size of a page that this node reads for a longer response, and of a response that it assembles at once. Bytes. */
-export function pieceSizesOf({ workBytesMax }: ServiceLimits): { readonly page: number; readonly assembled: number } {
-  return { page: Math.min(rangePageBytesMax, workBytesMax / 64), assembled: workBytesMax / 64 };
+/** Bytes. */
+interface PieceSizes {
+  /** A page that this node reads for a longer response. */
+  readonly page: number;
+  /** A response that is assembled at once. */
+  readonly assembled: number;
+  /** The values of a batch's gets that are read at once. */
+  readonly gets: number;
+}
+
+export function pieceSizesOf({ workBytesMax, readBytesMax }: ServiceLimits): PieceSizes {
+  return {
+    page: Math.min(rangePageBytesMax, workBytesMax / 64),
+    assembled: workBytesMax / 64,
+    gets: Math.min(readBytesMax / 2, workBytesMax / 16),
+  };
 }
 
 /**

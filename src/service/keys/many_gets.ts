@@ -1,61 +1,79 @@
-/** Gets many keys at one revision, in pieces if their values do not fit into memory together. */
-import type { ByteReader } from "../../lib/byte_reader.ts";
+/** Gets many keys, in pieces if their values would take much of the memory budget together. */
+import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { mark, pageSize } from "../../lib/simulation.ts";
-import { QueryCursor, writeGetAt } from "../../wire/mod.ts";
+import { mark } from "../../lib/simulation.ts";
+import { QueryCursor, readGetResponse, writeGetAt } from "../../wire/mod.ts";
 import { type Batch, type Call, newestRevision, submit } from "../call.ts";
 import { pieceSizesOf } from "../limits.ts";
 import { isResponseTooLarge } from "../errors.ts";
 
-/**
- * Yields the responses to `gets`, which are linearizable gets of the current revision. The memory of each piece returns
- * to the call's reservation when the next piece is requested.
- */
-export async function* getInPieces(call: Call, gets: Batch): AsyncGenerator<ByteReader, void, void> {
-  const { node, group, limits } = call.context;
-  const isTooLarge = gets.count > 1 && node.responseBytesOf(group, gets.body) > limits.readBytesMax / 2;
-  const whole = isTooLarge ? null : await read(call, gets);
-  if (whole !== null) return yield* lend(call, whole);
-  mark("batch: gets read in pieces");
-  const revision = await newestRevision(call);
-  const keys: Uint8Array[] = [];
-  for (const cursor = new QueryCursor(gets.body); cursor.next();) {
-    const query = cursor.decode();
-    if (query.kind === "get") keys.push(query.key);
+/** All pieces are read at one revision. If that is compacted meanwhile, the rest is read at the newest revision. */
+export class ManyGets {
+  /** The keys that remain; null before the first piece. */
+  private keys: Uint8Array[] | null = null;
+  private revision: number | null = null;
+  private keysPerPiece = 1;
+
+  /** `gets` are linearizable gets of the current revision. */
+  constructor(private readonly gets: Batch) {}
+
+  /** The responses to one or more of the remaining gets. They count in the call's reservation. */
+  async next(call: Call): Promise<ByteReader> {
+    if (this.keys === null) {
+      const whole = await readIfSmall(call, this.gets);
+      if (whole !== null) return whole;
+      mark("batch: gets read in pieces");
+      this.keys = keysOf(this.gets);
+    }
+    for (;;) {
+      try {
+        const piece = await this.readPiece(call, this.keys);
+        if (piece !== null) return piece;
+      } catch (error) {
+        const isCompacted = error instanceof ProaError && error.code === "COMPACTED";
+        if (!isCompacted || call.context.clock.now() >= call.deadline) throw error;
+        this.revision = null;
+      }
+    }
   }
-  for (let count = pageSize(8); keys.length > 0;) {
+
+  /** Removes the keys that it has read. Null if the piece was too large. Throws COMPACTED. */
+  private async readPiece(call: Call, keys: Uint8Array[]): Promise<ByteReader | null> {
+    const revision = (this.revision ??= await newestRevision(call));
+    const some = keys.slice(0, this.keysPerPiece);
     const writer = new ByteWriter();
-    const some = keys.slice(0, count);
     for (const key of some) writeGetAt(writer, { key, revision });
-    const piece = await read(call, { ...gets, count: some.length, body: writer.peek() });
-    const isSmall = piece !== null && piece.responses.remaining < pieceSizesOf(limits).page;
-    count = piece === null ? Math.ceil(some.length / 2) : isSmall ? 2 * count : count;
-    if (piece === null) continue;
+    const piece = await readIfSmall(call, { ...this.gets, count: some.length, body: writer.peek() });
+    if (piece === null) {
+      this.keysPerPiece = Math.ceil(some.length / 2);
+      return null;
+    }
+    const bytes = piece.bytes(piece.remaining);
+    for (const reader = new ByteReader(bytes); reader.remaining > 0;) readGetResponse(reader);
+    if (2 * bytes.length <= pieceSizesOf(call.context.limits).gets) this.keysPerPiece *= 2;
     keys.splice(0, some.length);
-    yield* lend(call, piece);
+    return new ByteReader(bytes);
   }
 }
 
-interface Piece {
-  readonly responses: ByteReader;
-  /** What the call's reservation holds for it. */
-  readonly heldBytes: number;
-}
-
-/** Null if fewer gets may succeed. */
-async function read(call: Call, gets: Batch): Promise<Piece | null> {
-  const before = call.memory?.bytes ?? 0;
+/** Null if fewer gets should be read at once. */
+async function readIfSmall(call: Call, gets: Batch): Promise<ByteReader | null> {
+  const { node, group, limits } = call.context;
+  if (gets.count > 1 && node.responseBytesOf(group, gets.body) > pieceSizesOf(limits).gets) return null;
   try {
-    const responses = await submit(call, gets, (all) => all.copy());
-    return { responses, heldBytes: (call.memory?.bytes ?? 0) - before };
+    return await submit(call, gets, (all) => all.copy());
   } catch (error) {
     if (gets.count > 1 && error instanceof ProaError && isResponseTooLarge(error)) return null;
     throw error;
   }
 }
 
-function* lend({ memory }: Call, { responses, heldBytes }: Piece): Generator<ByteReader, void, void> {
-  yield responses;
-  memory?.give(heldBytes);
+function keysOf({ body }: Batch): Uint8Array[] {
+  const keys: Uint8Array[] = [];
+  for (const cursor = new QueryCursor(body); cursor.next();) {
+    const query = cursor.decode();
+    if (query.kind === "get") keys.push(query.key);
+  }
+  return keys;
 }

@@ -1,16 +1,14 @@
 /** Batches, which run many operations in order with a result for each, and transactions. */
-import { batchOperation, type BatchResult, resultJson } from "../../../client/keys/batch_operations.ts";
-import type { Operation } from "../../../client/operation.ts";
-import { runsOf } from "../../../client/rpc/runs.ts";
-import { ByteWriter } from "../../../lib/byte_writer.ts";
+import { batchOperation } from "../../../client/keys/batch_operations.ts";
 import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
-import { submit } from "../../../service/call.ts";
-import { getInPieces } from "../../../service/keys/many_gets.ts";
-import { mapInSlices, spend, weightOf } from "../../../service/slices.ts";
+import { remainingMs } from "../../../service/call.ts";
+import { pieceSizesOf } from "../../../service/limits.ts";
+import { concatInSlices, mapInSlices } from "../../../service/slices.ts";
+import { type BatchItem, BatchResults } from "./batch_results.ts";
 import type { Exchange } from "../request/exchange.ts";
-import { jsonPartsResponse, largeJsonResponse, warnAbout } from "../request/responses.ts";
+import { encodedJsonResponse, largeJsonResponse, warnAbout } from "../request/responses.ts";
 import { txnOfJson, txnResultJson } from "./txn_json.ts";
 import { runTransaction } from "../../../service/keys/keys.ts";
 import { idempotent } from "./idempotency.ts";
@@ -29,32 +27,62 @@ export const batchHandlers = routeHandlers({
   },
 });
 
+/** All writes run before the response begins, because they must not depend on whether the client reads it. */
 async function runBatch(exchange: Exchange, json: unknown): Promise<ServerResponse> {
   const { limits } = exchange.context;
-  const operations = await operationsOf(json, exchange);
-  const response: BatchResponse = { results: [], bytesLeft: limits.batchResponseBytesMax };
-  for (const run of runsOf(operations)) await runOne(exchange, run, response);
-  const parts = [Buffer.from('{"results":['), ...response.results, Buffer.from("]}\n")];
-  return jsonPartsResponse(
-    exchange,
-    parts.values(),
-    parts.reduce((sum, { length }) => sum + length, 0),
+  const timeoutMs = remainingMs(exchange);
+  const results = new BatchResults(await operationsOf(json, exchange), limits.batchResponseBytesMax);
+  const parts: Uint8Array[] = [];
+  const isSmall = (): boolean => bytesOf(parts) <= pieceSizesOf(limits).assembled;
+  while (results.hasWritesLeft || (!results.isComplete && isSmall())) await results.appendNext(exchange, parts);
+  if (!isSmall()) return encodedJsonResponse(exchange, streamResults(exchange, results, parts, timeoutMs));
+  exchange.memory.add(2 * bytesOf(parts));
+  return encodedJsonResponse(exchange, await concatInSlices(parts));
+}
+
+/** Sends `parts`, and runs the remaining gets as the client reads. Each piece of them may take `timeoutMs`. */
+function streamResults(
+  exchange: Exchange,
+  results: BatchResults,
+  parts: Uint8Array[],
+  timeoutMs: number,
+): ReadableStream<Uint8Array> {
+  const { clock, memory: budget } = exchange.context;
+  const memory = budget.open(exchange.memory.work); // the reservation of the call ends when the response begins
+  exchange.memory.give(bytesOf(parts));
+  memory.add(bytesOf(parts));
+  memory.handOver();
+  return new ReadableStream<Uint8Array>(
+    {
+      async pull(controller) {
+        if (parts.length === 0 && !results.isComplete) {
+          try {
+            await results.appendNext({ ...exchange, memory, deadline: clock.now() + timeoutMs }, parts);
+          } catch (error) {
+            memory.close();
+            throw error;
+          }
+          if (memory.isClosed) return;
+          memory.handOver();
+        }
+        const part = parts.shift();
+        memory.give(part?.length ?? 0);
+        if (part !== undefined) return controller.enqueue(part);
+        memory.close();
+        controller.close();
+      },
+      cancel: () => memory.close(),
+    },
+    { highWaterMark: 0 },
   );
 }
 
-interface BatchResponse {
-  /** The JSON text of each result, with the comma before it. */
-  readonly results: Uint8Array[];
-  /** Negative once a read has exceeded the limit. Later reads fail without running; writes still run. */
-  bytesLeft: number;
-}
-
-interface Item {
-  readonly operation: Operation<BatchResult>;
+function bytesOf(parts: readonly Uint8Array[]): number {
+  return parts.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Parses all operations before any runs, so that an invalid request has no effect. */
-async function operationsOf(value: unknown, exchange: Exchange): Promise<readonly Item[]> {
+async function operationsOf(value: unknown, exchange: Exchange): Promise<readonly BatchItem[]> {
   const [operationsMax, warn] = [exchange.context.limits.queriesMax, warnAbout(exchange)];
   const operations = isRecord(value) ? value["ops"] : undefined;
   if (!isRecord(value) || !Array.isArray(operations) || Object.keys(value).length !== 1) {
@@ -73,38 +101,4 @@ async function operationsOf(value: unknown, exchange: Exchange): Promise<readonl
       throw error.with({ message: `${error.message} (operation ${at + 1} of the batch; nothing was run)` });
     }
   });
-}
-
-async function runOne(exchange: Exchange, run: readonly Item[], response: BatchResponse): Promise<void> {
-  const kind = run[0]?.operation.kind ?? "read";
-  const end = response.results.length + run.length;
-  const writer = new ByteWriter();
-  for (const { operation } of run) operation.encode(writer);
-  const charge = (text: string): string => {
-    if (kind === "write" || (response.bytesLeft -= Buffer.byteLength(text)) >= 0) return text;
-    const reason = `the response to the batch exceeds ${exchange.context.limits.batchResponseBytesMax} bytes`;
-    throw new ProaError("TOO_LARGE", `Cannot get: ${reason}`, { hint: "read the remaining keys in another batch" });
-  };
-  const add = (text: string): void => {
-    const part = Buffer.from(response.results.length > 0 ? `,${text}` : text);
-    response.results.push(part);
-    exchange.memory.add(part.length);
-  };
-  try {
-    charge("");
-    const batch = { kind, consistency: "linearizable", count: run.length, body: writer.peek() } as const;
-    const pieces =
-      kind === "read" ? getInPieces(exchange, batch) : [await submit(exchange, batch, (all) => all.copy())];
-    const operations = run.values();
-    for await (const reader of pieces) {
-      for (let next; reader.remaining > 0 && (next = operations.next()).done !== true;) {
-        const text = charge(JSON.stringify(resultJson(next.value.operation.decode(reader))));
-        add(text);
-        await spend(1 + weightOf(text));
-      }
-    }
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    while (response.results.length < end) add(JSON.stringify(resultJson({ ok: false, error })));
-  }
 }

@@ -68,18 +68,16 @@ export function jsonResponse(from: Responder, options: ResponseOptions, value: u
 export async function largeJsonResponse(exchange: Exchange, value: unknown): Promise<ServerResponse> {
   if (!isHeavy(value)) return jsonResponse(exchange.context, { status: 200 }, value);
   // The reservation has room for each result of the store, and for as much again.
-  return jsonPartsResponse(exchange, jsonParts(value, "\n"), exchange.memory.bytes / 2);
+  const { context, memory } = exchange;
+  const options = { memory, assembledBytesMax: pieceSizesOf(context.limits).assembled, sourceBytes: memory.bytes / 2 };
+  return encodedJsonResponse(exchange, await bodyOfParts(jsonParts(value, "\n"), options));
 }
 
-/** A response with status 200 whose JSON comes in parts. Their source holds `sourceBytes` until the last part. */
-export async function jsonPartsResponse(
-  { context, memory }: Exchange,
-  parts: Parameters<typeof bodyOfParts>[0],
-  sourceBytes: number,
-): Promise<ServerResponse> {
+export function encodedJsonResponse(
+  { context }: Exchange,
+  body: Uint8Array | ReadableStream<Uint8Array>,
+): ServerResponse {
   const headers = { ...viewHeaders(context), "content-type": "application/json" };
-  const assembledBytesMax = pieceSizesOf(context.limits).assembled;
-  const body = await bodyOfParts(parts, { memory, assembledBytesMax, sourceBytes });
   return new ServerResponse(body, {
     headers: body instanceof ReadableStream ? { ...headers, ...chunkedHeaders } : headers,
   });

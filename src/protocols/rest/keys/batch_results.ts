@@ -1,0 +1,108 @@
+/** Runs the operations of a batch in order, and encodes their results as parts of the response. */
+import { type BatchResult, resultJson } from "../../../client/keys/batch_operations.ts";
+import type { Operation } from "../../../client/operation.ts";
+import { runsOf } from "../../../client/rpc/runs.ts";
+import { assert } from "../../../lib/assert.ts";
+import type { ByteReader } from "../../../lib/byte_reader.ts";
+import { ByteWriter } from "../../../lib/byte_writer.ts";
+import { ProaError } from "../../../lib/errors.ts";
+import { type Call, remainingMs, submit } from "../../../service/call.ts";
+import { pieceSizesOf } from "../../../service/limits.ts";
+import { ManyGets } from "../../../service/keys/many_gets.ts";
+import { spend, weightOf } from "../../../service/slices.ts";
+
+export interface BatchItem {
+  readonly operation: Operation<BatchResult>;
+}
+
+/** Consecutive operations of one kind. */
+interface Run {
+  readonly kind: "read" | "write";
+  /** The operations that have no result yet. */
+  readonly items: BatchItem[];
+  gets?: ManyGets;
+}
+
+/** With less time than this, the errors of `timeoutCodes` say nothing about the cluster. */
+const lateMs = 500;
+const timeoutCodes: ReadonlySet<ProaError["code"]> = new Set(["NO_LEADER", "NO_QUORUM", "READ_TIMEOUT"] as const);
+
+export class BatchResults {
+  private readonly runs: Run[];
+  private separator = '{"results":[';
+  private readBytes = 0;
+
+  /** Once the results of gets exceed `readBytesMax`, later gets fail without running. Writes still run. */
+  constructor(
+    items: readonly BatchItem[],
+    private readonly readBytesMax: number,
+  ) {
+    this.runs = Array.from(runsOf(items), (run) => ({ kind: run[0]?.operation.kind ?? "read", items: [...run] }));
+  }
+
+  get isComplete(): boolean {
+    return this.runs.length === 0;
+  }
+
+  get hasWritesLeft(): boolean {
+    return this.runs.some(({ kind }) => kind === "write");
+  }
+
+  /** Runs one or more operations. The call's reservation grows by the size of the new parts. */
+  async appendNext(call: Call, parts: Uint8Array[]): Promise<void> {
+    const [run] = this.runs;
+    assert(run !== undefined, "a complete batch was continued");
+    let heldBytes = call.memory?.bytes ?? 0;
+    const add = (text: string): void => {
+      const part = Buffer.from(this.separator + text);
+      this.separator = ",";
+      run.items.shift();
+      parts.push(part);
+      heldBytes += part.length;
+      call.memory?.add(part.length);
+    };
+    const isLate = remainingMs(call) < lateMs && this.readBytes > pieceSizesOf(call.context.limits).gets;
+    try {
+      this.count(run, "");
+      const responses = await execute(call, run);
+      for (let [item] = run.items; item !== undefined; [item] = run.items) {
+        const text = JSON.stringify(resultJson(item.operation.decode(responses)));
+        this.count(run, text);
+        add(text);
+        await spend(1 + weightOf(text));
+        if (run.kind === "read" && responses.remaining === 0) break;
+      }
+    } catch (cause) {
+      if (!(cause instanceof ProaError)) throw cause;
+      const error = isLate && timeoutCodes.has(cause.code) ? lateError(run) : cause;
+      while (run.items.length > 0) add(JSON.stringify(resultJson({ ok: false, error })));
+    }
+    call.memory?.shrinkTo(heldBytes);
+    if (run.items.length === 0) this.runs.shift();
+    if (this.isComplete) parts.push(Buffer.from("]}\n"));
+  }
+
+  private count({ kind }: Run, result: string): void {
+    if (kind === "write" || (this.readBytes += Buffer.byteLength(result)) <= this.readBytesMax) return;
+    const reason = `the response to the batch exceeds ${this.readBytesMax} bytes`;
+    throw new ProaError("TOO_LARGE", `Cannot get: ${reason}`, { hint: "read the remaining keys in another batch" });
+  }
+}
+
+/** The responses to all writes of a run, or to its next gets. */
+function execute(call: Call, run: Run): Promise<ByteReader> {
+  if (run.gets !== undefined) return run.gets.next(call);
+  const { kind, items } = run;
+  const writer = new ByteWriter();
+  for (const { operation } of items) operation.encode(writer);
+  const batch = { kind, consistency: "linearizable", count: items.length, body: writer.peek() } as const;
+  if (kind === "write") return submit(call, batch, (all) => all.copy());
+  run.gets = new ManyGets(batch);
+  return run.gets.next(call);
+}
+
+function lateError({ kind }: Run): ProaError {
+  return new ProaError("OVERLOADED", `Cannot ${kind}: the earlier gets of the batch used up its timeout`, {
+    hint: "put large gets after the last write, or use a longer timeout",
+  });
+}
