@@ -16,8 +16,8 @@ export const sessionsMutants: readonly Mutant[] = [
     "sessions are not in the snapshot",
     {
       file: "src/store/images/sections.ts",
-      find: "listOf(sessions.items(), writeStoredResponse)",
-      replace: "listOf(sessions.items().slice(0, 0), writeStoredResponse)",
+      find: "const { items, close } = sessions.view();",
+      replace: "const { items, close } = { ...sessions.view(), items: [] };",
     },
     {
       file: "src/store/images/image.ts",

@@ -59,6 +59,22 @@ export class Sessions {
   private startIndexMin = 0;
   /** How many responses were ever saved. */
   private savedCount = 0;
+  /** The memory of all responses that were ever evicted. */
+  private evictedBytes = 0;
+  /** For each open view, oldest first: {@link evictedBytes} before its first response is evicted, and after its last. */
+  private readonly views = new Set<{ readonly start: number; readonly end: number }>();
+
+  /** The memory of the evicted responses that views still hold. */
+  get viewedBytes(): number {
+    let bytes = 0;
+    let countedEnd = 0;
+    for (const view of this.views) {
+      const end = Math.min(view.end, this.evictedBytes);
+      bytes += end - Math.max(view.start, countedEnd);
+      countedEnd = end;
+    }
+    return bytes;
+  }
 
   get floor(): number {
     return this.startIndexMin;
@@ -126,6 +142,7 @@ export class Sessions {
     session.responses.delete(seq);
     this.hash.subtract(hashOf(saved));
     this.bytes -= bytesOf(saved);
+    this.evictedBytes += bytesOf(saved);
     this.hash.subtract(hashOfNumbers([session.checksum, session.evictedSeq]));
     session.evictedSeq = Math.max(session.evictedSeq, seq);
     if (session.responses.size > 0) {
@@ -137,12 +154,15 @@ export class Sessions {
   }
 
   /** A point-in-time list of all responses, in order. */
-  items(): readonly SessionItem[] {
-    return Array.from({ length: this.queue.length }, (_, at) => {
+  view(): { readonly items: readonly SessionItem[]; readonly close: () => void } {
+    const span = { start: this.evictedBytes, end: this.evictedBytes + this.bytes };
+    this.views.add(span);
+    const items = Array.from({ length: this.queue.length }, (_, at) => {
       const { session, seq, answer } = this.queue.at(at);
       const { born, evictedSeq, name } = session;
       return { born, session: name.slice(name.indexOf("-") + 1), seq, evictedSeq, answer };
     });
+    return { items, close: () => void this.views.delete(span) };
   }
 
   /** Restores an item from an image. Call {@link restoreCounts} after the last one. */

@@ -47,7 +47,7 @@ export interface StoreMemory {
   readonly retained: number;
   /** The responses that are stored for repeated requests. */
   readonly responses: number;
-  /** The number of open snapshots, and about what they keep of the versions that have been replaced since they began. */
+  /** The number of open snapshots, and about what they keep of the versions and responses that the store has dropped. */
   readonly viewCount: number;
   readonly viewed: number;
   /** The buffer of key names, including deleted names that have not been removed yet. It cannot exceed 2 GiB. */

@@ -166,6 +166,7 @@ export class Store implements KeyValueStore {
     const { dataBytes, largeDataBytes, versions, history, table } = (this.restoring ?? this.state).keys;
     const large = this.storage?.segments.isEnabled === true ? versions.large : null;
     const segments = this.storage?.segments.bytes ?? 0;
+    const { viewCount, viewed } = this.state.keys.viewUsage;
     return {
       data: dataBytes,
       history: history.bytes,
@@ -173,7 +174,8 @@ export class Store implements KeyValueStore {
       pinnedHistory: history.bytes - (large === null ? 0 : history.largeBytes),
       retained: this.retained.bytes,
       responses: this.state.sessions.bytes,
-      ...this.state.keys.viewUsage,
+      viewCount,
+      viewed: viewed + this.state.sessions.viewedBytes,
       values: versions.heldBytes,
       names: table.keyBytesHeld,
       keyCount: this.restoring === null ? this.keyCount : table.size,

@@ -119,3 +119,35 @@ test("a request id round-trips through its text form", () => {
   for (const text of ["", "x", "1042", "1042-", "1042-a b", "1042-a.0", "-a", "99999999999999999-a"])
     expect(parseRequestId(text)).toBe(null);
 });
+
+test("evicted responses count once as the memory of the images that hold them", () => {
+  const store = new Store();
+  applyOne(store, { kind: "set", settings: { request_bytes: 1024 } });
+  let seq = 0;
+  const write = (count: number): void => {
+    for (let left = count; left > 0; left--) applyOne(store, once(++seq, [put("k", ""), put("l", "")]));
+  };
+  write(4);
+  const responseBytes = store.memory.responses / 4;
+  const older = store.image();
+  write(1);
+  const newer = store.image();
+  const held = [() => write(1), () => write(10), () => older.close(), () => newer.close()].map((step) => {
+    step();
+    return store.memory.viewed / responseBytes;
+  });
+  expect(held).toEqual([2, 5, 4, 0]);
+});
+
+test("an image buffers only a piece of a large response, and restores all of it", () => {
+  const store = new Store();
+  apply(store, put("k", "0123456789".repeat(1000)));
+  const then = Array.from({ length: 100 }, () => ({ kind: "get", key: "k" }));
+  const request = once(1, [{ kind: "txn", compare: [], then, else: [] }]);
+  const first = applyOne(store, request);
+  expect(store.memory.responses).toBeGreaterThan(1_000_000);
+  const image = store.image();
+  for (let slice = image.next(16_384); slice !== null; slice = image.next(16_384))
+    expect(slice.buffer.byteLength).toBeLessThan(300_000);
+  expect(applyOne(reopened(store), request)).toEqual(first);
+});

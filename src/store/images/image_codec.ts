@@ -225,14 +225,14 @@ export function readChangeHead(reader: ByteReader): ChangeHead {
 }
 
 /** Appends the stored response to a request with an id. */
-export function writeStoredResponse(writer: ByteWriter, { session, answer, born, seq, evictedSeq }: SessionItem): void {
+/** Also writes the name of the session. The response itself follows. */
+export function writeResponseHead(writer: ByteWriter, { session, answer, born, seq, evictedSeq }: SessionItem): void {
   writer.u8(session.length);
   writer.u32(answer.length);
   writer.u53(born);
   writer.u53(seq);
   writer.u53(evictedSeq);
   writer.latin1(session);
-  writer.bytes(answer);
 }
 
 export function readResponseHead(reader: ByteReader): ResponseHead {

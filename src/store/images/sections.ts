@@ -42,7 +42,7 @@ import {
   versionMetadataBytes,
   writeChange,
   writeLeaseState,
-  writeStoredResponse,
+  writeResponseHead,
   writeVersion,
 } from "./image_codec.ts";
 import type { VersionSink } from "./restored_versions.ts";
@@ -91,11 +91,7 @@ const sections: readonly Section[] = [
   { level: 0, capture: captureSettings, restore: restoreSettings },
   { level: 0, capture: captureKeys, restore: restoreKeys },
   { level: 0, capture: captureChanges, restore: restoreChanges },
-  {
-    level: 0,
-    capture: ({ sessions }) => listOf(sessions.items(), writeStoredResponse),
-    restore: restoreResponses,
-  },
+  { level: 0, capture: captureResponses, restore: restoreResponses },
   { level: 0, capture: ({ keys }) => listOf(keys.leases.items(), writeLeaseState), restore: restoreLeases },
   { level: featureLevels.users, capture: ({ level }) => listOf([level], u53.write), restore: restoreLevel },
   {
@@ -224,6 +220,26 @@ function restoreChanges({ versions, header: { compactedRevision, isCheckpoint } 
     },
     end: () => versions.finish(compactedRevision),
   };
+}
+
+/** A response can take megabytes, which every open image would otherwise buffer. */
+const responsePieceBytes = 64 * 1024;
+
+function captureResponses({ sessions }: StoreState): SectionWriter {
+  const { items, close } = sessions.view();
+  let next = 0;
+  let offset = 0;
+  const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
+    for (let item = items[next]; item !== undefined && !isFull(); item = items[next]) {
+      if (offset === 0) writeResponseHead(writer, item);
+      const end = Math.min(item.answer.length, offset + responsePieceBytes);
+      writer.copy(item.answer, offset, end);
+      offset = end < item.answer.length ? end : 0;
+      if (offset === 0) next++;
+    }
+    return next === items.length;
+  };
+  return { count: items.length, write, close };
 }
 
 function restoreResponses({ state: { sessions }, header }: Destination): ItemDecoder {
