@@ -40,6 +40,7 @@ import type { Disposals } from "../lib/disposals.ts";
 import { mentionsUsers, readCommitted, storeRules } from "./checks/store_rules.ts";
 import { authorityIn } from "../service/join/join_records.ts";
 import type { FileReport } from "../runtime/host_statistics.ts";
+import { suspendSlices } from "../service/slices.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 
 export interface StoreNode {
@@ -123,7 +124,7 @@ async function attachStore(
     cache,
     shrinkLog: (copyBytesMax) => storage.shrink(copyBytesMax),
     readMemoryLimit: () => (settings.isMemoryLimitDetected === true ? memoryLimit() : settings.memoryLimitBytes),
-    collectGarbage: () => runtime.collectGarbage(),
+    collectGarbage: () => collectAndIdle(runtime),
     ...(runtime.discardCode && { discardCode: throttledDiscard(runtime) }),
     retention: settings.etcdMember?.retention,
     residentBytes: () => process.memoryUsage.rss(),
@@ -248,6 +249,14 @@ function openPeerPortError(id: number): ProaError {
     reason: "open_peer_port",
     hint: "protect the port with --cluster-key-file or --cert, or accept the risk with --insecure",
   });
+}
+
+/** The allocator returns the free parts of its pages only while the event loop is idle. Milliseconds. */
+const idleMs = 20;
+
+function collectAndIdle(runtime: Pick<Runtime, "collectGarbage">): void {
+  runtime.collectGarbage();
+  suspendSlices(new Promise((resolve) => systemClock.at(systemClock.now() + idleMs, resolve)));
 }
 
 /** Hot code is compiled again at once, so discarding it more often would only slow the node down. Milliseconds. */

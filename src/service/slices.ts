@@ -19,11 +19,18 @@ const queuedWeightMin = sliceWeightMax / 8;
 const budget = new SharedBudget();
 let untimedWeight = 0;
 const waiting = new RingQueue<() => void>();
+let suspension: Promise<void> | null = null;
+
+/** Large requests take no further turn until `end`, unless they are suspended already. */
+export function suspendSlices(end: Promise<void>): void {
+  suspension ??= end.then(() => void (suspension = null));
+}
 
 /** Counts work, and reads the clock about once for each slice. Resolves in a later turn if the budget is spent. */
 export async function spend(weight: number): Promise<void> {
   if ((untimedWeight += weight) < sliceWeightMax / 2) return;
   untimedWeight = 0;
+  if (suspension !== null && weight >= queuedWeightMin) await suspension;
   if (!budget.isSpent() && weight < turnWeight) return;
   if (weight < queuedWeightMin) return budget.renewal ?? undefined;
   await new Promise<void>((resolve) => {

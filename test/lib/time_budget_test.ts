@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { nextTurn, eventLoop } from "../../src/lib/event_loop.ts";
 import { SharedBudget, TimeBudget } from "../../src/lib/time_budget.ts";
-import { mapInSlices, spend } from "../../src/service/slices.ts";
+import { mapInSlices, spend, suspendSlices } from "../../src/service/slices.ts";
 
 test("a budget starts with its first step, and again after a pause", async () => {
   let now = 100;
@@ -34,4 +34,16 @@ test("a step that weighs a whole budget is the only one in its turn", async () =
   setImmediate(() => (hasTurned = true));
   await spend(4096);
   expect(hasTurned).toBe(true);
+});
+
+test("a suspension holds back the slices of large requests, but not small steps", async () => {
+  const end = Promise.withResolvers();
+  suspendSlices(end.promise);
+  let isDone = false;
+  const large = spend(512).then(() => (isDone = true));
+  for (let step = 0; step < 1000; step++) await spend(1);
+  for (let turn = 0; turn < 5; turn++) await nextTurn(eventLoop);
+  const wasDone = isDone;
+  end.resolve();
+  expect([wasDone, await large]).toEqual([false, true]);
 });
