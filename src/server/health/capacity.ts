@@ -69,6 +69,8 @@ export class Capacity {
   /** The least resident memory besides the cache since the last forced collection, and the same without work in flight. */
   private collectedBytes = 0;
   private uncachedBytesMin = 0;
+  /** The most that the keys, the history and the stored responses took since the last forced collection. */
+  private storedBytesMax = 0;
   private work: WorkInFlight = { usedBytes: 0, peakBytes: 0 };
 
   constructor(
@@ -292,8 +294,13 @@ export class Capacity {
     // The memory of finished work returns only later. It raises no alarm, but clearing one on its account would flap.
     const workBytes = this.memoryAlarm === null ? peakBytes + slackBytes : usedBytes;
     const wouldAlarm = this.memoryAlarm === null && resident - workBytes > residentShares.alarm * limit;
-    if ((!isDue && !wouldAlarm) || this.isCacheShrinking) return resident - workBytes;
+    // A node that rejects puts allocates too little for the runtime to collect what the store has dropped.
+    const storedBytes = this.sum((memory) => pinnedBytes(memory) + memory.responses);
+    this.storedBytesMax = Math.max(this.storedBytesMax, storedBytes);
+    const mayClear = this.memoryAlarm !== null && this.storedBytesMax - storedBytes > residentShares.step * limit;
+    if ((!isDue && !wouldAlarm && !mayClear) || this.isCacheShrinking) return resident - workBytes;
     resources.collectGarbage();
+    this.storedBytesMax = storedBytes;
     const collected = resources.residentBytes();
     this.collectedBytes = collected - cachedBytes;
     this.uncachedBytesMin = Math.max(0, this.collectedBytes - usedBytes);

@@ -24,6 +24,7 @@ class Machine {
   diskBytes = 1024 * mebibyte;
   snapshotBytes = 0;
   compactions = 0;
+  collections = 0;
   readonly capacity: Capacity;
 
   constructor(readonly subject = new DiskStore()) {
@@ -43,7 +44,7 @@ class Machine {
       shrinkLog() {},
       readMemoryLimit: () => this.limit,
       residentBytes: () => this.otherBytes + cache.bytes,
-      collectGarbage() {},
+      collectGarbage: () => this.collections++,
     });
     this.measure();
   }
@@ -66,6 +67,24 @@ test("the memory alarm counts keys and the index, but no value that can be evict
   expect([machine.measure(), machine.subject.cache.bytes < 240_000]).toEqual([[], true]);
   expect(machine.fill(1650, 20).measure()).toEqual(["data_too_large"]); // only with 20 bytes for each large value
   expect(machine.capacity.alarms[0].message).not.toContain("upgrade");
+});
+
+test("during the memory alarm, garbage is collected once after the store has dropped its responses", () => {
+  const machine = new Machine();
+  const write = (seq: number) =>
+    machine.subject.apply({ kind: "once", id: { session: "s", born: 0, seq }, commands: [del("none")] });
+  for (let seq = 1; seq <= 300; seq++) write(seq);
+  machine.otherBytes = 900_000;
+  expect([...machine.measure(), ...machine.measure(), machine.collections]).toEqual([
+    "process_too_large",
+    "process_too_large",
+    1,
+  ]);
+  machine.subject.apply({ kind: "set", settings: { request_bytes: 1024 } });
+  write(301);
+  machine.measure();
+  machine.measure();
+  expect(machine.collections).toBe(2);
 });
 
 test("below feature level 7 every value counts, and the alarm names the upgrade", () => {
