@@ -41,6 +41,12 @@ const clearingShare = 0.95;
 const notableResponsesShare = 1 / 16;
 /** Below this limit, the compiled code is a notable part of the memory. */
 const discardLimitBytes = 1024 * mebibyte;
+/**
+ * Work above `workShare` of the limit leaves compiled code and fragmented pages behind, whatever its size. The runtime
+ * returns them slowly, so up to `share` of the limit raises no alarm for some measurements: two minutes, or less
+ * under heavy writes.
+ */
+const residue = { workShare: 0.01, share: 0.125, bytesMax: 32 * mebibyte, measurements: 120 };
 /** What a key costs beyond its name and value: in memory, and in a snapshot. */
 const keyMemoryBytes = 160;
 const keySnapshotBytes = 48;
@@ -71,6 +77,7 @@ export class Capacity {
   private uncachedBytesMin = 0;
   /** The most that the keys, the history and the stored responses took since the last forced collection. */
   private storedBytesMax = 0;
+  private measurementsSinceWork = Infinity;
   private work: WorkInFlight = { usedBytes: 0, peakBytes: 0 };
 
   constructor(
@@ -234,11 +241,20 @@ export class Capacity {
     return (limit - Math.min(overheadBytesMax, 0.6 * limit)) / residentFactor;
   }
 
+  /** The resident memory, without the recent work, above which the alarm is raised or stays. */
+  private get alarmBytes(): number {
+    const limit = this.memoryLimitBytes;
+    if (this.memoryAlarm !== null) return clearingShare * residentShares.alarm * limit;
+    const hasResidue = this.measurementsSinceWork < residue.measurements;
+    return residentShares.alarm * limit + (hasResidue ? Math.min(residue.bytesMax, residue.share * limit) : 0);
+  }
+
   private checkMemory(): Alarm | null {
     const { memoryLimitBytes: limit, memoryBudget: budget } = this;
     const hysteresis = this.memoryAlarm === null ? 1 : clearingShare;
     const used = this.sum(pinnedBytes);
     this.snapshotBytes = this.sum(snapshotBytes);
+    this.measurementsSinceWork = this.work.peakBytes > residue.workShare * limit ? 0 : this.measurementsSinceWork + 1;
     const resident = this.measureResident();
     const { cache } = this.resources;
     const retained = this.sum((memory) => memory.retained);
@@ -260,7 +276,7 @@ export class Capacity {
         "key_names_too_large",
         `has reached the limit of ${sizeText(namesBytesMax)} for the key names of one space`,
       );
-    if (awaitsCache || resident <= hysteresis * residentShares.alarm * limit) return null;
+    if (awaitsCache || resident <= this.alarmBytes) return null;
     const responses = this.sum((memory) => memory.responses);
     const hint = `, of which stored responses take ${sizeText(responses)} (see the setting request_bytes)`;
     const usage = `the process uses ${sizeText(resident)}${responses > notableResponsesShare * limit ? hint : ""}`;
@@ -293,7 +309,7 @@ export class Capacity {
     const isDue = resident > Math.max(stepBytes, Math.min(limit, postponedBytes));
     // The memory of finished work returns only later. It raises no alarm, but clearing one on its account would flap.
     const workBytes = this.memoryAlarm === null ? peakBytes + slackBytes : usedBytes;
-    const wouldAlarm = this.memoryAlarm === null && resident - workBytes > residentShares.alarm * limit;
+    const wouldAlarm = this.memoryAlarm === null && resident - workBytes > this.alarmBytes;
     // A node that rejects puts allocates too little for the runtime to collect what the store has dropped.
     const storedBytes = this.sum((memory) => pinnedBytes(memory) + memory.responses);
     this.storedBytesMax = Math.max(this.storedBytesMax, storedBytes);

@@ -87,6 +87,19 @@ test("during the memory alarm, garbage is collected once after the store has dro
   expect(machine.collections).toBe(2);
 });
 
+test("what large requests leave behind raises the alarm only if it is too much, or stays", () => {
+  const measurementsUntilAlarm = (otherBytes: number): number => {
+    const machine = new Machine();
+    const work = { usedBytes: 0, peakBytes: 20_000 };
+    machine.capacity.makeRoomFor(work);
+    machine.measure();
+    work.peakBytes = 0;
+    machine.otherBytes = otherBytes;
+    return Array.from({ length: 200 }, () => machine.measure().length).indexOf(1) + 1;
+  };
+  expect([910_000, 980_000].map(measurementsUntilAlarm)).toEqual([120, 1]);
+});
+
 test("below feature level 7 every value counts, and the alarm names the upgrade", () => {
   const machine = new Machine(new DiskStore(new MemoryDisk(false))).fill(20, 20_000);
   expect(machine.measure()).toEqual(["data_too_large"]);
@@ -234,6 +247,7 @@ test("recent work raises no alarm, and a small node discards its compiled code b
     return [process.discards, capacity.alarms.length];
   };
   expect(measure(1.9e8, 2e7)).toEqual([0, 0]);
+  for (let count = 1; count < 120; count++) expect(measure(1.9e8, 0)).toEqual([0, 0]); // what the work left behind
   expect(measure(1.9e8, 0)).toEqual([1, 0]);
   expect(measure(1.9e8, 0)).toEqual([2, 1]);
   expect(measure(1.9e8, 2e7)[1]).toBe(1);
