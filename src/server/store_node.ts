@@ -35,7 +35,7 @@ import { localAddressOf } from "../api/listen_address.ts";
 import { memoryLimit } from "../runtime/memory_limit.ts";
 import { threadPoolSize } from "../runtime/thread_pool.ts";
 import { ProaError } from "../lib/errors.ts";
-import { sleep } from "../lib/sleep.ts";
+import { pause, sleep } from "../lib/sleep.ts";
 import type { Disposals } from "../lib/disposals.ts";
 import { mentionsUsers, readCommitted, storeRules } from "./checks/store_rules.ts";
 import { authorityIn } from "../service/join/join_records.ts";
@@ -256,7 +256,7 @@ const idleMs = 20;
 
 function collectAndIdle(runtime: Pick<Runtime, "collectGarbage">): void {
   runtime.collectGarbage();
-  suspendSlices(new Promise((resolve) => systemClock.at(systemClock.now() + idleMs, resolve)));
+  suspendSlices(pause(systemClock, idleMs));
 }
 
 /** Hot code is compiled again at once, so discarding it more often would only slow the node down. Milliseconds. */
