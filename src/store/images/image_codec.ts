@@ -224,8 +224,7 @@ export function readChangeHead(reader: ByteReader): ChangeHead {
   };
 }
 
-/** Appends the stored response to a request with an id. */
-/** Also writes the name of the session. The response itself follows. */
+/** Appends the head of a stored response and the name of its session. The caller appends the response itself. */
 export function writeResponseHead(writer: ByteWriter, { session, answer, born, seq, evictedSeq }: SessionItem): void {
   writer.u8(session.length);
   writer.u32(answer.length);
