@@ -332,6 +332,12 @@ export class HttpClient {
       kind === "read"
         ? status === 503 || status === 504
         : error.applied === "no" && (status === 503 || headers.has("Retry-After"));
+    // An id that this client generated can be replaced, as long as no earlier attempt can have been applied.
+    const hasOwnId = kind === "identified" && state.request.once?.id === undefined;
+    if (error.code === "REQUEST_EXPIRED" && hasOwnId && !state.attempts.isUncertain) {
+      state.id = null;
+      return rejectionFailure(error);
+    }
     if (!isTransient && storeResultCodes.has(error.code)) throw error;
     requireRetry(state, endpoint, { kind: "refused", error, isTransient });
     // A node that waited for a leader used up the time that it was given, which says nothing about its speed.
