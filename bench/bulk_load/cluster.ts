@@ -61,9 +61,6 @@ export class Cluster {
     for (const member of this.members) await this.untilServing(member);
     if (product === "proa") {
       await retry("create a space", () => this.proa(["space", "create", sideSpace, "--voters=1,2"]));
-      // As docs/operating/sizing.md advises. Every member stores these responses, so they cannot follow its own limit.
-      for (const space of this.spaces)
-        await this.proa(["cluster", "set", `request_bytes=${limitBytes / 32}`, `--space=${space}`]);
     }
     if (isSecure) await this.addQuietUser();
   }

@@ -170,6 +170,11 @@ export const wholeNodeMutants: readonly Mutant[] = [
     find: "=== waiter.revision)) return false;",
     replace: "=== waiter.revision)) void 0;",
   }),
+  mutant("an eviction drops every response", {
+    file: "src/store/commands.ts",
+    find: "state.sessions.saved - decodeEvict(command.body())",
+    replace: "0",
+  }),
   mutant(
     "the backup of a space is stale",
     { file: "src/service/backup/backup_stream.ts", find: "list.map(probe)", replace: "[]" },

@@ -15,6 +15,7 @@ import {
   createdSpace,
   decodeAsUser,
   decodeCompact,
+  decodeEvict,
   decodeLease,
   decodeLevel,
   decodeOnce,
@@ -40,6 +41,7 @@ import { applyLease, type LeaseOutcome } from "./lease_commands.ts";
 import { firstUnwritable, mayRenew } from "./lease_permissions.ts";
 import { noRow, type Row } from "./memory/mod.ts";
 import { deleteRange } from "./range_delete.ts";
+import type { SessionLimits } from "./sessions.ts";
 import { Spaces } from "./spaces.ts";
 import type { StoreState } from "./store_state.ts";
 import { applyTxn } from "./txn.ts";
@@ -130,6 +132,11 @@ function* applyCompoundCommand(
       raiseLevel(state, featureLevels.time);
       keys.times.record(keys.revision + 1, decodeTime(command.body()));
       break;
+    case "evict": {
+      const responsesMax = Math.max(0, state.sessions.saved - decodeEvict(command.body()));
+      yield* evictResponses(state, { responsesMax, bytesMax: Infinity }, budget);
+      break;
+    }
     case "level":
       raiseLevel(state, decodeLevel(command.body()));
       break;
@@ -259,17 +266,20 @@ function* applyOnce(state: StoreState, body: Uint8Array, result: MutableResult, 
       return;
     case "new": {
       const { settings, sessions } = state;
-      const { budget } = context;
       result.body = yield* runAll(state, request, context);
       sessions.save(once, result.body);
       const limits = { responsesMax: settings.request_answers, bytesMax: settings.request_bytes };
-      for (let { stepLimit } = budget; sessions.evictExcess(limits, stepLimit); { stepLimit } = budget)
-        if (budget.spendAndCheck(stepLimit)) yield;
+      yield* evictResponses(state, limits, context.budget);
       return;
     }
     default:
       unreachable(lookup);
   }
+}
+
+function* evictResponses({ sessions }: StoreState, limits: SessionLimits, budget: WorkBudget): Work {
+  for (let { stepLimit } = budget; sessions.evictExcess(limits, stepLimit); { stepLimit } = budget)
+    if (budget.spendAndCheck(stepLimit)) yield;
 }
 
 /** The results of commands that read nothing are never larger than this multiple of the commands. */

@@ -1,8 +1,8 @@
 /**
  * Stores the responses to requests with an id, so that a retry gets the same response and is not applied again (rule
- * C1). Responses are evicted in arrival order, by count and size alone, so that all nodes evict the same ones. A
- * request that may have been evicted is rejected. This includes any unknown session that began no later than an evicted
- * session.
+ * C1). Responses are evicted in arrival order, by the settings and by log commands alone, so that all nodes evict the
+ * same ones. A request that may have been evicted is rejected. This includes any unknown session that began no later
+ * than an evicted session.
  */
 import { crc32 } from "../lib/checksum.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
@@ -117,6 +117,14 @@ export class Sessions {
     const exceedsLimits = (): boolean => queue.length > responsesMax || (this.bytes > bytesMax && queue.length > 1);
     for (let left = count; left > 0 && exceedsLimits(); left--) this.forget();
     return exceedsLimits();
+  }
+
+  /** The number up to which responses must be evicted, so that the others take at most `bytesMax`. */
+  evictionToFit(bytesMax: number): number {
+    const { queue } = this;
+    let count = 0;
+    for (let { bytes } = this; bytes > bytesMax && count < queue.length; count++) bytes -= bytesOf(queue.at(count));
+    return this.savedCount - queue.length + count;
   }
 
   private add({ answer, evictedSeq, ...id }: SessionItem): void {

@@ -15,6 +15,7 @@ import type { ValueLoad } from "./memory/mod.ts";
 import type { RevisionTimes } from "./revision_times.ts";
 import type { Settings } from "../wire/mod.ts";
 import type { StoreFiles } from "./store_files.ts";
+import type { Sessions } from "./sessions.ts";
 import type { Spaces } from "./spaces.ts";
 import type { RetainedChanges } from "./views/mod.ts";
 
@@ -98,6 +99,8 @@ export interface KeyValueStore {
   readonly settings: Settings;
   /** The times of revisions. Includes the effects of an entry that is partly applied. */
   readonly times: Pick<RevisionTimes, "newestSecond" | "isContradicted" | "secondOf" | "writtenBy">;
+  /** The stored responses to requests with an id. Includes the effects of an entry that is partly applied. */
+  readonly responses: Pick<Sessions, "bytes" | "evictionToFit">;
   /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
   /** The changes of keys since the store was created or loaded. For metrics only: replicas differ in them. */

@@ -162,6 +162,10 @@ export class Store implements KeyValueStore {
     return this.state.keys.changeCounts;
   }
 
+  get responses(): KeyValueStore["responses"] {
+    return this.state.sessions;
+  }
+
   get memory(): StoreMemory {
     const { dataBytes, largeDataBytes, versions, history, table } = (this.restoring ?? this.state).keys;
     const large = this.storage?.segments.isEnabled === true ? versions.large : null;

@@ -155,6 +155,15 @@ export const commandTable = {
     body: loggedSecond,
     describe: (second) => ({ fields: { time: timeText(1000 * second) }, text: `time ${timeText(1000 * second)}` }),
   }),
+  /** Evicts the stored responses up to this number. Responses are numbered from 1, in the order in which they were stored. */
+  evict: define({
+    number: 23,
+    level: featureLevels.eviction,
+    sender: "leader",
+    action: "evict stored responses",
+    body: u53,
+    describe: (number) => ({ fields: { up_to: number }, text: `evict responses up to number ${number}` }),
+  }),
 } as const satisfies Record<string, CommandDefinition | HandWritten>;
 
 export type CommandKind = keyof typeof commandTable;
@@ -168,6 +177,7 @@ export const writeRules = writerOf(commandTable.rules);
 export const writeSpaceChange = writerOf(commandTable.space);
 export const writeRecordChanges = writerOf(commandTable.records);
 export const writeTime = writerOf(commandTable.time);
+export const writeEvict = writerOf(commandTable.evict);
 
 export const decodeCompact = decoderOf(commandTable.compact);
 export const decodeLease = decoderOf(commandTable.lease);
@@ -175,6 +185,7 @@ export const decodeLevel = decoderOf(commandTable.level);
 export const decodeSpaceChange = decoderOf(commandTable.space);
 export const decodeRecordChanges = decoderOf(commandTable.records);
 export const decodeTime = decoderOf(commandTable.time);
+export const decodeEvict = decoderOf(commandTable.evict);
 
 /** A writer does not know the cluster's level, so it leaves that check to the node. */
 const writerLimits: CommandLimits = { ...commandHardLimits, level: supportedLevel };

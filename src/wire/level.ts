@@ -27,6 +27,8 @@ export const featureLevels = {
   time: 6,
   /** Segments and checkpoints in data directories, and the request of a corrupt replica for a snapshot. */
   segments: 7,
+  /** The leader's eviction of stored responses. */
+  eviction: 8,
 } as const;
 
 /** The level of this build. */
@@ -41,6 +43,7 @@ const descriptions = [
   "encrypted backups, daily and weekly retention, and CA rotation",
   "times in the history, and the setting history_age",
   "values on disk, for data larger than memory",
+  "stored responses that fit the memory of every member",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */

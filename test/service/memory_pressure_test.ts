@@ -1,5 +1,6 @@
 /** What a cluster does when the memory of a member runs short. All times are virtual. */
 import { expect, test } from "bun:test";
+import { requestOf } from "../../src/api/build_request.ts";
 import { defaultSegmentLimits } from "../../src/storage/mod.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -73,4 +74,62 @@ test("while snapshots keep too many replaced versions, the newest download ends 
     (await snapshots.open(0, clock.now() + 5000)).close();
     await world.sleep(2000);
     expect(memory.usedBytes).toBe(0);
+  }));
+
+/** Stores a response of about 10 kB. */
+const readInWrite = { then: [{ get: "k" }, { delete: "none" }] };
+
+test("stored responses are evicted to what a follower's memory allows", () =>
+  inVirtualTime(inMemory, async ({ world, follower, newSession }) => {
+    world.stateOf(follower).memoryLimitBytes = smallLimitBytes;
+    await world.sleep(7000);
+    const { library } = newSession();
+    await library.put("k", value);
+    const sizes = [];
+    for (let count = 0; count < 100; count++) {
+      await library.txn(readInWrite);
+      sizes.push(follower.node.storeOf(0).memory.responses);
+    }
+    expect(Math.max(...sizes)).toBeLessThan(300_000);
+    expect(Math.min(...sizes.slice(30))).toBeGreaterThan(150_000);
+  }));
+
+test("stored responses are evicted only from feature level 8 on", () =>
+  inVirtualTime({ ...inMemory, level: 0 }, async ({ world, leader, newSession }) => {
+    const { library } = newSession();
+    await library.admin.raiseLevel(7);
+    await library.put("k", value);
+    for (let count = 0; count < 50; count++) await library.txn(readInWrite);
+    world.stateOf(leader).memoryLimitBytes = smallLimitBytes;
+    await world.sleep(7000);
+    expect(leader.node.storeOf(0).memory.responses).toBeGreaterThan(500_000);
+    await library.admin.raiseLevel(8);
+    await world.sleep(2000);
+    expect(leader.node.storeOf(0).memory.responses).toBeLessThan(300_000);
+  }));
+
+test("a command takes a new request id if its own has expired before the first attempt", () =>
+  inVirtualTime(async ({ leader, newSession }) => {
+    await newSession().http(leader, requestOf("PATCH /v1/settings", { body: { request_answers: 1 } }));
+    const { revision } = leader.node.storeOf(0);
+    const put = requestOf("PUT /v1/kv", { query: { key: "k" } });
+    const write = { ...put, operationName: "put k", once: { id: undefined } };
+    await Promise.all(Array.from({ length: 10 }, () => newSession().httpClient().write(write)));
+    expect(leader.node.storeOf(0).revision).toBe(revision + 10);
+  }));
+
+test("the responses of an idle space yield to new keys in another space", () =>
+  inVirtualTime(inMemory, async ({ world, leader, newSession }) => {
+    await newSession().library.admin.createSpace({ name: "s" });
+    for (const host of world.hosts) world.stateOf(host).memoryLimitBytes = smallLimitBytes;
+    const other = newSession({ space: "s" }).library;
+    await other.put("k", value);
+    for (let count = 0; count < 20; count++) await other.txn(readInWrite);
+    await world.sleep(7000);
+    const responses = () => leader.node.storeOf(leader.node.spaces.list[0].id).memory.responses;
+    expect(responses()).toBeGreaterThan(200_000);
+    const { library } = newSession();
+    for (let count = 0; count < 20; count++) await library.put(`k${count}`, value);
+    await world.sleep(3000);
+    expect(responses()).toBeLessThan(70_000);
   }));

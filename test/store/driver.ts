@@ -37,6 +37,7 @@ import {
   writeLeasesQuery,
   writeOnce,
   writePut,
+  writeEvict,
   writeRange,
   writeSet,
   writeTime,
@@ -53,6 +54,7 @@ export type TestCommand =
   | { readonly kind: "compact"; readonly revision: number; readonly retain?: boolean }
   | { readonly kind: "set"; readonly settings: Partial<Settings> }
   | { readonly kind: "lease"; readonly command: LeaseCommand }
+  | { readonly kind: "evict"; readonly upTo: number }
   | { readonly kind: "time"; readonly second: number }
   | TestTxn
   | TestOnce;
@@ -135,6 +137,9 @@ export function writeCommand(writer: ByteWriter, command: TestCommand): void {
       return;
     case "set":
       writeSet(writer, command.settings);
+      return;
+    case "evict":
+      writeEvict(writer, command.upTo);
       return;
     case "time":
       writeTime(writer, command.second);

@@ -40,6 +40,22 @@ test("a duplicate request returns the original result without effect, even after
   expect(onceResults(applyOne(store, once(1, [put("k", "6")], "t")))).toMatchObject([{ status: "ok", revision: 6 }]);
 });
 
+test("an eviction covers the responses up to its number, however late or often it is applied", () => {
+  let store = new Store();
+  const request = (seq: number) => once(seq, [put("k", "v")]);
+  for (const seq of [1, 2, 3, 4]) applyOne(store, request(seq));
+  const eviction = { kind: "evict", upTo: store.responses.evictionToFit(store.responses.bytes / 2) } as const;
+  applyOne(store, request(5));
+  for (let i = 0; i < 2; i++) {
+    applyOne(store, eviction);
+    const statuses = [1, 2, 3, 4, 5].map((seq) => applyOne(store, request(seq)).status);
+    expect(statuses).toEqual(["requestExpired", "requestExpired", "ok", "ok", "ok"]);
+    store = reopened(store);
+  }
+  applyOne(store, { kind: "evict", upTo: 99 });
+  expect([applyOne(store, request(5)).status, store.responses.bytes, store.revision]).toEqual(["requestExpired", 0, 6]);
+});
+
 test("a request whose result was evicted is rejected and never executed again", () => {
   const store = new Store();
   applyOne(store, { kind: "set", settings: { request_answers: 3 } });

@@ -1,6 +1,6 @@
 /** Watches this node's disk and memory, sizes the cache, raises an alarm before either runs out, and reclaims disk space. */
 import type { Alarm, AlarmCause } from "../../lib/alarms.ts";
-import type { Node, NodeHealth, WorkInFlight } from "../../store/groups/mod.ts";
+import type { Node, NodeHealth, Room, WorkInFlight } from "../../store/groups/mod.ts";
 import type { StoreMemory, ValueCache } from "../../store/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { dataFolders, type DiskSpace, type Volume } from "../../storage/mod.ts";
@@ -33,6 +33,8 @@ const residentFactor = 1.35;
 const residentShares = { cache: 0.72, collect: 0.75, step: 0.03, work: 0.1, pressure: 0.78, alarm: 0.85, serial: 0.92 };
 /** The history is shortened when the store reaches the first share of its budget, but not below the second. */
 const historyShares = { pressure: 0.9, kept: 0.05 };
+/** Stored responses are evicted under the same pressure, but not below this share of the limit. */
+const keptResponsesShare = 1 / 32;
 /** The cache fills the budget up to the first share, and keeps the second however much the keys take. */
 const cacheShares = { filled: 0.8, kept: 0.02 };
 /** The memory alarm clears at this share of the threshold that raised it. */
@@ -134,22 +136,20 @@ export class Capacity {
     };
   }
 
-  /** The most pinned history that any one group may hold. Groups with a small history leave their share to the others. */
-  historyBytesMax(): number {
-    const { node, memoryBudget: budget } = this;
-    const sizes = node.hostedGroups.map((group) => node.storeOf(group).memory.pinnedHistory).sort((a, b) => a - b);
-    const historyBytes = sizes.reduce((sum, size) => sum + size, 0);
-    const spareBytes = Math.min(
-      historyShares.pressure * budget - this.sum(pinnedBytes),
-      residentShares.pressure * this.memoryLimitBytes - this.uncachedBytesMin,
-    );
-    let room = Math.max(historyBytes + spareBytes, historyShares.kept * budget);
-
-    for (const [at, size] of sizes.slice(0, -1).entries()) {
-      if (size * (sizes.length - at) > room) return Math.floor(room / (sizes.length - at));
-      room -= size;
-    }
-    return Math.floor(room);
+  /** The responses get only what the keys and the history leave of the budget. */
+  room(): Room {
+    const { node, memoryLimitBytes: limit, memoryBudget: budget } = this;
+    const memories = node.hostedGroups.map((group) => node.storeOf(group).memory);
+    const histories = memories.map(({ pinnedHistory }) => pinnedHistory);
+    const responses = memories.map((memory) => memory.responses);
+    const budgetSpareBytes = historyShares.pressure * budget - sumOf(memories.map(pinnedBytes));
+    const residentSpareBytes = residentShares.pressure * limit - this.uncachedBytesMin;
+    const historyBytes = sumOf(histories) + Math.min(budgetSpareBytes, residentSpareBytes);
+    const responseBytes = Math.min(budgetSpareBytes, sumOf(responses) + residentSpareBytes);
+    return {
+      historyBytesMax: fairShare(histories, Math.max(historyBytes, historyShares.kept * budget)),
+      responseBytesMax: fairShare(responses, Math.max(responseBytes, keptResponsesShare * limit)),
+    };
   }
 
   hasRoomForSnapshot(group: GroupId): boolean {
@@ -335,6 +335,21 @@ export class Capacity {
     const { id: node } = this.node;
     return { kind: cause === "disk_low" ? "NOSPACE" : "NOMEMORY", node, message: `node ${node} ${text}`, cause };
   }
+}
+
+function sumOf(sizes: readonly number[]): number {
+  return sizes.reduce((sum, size) => sum + size, 0);
+}
+
+/** The most that any one group may hold of `totalBytes`. Groups that hold little leave their share to the others. */
+function fairShare(sizes: readonly number[], totalBytes: number): number {
+  const ascending = sizes.toSorted((a, b) => a - b);
+  let restBytes = totalBytes;
+  for (const [at, size] of ascending.slice(0, -1).entries()) {
+    if (size * (sizes.length - at) > restBytes) return Math.floor(restBytes / (sizes.length - at));
+    restBytes -= size;
+  }
+  return Math.floor(restBytes);
 }
 
 function bytesForNewFiles(volume: Volume | null): number {

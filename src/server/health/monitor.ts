@@ -1,7 +1,7 @@
 /** Exchanges health reports with the other nodes and keeps the list of active alarms. */
 import { type Alarm, blocksSpace, type HealthStatus, manualAlarmPrefix, stopsNode } from "../../lib/alarms.ts";
 import type { Logger } from "../../lib/logger.ts";
-import type { Clock, Node, NodeHealth } from "../../store/groups/mod.ts";
+import type { Clock, Node, NodeHealth, Room } from "../../store/groups/mod.ts";
 import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, type NodeId } from "../../raft/mod.ts";
 import type { Quarantine } from "../../storage/mod.ts";
 import { Capacity, type Resources } from "./capacity.ts";
@@ -72,7 +72,7 @@ export class HealthMonitor implements NodeHealth {
   private readonly startIndexes: ReadonlyMap<GroupId, number>;
   private memoryLimitReadAt: Millis;
   /** By group, for the groups that this node leads. */
-  private readonly historyLimits = new Map<GroupId, number>();
+  private readonly rooms = new Map<GroupId, Room>();
   private lastTick: { readonly at: Millis; readonly runningTime: Millis };
   private dueAt: Millis = Infinity;
   private cancelTimer: () => void = () => undefined;
@@ -137,9 +137,9 @@ export class HealthMonitor implements NodeHealth {
     this.unmeasuredBytes += payload.length;
     if (this.unmeasuredBytes < measureEveryBytes) return;
     this.unmeasuredBytes = 0;
-    this.historyLimits.clear();
+    this.rooms.clear();
     if (this.capacity.measure()) this.update();
-    if (this.node.hostedGroups.length > 1) this.options.clock.defer(() => this.shortenHistories());
+    if (this.node.hostedGroups.length > 1) this.options.clock.defer(() => this.reportPressure());
   }
 
   onReleased(): void {
@@ -150,30 +150,34 @@ export class HealthMonitor implements NodeHealth {
     return this.capacity.makeRoomFor(work);
   }
 
-  historyBytesMax(group: GroupId): number {
-    const known = this.historyLimits.get(group);
+  roomOf(group: GroupId): Room {
+    const known = this.rooms.get(group);
     if (known !== undefined) return known;
     const members = membersOf(this.node.inspect(group).membership);
-    const reported = this.livePeers.flatMap(([id, { report }]) =>
-      members.includes(id) ? (report.historyBytesMax ?? []) : [],
-    );
-    const bytes = Math.min(this.capacity.historyBytesMax(), ...reported);
-    this.historyLimits.set(group, bytes);
-    return bytes;
+    const room = this.leastRoom(this.livePeers.filter(([id]) => members.includes(id)));
+    this.rooms.set(group, room);
+    return room;
   }
 
-  /** An idle space does not check its own history, which other spaces may have left no room for. */
-  private shortenHistories(): void {
+  /** What fits into the memory of this node and of each of `peers`. */
+  private leastRoom(peers: readonly (readonly [NodeId, Peer])[]): Room {
+    const own = this.capacity.room();
+    const least = (name: keyof Room): number =>
+      Math.min(own[name], ...peers.map(([, { report }]) => report[name] ?? Infinity));
+    return { historyBytesMax: least("historyBytesMax"), responseBytesMax: least("responseBytesMax") };
+  }
+
+  /** An idle space does not check its own history and responses, which other spaces may have left no room for. */
+  private reportPressure(): void {
     const { node } = this;
     if (this.dueAt === -Infinity || this.quarantine !== null) return;
-    const reported = this.livePeers.flatMap(([, { report }]) => report.historyBytesMax ?? []);
-    const bytesMax = Math.min(this.capacity.historyBytesMax(), ...reported);
+    const { historyBytesMax: bytesMax, responseBytesMax } = this.leastRoom(this.livePeers);
     for (const group of new Set([0, ...node.ledGroups])) {
       const retention = group === 0 ? (this.options.retention ?? null) : null;
       const has = (kind: Alarm["kind"]): boolean =>
         this.detected.some((alarm) => alarm.kind === kind && this.capacityAlarmOf(group, [alarm]) !== null);
       const alarm = has("NOSPACE") ? "disk" : has("NOMEMORY") ? "memory" : null;
-      node.observeHistory(group, { bytesMax, alarm, retention });
+      node.observePressure(group, { bytesMax, responseBytesMax, alarm, retention });
     }
   }
 
@@ -200,7 +204,7 @@ export class HealthMonitor implements NodeHealth {
       this.memoryLimitReadAt = now;
       this.capacity.memoryLimitBytes = this.options.readMemoryLimit();
     }
-    this.historyLimits.clear();
+    this.rooms.clear();
     this.capacity.measure();
     this.update();
     this.send();
@@ -209,7 +213,7 @@ export class HealthMonitor implements NodeHealth {
     if (this.quarantine !== null) return; // leave the evidence as it is
     transferSpacesIfStale(this.node, this.policies);
     this.capacity.reclaimDisk();
-    this.shortenHistories();
+    this.reportPressure();
   }
 
   private send(): void {
@@ -231,7 +235,7 @@ export class HealthMonitor implements NodeHealth {
       hashes: this.quarantine === null ? [...this.unsent.slice(-hashesPerReport), ...current] : [],
       leads: node.ledGroups.filter((group) => node.view(group).ready),
       ...(node.catchUpOf(0) === "current" && this.outOfService === null && { policy: node.rules(0).stamp }),
-      ...(this.memoryLimitBytes < Infinity && { historyBytesMax: this.capacity.historyBytesMax() }),
+      ...(this.memoryLimitBytes < Infinity && this.capacity.room()),
       rolledBack: this.livePeers.flatMap(([, { report, incarnations }]) => {
         const boot = incarnations.repeatedBoot;
         return boot === null ? [] : [[report.process, boot] as const];

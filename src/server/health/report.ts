@@ -31,6 +31,8 @@ export interface Report extends Incarnation {
   readonly policy?: number;
   /** The most history of one group that fits into the sender's memory. Bytes. Compatibility (0.2.0): nodes omit it. */
   readonly historyBytesMax?: number;
+  /** The same for the stored responses of one group. Compatibility (0.4.0): nodes omit it. */
+  readonly responseBytesMax?: number;
   /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
   readonly rolledBack: readonly (readonly [process: number, boot: number])[];
 }
@@ -51,7 +53,9 @@ function isReport(value: unknown): value is Report {
     Array.isArray(value[name]) && value[name].every(check);
   return (
     ["process", "boot", "uptimeMs"].every((name) => typeof value[name] === "number") &&
-    ["policy", "historyBytesMax"].every((name) => ["number", "undefined"].includes(typeof value[name])) &&
+    ["policy", "historyBytesMax", "responseBytesMax"].every((name) =>
+      ["number", "undefined"].includes(typeof value[name]),
+    ) &&
     every("logs", (extent) => hasTypes(extent, ["number", "number", "number"])) &&
     every("alarms", (alarm) => isRecord(alarm) && hasTypes([alarm["node"], alarm["message"]], ["number", "string"])) &&
     every("hashes", (sample) => hasTypes(sample, ["number", "number", "string"])) &&

@@ -10,6 +10,7 @@ import {
   type RequestId,
   decodeAsUser,
   decodeCompact,
+  decodeEvict,
   decodeLease,
   decodeOnce,
   decodeRules,
@@ -166,6 +167,8 @@ export class Reference {
         return this.step((store) => store.changePolicy(decodeRules(cursor.body())));
       case "space":
         return this.spaces.change(decodeSpaceChange(cursor.body()), index);
+      case "evict":
+        return this.requests.evictUpTo(decodeEvict(cursor.body()), index);
       case "compact":
         return this.compact(decodeCompact(cursor.body()).revision);
       case "lease":
@@ -288,7 +291,7 @@ export class Reference {
 
 /** Commands that a leader generates itself apply regardless of the access rules. */
 function isLeaderCommand(cursor: CommandCursor): boolean {
-  if (cursor.kind !== "lease") return ["compact", "level", "time"].includes(cursor.kind);
+  if (cursor.kind !== "lease") return ["compact", "evict", "level", "time"].includes(cursor.kind);
   return ["expire", "checkpoint"].includes(decodeLease(cursor.body()).kind);
 }
 

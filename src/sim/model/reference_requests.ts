@@ -4,7 +4,9 @@ import { type RequestId, requestIdText } from "../../wire/mod.ts";
 
 export class ReferenceRequests {
   /** Every request that has taken effect, oldest first. */
-  private readonly applied: { readonly id: RequestId; readonly index: Index; readonly responsesMax: number }[] = [];
+  private readonly applied: RequestId[] = [];
+  /** Every change, so that an earlier state can be rebuilt. */
+  private readonly changes: { readonly index: Index; readonly repeat: (requests: ReferenceRequests) => void }[] = [];
   private readonly indexes = new Map<string, Index>();
   /** The sessions that have a stored response. */
   private readonly sessions = new Map<string, { responses: number; evictedSeq: number }>();
@@ -22,16 +24,23 @@ export class ReferenceRequests {
     const mayBeEvicted = known === undefined ? id.born < this.bornMin : id.seq <= known.evictedSeq;
     if (id.born >= index || mayBeEvicted || this.indexOf(id) !== undefined) return false;
     this.indexes.set(requestIdText(id), index);
-    this.applied.push({ id, index, responsesMax });
+    this.applied.push(id);
+    this.changes.push({ index, repeat: (requests) => requests.admit(id, index, responsesMax) });
     this.sessions.set(sessionOf(id), { responses: (known?.responses ?? 0) + 1, evictedSeq: known?.evictedSeq ?? 0 });
-    for (const oldest of this.applied.slice(this.evicted, -responsesMax)) this.evict(oldest.id);
+    for (const oldest of this.applied.slice(this.evicted, -responsesMax)) this.evict(oldest);
     return true;
+  }
+
+  /** The leader's command in entry `index`. The first request that took effect has the number 1. */
+  evictUpTo(number: number, index: Index): void {
+    this.changes.push({ index, repeat: (requests) => requests.evictUpTo(number, index) });
+    for (const oldest of this.applied.slice(this.evicted, number)) this.evict(oldest);
   }
 
   /** The requests as they were after entry `index`. */
   at(index: Index): ReferenceRequests {
     const earlier = new ReferenceRequests();
-    for (const one of this.applied) if (one.index <= index) earlier.admit(one.id, one.index, one.responsesMax);
+    for (const change of this.changes) if (change.index <= index) change.repeat(earlier);
     return earlier;
   }
 

@@ -7,7 +7,7 @@ import { coreFaults } from "../faults/start_faults.ts";
 import { reportDown } from "../faults/lease_faults.ts";
 import { happens, between, pick } from "../run/random_draws.ts";
 import { linksBetween } from "../world/links.ts";
-import { supportedLevel } from "../../wire/mod.ts";
+import { featureLevels, supportedLevel, writeEvict } from "../../wire/mod.ts";
 import { targetFaults } from "./world/backup_target.ts";
 
 type Context = FaultContext<WholeCluster>;
@@ -82,6 +82,7 @@ export function wholeFaults(
         const [state, resource] = [cluster.stateOf(host), pick(random, ["isDiskFull", "isMemoryFull"] as const)];
         state[resource] = true;
         state.freeBytes = pick(random, [2e6, 1e7]); // the lower one leaves no room for copies of values
+        if (resource === "isMemoryFull") evictResponses(cluster);
         return () => (state[resource] = false);
       });
     },
@@ -180,6 +181,16 @@ function lasting(context: Context, begin: (host: Host) => () => void, choose?: (
     });
   };
   strike(context, hit, choose);
+}
+
+/** The responses of a run are too small for a real limit to cause an eviction. This one leaves a quarter of them. */
+function evictResponses({ leader }: WholeCluster): void {
+  leader?.propose((writer, node) => {
+    const { level, responses } = node.storeOf(0);
+    if (level < featureLevels.eviction) return 0;
+    writeEvict(writer, responses.evictionToFit(responses.bytes / 4));
+    return 1;
+  });
 }
 
 function stop(cluster: WholeCluster, host: Host): void {

@@ -7,6 +7,12 @@ import type { MemoryBudget } from "../../lib/memory/mod.ts";
 /** The memory that the budget for work in flight counts: now, and at most in the last seconds. */
 export type WorkInFlight = Pick<MemoryBudget, "usedBytes" | "peakBytes">;
 
+/** The most pinned history, and the most stored responses, that any one group may hold. */
+export interface Room {
+  readonly historyBytesMax: number;
+  readonly responseBytesMax: number;
+}
+
 export interface NodeHealth {
   /** The alarm that has taken this node out of service. */
   readonly outOfService: Alarm | null;
@@ -30,8 +36,8 @@ export interface NodeHealth {
    * how many more bytes the process has room for.
    */
   onWork(work: WorkInFlight): number;
-  /** The most history that fits into the memory of every member of the group. Bytes. */
-  historyBytesMax(group: GroupId): number;
+  /** What fits into the memory of every member of the group. */
+  roomOf(group: GroupId): Room;
   /** Whether the disk has room for another snapshot of the group. */
   hasRoomForSnapshot(group: GroupId): boolean;
   /** The free space that other files must leave on the data disk, so that the node stays clear of its alarm. */
@@ -50,7 +56,7 @@ export const noopHealth: NodeHealth = {
   onReleased: () => undefined,
   onWork: () => Infinity,
   snapshotBytes: 0,
-  historyBytesMax: () => Infinity,
+  roomOf: () => ({ historyBytesMax: Infinity, responseBytesMax: Infinity }),
   hasRoomForSnapshot: () => true,
   diskReserveBytes: () => 0,
 };

@@ -6,7 +6,7 @@
  * | the node and its settings | `node.ts`, `ports.ts`, `config.ts`, `options.ts` |
  * | the interface for the service layer | `service.ts`, `status.ts` |
  * | the store as the driver's state machine | `store_machine.ts` |
- * | compaction and lease expiry | `compactor.ts`, `lease_expiry.ts` |
+ * | compaction, eviction and lease expiry | `compactor.ts`, `response_evictor.ts`, `lease_expiry.ts` |
  * | one group per space | `hosted_groups.ts`, `leader_balancer.ts`, `space_reconciler.ts`, `node_heartbeats.ts` |
  */
 export type { LeaseIndex, RangeCursor } from "../mod.ts";
@@ -26,7 +26,7 @@ export type {
 } from "../../driver/mod.ts";
 export type { Retention } from "./compactor.ts";
 export type { NodeConfig } from "./config.ts";
-export type { NodeHealth, WorkInFlight } from "./health.ts";
+export type { NodeHealth, Room, WorkInFlight } from "./health.ts";
 export { Node } from "./node.ts";
 export { defaultLimits, type NodeLimits, smallMemoryLimits } from "./options.ts";
 export type { NodePorts } from "./ports.ts";

@@ -37,9 +37,8 @@ import { LeaderBalancer } from "./leader_balancer.ts";
 import { SetbackDetector } from "./time_recorder.ts";
 import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
-import type { CompactionListener, PolicyFloor, StoreMachine } from "./store_machine.ts";
+import type { CompactionListener, PolicyFloor, Pressure, StoreMachine } from "./store_machine.ts";
 import type { MembershipChangeOptions } from "../../driver/mod.ts";
-import type { HistoryPressure } from "./compactor.ts";
 
 export class Node implements NodeService {
   readonly id: NodeId;
@@ -286,9 +285,9 @@ export class Node implements NodeService {
     return this.hosts(group) && this.groupOf(group).isInstalling;
   }
 
-  /** Lets an idle leader compact, and a follower sample its revisions. */
-  observeHistory(group: GroupId, pressure: HistoryPressure): void {
-    if (this.groupOf(group).machine.compactor.observe(this.clock.now(), pressure)) this.maintain(group);
+  /** Lets an idle leader compact and evict, and a follower sample its revisions. */
+  observePressure(group: GroupId, pressure: Pressure): void {
+    if (this.groupOf(group).machine.observe(pressure)) this.maintain(group);
   }
 
   /** A leader does this whenever it applies entries. */
@@ -472,7 +471,8 @@ export class Node implements NodeService {
   private monitor(id: GroupId, { machine, snapshotter }: Group<StoreMachine>): void {
     machine.onApplied = (entry) => this.health.onApplied(id, entry);
     machine.onReleased = () => this.health.onReleased();
-    machine.compactor.historyBytesMax = () => this.health.historyBytesMax(id);
+    machine.compactor.historyBytesMax = () => this.health.roomOf(id).historyBytesMax;
+    machine.evictor.bytesMax = () => this.health.roomOf(id).responseBytesMax;
     snapshotter.hasRoom = () => this.health.hasRoomForSnapshot(id);
   }
 

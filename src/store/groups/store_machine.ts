@@ -1,4 +1,4 @@
-/** Adapts the key-value store to the driver, and adds the leader's own work: lease expiry, compaction and times. */
+/** Adapts the key-value store to the driver, and adds the leader's own work: lease expiry, compaction, eviction and times. */
 import {
   type CursorRange,
   type LongRead,
@@ -36,7 +36,8 @@ import {
 import { LeaseExpiryManager } from "./lease_expiry.ts";
 import type { NodeLimits } from "./options.ts";
 import { TimeRecorder } from "./time_recorder.ts";
-import { Compactor } from "./compactor.ts";
+import { Compactor, type HistoryPressure } from "./compactor.ts";
+import { ResponseEvictor } from "./response_evictor.ts";
 import { ChangeRetention } from "./change_retention.ts";
 
 /** The layout of the store's log entries. */
@@ -61,6 +62,12 @@ export interface PolicyFloor {
 /** A listener that is still reading the history from disk calls `postpone`, and is called again later. */
 export type CompactionListener = (revision: number, postpone: () => void) => void;
 
+/** What the node's health monitor knows about a space. */
+export interface Pressure extends HistoryPressure {
+  /** A lower bound of {@link ResponseEvictor.bytesMax}. */
+  readonly responseBytesMax: number;
+}
+
 export interface StoreMachineContext extends MachineContext {
   /** Milliseconds since 1970. It reaches the state only through the log. */
   readonly wallTime: () => number;
@@ -72,6 +79,7 @@ export class StoreMachine implements ReplicatedMachine {
   readonly format = storeFormat;
   readonly leases: LeaseExpiryManager;
   readonly compactor: Compactor;
+  readonly evictor: ResponseEvictor;
   readonly retention: ChangeRetention;
   /** Called after each turn that changed the revision. */
   readonly revisionListeners = new Set<() => void>();
@@ -111,10 +119,9 @@ export class StoreMachine implements ReplicatedMachine {
     // With the current stamp, the leader's own commands can share an entry with client commands.
     const propose: Propose = (request, done) => context.propose({ ...request, stamp: store.rules.stamp }, done);
     this.compactor = new Compactor(store, limits, { propose, wallTime: context.wallTime });
-    this.timeRecorder = new TimeRecorder(store, {
-      ...context,
-      isAgreed: () => Math.max(store.level, context.clusterLevel()) >= featureLevels.time,
-    });
+    const hasLevel = (level: number): boolean => Math.max(store.level, context.clusterLevel()) >= level;
+    this.evictor = new ResponseEvictor(store, { propose, isAgreed: () => hasLevel(featureLevels.eviction) });
+    this.timeRecorder = new TimeRecorder(store, { ...context, isAgreed: () => hasLevel(featureLevels.time) });
     this.leases = new LeaseExpiryManager(store, { propose, now: context.now });
     this.onPage = (revision) => {
       this.compactor.holds.renew(revision, context.now());
@@ -287,6 +294,12 @@ export class StoreMachine implements ReplicatedMachine {
     if (store.times.newestSecond === null && store.revision > 1 && !store.isApplying)
       this.beforeWrite(store.rules.stamp);
     this.compactor.run(now);
+    this.evictor.run();
+  }
+
+  /** Whether an idle leader has something to compact or to evict. */
+  observe(pressure: Pressure): boolean {
+    return this.compactor.observe(this.now(), pressure) || this.evictor.exceeds(pressure.responseBytesMax);
   }
 
   onStop(): void {

@@ -24,7 +24,7 @@ test(
     expect({ seeds, failures }).toEqual({ seeds: 50, failures: [] });
     expect(unreached.filter((name) => name in keyRoutes || name.startsWith("library "))).toEqual([]);
     expect(unreached).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)");
-    expect(unreached).not.toContain("log command put");
+    for (const kind of ["put", "evict"]) expect(unreached).not.toContain(`log command ${kind}`);
   },
   Infinity,
 );

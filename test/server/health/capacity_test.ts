@@ -127,7 +127,7 @@ test("memory shortens the history only for its index and small values", () => {
   const machine = new Machine().fill(100, 20_000, () => "key");
   const { store } = machine.subject;
   machine.measure();
-  expect(store.compactionDue({ bytesMax: machine.capacity.historyBytesMax() })).toBe(null);
+  expect(store.compactionDue({ bytesMax: machine.capacity.room().historyBytesMax })).toBe(null);
   machine.subject.apply(compact(store.compactionDue({ bytesMax: 50 * 84 })));
   expect(store.memory).toMatchObject({ pinnedHistory: 45 * 84, history: 45 * 20_084, evictable: 46 * 20_000 });
   expect(machine.subject.restarted(machine.subject.checkpoint()).store.memory.pinnedHistory).toBe(45 * 84);
@@ -269,7 +269,7 @@ test("the history yields to other resident memory before that raises the alarm",
       },
     );
     capacity.measure();
-    return capacity.historyBytesMax();
+    return capacity.room().historyBytesMax;
   };
   expect(historyAllowedAt(7.7e8)).toBeGreaterThan(3e8);
   expect(historyAllowedAt(8.3e8)).toBe(2.5e8);

@@ -102,7 +102,10 @@ test("the limits of a peer apply at the leader until that peer is down", () => {
   const { health, transport, receive, nextReport } = scene({ readMemoryLimit: () => 1e9 });
   const limits = () => {
     nextReport();
-    return [...[0, team].map((group) => health.blocking(group, encoded(put("key")))?.kind), health.historyBytesMax(0)];
+    return [
+      ...[0, team].map((group) => health.blocking(group, encoded(put("key")))?.kind),
+      health.roomOf(0).historyBytesMax,
+    ];
   };
   receive(3, { historyBytesMax: 2e6 });
   for (const kind of ["NOSPACE", "NOMEMORY"]) {
