@@ -28,9 +28,18 @@ const overheadBytesMax = 256 * mebibyte;
 const residentFactor = 1.35;
 /**
  * Shares of the limit. Above `cache` the cache yields, and above `pressure` the history. Above `collect`, garbage is
- * collected after each `step` of growth; up to `work` later while large requests run. Above `serial`, they run one at a time.
+ * collected after each `step` of growth; up to `work` later while large requests run. Above `critical`, they run one at a
+ * time, no collection is postponed, and compiled code is freed. A single large request can add 40 MB before the next check.
  */
-const residentShares = { cache: 0.72, collect: 0.75, step: 0.03, work: 0.1, pressure: 0.78, alarm: 0.85, serial: 0.92 };
+const residentShares = {
+  cache: 0.72,
+  collect: 0.75,
+  step: 0.03,
+  work: 0.1,
+  pressure: 0.78,
+  alarm: 0.85,
+  critical: 0.92,
+};
 /** The history is shortened when the store reaches the first share of its budget, but not below the second. */
 const historyShares = { pressure: 0.9, kept: 0.05 };
 /** Stored responses are evicted under the same pressure, but not below this share of the limit. */
@@ -119,7 +128,7 @@ export class Capacity {
       resources.cache.trim();
       this.measureResident();
     }
-    return residentShares.serial * limit - resources.residentBytes();
+    return residentShares.critical * limit - resources.residentBytes();
   }
 
   storage(): ReturnType<NodeHealth["storage"]> {
@@ -306,7 +315,8 @@ export class Capacity {
     const slackBytes = Math.min(peakBytes, residentShares.work * limit);
     const stepBytes = cachedBytes + this.collectedBytes + residentShares.step * limit;
     const postponedBytes = Math.max(residentShares.collect * limit + slackBytes, stepBytes + slackBytes / 2);
-    const isDue = resident > Math.max(stepBytes, Math.min(limit, postponedBytes));
+    const criticalBytes = residentShares.critical * limit;
+    const isDue = resident > Math.max(stepBytes, Math.min(criticalBytes, postponedBytes));
     // The memory of finished work returns only later. It raises no alarm, but clearing one on its account would flap.
     const workBytes = this.memoryAlarm === null ? peakBytes + slackBytes : usedBytes;
     const wouldAlarm = this.memoryAlarm === null && resident - workBytes > this.alarmBytes;
@@ -321,7 +331,7 @@ export class Capacity {
     this.collectedBytes = collected - cachedBytes;
     this.uncachedBytesMin = Math.max(0, this.collectedBytes - usedBytes);
     // Bulk calls of many kinds leave up to 40 MB of compiled code. Compiling again is cheaper than an alarm or a kill.
-    const isCritical = collected > limit || collected - workBytes > residentShares.alarm * limit;
+    const isCritical = collected > criticalBytes || collected - workBytes > residentShares.alarm * limit;
     const awaitsDiscard =
       isCritical && limit < discardLimitBytes && resources.discardCode?.() === true && this.memoryAlarm === null;
     return awaitsDiscard ? 0 : collected - workBytes;

@@ -25,6 +25,7 @@ class Machine {
   snapshotBytes = 0;
   compactions = 0;
   collections = 0;
+  discards = 0;
   readonly capacity: Capacity;
 
   constructor(readonly subject = new DiskStore()) {
@@ -45,6 +46,7 @@ class Machine {
       readMemoryLimit: () => this.limit,
       residentBytes: () => this.otherBytes + cache.bytes,
       collectGarbage: () => this.collections++,
+      discardCode: () => void this.discards++,
     });
     this.measure();
   }
@@ -85,6 +87,23 @@ test("during the memory alarm, garbage is collected once after the store has dro
   machine.measure();
   machine.measure();
   expect(machine.collections).toBe(2);
+});
+
+test("under large requests, garbage and then compiled code are freed before the process reaches its limit", () => {
+  const freedAt = (otherBytes: number): readonly number[] => {
+    const machine = new Machine();
+    const work = { usedBytes: 200_000, peakBytes: 200_000 };
+    machine.otherBytes = 880_000;
+    machine.capacity.makeRoomFor(work);
+    machine.collections = 0;
+    machine.otherBytes = otherBytes;
+    machine.capacity.makeRoomFor(work);
+    return [machine.collections, machine.discards];
+  };
+  expect([915_000, 930_000].map(freedAt)).toEqual([
+    [0, 0],
+    [1, 1],
+  ]);
 });
 
 test("what large requests leave behind raises the alarm only if it is too much, or stays", () => {
@@ -246,11 +265,11 @@ test("recent work raises no alarm, and a small node discards its compiled code b
     process.resident = 0;
     return [process.discards, capacity.alarms.length];
   };
-  expect(measure(1.9e8, 2e7)).toEqual([0, 0]);
-  for (let count = 1; count < 120; count++) expect(measure(1.9e8, 0)).toEqual([0, 0]); // what the work left behind
-  expect(measure(1.9e8, 0)).toEqual([1, 0]);
-  expect(measure(1.9e8, 0)).toEqual([2, 1]);
-  expect(measure(1.9e8, 2e7)[1]).toBe(1);
+  expect(measure(1.8e8, 2e7)).toEqual([0, 0]);
+  for (let count = 1; count < 120; count++) expect(measure(1.8e8, 0)).toEqual([0, 0]); // what the work left behind
+  expect(measure(1.8e8, 0)).toEqual([1, 0]);
+  expect(measure(1.8e8, 0)).toEqual([2, 1]);
+  expect(measure(1.8e8, 2e7)[1]).toBe(1);
   expect(capacity.alarms[0].message).toEndWith("stored responses take 19 MiB (see the setting request_bytes)");
 });
 
