@@ -42,3 +42,16 @@ test("an image is unchanged by the keys that other images free", () => {
     }
   }
 });
+
+test("each image counts its references to deleted keys, even while the history still has their versions", () => {
+  const store = new Store(1);
+  apply(store, ...Array.from({ length: 1000 }, (_, at) => put(`k${at}`, "")));
+  const images = [store.image(), store.image()];
+  apply(store, delRange("k", null));
+  const sizes = images.map((image) => {
+    const { viewed } = store.memory;
+    readAll(image);
+    return viewed;
+  });
+  expect([...sizes, store.memory.viewed]).toEqual([128_000, 64_000, 0]);
+});

@@ -38,6 +38,10 @@ export class HistoryView {
     return this.left;
   }
 
+  get referenceCount(): number {
+    return this.retained.size + this.retainedRows.size;
+  }
+
   /** Call before `previous` is unlinked from `change`. Ignores changes that were visited or are newer than the view. */
   keep(change: Row, previous: Row): void {
     if (this.ports.versions.rows.modRevision(change) > this.newestRevision) return;

@@ -36,6 +36,10 @@ export class KeyView {
     this.keyCount = of.order.size;
   }
 
+  get referenceCount(): number {
+    return this.retained.size;
+  }
+
   /** Call before the newest version of a key is replaced or removed. Ignores versions newer than the view. */
   keep(row: Row): void {
     const { table, versions } = this.ports;

@@ -10,9 +10,9 @@ import { PinnedRows } from "./pinned_rows.ts";
 import type { ViewPorts } from "./view_ports.ts";
 import { RetainedChanges } from "./retained_changes.ts";
 
-/** Estimates for a version with its key and a small value, and for its entries in the maps of a view. */
+/** Estimates for a version with its key and a small value, and for one entry in the maps of a view. */
 const versionBytes = 250;
-const referenceBytes = 80;
+const referenceBytes = 64;
 /** The same for a key without versions. */
 const keyBytes = 100;
 
@@ -47,13 +47,13 @@ export class Views {
     };
   }
 
-  /** `viewed` is in bytes. Each view has its own references to the versions that it keeps. */
+  /** `viewed` is in bytes. Each view has its own references to replaced versions, even to those that the history has. */
   get usage(): { readonly viewCount: number; readonly viewed: number } {
-    const viewCount = this.keyViews.length;
+    const references = [...this.keyViews, ...this.historyViews].reduce((sum, view) => sum + view.referenceCount, 0);
     const keysAlone = Math.max(0, this.deferredKeys.size - this.forgotten.size);
     return {
-      viewCount,
-      viewed: this.forgotten.size * (versionBytes + viewCount * referenceBytes) + keysAlone * keyBytes,
+      viewCount: this.keyViews.length,
+      viewed: this.forgotten.size * versionBytes + references * referenceBytes + keysAlone * keyBytes,
     };
   }
 
