@@ -189,6 +189,26 @@ test(
   }),
 );
 
+// 140 transactions with a request id each read 400 kB, under a memory limit of 200 MiB. The log has three evictions.
+test(
+  "a log of feature level 8 evicts the same responses without a memory limit",
+  onLoneNode(async (lone) => {
+    const directory = join(lone.directory, "level_8");
+    unpack(join(import.meta.dirname, "..", "released", "level_8", "nodes.tar.gz"), directory);
+    await lone.kill(1);
+    lone.start(1, join(directory, "n1"));
+    await lone.leader();
+    expect(await lone.ok("kv", "get", "n")).toBe("1");
+    expect(await lone.status(1)).toMatchObject({ state_hash: "9e0616aa5f407780" });
+    const body = '{"then":[{"op":"get","key":"k"},{"op":"put","key":"n","value":"1"}]}';
+    const retry = async (number: number): Promise<number> => {
+      const headers = { "Idempotency-Key": `1-sample.${number}` };
+      return (await fetch(`http://${lone.endpoint(1)}/v1/txn`, { method: "POST", headers, body })).status;
+    };
+    expect([await retry(90), await retry(91)]).toEqual([409, 200]);
+  }),
+);
+
 // The node was killed, so all its data is in the write-ahead log, before the preallocated zeros.
 test(
   "a directory with pages of 4 KiB has the values of its write-ahead log",
