@@ -8,6 +8,7 @@ import {
   type TestOnce,
   apply,
   applyOne,
+  del,
   encodeCommands,
   get,
   onceResults,
@@ -141,7 +142,7 @@ test("evicted responses count once as the memory of the images that hold them", 
   applyOne(store, { kind: "set", settings: { request_bytes: 1024 } });
   let seq = 0;
   const write = (count: number): void => {
-    for (let left = count; left > 0; left--) applyOne(store, once(++seq, [put("k", ""), put("l", "")]));
+    for (let left = count; left > 0; left--) applyOne(store, once(++seq, [del("k"), del("l")]));
   };
   write(4);
   const responseBytes = store.memory.responses / 4;
