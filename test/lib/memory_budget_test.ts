@@ -96,6 +96,16 @@ test("a forwarded request waits only for other forwarded requests", () => {
   expect(settle()).toEqual(["second"]);
 });
 
+test("a series of forwarded requests does not keep a local call from running alone", () => {
+  const { settle, open, ask } = setUp();
+  const first = ask("first", open("ada", {}, "forwarded"), 700);
+  ask("second", open("ada", {}, "forwarded"), 700);
+  ask("local", open("bob"), 700);
+  ask("later", open("eve"), 700);
+  first.close();
+  expect(settle().toSorted()).toEqual(["first", "local", "second"]);
+});
+
 test("a client that does not read holds up only its own connection, until the output of all is in the way", () => {
   const { budget, settle, open, ask } = setUp();
   const [stalled, second] = [{ address: "ada" }, { address: "ada" }];

@@ -233,10 +233,11 @@ export class MemoryBudget {
       (accounts.find(connection)?.bytes ?? 0) + bytes <= shares.connection * bytesMax &&
       (!isStream || running.stream + bytes <= streamTurnBytesMax);
     if (isShared) return true;
-    const ownBytes = bytesIn(reservation, "running");
-    const otherBytes = (kind === "forwarded" ? running.forwarded : accounts.total.runningBytes) - ownBytes;
+    // Forwarded requests wait for no call, so a call that waited for them might never get its turn.
+    const rivalBytes = kind === "forwarded" ? running.forwarded : accounts.total.runningBytes - running.forwarded;
+    const otherBytes = rivalBytes - bytesIn(reservation, "running");
     if (kind === "forwarded") return otherBytes <= shares.allSmall * bytesMax;
-    if (this.isCongested(reservation) && otherBytes > running.forwarded) return false;
+    if (this.isCongested(reservation) && otherBytes > 0) return false;
     const isAlone =
       otherBytes <= (reservation.bytes + bytes > shares.small * bytesMax ? shares.allSmall * bytesMax : 0);
     return isAlone && !this.waitsForOutput(reservation) && !this.isBacklogged(reservation);

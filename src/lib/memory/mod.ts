@@ -9,7 +9,7 @@
  *                (it pauses while work that waits for more holds B/4 for its owner, or B/2 in total)
  *     shared     the total stays below B, its owner below 3/4 B, and its connection below B/2
  *                (and the measured memory of the process has room for it)
- *     alone      no other large work is running, and at most B/2 waits for clients
+ *     alone      no other large work is running besides forwarded requests, and at most B/2 waits for clients
  *                (while waiting work holds B/2, no small work either, and work that has begun comes first)
  *
  * The last rule serves a call that is larger than its share. It also prevents a deadlock between calls that wait while
