@@ -123,7 +123,7 @@ export function onceStatusError(status: string): ProaError | null {
         "INVALID_REQUEST",
         "Cannot use the request id: it begins with an index that is not applied yet",
         {
-          hint: "begin it with the X-Proa-Applied of any response from this cluster",
+          hint: "begin it with the X-Proa-Applied of a recent response for the same space",
         },
       );
     default:

@@ -36,12 +36,19 @@ export async function serveInSpace(
   // Otherwise pages from other nodes could not read the error.
   if (exchange.request.method === "OPTIONS") return serve(exchange, route);
   const space = await spaceNamed(exchange, name);
-  if (context.node.hosts(space.id)) return serve({ ...exchange, context: context.spaces.contextOf(space) }, route);
-  if (exchange.forwardedTo !== undefined) {
+  const isHosted = context.node.hosts(space.id);
+  if (!isHosted && exchange.forwardedTo !== undefined) {
     const error = new ProaError("NO_LEADER", `Cannot serve the request: this node does not host the space ${name}`);
     return errorResponse(context, error, { status: misdirected });
   }
-  return serve({ ...exchange, context: { ...context, space: name, group: space.id } }, route);
+  const inSpace = isHosted ? context.spaces.contextOf(space) : { ...context, space: name, group: space.id };
+  try {
+    return await serve({ ...exchange, context: inSpace }, route);
+  } catch (error) {
+    // The headers of an error describe its space too, but a denied caller learns nothing about that space.
+    if (!(error instanceof ProaError) || error.exit === 8) throw error;
+    return errorResponse(inSpace, error);
+  }
 }
 
 /** Throws NO_SPACE if the space does not exist. Only authenticated users get the list of spaces in that error. */
