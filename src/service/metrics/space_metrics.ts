@@ -203,6 +203,12 @@ const store: readonly Metric[] = [
     read: ({ node }) => node.memory.pinnedHistory,
   },
   {
+    name: "proa_responses_memory_bytes",
+    type: "gauge",
+    help: "Memory for the responses that are stored for retries",
+    read: ({ node }) => node.memory.responses,
+  },
+  {
     name: "proa_log_memory_bytes",
     type: "gauge",
     help: "Memory that holds the newest entries of the log",
