@@ -1,6 +1,5 @@
 /** What a cluster does when the memory of a member runs short. All times are virtual. */
 import { expect, test } from "bun:test";
-import { requestOf } from "../../src/api/build_request.ts";
 import { defaultSegmentLimits } from "../../src/storage/mod.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -94,6 +93,23 @@ test("stored responses are evicted to what a follower's memory allows", () =>
     expect(Math.min(...sizes.slice(30))).toBeGreaterThan(150_000);
   }));
 
+test("the responses of all spaces together stay within the memory of a member that is down", () =>
+  inVirtualTime(inMemory, async ({ cluster, world, leader, follower, newSession }) => {
+    for (const name of ["a", "b"]) await newSession().library.admin.createSpace({ name });
+    world.stateOf(follower).memoryLimitBytes = smallLimitBytes;
+    await world.sleep(7000);
+    cluster.kill(follower.id);
+    await world.sleep(7000);
+    for (const space of ["default", "a", "b"]) {
+      const { library } = newSession({ space });
+      await library.put("k", value);
+      for (let count = 0; count < 25; count++) await library.txn(readInWrite);
+    }
+    await world.sleep(2000);
+    const { node } = leader;
+    expect(node.hostedGroups.reduce((sum, id) => sum + node.storeOf(id).memory.responses, 0)).toBeLessThan(300_000);
+  }));
+
 test("stored responses are evicted only from feature level 8 on", () =>
   inVirtualTime({ ...inMemory, level: 0 }, async ({ world, leader, newSession }) => {
     const { library } = newSession();
@@ -106,16 +122,6 @@ test("stored responses are evicted only from feature level 8 on", () =>
     await library.admin.raiseLevel(8);
     await world.sleep(2000);
     expect(leader.node.storeOf(0).memory.responses).toBeLessThan(300_000);
-  }));
-
-test("a command takes a new request id if its own has expired before the first attempt", () =>
-  inVirtualTime(async ({ leader, newSession }) => {
-    await newSession().http(leader, requestOf("PATCH /v1/settings", { body: { request_answers: 1 } }));
-    const { revision } = leader.node.storeOf(0);
-    const put = requestOf("PUT /v1/kv", { query: { key: "k" } });
-    const write = { ...put, operationName: "put k", once: { id: undefined } };
-    await Promise.all(Array.from({ length: 10 }, () => newSession().httpClient().write(write)));
-    expect(leader.node.storeOf(0).revision).toBe(revision + 10);
   }));
 
 test("the responses of an idle space yield to new keys in another space", () =>

@@ -145,8 +145,8 @@ export class Capacity {
     };
   }
 
-  /** The responses get only what the keys and the history leave of the budget. */
-  room(): Room {
+  /** The responses get only what the keys and the history leave of the budget, and together at most `peerBytesMax`. */
+  room(peerBytesMax = Infinity): Room & { readonly allResponsesBytesMax: number } {
     const { node, memoryLimitBytes: limit, memoryBudget: budget } = this;
     const memories = node.hostedGroups.map((group) => node.storeOf(group).memory);
     const histories = memories.map(({ pinnedHistory }) => pinnedHistory);
@@ -155,9 +155,11 @@ export class Capacity {
     const residentSpareBytes = residentShares.pressure * limit - this.uncachedBytesMin;
     const historyBytes = sumOf(histories) + Math.min(budgetSpareBytes, residentSpareBytes);
     const responseBytes = Math.min(budgetSpareBytes, sumOf(responses) + residentSpareBytes);
+    const allResponsesBytesMax = Math.min(peerBytesMax, Math.max(responseBytes, keptResponsesShare * limit));
     return {
       historyBytesMax: fairShare(histories, Math.max(historyBytes, historyShares.kept * budget)),
-      responseBytesMax: fairShare(responses, Math.max(responseBytes, keptResponsesShare * limit)),
+      responseBytesMax: fairShare(responses, allResponsesBytesMax),
+      allResponsesBytesMax,
     };
   }
 

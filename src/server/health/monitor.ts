@@ -67,6 +67,8 @@ export class HealthMonitor implements NodeHealth {
   private unsent: HashSample[] = [];
   private rotation = 0;
   private unmeasuredBytes = 0;
+  /** The size of each group's stored responses after its last entry. */
+  private readonly responseBytes = new WeakMap<object, number>();
   private readonly startedAt: Millis;
   /** The end of each log at startup. */
   private readonly startIndexes: ReadonlyMap<GroupId, number>;
@@ -134,7 +136,10 @@ export class HealthMonitor implements NodeHealth {
   onApplied(group: GroupId, { index, payload }: Entry): void {
     if (index % sampleEveryEntries === 0) this.unsent.push(this.sample(group));
     if (this.node.records !== this.records) this.update();
-    this.unmeasuredBytes += payload.length;
+    // A small transaction can store a large response.
+    const { responses } = this.node.storeOf(group);
+    this.unmeasuredBytes += payload.length + Math.max(0, responses.bytes - (this.responseBytes.get(responses) ?? 0));
+    this.responseBytes.set(responses, responses.bytes);
     if (this.unmeasuredBytes < measureEveryBytes) return;
     this.unmeasuredBytes = 0;
     this.rooms.clear();
@@ -154,14 +159,17 @@ export class HealthMonitor implements NodeHealth {
     const known = this.rooms.get(group);
     if (known !== undefined) return known;
     const members = membersOf(this.node.inspect(group).membership);
-    const room = this.leastRoom(this.livePeers.filter(([id]) => members.includes(id)));
+    const room = this.leastRoom((id) => members.includes(id));
     this.rooms.set(group, room);
     return room;
   }
 
-  /** What fits into the memory of this node and of each of `peers`. */
-  private leastRoom(peers: readonly (readonly [NodeId, Peer])[]): Room {
-    const own = this.capacity.room();
+  /** What fits into the memory of this node and of the chosen peers. */
+  private leastRoom(isChosen: (id: NodeId) => boolean): Room {
+    // A peer that is down will store the same responses when it catches up, so its last report still counts for them.
+    const totals = [...this.peers].map(([id, { report }]) => (isChosen(id) ? report.allResponsesBytesMax : undefined));
+    const own = this.capacity.room(Math.min(...totals.map((bytes) => bytes ?? Infinity)));
+    const peers = this.livePeers.filter(([id]) => isChosen(id));
     const least = (name: keyof Room): number =>
       Math.min(own[name], ...peers.map(([, { report }]) => report[name] ?? Infinity));
     return { historyBytesMax: least("historyBytesMax"), responseBytesMax: least("responseBytesMax") };
@@ -171,7 +179,7 @@ export class HealthMonitor implements NodeHealth {
   private reportPressure(): void {
     const { node } = this;
     if (this.dueAt === -Infinity || this.quarantine !== null) return;
-    const { historyBytesMax: bytesMax, responseBytesMax } = this.leastRoom(this.livePeers);
+    const { historyBytesMax: bytesMax, responseBytesMax } = this.leastRoom((id) => this.isPeer(id));
     for (const group of new Set([0, ...node.ledGroups])) {
       const retention = group === 0 ? (this.options.retention ?? null) : null;
       const has = (kind: Alarm["kind"]): boolean =>

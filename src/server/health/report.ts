@@ -31,8 +31,9 @@ export interface Report extends Incarnation {
   readonly policy?: number;
   /** The most history of one group that fits into the sender's memory. Bytes. Compatibility (0.2.0): nodes omit it. */
   readonly historyBytesMax?: number;
-  /** The same for the stored responses of one group. Compatibility (0.4.0): nodes omit it. */
+  /** The same for the stored responses of one group, and of all groups. Compatibility (0.4.0): nodes omit them. */
   readonly responseBytesMax?: number;
+  readonly allResponsesBytesMax?: number;
   /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
   readonly rolledBack: readonly (readonly [process: number, boot: number])[];
 }
@@ -47,15 +48,15 @@ export function decodeReport(bytes: Uint8Array): Report | null {
   return isReport(value) ? { ...value, alarms: value.alarms.filter(({ kind }) => alarmKinds.includes(kind)) } : null;
 }
 
+const optionalNumbers = ["policy", "historyBytesMax", "responseBytesMax", "allResponsesBytesMax"];
+
 function isReport(value: unknown): value is Report {
   if (!isRecord(value)) return false;
   const every = (name: string, check: (item: unknown) => boolean): boolean =>
     Array.isArray(value[name]) && value[name].every(check);
   return (
     ["process", "boot", "uptimeMs"].every((name) => typeof value[name] === "number") &&
-    ["policy", "historyBytesMax", "responseBytesMax"].every((name) =>
-      ["number", "undefined"].includes(typeof value[name]),
-    ) &&
+    optionalNumbers.every((name) => ["number", "undefined"].includes(typeof value[name])) &&
     every("logs", (extent) => hasTypes(extent, ["number", "number", "number"])) &&
     every("alarms", (alarm) => isRecord(alarm) && hasTypes([alarm["node"], alarm["message"]], ["number", "string"])) &&
     every("hashes", (sample) => hasTypes(sample, ["number", "number", "string"])) &&
