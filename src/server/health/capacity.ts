@@ -315,7 +315,9 @@ export class Capacity {
     this.collectedBytes = Math.min(this.collectedBytes, resident - cachedBytes);
     // Large requests leave garbage all the time, and each collection delays the small ones.
     const slackBytes = Math.min(peakBytes, residentShares.work * limit);
-    const stepBytes = cachedBytes + this.collectedBytes + residentShares.step * limit;
+    // What the last collection kept for work that has since ended is garbage too. The next request would add to it.
+    const liveBytes = Math.min(this.collectedBytes, this.uncachedBytesMin + usedBytes);
+    const stepBytes = cachedBytes + liveBytes + residentShares.step * limit;
     const postponedBytes = Math.max(residentShares.collect * limit + slackBytes, stepBytes + slackBytes / 2);
     const criticalBytes = residentShares.critical * limit;
     const isDue = resident > Math.max(stepBytes, Math.min(criticalBytes, postponedBytes));

@@ -106,6 +106,19 @@ test("under large requests, garbage and then compiled code are freed before the 
   ]);
 });
 
+test("near the limit, what a large request leaves is collected before the next one begins", () => {
+  const machine = new Machine();
+  const work = { usedBytes: 200_000, peakBytes: 200_000 };
+  machine.otherBytes = 1_000_000;
+  machine.capacity.makeRoomFor(work);
+  const collections = [200_000, 0, 0, 200_000].map((usedBytes) => {
+    work.usedBytes = usedBytes;
+    machine.capacity.makeRoomFor(work);
+    return machine.collections;
+  });
+  expect(collections).toEqual([1, 2, 2, 2]);
+});
+
 test("what large requests leave behind raises the alarm only if it is too much, or stays", () => {
   const measurementsUntilAlarm = (otherBytes: number): number => {
     const machine = new Machine();
