@@ -3,7 +3,7 @@ import { InputBudget, type InputHolder } from "../net/http/input_budget.ts";
 import { InputBuffer } from "../net/http/input_buffer.ts";
 import type { ServerRequest } from "../net/http/types.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
-import { readJson } from "../lib/json.ts";
+import { readJson, readJsonText } from "../lib/json.ts";
 import type { Clock } from "../store/groups/mod.ts";
 import type { ServiceLimits } from "./limits.ts";
 import type { Reservation } from "../lib/memory/mod.ts";
@@ -93,7 +93,7 @@ export class BodyReceiver {
         }
         if (memory !== undefined && input.length > smallUploadBytesMax)
           await awaitMemory((upload ?? new Upload(memory)).complete(copies * input.length, deadline));
-        resolve(new Uint8Array(input.bytes));
+        resolve(input.takeOwned());
         end();
       };
       read().catch((error: unknown) => fail(error instanceof ProaError ? error : abortedError(bodyRequest, error)));
@@ -102,11 +102,11 @@ export class BodyReceiver {
 }
 
 /**
- * Parses a received body as JSON; undefined if it is text but not JSON. Throws INVALID_REQUEST if it is not text, or is
+ * Parses a received body, or its decoded text, as JSON; undefined if it is text but not JSON. Throws INVALID_REQUEST if it is not text, or is
  * nested too deeply.
  */
-export function jsonOfBody(bytes: Uint8Array, { action, what }: Pick<BodyRequest, "action" | "what">): unknown {
-  const reading = readJson(bytes);
+export function jsonOfBody(body: Uint8Array | string, { action, what }: Pick<BodyRequest, "action" | "what">): unknown {
+  const reading = typeof body === "string" ? readJsonText(body) : readJson(body);
   if (reading.ok) return reading.value;
   if (reading.cause === "syntax") return undefined; // the caller reports the expected format
   throw invalidRequest(action, `${what} cannot be read: ${reading.reason}`);

@@ -7,6 +7,8 @@ export class InputBuffer {
   bytes = empty;
   /** Unused capacity directly after `bytes`. Zero while `bytes` is a view of a caller's chunk. */
   private spareBytes = 0;
+  /** Whether `bytes` is in a buffer that this class allocated, and of which it has handed out no part. */
+  private isUnshared = false;
 
   get length(): number {
     return this.bytes.length;
@@ -31,6 +33,7 @@ export class InputBuffer {
       this.bytes = new Uint8Array(capacity).subarray(0, length);
       this.bytes.set(held);
       this.spareBytes = capacity - length;
+      this.isUnshared = true;
     }
     this.bytes.set(chunk, held.length);
   }
@@ -42,6 +45,13 @@ export class InputBuffer {
     return length === bytes.length ? bytes : bytes.subarray(0, length);
   }
 
+  /** Removes all bytes, and returns them as a whole buffer that the caller may free. Copies them only if it must. */
+  takeOwned(): Uint8Array {
+    const isExact = this.isUnshared && this.spareBytes === 0;
+    const bytes = this.take();
+    return isExact ? bytes : new Uint8Array(bytes);
+  }
+
   /** Copies the bytes if they are a small part of a large buffer, which they would keep alive while they wait. */
   trim(): void {
     if ((this.length + this.spareBytes) * 2 >= this.bytes.buffer.byteLength) return;
@@ -50,6 +60,7 @@ export class InputBuffer {
   }
 
   skip(length = this.length): void {
+    this.isUnshared = false;
     if (length >= this.bytes.length) {
       this.bytes = empty;
       this.spareBytes = 0;

@@ -282,3 +282,19 @@ test("WebSocket: a message that gets no memory is skipped with all its fragments
     await server.stop();
   }
 });
+
+test("an input buffer gives away its own memory, but copies a caller's chunk and a buffer with other contents", () => {
+  const isCopied = (chunks: readonly number[], { expectedBytes = 8, takenBytes = 0 } = {}): boolean => {
+    const input = new InputBuffer();
+    for (const length of chunks) input.push(new Uint8Array(length).fill(length), expectedBytes);
+    if (takenBytes > 0) input.take(takenBytes);
+    const held = input.bytes;
+    const owned = input.takeOwned();
+    expect([owned, owned.buffer.byteLength, input.length]).toEqual([held, held.length, 0]);
+    return owned.buffer !== held.buffer;
+  };
+  expect(isCopied([3, 5])).toBe(false);
+  expect(isCopied([8])).toBe(true);
+  expect(isCopied([3, 4])).toBe(true);
+  expect(isCopied([3, 5], { takenBytes: 1 })).toBe(true);
+});

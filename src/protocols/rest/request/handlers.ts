@@ -11,6 +11,7 @@ import { jsonResponse } from "./responses.ts";
 import { bodyCopies, jsonOfBody } from "../../../service/request_bodies.ts";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { placeholders } from "../../../api/parameters.ts";
+import { release } from "../../../lib/release.ts";
 import { hasMoreValues } from "../../../lib/json.ts";
 import { decodeText } from "../../../lib/text_encoding.ts";
 
@@ -80,11 +81,13 @@ async function receiveJson(name: AnyRouteName, { context, request, deadline, mem
   const body = await context.bodies.receive(request, bodyRequest);
   if (parsesBody !== true) return parseBody(name, body);
   const decoded = body.length > valuesMax ? decodeText(body) : null;
-  if (decoded?.ok === true && hasMoreValues(decoded.text, valuesMax))
+  if (decoded?.ok !== true) return jsonOfBody(body, bodyRequest);
+  release(body); // each copy of a large body raises the node's peak memory
+  if (hasMoreValues(decoded.text, valuesMax))
     throw new ProaError("TOO_LARGE", `Cannot ${action}: the body holds more than ${valuesMax} JSON values`, {
       hint: "send fewer operations in each request",
     });
-  return jsonOfBody(body, bodyRequest);
+  return jsonOfBody(decoded.text, bodyRequest);
 }
 
 /** Validates a request body. An empty body counts as `{}`. Throws INVALID_REQUEST, with an example. */
