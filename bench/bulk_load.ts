@@ -16,11 +16,13 @@
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { seededRandom } from "../src/lib/random.ts";
+import { sizeText } from "../src/lib/size.ts";
 import { pollAlarms } from "./bulk_load/alarms.ts";
 import { Callers } from "./bulk_load/callers.ts";
 import { Cluster } from "./bulk_load/cluster.ts";
 import { datasetOf } from "./bulk_load/data.ts";
 import { loadData } from "./bulk_load/loader.ts";
+import type { NodeProcess } from "./bulk_load/node_process.ts";
 import { parseOptions } from "./bulk_load/options.ts";
 import { Outcomes } from "./bulk_load/outcomes.ts";
 import { Pools } from "./bulk_load/pools.ts";
@@ -34,6 +36,7 @@ import { headOf } from "./markdown.ts";
 const graceMs = 15_000;
 const taskPauseMs = 5000;
 const slowMs = 1500;
+const notablePeakShare = 0.85;
 
 const options = parseOptions();
 const cluster = new Cluster(options);
@@ -99,10 +102,18 @@ function callsInFlight(): string {
 }
 
 function monitor(): void {
-  setInterval(() => cluster.nodes.forEach((node) => node.sample()), 250);
+  setInterval(() => cluster.nodes.forEach(sampleNode), 250);
   setInterval(() => void pollAlarms(cluster), 2000);
   setInterval(() => log(progressOf(results)), 30_000);
   for (const node of cluster.nodes) node.onKilled = (cause) => log(`${node.name} ended: ${cause}; ${callsInFlight()}`);
+}
+
+/** Logs each new peak that is close to a kill, with the calls that may have caused it. */
+function sampleNode(node: NodeProcess): void {
+  const before = Math.max(node.usage.anonymousPeakBytes, notablePeakShare * options.limitBytes);
+  node.sample();
+  const bytes = node.usage.anonymousPeakBytes;
+  if (bytes > before) log(`${node.name} has ${sizeText(bytes)} of anonymous memory; ${callsInFlight()}`);
 }
 
 function log(text: string): void {
