@@ -59,8 +59,10 @@ export const exceptions: readonly Exception[] = [
   {
     file: "test/e2e/transcripts_test.ts",
     title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
-    corrects: memoryBudget,
+    corrects: `${memoryBudget} Stored responses could exceed it too, and their eviction needs feature level 8.`,
     edits: [
+      { path: "test/e2e/verbs.txt", find: "feature level 7 already", replace: "feature level 8 already" },
+      { path: "test/e2e/verbs.txt", find: '"before":7,"after":7', replace: '"before":8,"after":8' },
       {
         path: "test/e2e/routes.txt",
         find: '"limit_bytes":"disk"',
