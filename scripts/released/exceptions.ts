@@ -17,6 +17,16 @@ const sharedPeriods = "If jobs with different periods shared a lock, the rarer j
 
 const memoryBudget = "Large requests could exceed the memory limit. The report of a machine now shows their budget.";
 
+const newLevel = "Stored responses could exceed the memory limit. Their eviction needs feature level 8.";
+
+/** Some tests read the level or the files of a new cluster with the released sources. Level 8 keeps their layout. */
+const knowLevel = { path: "src/wire/level.ts", find: "segments: 7,", replace: "segments: 7, eviction: 8," };
+
+/** The exceptions for the tests of one file that {@link knowLevel} corrects. */
+function forNewLevel(file: string, ...titles: readonly string[]): readonly Exception[] {
+  return titles.map((title, at) => ({ file, title, corrects: newLevel, edits: at === 0 ? [knowLevel] : [] }));
+}
+
 export const exceptions: readonly Exception[] = [
   {
     file: "test/client/once_per_test.ts",
@@ -59,7 +69,7 @@ export const exceptions: readonly Exception[] = [
   {
     file: "test/e2e/transcripts_test.ts",
     title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
-    corrects: `${memoryBudget} Stored responses could exceed it too, and their eviction needs feature level 8.`,
+    corrects: `${memoryBudget} ${newLevel}`,
     edits: [
       { path: "test/e2e/verbs.txt", find: "feature level 7 already", replace: "feature level 8 already" },
       { path: "test/e2e/verbs.txt", find: '"before":7,"after":7', replace: '"before":8,"after":8' },
@@ -83,4 +93,18 @@ export const exceptions: readonly Exception[] = [
       },
     ],
   },
+  ...forNewLevel(
+    "test/long/interrupted_recovery_test.ts",
+    "an interrupted restore, recovery or repair loses nothing and can be repeated",
+  ),
+  ...forNewLevel(
+    "test/long/segment_crash_test.ts",
+    "a crash in an append, a checkpoint or a reclamation loses nothing",
+    "a crash in the switch to feature level 7 loses nothing",
+    "a follower that crashes while it installs a snapshot has its old state or the new one",
+  ),
+  ...forNewLevel(
+    "test/long/server/moves_test.ts",
+    "a new cluster starts at the current feature level while a founding member is late",
+  ),
 ];
