@@ -102,8 +102,8 @@ export class BodyReceiver {
 }
 
 /**
- * Parses a received body, or its decoded text, as JSON; undefined if it is text but not JSON. Throws INVALID_REQUEST if it is not text, or is
- * nested too deeply.
+ * Parses a received body, or its decoded text, as JSON; undefined if it is text but not JSON. Throws INVALID_REQUEST if
+ * it is not text, or is nested too deeply.
  */
 export function jsonOfBody(body: Uint8Array | string, { action, what }: Pick<BodyRequest, "action" | "what">): unknown {
   const reading = typeof body === "string" ? readJsonText(body) : readJson(body);
