@@ -4,8 +4,11 @@ import { InputBuffer } from "./input_buffer.ts";
 import { headBytesMax } from "./limits.ts";
 import type { TimeSlice } from "./time_slice.ts";
 
-/** Body bytes that the handler has not read, above which the client is paused. */
-const bufferedBytesMax = 256 * 1024;
+/**
+ * Above this many unread bytes, the client is paused until the handler asks for more. The handler may wait for memory
+ * after any chunk, and the rest of the body then stays with the client.
+ */
+const bufferedBytesMax = 32 * 1024;
 /** The longest chunk size line or trailer line, with its line ending. */
 const lineBytesMax = 8 * 1024;
 const chunkSizeLine = /^([0-9a-f]{1,12})[ \t]*(?:;[\t\x20-\x7e\x80-\xff]*)?$/i;
@@ -13,6 +16,8 @@ const chunkSizeLine = /^([0-9a-f]{1,12})[ \t]*(?:;[\t\x20-\x7e\x80-\xff]*)?$/i;
 export interface BodyCallbacks {
   /** The handler has started to read, so a client that expects "100 Continue" may send. */
   onFirstRead(): void;
+  /** The handler has taken the bytes that were buffered. */
+  onRead(): void;
   pause(): void;
   resume(): void;
 }
@@ -80,7 +85,8 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
     this.complete = isLast;
     if (this.failure !== null) return;
     this.waiting.push(part);
-    if (this.waiting.length > bufferedBytesMax) this.port.pause();
+    if (isLast) this.port.resume();
+    else if (this.waiting.length > bufferedBytesMax) this.port.pause();
     this.wake?.();
   }
 
@@ -96,6 +102,7 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
     this.failure ??= new BadRequest(400, "the response has ended");
     this.waiting.skip();
     this.wake?.();
+    this.port.onRead();
     this.port.resume();
   }
 
@@ -104,12 +111,19 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
     for (;;) {
       if (this.waiting.length > 0) {
         const part = this.waiting.take();
-        this.port.resume();
+        this.port.onRead();
         yield part;
       } else if (this.failure !== null) throw this.failure;
       else if (this.complete) return;
-      else await new Promise<void>((resolve) => (this.wake = resolve));
+      else await this.nextPart();
     }
+  }
+
+  private nextPart(): Promise<void> {
+    return new Promise((resolve) => {
+      this.wake = resolve;
+      this.port.resume();
+    });
   }
 
   private readLine(line: string): void {

@@ -237,11 +237,9 @@ export class HttpConnection implements StreamReceiver, InputHolder {
               const isBodyPending = this.body?.complete === false && this.input.length === 0;
               if (expectsContinue && isBodyPending) this.output.write("HTTP/1.1 100 Continue\r\n\r\n");
             },
+            onRead: () => this.charge(),
             pause: () => this.setPause("body", true),
-            resume: () => {
-              this.setPause("body", false);
-              this.charge();
-            },
+            resume: () => this.setPause("body", false),
           });
     const request = { ...head, url: `http://proa${head.target}`, body, client: this.stream.client, onEnd: this.onEnd };
     const rejection = this.requests++ === 0 ? this.events.admit(this, request) : null;

@@ -30,6 +30,11 @@ export class Upload {
   /** Like {@link begin}, when the request is complete. The reservation then keeps `bytes`. */
   async complete(bytes: number, deadline = Infinity): Promise<boolean> {
     if (this.tryComplete(bytes)) return true;
+    if (this.hasBegun && this.heldBytes === 0) {
+      // Work that holds memory goes first. Otherwise late requests would pile up while further ones begin.
+      this.heldBytes = Math.ceil(bytes / writeCopies);
+      this.memory.add(this.heldBytes);
+    }
     if (!(await this.memory.take(bytes - this.heldBytes, deadline))) return false;
     this.heldBytes = bytes;
     return true;

@@ -40,11 +40,9 @@ export class PlainRequest implements RequestReceiver, InputHolder {
       onFirstRead: () => {
         if (this.field("expect").toLowerCase() === "100-continue") stream.begin(headerBlock(100, {}));
       },
+      onRead: () => budget.release(this),
       pause: () => stream.pause(),
-      resume: () => {
-        budget.release(this);
-        stream.resume();
-      },
+      resume: () => stream.resume(),
     });
     const start = (): void => {
       stream.resume();

@@ -149,7 +149,7 @@ test("a body of many small chunks is processed in time slices", () => {
   while (!slice.isSpent());
   const input = new InputBuffer();
   input.push(concat("1\r\na\r\n".repeat(10)));
-  const body = new RequestBody("chunked", { onFirstRead: ignore, pause: ignore, resume: ignore });
+  const body = new RequestBody("chunked", { onFirstRead: ignore, onRead: ignore, pause: ignore, resume: ignore });
   expect([body.take(input, slice), body.bufferedBytes]).toEqual([false, 1]);
 });
 
