@@ -24,6 +24,9 @@ export function serveGet(keys: ReadableKeys, query: GetQuery, responses: ByteWri
     writeGetResponse(responses, revision, keys.show(keys.findAt(query.key, query.revision)));
 }
 
+/** Room for the fields of a history response that precede its versions. */
+const historyHeadBytesMax = 64;
+
 /** Stops at the query's limit or the response size limit, but always includes the first item. */
 export function serveHistory(keys: ReadableKeys, query: HistoryQuery, responses: ByteWriter): void {
   const { below, limit } = query;
@@ -37,11 +40,13 @@ export function serveHistory(keys: ReadableKeys, query: HistoryQuery, responses:
   for (; row !== noRow; row = versions.rows.previous(row)) {
     const state = versions.state(row);
     if (state.version === 0 && state.modRevision <= compactedRevision) break; // invisible at any readable revision
-    bytes += historyItemBytes(versions.rows.length(row));
-    more = pageVersions.length === limit || (pageVersions.length > 0 && bytes > rangeResponseBytesMax);
+    const itemBytes = historyItemBytes(versions.rows.length(row));
+    more = pageVersions.length === limit || (pageVersions.length > 0 && bytes + itemBytes > rangeResponseBytesMax);
     if (more) break;
     pageVersions.push(state);
+    bytes += itemBytes;
   }
+  responses.reserve(historyHeadBytesMax + bytes); // growing by steps would allocate up to three times the page
   writeHistoryResponse(responses, { revision: keys.revision, compactedRevision, more, versions: pageVersions });
 }
 
