@@ -62,7 +62,7 @@ function openGrpc(rpc: StreamRpc): { readonly socket: FakeSocket; readonly handl
 
 function openJson(rpc: StreamRpc) {
   const budget = new InputBudget(1000);
-  const body = new RequestBody(Infinity, { onFirstRead: ignore, pause: ignore, resume: ignore });
+  const body = new RequestBody(Infinity, { onFirstRead: ignore, onRead: ignore, pause: ignore, resume: ignore });
   const stream = new JsonStream(rpc, { body, client: new PlainClient(() => "127.0.0.1") }, budget, () => undefined);
   return { stream, budget, body, running: stream.run({ context, metadata: () => null }) };
 }
