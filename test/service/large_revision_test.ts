@@ -1,6 +1,7 @@
 /** A watcher that is up to date receives a delete that exceeds the history, the memory budget and any page. */
 import { expect, test } from "bun:test";
 import { WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
+import { serviceLimitsFor } from "../../src/service/limits.ts";
 import { until } from "../helpers/until.ts";
 import { bytes, text } from "../protocols/etcd/etcd_cluster.ts";
 import { createRequest, post } from "../protocols/etcd/more_calls.ts";
@@ -91,6 +92,22 @@ test("watchers of every protocol receive each key with its previous value", () =
     await stream.next();
     expect(await stream.next()).toMatchObject({ canceled: true, compact_revision: node.node.view(0).revision });
   }));
+
+test("in 256 MiB, a gateway watch without fragments stays within the memory budget", () =>
+  withSmallNode(
+    async (node) => {
+      const { memory, watches } = node.service.context;
+      for (const key of keys) await node.client.put(`${key}b`, value);
+      const lines = linesOf(await gatewayWatch(node, false));
+      await lines.next();
+      await until(() => watches.count === 1);
+      await node.client.deleteRange({ prefix: "k" });
+      expect(JSON.parse((await lines.next()).value).result.events).toHaveLength(80);
+      expect(memory.peakBytes).toBeLessThan(memory.bytesMax);
+      await lines.return(undefined);
+    },
+    serviceLimitsFor(256 * 2 ** 20),
+  ));
 
 test("the other watches of a stream continue after a message that was sent in parts", () =>
   withSmallNode(async (node) => {

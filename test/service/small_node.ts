@@ -6,7 +6,7 @@ import { listen, serve } from "../helpers/runtime.ts";
 import { until } from "../helpers/until.ts";
 import { EtcdClient } from "../protocols/etcd/etcd_cluster.ts";
 
-const limits = { workBytesMax: 8 * 2 ** 20, readBytesMax: 2 * 2 ** 20, rangeResponseBytesMax: 2 ** 20 };
+const smallLimits = { workBytesMax: 8 * 2 ** 20, readBytesMax: 2 * 2 ** 20, rangeResponseBytesMax: 2 ** 20 };
 
 export const value = "v".repeat(100_000);
 /** With their values, these keys take twice the limit of a read, and four times that of an assembled response. */
@@ -15,7 +15,7 @@ export const keys = Array.from({ length: 40 }, (_, at) => `k${at + 10}`);
 export type SmallNode = TestNode & { readonly client: Client; readonly etcd: EtcdClient };
 
 /** Stores {@link keys}, and checks afterwards that all memory was returned. */
-export function withSmallNode(body: (node: SmallNode) => Promise<void>): Promise<void> {
+export function withSmallNode(body: (node: SmallNode) => Promise<void>, limits = smallLimits): Promise<void> {
   return withSingleNode({ limits }, async (node) => {
     const { context, connectionLimit } = node.service;
     const listener = { hostname: "127.0.0.1", port: 0, address: "127.0.0.1:2379", allowedHosts: [], connectionLimit };

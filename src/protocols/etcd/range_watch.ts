@@ -32,6 +32,9 @@ const replayBytesMax = 16 * 1024 * 1024;
 /** The same for a watch that fell behind. Its client expects small responses, and may accept only 4 MiB. Bytes. */
 const lagBytesMax = 1024 * 1024;
 
+/** A response is measured only after each page, which may have an event with two values of the largest size. Bytes. */
+const overshootBytes = 6 * 1024 * 1024;
+
 /** While more streams than this catch up, each gathers only as much as a watch that fell behind. */
 const replaysMax = 4;
 /** The pause before the history is read again after the node was overloaded. Milliseconds. */
@@ -179,8 +182,8 @@ export class RangeWatch implements Subscriber, Recipient {
     const { compactedRevision = 0 } = this.isNew && node.hosts(group) ? node.view(group) : {};
     if (this.from < compactedRevision) throw new CompactedError(compactedRevision);
     // Some clients of the gateway expect a whole response in each HTTP chunk, so it is split only if it cannot fit.
-    const revisionBytesMax =
-      outbox.isJson && !this.takesFragments ? limits.rangeResponseBytesMax : this.gatheredBytesMax;
+    const chunkBytesMax = outbox.isJson && !this.takesFragments ? limits.rangeResponseBytesMax - overshootBytes : 0;
+    const revisionBytesMax = Math.max(chunkBytesMax, this.gatheredBytesMax);
     const batch: Gathered = { events: [], bytes: 0, revisions: 0, revision: 0, start: 0 };
     for (let position: ChangesPosition | null = { revision: this.from, skip: 0 }; ;) {
       position = await this.gatherPage(batch, position, store);
