@@ -36,14 +36,17 @@ export class Selection {
     const { request, limit } = this;
     const isFiltered = hasFilters(request);
     const matchesMax = isDefaultOrder(request) || (!isFiltered && limitsBeforeSorting(request)) ? limit + 1 : Infinity;
+    const kept: KeyValue[] = [];
     for (const kv of page) {
       if (this.matchCount >= matchesMax) break;
       if (isFiltered && !matchesFilters(kv, request)) continue;
       this.matchCount++;
       if (this.worst !== null && this.order(kv, this.worst) >= 0) continue; // among equals, the earlier key wins
-      const keepsAll = limit === Infinity && !isFiltered;
-      this.kvs.push(keepsAll ? kv : { ...kv, key: new Uint8Array(kv.key), value: copyOf(kv.value) });
+      kept.push(kv);
     }
+    // With a limit, any key may be dropped later, so keys share no buffer.
+    if (limit < Infinity) for (const kv of kept) this.kvs.push(...copiesOf([kv]));
+    else for (const kv of kept.length === page.length ? kept : copiesOf(kept)) this.kvs.push(kv);
     await spend(page.length);
     if (this.kvs.length > limit + Math.max(limit, pageSize(surplusMin))) await this.dropSurplus();
   }
@@ -74,8 +77,16 @@ export async function filterAndSort(all: readonly KeyValue[], request: RangeRequ
   return selection.finish();
 }
 
-function copyOf(bytes: Uint8Array): Uint8Array {
-  return bytes.length === 0 ? noBytes : new Uint8Array(bytes);
+/** The copies share one buffer. A buffer for each key and value would take several times their size. */
+function copiesOf(kvs: readonly KeyValue[]): readonly KeyValue[] {
+  const buffer = new Uint8Array(kvs.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0));
+  let end = 0;
+  const copyOf = (bytes: Uint8Array): Uint8Array => {
+    if (bytes.length === 0) return noBytes;
+    buffer.set(bytes, end);
+    return buffer.subarray(end, (end += bytes.length));
+  };
+  return kvs.map((kv) => ({ ...kv, key: copyOf(kv.key), value: copyOf(kv.value) }));
 }
 
 /** As in etcd, a request with a sort target but no sort order sorts only the first `limit` + 1 keys. */

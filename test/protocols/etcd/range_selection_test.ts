@@ -32,3 +32,16 @@ test("a selection equals a stable sort of all keys, and keeps few more keys than
     expect([kvs.map(({ key }) => text(key)), more]).toEqual([expected.map(({ key }) => text(key)), true]);
   }
 });
+
+test("the keys that a filter passes share one buffer, which is not that of their page", async () => {
+  const page = bytes("a1b2c3");
+  const kvs = [0, 2, 4].map((at) => ({
+    ...{ key: page.subarray(at, at + 1), value: page.subarray(at + 1, at + 2) },
+    ...{ version: 1, mod_revision: 1 + at, create_revision: 1, lease: 0 },
+  }));
+  const selection = new Selection({ ...decodeMessage(RangeRequest, bytes("")), min_mod_revision: 2 });
+  await selection.add(kvs);
+  page.fill(0);
+  const parts = (await selection.finish()).kvs.flatMap(({ key, value }) => [key, value]);
+  expect([parts.map(text).join(""), new Set(parts.map(({ buffer }) => buffer)).size]).toEqual(["b2c3", 1]);
+});
