@@ -227,3 +227,14 @@ test("a listing that is sent while it is encoded has the same text as one that i
     expect(JSON.parse(body).kvs.map((kv) => kv.value)).toEqual([value, text]);
     expect((await fetch(`${node.url}/v1/kv?start=k49&limit=1`)).headers.get("content-length")).not.toBeNull();
   }));
+
+test("a node above its memory limit keeps only its oldest download", () =>
+  withSmallNode(async ({ node, service }) => {
+    const { snapshots, clock } = service.context;
+    const [oldest, newest] = [await snapshots.open(), await snapshots.open()];
+    node.health = { ...node.health, isAboveMemoryLimit: true };
+    await expect(newest.stream().getReader().closed).rejects.toThrow("interrupted");
+    await expect(snapshots.open(0, clock.now() + 200)).rejects.toThrow("held the node's memory");
+    expect((await new Response(oldest.stream()).bytes()).length).toBeGreaterThan(keys.length * value.length);
+    (await snapshots.open()).close();
+  }));

@@ -131,6 +131,23 @@ export class Capacity {
     return residentShares.critical * limit - resources.residentBytes();
   }
 
+  /** Whether large requests or snapshots run so close to the limit that their garbage could reach it within a second. */
+  get isNearLimit(): boolean {
+    const { resources, memoryLimitBytes: limit } = this;
+    return (
+      this.work.peakBytes > residue.workShare * limit && resources.residentBytes() > residentShares.collect * limit
+    );
+  }
+
+  get isAboveLimit(): boolean {
+    return Math.min(this.collectedBytes, this.resources.residentBytes()) > this.memoryLimitBytes;
+  }
+
+  /** The resident memory includes pages of the executable, so the kernel ends the process only somewhat later. */
+  collectIfAboveLimit(): void {
+    if (this.resources.residentBytes() > this.memoryLimitBytes) this.measureResident();
+  }
+
   storage(): ReturnType<NodeHealth["storage"]> {
     const { bytesMax, counts } = this.resources.cache;
     return {
@@ -328,7 +345,8 @@ export class Capacity {
     const storedBytes = this.sum((memory) => pinnedBytes(memory) + memory.responses);
     this.storedBytesMax = Math.max(this.storedBytesMax, storedBytes);
     const mayClear = this.memoryAlarm !== null && this.storedBytesMax - storedBytes > residentShares.step * limit;
-    if ((!isDue && !wouldAlarm && !mayClear) || this.isCacheShrinking) return resident - workBytes;
+    const awaitsCache = this.isCacheShrinking && resident <= limit;
+    if ((!isDue && !wouldAlarm && !mayClear) || awaitsCache) return resident - workBytes;
     resources.collectGarbage();
     this.storedBytesMax = storedBytes;
     const collected = resources.residentBytes();

@@ -47,6 +47,8 @@ const probeIntervalMs = 300_000;
 const sampleEveryEntries = 128;
 /** A report holds the current hash of this many groups, in rotation, and as many periodic samples. */
 const hashesPerReport = 64;
+/** How often a node that is near its limit reads its resident memory. */
+const memoryCheckMs = 20;
 /** Reading the memory limit takes several system calls for each level of the cgroup. */
 const memoryLimitIntervalMs = 5000;
 /** Between reports, disk and memory are measured whenever this much has been applied. */
@@ -78,6 +80,7 @@ export class HealthMonitor implements NodeHealth {
   private lastTick: { readonly at: Millis; readonly runningTime: Millis };
   private dueAt: Millis = Infinity;
   private cancelTimer: () => void = () => undefined;
+  private cancelMemoryCheck: (() => void) | null = null;
 
   constructor(
     private readonly node: Node,
@@ -98,12 +101,17 @@ export class HealthMonitor implements NodeHealth {
 
   stop(): void {
     this.cancelTimer();
+    this.cancelMemoryCheck?.();
     this.dueAt = -Infinity;
     this.options.transport.onReport = () => undefined;
   }
 
   get memoryLimitBytes(): number {
     return this.capacity.memoryLimitBytes;
+  }
+
+  get isAboveMemoryLimit(): boolean {
+    return this.capacity.isAboveLimit;
   }
 
   get snapshotBytes(): number {
@@ -152,7 +160,9 @@ export class HealthMonitor implements NodeHealth {
   }
 
   onWork(work: Parameters<NodeHealth["onWork"]>[0]): number {
-    return this.capacity.makeRoomFor(work);
+    const roomBytes = this.capacity.makeRoomFor(work);
+    this.scheduleMemoryCheck();
+    return roomBytes;
   }
 
   roomOf(group: GroupId): Room {
@@ -205,6 +215,17 @@ export class HealthMonitor implements NodeHealth {
     this.cancelTimer = clock.at(this.dueAt, () => this.tick());
   }
 
+  /** A response or a download that is being encoded leaves garbage, but takes nothing from the memory budget. */
+  private scheduleMemoryCheck(): void {
+    if (this.cancelMemoryCheck !== null || this.dueAt === -Infinity || !this.capacity.isNearLimit) return;
+    const { clock } = this.options;
+    this.cancelMemoryCheck = clock.at(clock.now() + memoryCheckMs, () => {
+      this.cancelMemoryCheck = null;
+      this.capacity.collectIfAboveLimit();
+      this.scheduleMemoryCheck();
+    });
+  }
+
   private tick(): void {
     const now = this.options.clock.now();
     this.lastTick = { at: now, runningTime: this.runningTime };
@@ -214,6 +235,7 @@ export class HealthMonitor implements NodeHealth {
     }
     this.rooms.clear();
     this.capacity.measure();
+    this.scheduleMemoryCheck();
     this.update();
     this.send();
     this.dueAt = Infinity;

@@ -2,7 +2,8 @@
  * Streams saved snapshots to clients. Limits concurrency, encodes at each client's pace, and cancels stalled streams.
  *
  * An open snapshot keeps the versions that writes replace, so its memory grows with the writes and cannot be reserved.
- * While the snapshots of a node take too much, new downloads wait and the newest is cancelled. The oldest can then finish.
+ * While the snapshots of a node take too much, or the node exceeds its memory limit, further downloads wait and the newest
+ * is cancelled. The oldest can then finish.
  */
 import { nextTurn } from "../../lib/event_loop.ts";
 import { CorruptError, proa, ProaError } from "../../lib/errors.ts";
@@ -46,7 +47,7 @@ export class SnapshotStreams {
    */
   async open(group = groupZero, deadline = 0): Promise<SnapshotStream> {
     const { node, limits, clock } = this.options;
-    while (this.streams.size > 0 && this.exceeds(memoryShares.several)) {
+    while (this.streams.size > 0 && this.shortage(this.streams.size + 1) !== null) {
       if (clock.now() + waitStepMs >= deadline) throw noMemoryError("save a snapshot");
       await new Promise<void>((resolve) => clock.at(clock.now() + waitStepMs, resolve));
     }
@@ -85,21 +86,26 @@ export class SnapshotStreams {
     for (const stream of [...this.streams]) stream.close();
   }
 
-  private exceeds(share: number): boolean {
-    const { node, limits } = this.options;
-    return node.health.snapshotBytes > share * limits.memoryLimitBytes;
+  /** Why there is no memory for `count` downloads; null if there is. */
+  private shortage(count: number): string | null {
+    const { snapshotBytes, isAboveMemoryLimit } = this.options.node.health;
+    const share = count > 1 ? memoryShares.several : memoryShares.one;
+    if (snapshotBytes > share * this.options.limits.memoryLimitBytes)
+      return `open snapshots keep ${sizeText(snapshotBytes)} of versions that writes have replaced`;
+    return count > 1 && isAboveMemoryLimit ? "the process exceeds its memory limit" : null;
   }
 
   private scheduleCheck(): void {
-    const { node, clock, logger } = this.options;
+    const { clock, logger } = this.options;
     this.cancelCheck ??= clock.at(clock.now() + checkMs, () => {
       this.cancelCheck = null;
       const newest = [...this.streams].at(-1);
       if (newest === undefined) return;
       this.scheduleCheck();
-      if (!this.exceeds(this.streams.size > 1 ? memoryShares.several : memoryShares.one)) return;
+      const reason = this.shortage(this.streams.size);
+      if (reason === null) return;
       logger.log("warn", "snapshot download cancelled", {
-        reason: `open snapshots keep ${sizeText(node.health.snapshotBytes)} of versions that writes have replaced`,
+        reason,
         hint: "download one snapshot at a time, over a faster link, or raise the memory limit",
       });
       newest.close();

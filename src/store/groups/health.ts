@@ -20,6 +20,8 @@ export interface NodeHealth {
   readonly memoryLimitBytes: number | null;
   /** The memory of the snapshots that are being written, transferred or downloaded, at the last measurement. */
   readonly snapshotBytes: number;
+  /** Whether the process exceeds its memory limit, even without garbage. */
+  readonly isAboveMemoryLimit: boolean;
   /** The alarm that forbids proposing `commands` on this node now. */
   blocking(group: GroupId, commands: Uint8Array): Alarm | null;
   status(): HealthStatus;
@@ -56,6 +58,7 @@ export const noopHealth: NodeHealth = {
   onReleased: () => undefined,
   onWork: () => Infinity,
   snapshotBytes: 0,
+  isAboveMemoryLimit: false,
   roomOf: () => ({ historyBytesMax: Infinity, responseBytesMax: Infinity }),
   hasRoomForSnapshot: () => true,
   diskReserveBytes: () => 0,

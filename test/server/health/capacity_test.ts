@@ -119,6 +119,20 @@ test("near the limit, what a large request leaves is collected before the next o
   expect(collections).toEqual([1, 2, 2, 2]);
 });
 
+test("a shrinking cache postpones a collection only while the process is within its limit", () => {
+  const machine = new Machine();
+  Object.defineProperty(machine.capacity, "isCacheShrinking", { value: true });
+  const states = [950_000, 1_100_000].map((otherBytes) => {
+    machine.otherBytes = otherBytes;
+    machine.measure();
+    return [machine.collections, machine.capacity.isAboveLimit];
+  });
+  expect(states).toEqual([
+    [0, false],
+    [1, true],
+  ]);
+});
+
 test("what large requests leave behind raises the alarm only if it is too much, or stays", () => {
   const measurementsUntilAlarm = (otherBytes: number): number => {
     const machine = new Machine();

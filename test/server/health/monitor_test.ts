@@ -136,3 +136,23 @@ test("a report covers only the entries that are both committed and on this node'
     expect(delay === "disk" ? log.commitIndex : log.stableIndex).toBe(before + 1);
   }
 });
+
+test("while large work runs near the limit, garbage is collected long before the next report", () => {
+  const process = { resident: 8e8, collections: 0 };
+  const { cluster, health, nextReport } = scene({
+    readMemoryLimit: () => 1e9,
+    residentBytes: () => process.resident,
+    collectGarbage() {
+      process.resident = 8e8;
+      process.collections++;
+    },
+  });
+  health.onWork({ usedBytes: 2e7, peakBytes: 2e7 });
+  nextReport();
+  const collections = [9.5e8, 11e8].map((resident) => {
+    Object.assign(process, { resident, collections: 0 });
+    cluster.advance(50);
+    return process.collections;
+  });
+  expect(collections).toEqual([0, 1]);
+});
