@@ -44,9 +44,9 @@ export class Selection {
       if (this.worst !== null && this.order(kv, this.worst) >= 0) continue; // among equals, the earlier key wins
       kept.push(kv);
     }
-    // With a limit, any key may be dropped later, so keys share no buffer.
-    if (limit < Infinity) for (const kv of kept) this.kvs.push(...copiesOf([kv]));
-    else for (const kv of kept.length === page.length ? kept : copiesOf(kept)) this.kvs.push(kv);
+    const copy = limit < Infinity ? separateCopiesOf : copiesOf;
+    const keepsPage = limit === Infinity && kept.length === page.length;
+    for (const kv of keepsPage ? kept : copy(kept)) this.kvs.push(kv);
     await spend(page.length);
     if (this.kvs.length > limit + Math.max(limit, pageSize(surplusMin))) await this.dropSurplus();
   }
@@ -87,6 +87,11 @@ function copiesOf(kvs: readonly KeyValue[]): readonly KeyValue[] {
     return buffer.subarray(end, (end += bytes.length));
   };
   return kvs.map((kv) => ({ ...kv, key: copyOf(kv.key), value: copyOf(kv.value) }));
+}
+
+/** For keys that may be dropped one by one. */
+function separateCopiesOf(kvs: readonly KeyValue[]): readonly KeyValue[] {
+  return kvs.flatMap((kv) => copiesOf([kv]));
 }
 
 /** As in etcd, a request with a sort target but no sort order sorts only the first `limit` + 1 keys. */
