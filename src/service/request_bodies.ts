@@ -8,6 +8,7 @@ import type { Clock } from "../store/groups/mod.ts";
 import type { ServiceLimits } from "./limits.ts";
 import type { Reservation } from "../lib/memory/mod.ts";
 import { smallUploadBytesMax, Upload, writeCopies } from "../net/http/upload.ts";
+import { BodyDeadline } from "./body_deadline.ts";
 import { noMemoryError } from "./work.ts";
 
 export interface BodyRequest {
@@ -20,6 +21,8 @@ export interface BodyRequest {
   /** The reservation of the call, which takes memory for `copies` of a large body. */
   readonly memory?: Reservation | undefined;
   readonly copies?: number;
+  /** By how much waiting for memory may postpone the deadline. Default: not at all. */
+  readonly memoryWaitMs?: number;
 }
 
 /** How many copies of a body exist until its write is complete. JSON is also decoded into text and into objects. */
@@ -46,13 +49,12 @@ export class BodyReceiver {
     const { body, client } = request;
     if (body === null) return new Uint8Array(0);
     const input = new InputBuffer();
-    const { memory, copies = bodyCopies.bytes, deadline } = bodyRequest;
+    const { memory, copies = bodyCopies.bytes } = bodyRequest;
     let upload: Upload | null = null;
-    let isWaitingForMemory = false;
     let failure: ProaError | null = null;
     return new Promise((resolve, reject) => {
       const end = (): void => {
-        cancelTimer();
+        deadline.cancel();
         upload?.cancel();
         input.skip();
         this.budget.release(holder);
@@ -65,15 +67,14 @@ export class BodyReceiver {
         client,
         drop: (reason) => fail((reason === "late" ? timeoutError : overloaded)(bodyRequest)),
       };
-      const cancelTimer = this.clock.at(deadline, () =>
-        fail(isWaitingForMemory ? noMemoryError(bodyRequest.action) : timeoutError(bodyRequest)),
+      const deadline = new BodyDeadline(this.clock, bodyRequest, (cause) =>
+        fail(cause === "memory" ? noMemoryError(bodyRequest.action) : timeoutError(bodyRequest)),
       );
       const hasFailed = (): boolean => failure !== null;
-      const awaitMemory = async (isGranted: Promise<boolean>): Promise<void> => {
-        isWaitingForMemory = true;
+      const awaitMemory = async (take: (until: number) => Promise<boolean>): Promise<void> => {
+        const isGranted = deadline.waitForMemory(take);
         this.budget.hold(holder, input.length, "queued");
         if (!(await isGranted)) throw noMemoryError(bodyRequest.action);
-        isWaitingForMemory = false;
       };
       // After a failure, the loop ends with the next chunk, or with the response, when the server abandons the body.
       const read = async (): Promise<void> => {
@@ -85,14 +86,18 @@ export class BodyReceiver {
           if (input.length === declared) continue; // the body is complete
           input.trim();
           if (upload === null && memory !== undefined && input.length > smallUploadBytesMax) {
-            upload = new Upload(memory);
-            await awaitMemory(upload.begin(copies * (declared || Math.min(bodyRequest.bytesMax, 2 ** 20)), deadline));
+            const begun = (upload = new Upload(memory, () => input.length));
+            const expectedBytes = declared || Math.min(bodyRequest.bytesMax, 2 ** 20);
+            await awaitMemory((until) => begun.begin(copies * expectedBytes, until));
             if (hasFailed()) return upload.cancel();
+            request.allow?.(expectedBytes - input.length);
           }
           this.budget.hold(holder, input.length, "incomplete");
         }
-        if (memory !== undefined && input.length > smallUploadBytesMax)
-          await awaitMemory((upload ?? new Upload(memory)).complete(copies * input.length, deadline));
+        if (memory !== undefined && input.length > smallUploadBytesMax) {
+          const whole = upload ?? new Upload(memory, () => input.length);
+          await awaitMemory((until) => whole.complete(copies * input.length, until));
+        }
         resolve(input.takeOwned());
         end();
       };

@@ -37,6 +37,8 @@ export interface ServerRequest {
   /** Null if there is no body. Can be read once, and applies backpressure to the client. */
   readonly body: AsyncIterable<Uint8Array> | null;
   readonly client: ClientConnection;
+  /** Lets the client send `bytes` more of the body at once. Only HTTP/2 would otherwise take a round trip for each window. */
+  readonly allow?: (bytes: number) => void;
   /** Sets the one listener that is called if the client stops sending or cancels before the response. It may be gone. */
   readonly onEnd?: (listener: () => void) => void;
 }

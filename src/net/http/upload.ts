@@ -1,8 +1,11 @@
 /** Backpressure for a large request: its client sends the rest only once the memory budget has room for the whole. */
 import type { Reservation } from "../../lib/memory/mod.ts";
 
-/** A slower client gives its memory back, and waits again with the complete request. */
-const transfer = { msMin: 250, reservedBytesPerMs: 32 * 1024 };
+/**
+ * A client that sends less than `bytesPerCheck` on average gives its memory back, and waits again with the complete
+ * request. Counting checks instead of time does not blame the client for a busy node.
+ */
+const transfer = { checkMs: 50, freeChecks: 3, bytesPerCheck: 150 * 1024 };
 
 /** A request of at most this size never waits. Bytes. */
 export const smallUploadBytesMax = 16 * 1024;
@@ -18,7 +21,10 @@ export class Upload {
   private hasBegun = false;
   private cancelTimer: (() => void) | null = null;
 
-  constructor(readonly memory: Reservation) {}
+  constructor(
+    readonly memory: Reservation,
+    private readonly receivedBytes: () => number,
+  ) {}
 
   /** Resolves when the client may continue; with false at `deadline`, or if the reservation was closed. */
   async begin(bytes: number, deadline = Infinity): Promise<boolean> {
@@ -60,10 +66,15 @@ export class Upload {
   }
 
   private onBegun(bytes: number): void {
-    const { clock } = this.memory.budget.ports;
     this.hasBegun = true;
     this.heldBytes = bytes;
-    this.cancelTimer = clock.at(clock.now() + transfer.msMin + bytes / transfer.reservedBytesPerMs, () => {
+    this.expect(this.receivedBytes() - (transfer.freeChecks - 1) * transfer.bytesPerCheck);
+  }
+
+  private expect(bytesMin: number): void {
+    const { clock } = this.memory.budget.ports;
+    this.cancelTimer = clock.at(clock.now() + transfer.checkMs, () => {
+      if (this.receivedBytes() >= bytesMin) return this.expect(bytesMin + transfer.bytesPerCheck);
       this.memory.give(this.heldBytes);
       this.heldBytes = 0;
     });

@@ -229,7 +229,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
       unmask(head, frame.mask);
       const claim = this.receiver.reserve?.(Buffer.concat([fragments?.bytes ?? new Uint8Array(0), head], headBytes));
       if (!claim) return true;
-      this.large = { claim, upload: new Upload(claim.memory) };
+      this.large = { claim, upload: new Upload(claim.memory, () => (this.fragments?.length ?? 0) + payload.length) };
     }
     const { claim, upload } = this.large;
     const bytes = writeCopies * messageBytes;

@@ -117,7 +117,8 @@ export class PlainRequest implements RequestReceiver, InputHolder {
       if (method === "CONNECT") throw new BadRequest(501, "CONNECT is not supported");
       const url = `http://proa${this.field(":path").replace(/^\*$/, "/")}`;
       const onEnd = (listener: () => void): void => (this.isCancelled ? listener() : void (this.cancelBody = listener));
-      return await fetch({ method, url, headers, body: this.body, client: this.stream.client, onEnd });
+      const allow = (bytes: number): void => this.stream.allow(bytes);
+      return await fetch({ method, url, headers, body: this.body, client: this.stream.client, allow, onEnd });
     } catch (error) {
       if (!(error instanceof BadRequest)) return internalErrorResponse(error);
       return new ServerResponse(`Cannot read the request: ${error.message}\n`, { status: error.status });

@@ -144,7 +144,7 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
     const { stream, client, options } = this;
     if (options.memory === undefined) return;
     this.memory ??= options.memory.open({ owner: options.memory.ownerOf(client), connection: client, kind: "call" });
-    const upload = (this.upload ??= new Upload(this.memory));
+    const upload = (this.upload ??= new Upload(this.memory, () => reader.length));
     const bytes = writeCopies * reader.firstBytes;
     this.isWaitingForMemory = true;
     stream.pause();

@@ -41,6 +41,7 @@ import type { Listen } from "../../net/http/stream.ts";
 import { healthService } from "./health_service.ts";
 import { watchBackendQuota } from "./quota.ts";
 import { bodyCopies } from "../../service/request_bodies.ts";
+import { memoryWaitMs } from "./store_access.ts";
 
 const http2Limits = {
   streamsMax: 10_000,
@@ -137,6 +138,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
       bytesMax: jsonBytesMax,
       memory,
       copies: bodyCopies.json,
+      memoryWaitMs,
       deadline: clock.now() + service.limits.timeoutMsDefault,
     });
   const peers = new PeerSamples(service);
