@@ -29,6 +29,10 @@ export const featureLevels = {
   segments: 7,
   /** The leader's eviction of stored responses. */
   eviction: 8,
+  /** Revoked client certificates, which an older node would accept. */
+  revocation: 8,
+  /** The setting that replaces a silent voter by a spare, which an older leader would ignore. */
+  spares: 8,
 } as const;
 
 /** The level of this build. */
@@ -43,7 +47,7 @@ const descriptions = [
   "encrypted backups, daily and weekly retention, and CA rotation",
   "times in the history, and the setting history_age",
   "values on disk, for data larger than memory",
-  "stored responses that fit the memory of every member",
+  "stored responses that fit the memory of every member, revoked certificates, and spares",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */
