@@ -152,6 +152,15 @@ export function assessHealth({ reports, silent }: Survey, space = "default"): As
   return { view, leader, authority, spare, clusterProblems: [...causes, ...effects] };
 }
 
+/**
+ * The verdict as a sentence without a full stop. It names a space other than `default`, whose health can differ from that
+ * of the cluster.
+ */
+export function verdictText({ health, space }: ClusterView): string {
+  const subject = space === "default" ? "The cluster" : `The space ${space}`;
+  return health === "healthy" ? `${subject} is healthy` : `${subject} is not healthy: ${health.replaceAll("_", " ")}`;
+}
+
 /** The leader with the highest term; null if there is none or a majority of its voters is in a later term. */
 export function leaderOf(reports: readonly NodeReport[]): NodeReport | null {
   const leader = newestOf(reports.filter(({ role }) => role === "leader"));
@@ -207,7 +216,7 @@ export function unavailableText(names: readonly string[]): string {
 }
 
 /** What is wrong with a node, as a sentence without a full stop; null if it works or is catching up. */
-function problemOf({ id, state, service }: NodeRow, silent: Survey["silent"]): string | null {
+export function problemOf({ id, state, service }: NodeRow, silent: Survey["silent"]): string | null {
   if (state === "out_of_service") return `node ${id} is out of service; run proa doctor`;
   if (state === "cut_off") return `node ${id} responds to clients but not to the leader`;
   if (state === "joining") return `node ${id} does not host the space yet`;

@@ -1,4 +1,5 @@
 /** Runs every check. The checks send no requests and also run in a browser, as part of the dashboard. */
+import { problemOf } from "../api/cluster_view.ts";
 import { agreementFindings, levelFindings } from "./checks/agreement.ts";
 import { alarmFindings } from "./checks/alarms.ts";
 import { backupFindings } from "./checks/backups.ts";
@@ -11,7 +12,7 @@ import { resourceFindings } from "./checks/resources.ts";
 import { settingFindings } from "./checks/settings.ts";
 import { spaceFindings } from "./checks/spaces.ts";
 import type { Examination } from "./examination.ts";
-import { type Finding, sortBySeverity } from "./finding.ts";
+import { type Finding, needsAttention, sortBySeverity } from "./finding.ts";
 import { withFlagsReminder } from "./fixes.ts";
 
 /** Pure functions. Causes come before their symptoms. */
@@ -33,5 +34,19 @@ const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
 
 /** All findings, most severe first. */
 export function diagnose(examination: Examination): readonly Finding[] {
-  return sortBySeverity(checks.flatMap((check) => check(examination)).map(withFlagsReminder));
+  const findings = checks.flatMap((check) => check(examination)).map(withFlagsReminder);
+  return sortBySeverity([...unexplainedStates(examination, findings), ...findings]);
+}
+
+/** Nodes that degrade the cluster, but that no check has named. Compatibility (0.4.0): they leave the exit code at 0. */
+function unexplainedStates({ view, silent }: Examination, findings: readonly Finding[]): readonly Finding[] {
+  if (view.health !== "degraded") return [];
+  const named = findings.filter(needsAttention).flatMap(({ nodes }) => nodes);
+  return view.nodes.flatMap((node): readonly Finding[] => {
+    const message = named.includes(node.id) ? null : problemOf(node, silent);
+    const command = "proa cluster status --watch";
+    return message === null
+      ? []
+      : [{ severity: "advice", check: "quorum", nodes: [node.id], here: false, message, command }];
+  });
 }

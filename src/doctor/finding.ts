@@ -1,6 +1,7 @@
 /** A problem that a check has found. */
 
 /**
+ * How urgent a finding is. Whether the cluster is healthy is a separate question, which `assessHealth` decides.
  * - `critical`: the cluster is unavailable, has lost data, or has an alarm.
  * - `warning`: the cluster is available but at risk.
  * - `advice`: it could be better; nothing is wrong.
@@ -25,6 +26,11 @@ export interface Finding {
 /** Compatibility (0.3.0): `check` calls free disk space `space`, although `spaces` is the check of key spaces. */
 export function findingJson(finding: Finding): Finding & { readonly name: string } {
   return { ...finding, check: finding.check === "disk_space" ? "space" : finding.check, name: finding.check };
+}
+
+/** Whether the finding makes `proa doctor` exit with 7. */
+export function needsAttention({ severity }: Finding): boolean {
+  return severity !== "advice";
 }
 
 const ranks: Record<Severity, number> = { critical: 0, warning: 1, advice: 2 };

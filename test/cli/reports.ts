@@ -1,5 +1,7 @@
 /** What nodes of a cluster of three say about themselves, for tests. */
+import { assessHealth, type Survey } from "../../src/api/cluster_view.ts";
 import type { NodeReport, PeerReport } from "../../src/api/node_status.ts";
+import type { Examination } from "../../src/doctor/examination.ts";
 
 export const servers = [1, 2, 3].map((id) => ({ id, service: `127.0.0.1:500${id}` }));
 
@@ -29,4 +31,23 @@ export function report(
 /** What a leader says about a follower that has everything. */
 export function peer(id: number, more: Partial<PeerReport> = {}): PeerReport {
   return { id, match: 1042, lag: 0, rtt_ms: 0.3, state: "replicate", active: true, ...more };
+}
+
+/** What the doctor of root knows after `survey`, if the nodes report nothing but `more`. */
+export function examinationOf(survey: Survey, more: object = {}): Examination {
+  return {
+    ...survey,
+    ...assessHealth(survey),
+    ...{ machines: new Map(), roundTrips: new Map(), lagging: [], spaces: [], replicaHashes: [] },
+    ...{
+      hasUsers: true,
+      user: "root",
+      isRoot: true,
+      here: null,
+      ownCertificate: null,
+      isDemo: false,
+      isManaged: false,
+    },
+    ...more,
+  };
 }

@@ -1,6 +1,6 @@
 /** `proa cluster status`. */
 import { clientOf } from "../../client/client.ts";
-import { attemptsOf, clusterView } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, clusterView, verdictText } from "../../../src/api/cluster_view.ts";
 import type { ClusterView, Health, NodeRow, Survey } from "../../../src/api/cluster_view.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -25,7 +25,7 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
   if (isShortTimeout(context.globals.timeoutMs) && surveyResult.silent.some(({ cause }) => cause === "timeout"))
     context.output.note("the timeout was too short to get a response from every node");
   if (request.check && view.health !== "healthy") {
-    throw new ProaError("CHECK_FAILED", `The cluster is not healthy: ${humanize(view.health)}`, {
+    throw new ProaError("CHECK_FAILED", verdictText(view), {
       hint: ["run ", proa`doctor`, " for causes and fixes"],
     });
   }

@@ -7,7 +7,7 @@ const doctor = command({
   description:
     "Queries every node and prints one line per finding, most severe first, with a suggested command. Needs no " +
     "leader or quorum and changes no data; each node writes a small temporary file to measure its disk. Exits with " +
-    "7 if there is a finding other than advice.",
+    "7 if there is a finding other than advice, even if the cluster is healthy as proa cluster status defines it.",
   examples: [
     { command: "proa doctor", description: "check the default cluster" },
     {

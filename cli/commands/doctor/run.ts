@@ -3,25 +3,27 @@ import type { Context } from "../../context.ts";
 import { commandsInLine, connectedText } from "../../client/suggested_commands.ts";
 import { examine } from "./examination.ts";
 import { diagnose } from "../../../src/doctor/diagnose.ts";
-import { type Finding, findingJson, type Severity } from "../../../src/doctor/finding.ts";
+import { type Finding, findingJson, needsAttention, type Severity } from "../../../src/doctor/finding.ts";
+import { summaryText } from "../../../src/doctor/summary.ts";
 import type { Style } from "../../output/output.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 
-/** Throws CHECK_FAILED when something is wrong. */
+/** Throws CHECK_FAILED if a finding needs attention, whether or not the cluster is healthy. */
 export async function runDoctor(_request: unknown, context: Context): Promise<void> {
   const { output } = context;
   const examination = await examine(context);
   const findings = diagnose(examination);
-  const failures = findings.filter(({ severity }) => severity !== "advice");
+  const ok = !findings.some(needsAttention);
   const { view, reports } = examination;
   const json = {
-    ok: failures.length === 0,
+    ok,
     cluster: view.cluster,
     leader: view.leader,
     nodes: view.nodes.map(({ id }) => id),
     answered: reports.map(({ node_id }) => node_id),
     findings: findings.map(findingJson),
+    health: view.health,
   };
   output.result(json, () => findings.map((finding) => lineOf(finding, context)).join(""));
   const machines = [...examination.machines.values()];
@@ -32,17 +34,14 @@ export async function runDoctor(_request: unknown, context: Context): Promise<vo
     output.note(
       `disks, certificates and settings were not checked on ${nodesText(unchecked)}: no report came from the client port`,
     );
-  if (failures.length > 0) {
-    throw new ProaError(
-      "CHECK_FAILED",
-      `The cluster is not healthy: ${failures.length} finding${failures.length === 1 ? "" : "s"}`,
-      {
-        hint: ["fix the first finding and run ", proa`doctor`, " again; it may be the cause of the others"],
-      },
-    );
+  if (!ok) {
+    throw new ProaError("CHECK_FAILED", summaryText(view, findings), {
+      hint: ["fix the first finding and run ", proa`doctor`, " again; it may be the cause of the others"],
+    });
   }
   const responding = view.nodes.filter(({ id }) => reports.some(({ node_id }) => node_id === id));
-  output.note(`healthy: ${responding.length} of ${view.nodes.length} nodes respond, node ${view.leader ?? "?"} leads`);
+  const counts = `${responding.length} of ${view.nodes.length} nodes respond`;
+  output.note(`${view.health}: ${counts}, node ${view.leader ?? "?"} leads`);
 }
 
 const styles: Record<Severity, Style> = { critical: "red", warning: "yellow", advice: "dim" };

@@ -291,7 +291,7 @@ function explanation(context: HealthContext): readonly string[] {
   const tolerance =
     spare === 0
       ? "Writes stop if an active voter fails."
-      : `The cluster tolerates ${texts.plural(spare, "node failure")}.`;
+      : `The ${view.space === "default" ? "cluster" : "space"} tolerates ${texts.plural(spare, "node failure")}.`;
   return [`Node ${view.leader} is the leader.`, ...problems, tolerance, ...rest];
 }
 

@@ -2,6 +2,7 @@
 import type { JSX } from "preact";
 import type { Json } from "../../api/types.ts";
 import type { Severity } from "../../doctor/finding.ts";
+import { summaryText } from "../../doctor/summary.ts";
 import { CommandLine } from "./command_line.tsx";
 import { type Diagnosis, diagnosis } from "./diagnosis.ts";
 import { disconnectedSince } from "./state.ts";
@@ -41,7 +42,7 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
   return (
     <>
       <ul class="findings">
-        {findings.length === 0 && <li class="dim">No problems found.</li>}
+        <li>{summaryText(examination.view, findings)}.</li>
         {findings.map(({ severity, check, message, command }, at) => (
           <li key={at} data-check={check}>
             <b class={classes[severity]}>{severity}</b>

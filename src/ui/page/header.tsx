@@ -47,7 +47,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
           {levelIcons[level]}
         </span>
         <div>
-          <h1>{verdict}</h1>
+          <h1>{cluster.space === defaultSpace ? verdict : `Space ${cluster.space}: ${verdict}`}</h1>
           <p>{isLost ? <OutageHint /> : sentence}</p>
         </div>
       </div>

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import type { MachineReport } from "../../doctor/examination.ts";
 import { isAddress, isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import { type ClusterView, type NodeView, viewOf } from "./cluster_view.ts";
+import { needsAttention } from "../../doctor/finding.ts";
 import { diagnosis } from "./diagnosis.ts";
 import { defaultSpace } from "./location.ts";
 import { AddButton, MemberActions, MemberChange } from "./member_changes.tsx";
@@ -126,9 +127,7 @@ function Resources(props: { readonly node: NodeView; readonly machine: MachineRe
     bytes > 0 && <p class="small dim">{`${name} ${sizeText(bytes)}`}</p>;
   const { disk = null, memory = null, certificates = [] } = machine ?? {};
   const certificate = certificates.find(({ kind }) => kind === "node");
-  const findings = diagnosis.value?.findings.filter(
-    ({ nodes, severity }) => nodes.includes(id) && severity !== "advice",
-  );
+  const findings = diagnosis.value?.findings.filter((finding) => finding.nodes.includes(id) && needsAttention(finding));
   const classOf = (name: string): string => (findings?.some(({ check }) => check === name) === true ? "warning" : "");
   const missing = (reason: string): JSX.Element => <span class="dim">{machine === undefined ? "–" : reason}</span>;
   return (
