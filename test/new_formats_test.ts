@@ -8,6 +8,7 @@ import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/s
 import { hasCertificate } from "../src/service/join/ca_adoption.ts";
 import { lineageField } from "../src/service/cluster/lineage.ts";
 import { x509Cryptography } from "../src/service/join/cryptography.ts";
+import { isInheritedCa } from "../src/service/join/inherited_ca.ts";
 import { authorityIn, replacedKeyIds } from "../src/service/join/join_records.ts";
 import { SegmentStore } from "../src/storage/mod.ts";
 import { Records } from "../src/store/mod.ts";
@@ -64,6 +65,11 @@ test("the records of a rotation name the members that have new certificates, or 
   const records = authority.after([{ name: "join/adopted/2/certificate", value: "1" }]) as Records;
   expect([1, 2].map((id) => hasCertificate(records, id))).toEqual([false, true]);
   expect(authorityIn(records)?.exposedBy).toEqual([3]);
+});
+
+test("a cluster record holds the certificate of an inherited CA", () => {
+  const records = recordsWith("cluster/inherited_ca", "first");
+  expect(["first", "second"].map((cert) => isInheritedCa(records, cert))).toEqual([true, false]);
 });
 
 test("a cluster record holds the lineage", () => {

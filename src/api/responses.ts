@@ -342,6 +342,10 @@ export const caStatus = z.object({
   waiting_for: ids.describe("the members that have not yet applied the last step of a rotation"),
   missed_by: ids.describe("the members that a forced rotation has left out, until they return"),
   exposed_to: ids.describe("the removed or left-out members that may expose the key of the CA that signs"),
+  inherited: z
+    .boolean()
+    .optional()
+    .describe("whether that CA is from before a restore or recovery; absent up to 0.4.0"),
 });
 
 export const joinOffer = z.object({

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { randomBytes } from "node:crypto";
 import { type ServerAddress, addressesOf } from "../api/server_list.ts";
 import { type Survivor, type SpaceSurvivor, readSurvivors } from "./survivor.ts";
-import { type Server, newMembership } from "../raft/mod.ts";
+import { type Server, membersOf, newMembership } from "../raft/mod.ts";
 import {
   type DirectoryLocation,
   lockUsedDirectory,
@@ -18,7 +18,7 @@ import {
   codecFile,
   type OfflineSegments,
 } from "../storage/mod.ts";
-import { endSavedRotation } from "./restored_ca.ts";
+import { endSavedRotation, markCaInherited } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
@@ -86,6 +86,7 @@ export async function recoverDirectory(
     const clusterId = randomBytes(16).toString("hex"); // two recovered nodes must not share a cluster id
     const membership = newMembership({ voters: [nodeId], servers: [self] });
     endSavedRotation(store);
+    if (hadOtherMembers(survivor)) markCaInherited(store);
     inheritLineage(store, survivor.identity.clusterId);
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
@@ -117,6 +118,11 @@ function rejectEmptyLog({ last, leftOut }: Survivor, data: string): void {
   throw new ProaError("NOT_FOUND", `Cannot recover ${data}: its log is empty${corruptionText}`, {
     hint: "look at the directories of the other nodes",
   });
+}
+
+/** Removed members count too, because the new cluster forgets them and uses their ids again. */
+function hadOtherMembers({ identity, membership }: Survivor): boolean {
+  return [...membersOf(membership), ...membership.retired].some((id) => id !== identity.nodeId);
 }
 
 /** The node's addresses: from the request, else from its last process, else from the log. */

@@ -17,7 +17,7 @@ import { type Store, ValueCache, type ValueStorage } from "../store/mod.ts";
 import { defaultRevisionBump, defaultSpace, featureLevels, supportedLevel, type Space } from "../wire/mod.ts";
 import { missingSpaces, withBackup, type BackupContents, contentsOf, readDirectory } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
-import { endSavedRotation } from "./restored_ca.ts";
+import { endSavedRotation, markCaInherited } from "./restored_ca.ts";
 import type { BackupSource } from "./plain_file.ts";
 import { ProaError } from "../lib/errors.ts";
 import { fencedGroups, inheritLineage, type SavedState } from "./fencing.ts";
@@ -136,6 +136,7 @@ function newCluster(
   });
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
   const hasEndedRotation = endSavedRotation(store);
+  const hasMarkedCa = markCaInherited(store);
   const hasInherited = main.clusterId !== undefined && inheritLineage(store, main.clusterId);
   if (withoutAuth) store.disableAuth();
   const revision = (replica ?? store).revision + bumpRevision;
@@ -143,6 +144,7 @@ function newCluster(
   const revisionBump = request.bumpRevision ?? (keepsRevisions ? 0 : defaultRevisionBump);
   const changes = [
     ...(hasEndedRotation ? ["rotation ended"] : []),
+    ...(hasMarkedCa ? ["inherited CA"] : []),
     ...(hasInherited ? ["lineage"] : []),
     ...(withoutAuth ? ["without auth"] : []),
     ...(replica === null ? [`new lease ids, bump ${revisionBump}`] : []),

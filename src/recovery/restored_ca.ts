@@ -7,6 +7,7 @@ import {
   caRecord,
   rotationRecord,
 } from "../service/join/join_records.ts";
+import { inheritedCaChange } from "../service/join/inherited_ca.ts";
 import type { Store } from "../store/mod.ts";
 
 /**
@@ -28,5 +29,15 @@ export function endSavedRotation(store: Store): boolean {
     ],
     rules: rules.enabled ? [{ kind: "disable" }, { kind: "enable", secret }] : [],
   });
+  return true;
+}
+
+/** Notes that disks outside the new cluster hold the key of its CA, for `proa doctor`. Returns whether it did. */
+export function markCaInherited(store: Store): boolean {
+  const authority = authorityIn(store.records);
+  if (authority === null) return false;
+  const records = [inheritedCaChange(authority)];
+  if (typeof store.records.after(records) === "string") return false;
+  store.amend({ records });
   return true;
 }

@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { newMembership } from "../../src/raft/mod.ts";
 import { imageSlices } from "../../src/recovery/backup_reader.ts";
 import { restoreBackup, restoreOf } from "../../src/recovery/restore.ts";
+import { isInheritedCa } from "../../src/service/join/inherited_ca.ts";
+import { caRecord } from "../../src/service/join/join_records.ts";
 import { BackupEncoder, BackupFile, fileOfBytes, restoreDirectory } from "../../src/storage/mod.ts";
 import { Store } from "../../src/store/mod.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -77,6 +79,14 @@ test("the options of a restore apply to every space", () => {
   expect([stores[0].rules.enabled, stores[0].spaces.list]).toMatchObject([true, [{ founders: [4, 5] }]]);
   const partial = restore({}, [main]);
   expect([partial.missing, partial.store.spaces.list]).toMatchObject([[{ space: "team" }], []]);
+});
+
+test("a restored cluster has inherited the CA of its backup", () => {
+  const [store] = storesOf(restore());
+  store.amend({ records: [{ name: caRecord, value: JSON.stringify({ cert: "saved", key: "" }) }] });
+  const bytes = savedSnapshot({ group: 0, index: store.appliedIndex }, { space: "default" }, imageSlices(store));
+  const [restored] = storesOf(restore({}, [{ space: "default", bytes }]));
+  expect(isInheritedCa(restored.records, "saved")).toBe(true);
 });
 
 test("each file of a backup directory contributes to the cluster id", () =>

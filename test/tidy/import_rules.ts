@@ -99,7 +99,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   {
     from: /^src\/recovery\/(restored_ca|fencing)\.ts$/,
-    to: /^src\/service\/(join\/join_records|cluster\/lineage)\.ts$/,
+    to: /^src\/service\/(join\/(join_records|inherited_ca)|cluster\/lineage)\.ts$/,
     because: "the records of the CA and the lineage",
   },
   {

@@ -23,6 +23,7 @@ import {
   replacedKeyIds,
   type Records,
 } from "./join_records.ts";
+import { isInheritedCa } from "./inherited_ca.ts";
 import { groupZero } from "../group.ts";
 import { endAccessTokens } from "../access/users.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
@@ -111,6 +112,7 @@ async function caStatus(context: ServiceContext): Promise<Json<"caStatus">> {
     waiting_for: waiting.filter((id) => !missedBy.includes(id)),
     missed_by: waiting.filter((id) => missedBy.includes(id)),
     exposed_to: [...removed, ...waiting.filter((id) => exposedBy.includes(id))],
+    inherited: isInheritedCa(node.records, cert),
   };
 }
 
