@@ -21,7 +21,7 @@ export interface Examiner {
   readonly deadline: number;
 }
 
-export type ReportRoute = `GET /v1/${"auth" | "backup" | "ca" | "machine" | "spaces"}`;
+export type ReportRoute = `GET /v1/${"auth" | "backup" | "ca" | "join/tokens" | "machine" | "spaces"}`;
 
 /** The part of an examination that the nodes provide. The caller adds what it knows of itself. */
 export type Collected = Omit<Examination, "replicaHashes" | "here" | "ownCertificate" | "isDemo">;
@@ -59,10 +59,11 @@ export async function collect(examiner: Examiner): Promise<Collected> {
   const { reports, silent } = isUnsettled ? await surveyAfter(electionWaitMs) : second;
   const assessment = assessHealth({ reports, silent });
   const { leader } = assessment;
-  const [spaces, backup, ca] = await Promise.all([
+  const [spaces, backup, ca, join] = await Promise.all([
     leader === null ? [] : spacesOf(leader, get),
     isRoot ? get(null, "GET /v1/backup") : null,
     leader !== null && isRoot ? get(null, "GET /v1/ca") : null,
+    leader !== null && isRoot ? get(null, "GET /v1/join/tokens") : null,
   ]);
   return {
     ...assessment,
@@ -77,6 +78,7 @@ export async function collect(examiner: Examiner): Promise<Collected> {
     isRoot,
     backup: backup ?? undefined,
     ca: ca ?? undefined,
+    joinTokens: join?.tokens,
     isManaged: [...machines.values()].some(({ certificates }) => certificates.some(({ name }) => isMemberName(name))),
   };
 }

@@ -4,6 +4,7 @@ import { agreementFindings, levelFindings } from "./checks/agreement.ts";
 import { alarmFindings } from "./checks/alarms.ts";
 import { backupFindings } from "./checks/backups.ts";
 import { certificateFindings, rotationFindings } from "./checks/certificates.ts";
+import { checklistFindings } from "./checks/checklist.ts";
 import { clockFindings } from "./checks/clocks.ts";
 import { followerFindings } from "./checks/followers.ts";
 import { quorumFindings } from "./checks/quorum.ts";
@@ -30,6 +31,7 @@ const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
   rotationFindings,
   backupFindings,
   levelFindings,
+  checklistFindings,
 ];
 
 /** All findings, most severe first. */

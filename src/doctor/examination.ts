@@ -22,6 +22,8 @@ export interface Examination extends Survey, Assessment {
   readonly backup?: Json<"backupStatus"> | undefined;
   /** Undefined as `backup` is, without a leader, and for a cluster without its own CA. */
   readonly ca?: Json<"caStatus"> | undefined;
+  /** Including expired tokens. Undefined as `backup` is, and without a leader. */
+  readonly joinTokens?: Json<"joinTokens">["tokens"] | undefined;
   /** For a cluster of `proa/raft`: the hashes of the states at one index. */
   readonly replicaHashes: readonly ReplicaHash[];
   /** The id of the local machine; null if the system does not provide one. */

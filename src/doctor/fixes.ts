@@ -43,6 +43,14 @@ export function withFlagsReminder(finding: Finding): Finding {
   return { ...finding, message: `${finding.message}; ${advice}` };
 }
 
+/**
+ * Extends `set`, a form of `proa cluster set`, so that it encrypts scheduled backups with a new key. The line can be
+ * repeated after an error: `age-keygen` then keeps the file, and `set` must still run.
+ */
+export function encryptedWith(set: string): string {
+  return `age-keygen -o identity.txt; ${set} backup_recipients="$(age-keygen -y identity.txt)"`;
+}
+
 /** An id that no current or removed member has. */
 export function unusedId(reports: Examination["reports"]): number {
   const used = reports.flatMap(({ servers, members }) => [...servers.map(({ id }) => id), ...members.retired]);

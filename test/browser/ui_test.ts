@@ -48,6 +48,10 @@ test.skipIf(browserIsMissing !== null)(
     const [link] = await once(ui.stdout, "data");
     await withPage(String(link).trim(), async (page) => {
       await page.getByRole("heading", { name: "Healthy" }).waitFor();
+      const findings = page.getByRole("region", { name: "Findings" });
+      await findings.getByText("The cluster is healthy").waitFor();
+      await findings.locator('[data-check="join_tokens"]', { hasText: "proa token revoke" }).waitFor();
+      await findings.locator('[data-check="backups"]', { hasText: "No backups are scheduled" }).waitFor();
       for (const part of ["cache", "segments"]) await page.getByText(`${part} 100 KiB`).waitFor();
       await host.ok(`proa put /proa/lock/job/1 '{"host":"h","pid":42}'`);
       await page.locator('[data-lock="job"]').waitFor();
@@ -173,6 +177,7 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   await page.reload();
   expect(new URL(page.url()).search).toBe("?space=team-a");
   await page.getByText("2 of 2 voters active").waitFor();
+  await page.getByRole("heading", { name: "Space team-a: Healthy" }).waitFor();
   expect(await page.locator("tr[data-row]").count()).toBe(2);
   const hosts = page.getByRole("region", { name: "Hosts" });
   await hosts.getByText("a quorum is 2").waitFor();

@@ -93,7 +93,7 @@ test.skipIf(reason !== null)(
       const first = await found(cluster);
       expect(first.status).toBe(7);
       expect(first.list.toSorted()).toEqual([
-        ...["certificates 1,2,3", "clocks 2", "descriptors 1", "settings 3", "space 3", "versions 3"],
+        ...["backups ", "certificates 1,2,3", "clocks 2", "descriptors 1", "settings 3", "space 3", "versions 3"],
       ]);
 
       await until("node 1 leads", async () => {
@@ -142,7 +142,7 @@ test("doctor detects mismatched transports and cluster keys", async () => {
     const other = ["sh", "-c", 'exec "$0" "$@" --transport udp --cluster-key-file "$KEY"', binary];
     const cluster = await ProcessCluster.start(3, [], { programs: { 3: ["env", `KEY=${key}`, ...other] } });
     try {
-      expect(await found(cluster)).toEqual({ list: ["transports 3", "keys 3", "quorum 3"], status: 7 });
+      expect(await found(cluster)).toEqual({ list: ["transports 3", "keys 3", "quorum 3", "backups "], status: 7 });
     } finally {
       await cluster.stop();
     }
@@ -151,13 +151,14 @@ test("doctor detects mismatched transports and cluster keys", async () => {
 
 test("doctor detects exposed unauthenticated ports, and needs credentials once auth is enabled", async () => {
   await withCluster(
-    async (open) => expect(await found(open)).toEqual({ list: ["settings 1", "settings 1", "quorum "], status: 7 }),
+    async (open) =>
+      expect(await found(open)).toEqual({ list: ["settings 1", "settings 1", "quorum ", "backups "], status: 7 }),
     1,
     ["--listen", "0.0.0.0", "--listen-service", "0.0.0.0"],
   );
   const cluster = await ProcessCluster.start(1, ["--listen-service", "0.0.0.0"]);
   try {
-    expect(await found(cluster)).toEqual({ list: ["settings 1", "quorum "], status: 7 });
+    expect(await found(cluster)).toEqual({ list: ["settings 1", "quorum ", "backups "], status: 7 });
     const added = await cluster.proa(["user", "add", "root"], { stdin: "an-unlikely-password\n" });
     const enabled = await cluster.proa(["auth", "enable"]);
     expect([added.stderr, enabled.stderr]).toEqual(["", ""]);

@@ -28,7 +28,7 @@ export async function runDoctor(_request: unknown, context: Context): Promise<vo
   output.result(json, () => findings.map((finding) => lineOf(finding, context)).join(""));
   const machines = [...examination.machines.values()];
   if (examination.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
-    output.note("disks, certificates and settings of the nodes were not checked: that needs the role root");
+    output.note("disks, certificates, settings, backups and join tokens were not checked: that needs the role root");
   const unchecked = reports.filter(({ node_id }) => !examination.machines.has(node_id)).map(({ node_id }) => node_id);
   if (machines.length > 0 && unchecked.length > 0)
     output.note(

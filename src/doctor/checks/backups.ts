@@ -1,6 +1,7 @@
 /** Scheduled backups that are failing, overdue or paused, that may be on the wrong disk, or that expose the CA key. */
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
+import { encryptedWith } from "../fixes.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { durationText } from "../../lib/duration.ts";
 
@@ -22,7 +23,7 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
   else if (warning !== null) add(`${warning}; if the directory is right, set it again`, setAgain);
   if (backup.unpruned !== undefined) add(backup.unpruned, "proa backup ls");
   if (isManaged && to !== null && recipients.length === 0) {
-    const command = 'age-keygen -o identity.txt && proa cluster set backup_recipients="$(age-keygen -y identity.txt)"';
+    const command = encryptedWith("proa cluster set");
     add("scheduled backups are not encrypted, and they contain the key of the cluster's CA", command);
   }
   return findings;

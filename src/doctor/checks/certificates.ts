@@ -75,8 +75,6 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
   );
   if (trusted.length > 0 && trusted.every(({ from }) => from !== undefined && Date.parse(from) > Date.now()))
     return finding("the CA is not valid yet, so no host can join");
-  if (nodes.length === 0 && exposed.length > 0)
-    return finding(`the disk of the removed ${nodesText(exposed)} may hold the key of the CA`, undefined, "advice");
   if (nodes.length === 0) return [];
   const exposing = exposed.filter((id) => nodes.includes(id));
   if (exposing.length > 0) {

@@ -55,7 +55,8 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
       </ul>
       {!isRoot && (
         <p class="small dim inset">
-          Disks, memory, certificates and backups are not checked: that needs the role root, which {user} lacks.
+          Disks, memory, certificates, backups and join tokens are not checked: that needs the role root, which {user}{" "}
+          lacks.
         </p>
       )}
       {isRoot && unchecked.length > 0 && (
@@ -86,13 +87,9 @@ function LastBackup({ backup: { state, last, age_ms, to } }: { readonly backup: 
         {isTroubled && `, ${state}`}
         {state === "off" && age !== null && ", not scheduled"}
       </dd>
-      <dd class="small dim">
-        {state === "off" ? (
-          <CommandLine text="proa cluster set backup_to=DIRECTORY" />
-        ) : (
-          `${last === null ? "" : `${sizeText(last.bytes)} in `}${to ?? ""}`
-        )}
-      </dd>
+      {state !== "off" && (
+        <dd class="small dim">{`${last === null ? "" : `${sizeText(last.bytes)} in `}${to ?? ""}`}</dd>
+      )}
     </div>
   );
 }

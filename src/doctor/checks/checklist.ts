@@ -1,0 +1,56 @@
+/** The items of the production checklist that the cluster can see. They are only advice, so they change no exit code. */
+import type { Examination } from "../examination.ts";
+import type { Finding } from "../finding.ts";
+import { encryptedWith } from "../fixes.ts";
+import { listText, nodesText } from "../../lib/phrases.ts";
+import { andThen } from "../../lib/shell_quote.ts";
+
+const common = { severity: "advice", nodes: [], here: false } as const;
+
+/** A demo has no CA, and needs no backups. Its nodes accept faults, which identifies it also for a doctor that did not start it. */
+export function checklistFindings(examination: Examination): readonly Finding[] {
+  const { isDemo, machines } = examination;
+  if (isDemo || [...machines.values()].some(({ start }) => start?.takes_faults === true))
+    return exposedCaFindings(examination);
+  return [...exposedCaFindings(examination), ...joinTokenFindings(examination), ...noBackupFindings(examination)];
+}
+
+/** During a rotation, `rotationFindings` says how to proceed. */
+function exposedCaFindings({ ca, isManaged }: Examination): readonly Finding[] {
+  if (ca?.previous !== null) return [];
+  const removed = ca.exposed_to.filter((id) => !ca.missed_by.includes(id) && !ca.waiting_for.includes(id));
+  const disks = [
+    ...(removed.length > 0 ? [`the disk of the removed ${nodesText(removed)}`] : []),
+    // Nodes that were restored with their own certificates do not use the CA in their data.
+    ...(ca.inherited === true && isManaged ? ["the disks from before the restore or recovery"] : []),
+  ];
+  if (disks.length === 0) return [];
+  const message = `${listText(disks)} may hold the key of the CA`;
+  const command = `proa cert rotate${ca.missed_by.length > 0 ? " --force" : ""}`;
+  return [{ ...common, check: "certificates", message, command }];
+}
+
+function joinTokenFindings({ joinTokens = [] }: Examination): readonly Finding[] {
+  const valid = joinTokens.filter(({ expired }) => !expired);
+  if (valid.length === 0) return [];
+  const [subject, pronoun] = valid.length === 1 ? ["a join token", "it"] : [`${valid.length} join tokens`, "them"];
+  // With a pre-shared token, a host that has lost its disk joins again by itself.
+  const when = valid.some(({ expires_at }) => expires_at === null)
+    ? "unless hosts must be able to join unattended"
+    : "once all hosts have joined";
+  const message = `${subject} can still add a member with full access: revoke ${pronoun} ${when}`;
+  const command = valid.map(({ id }) => `proa token revoke ${id}`).join(andThen);
+  return [{ ...common, check: "join_tokens", message, command }];
+}
+
+function noBackupFindings({ backup, isManaged }: Examination): readonly Finding[] {
+  if (backup?.state !== "off") return [];
+  const message = "no backups are scheduled: choose an existing directory or an S3 address outside the cluster";
+  const schedule = "proa cluster set backup_to=DIRECTORY";
+  // Otherwise the first backup would expose the CA key, and following the advice would cause a warning.
+  const needsKey = isManaged && ((backup as Partial<typeof backup>).recipients ?? []).length === 0;
+  const key = needsKey ? ", and keep identity.txt, which a restore needs" : "";
+  return [
+    { ...common, check: "backups", message: message + key, command: needsKey ? encryptedWith(schedule) : schedule },
+  ];
+}

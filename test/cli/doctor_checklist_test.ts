@@ -1,0 +1,49 @@
+/** The doctor's advice from the production checklist. */
+import { expect, test } from "bun:test";
+import { checklistFindings } from "../../src/doctor/checks/checklist.ts";
+import { examinationOf } from "./reports.ts";
+
+const adviceOf = (more: object): readonly string[] =>
+  checklistFindings(examinationOf({ reports: [], silent: [] }, more)).map(
+    ({ message, command }) => `${message} → ${command}`,
+  );
+
+const backup = { state: "off", recipients: [] };
+const ca = { previous: null, waiting_for: [], missed_by: [], exposed_to: [] };
+
+test("a demo gets no advice, also from a doctor that did not start it", () => {
+  expect(adviceOf({ backup })).toHaveLength(1);
+  expect(adviceOf({ backup, isDemo: true })).toEqual([]);
+  expect(adviceOf({ backup, machines: new Map([[1, { start: { takes_faults: true } }]]) })).toEqual([]);
+});
+
+test("the first backups get a new key only if they would expose the CA key", () => {
+  const plain = [expect.stringMatching(/→ proa cluster set backup_to=DIRECTORY$/)];
+  expect(adviceOf({ backup })).toEqual(plain);
+  expect(adviceOf({ backup: { ...backup, recipients: ["age1"] }, isManaged: true })).toEqual(plain);
+  expect(adviceOf({ backup, isManaged: true })[0]).toContain("backup_to=DIRECTORY backup_recipients=");
+});
+
+test("one command revokes all valid join tokens, and a token without expiry may be intended", () => {
+  const tokens = [
+    { id: "a", expires_at: "2026-01-01T00:00:00Z", expired: true },
+    { id: "b", expires_at: "2026-01-02T00:00:00Z", expired: false },
+    { id: "c", expires_at: null, expired: false },
+  ];
+  expect(adviceOf({ joinTokens: tokens.slice(0, 1) })).toEqual([]);
+  expect(adviceOf({ joinTokens: tokens.slice(0, 2) })[0]).toEndWith("once all hosts have joined → proa token revoke b");
+  expect(adviceOf({ joinTokens: tokens })[0]).toEndWith("unattended → proa token revoke b && proa token revoke c");
+});
+
+test("a removed disk is named although another node has missed a rotation", () => {
+  expect(adviceOf({ ca: { ...ca, missed_by: [3], exposed_to: [2, 3] } })).toEqual([
+    "the disk of the removed node 2 may hold the key of the CA → proa cert rotate --force",
+  ]);
+});
+
+test("an inherited CA is reported unless the nodes do not use it, or a rotation is in progress", () => {
+  const inherited = { ...ca, inherited: true };
+  expect(adviceOf({ ca: inherited, isManaged: true })).toHaveLength(1);
+  expect(adviceOf({ ca: inherited })).toEqual([]);
+  expect(adviceOf({ ca: { ...inherited, previous: {} }, isManaged: true })).toEqual([]);
+});

@@ -1,0 +1,103 @@
+/** The doctor's advice from the production checklist, and its verdict, through the life of a cluster with its own CA. */
+import { expect, test } from "bun:test";
+import { nightlyTest, nightlyTestUnless } from "../helpers/all_setups.ts";
+import { obstacleToReleasedBuilds, release040, releasedBinary } from "../helpers/released_build.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { type Host, type LocalHost, withHosts } from "./host.ts";
+
+const noAge = missing(["age-keygen"]);
+const inheritedCa = "the disks from before the restore or recovery may hold the key of the CA → proa cert rotate";
+
+/** The findings of the checklist as they are printed. Other checks depend on the machine of the test. */
+async function adviceOn(host: Host, program = "proa"): Promise<readonly string[]> {
+  const { stdout, stderr } = await host.run(`${program} doctor`);
+  expect(stderr).toContain("healthy");
+  return Array.from(stdout.matchAll(/^advice +(.*(?:key of the CA|join token|backups).*)/gm), ([, line = ""]) => line);
+}
+
+const commandOf = (advice = ""): string => advice.split(" → ")[1] ?? "false";
+
+async function startCluster(first: LocalHost, others: readonly LocalHost[], program = "proa"): Promise<string> {
+  await first.start(`${program} node start --init --advertise ${first.at}`);
+  const join = `PROA_JOIN_TOKEN=${await first.token()} ${program} node start --join ${first.service} --advertise`;
+  for (const host of others) await host.start(`${join} ${host.at}`, "is a voter");
+  return join;
+}
+
+test.skipIf(noAge !== null)(
+  `the advice for a new and for a recovered cluster ends when its commands are pasted${leftOut(noAge)}`,
+  withHosts(async (a, b) => {
+    await startCluster(a, [b]);
+    const [token, backups, ...rest] = await adviceOn(a);
+    expect([token, backups, rest]).toEqual([
+      expect.stringContaining("a join token can still add a member"),
+      expect.stringContaining("no backups are scheduled"),
+      [],
+    ]);
+    await a.ok(commandOf(token));
+    await a.fails(commandOf(backups), 2, "must be an absolute directory");
+    await a.ok(`mkdir backups && ${commandOf(backups).replace("DIRECTORY", '"$PWD/backups"')}`);
+    expect(await a.ok("proa token ls")).not.toContain("valid");
+
+    await Promise.all([a.kill(), b.wipe()]);
+    await a.ok("proa node recover --yes");
+    await a.start("proa node start --existing");
+    await a.ok("proa wait ready && proa cluster status --check");
+    const [text, json] = await Promise.all([a.run("proa doctor"), a.run("proa doctor --json")]);
+    expect(text.stdout).toContain("scheduled backups are paused");
+    expect(text.stdout).not.toContain("not encrypted");
+    expect(text.stdout).toContain(inheritedCa);
+    expect(text.stderr).toContain("The cluster is healthy, but");
+    expect([text.status, json.status, JSON.parse(json.stdout)]).toMatchObject([7, 7, { ok: false, health: "healthy" }]);
+
+    await a.ok(commandOf(inheritedCa));
+    expect(await adviceOn(a)).toEqual([]);
+  }),
+);
+
+nightlyTest(
+  "the advice about the CA covers a replaced host, and outlasts a restore with --init until --new-ca",
+  withHosts(async (a, b, c) => {
+    const join = await startCluster(a, [b, c]);
+    await c.wipe();
+    await c.start(`${join} ${c.at}`, "is a voter");
+    expect(await adviceOn(a)).toContain("the disk of the removed node 3 may hold the key of the CA → proa cert rotate");
+
+    await a.ok("proa backup save backup.snapshot");
+    await Promise.all([a.kill(), b.wipe(), c.kill()]);
+    await b.ok(`proa backup restore ${a.home}/backup.snapshot`);
+    await b.start(`proa node start --existing --init --advertise ${b.at}`, "PROA_JOIN_TOKEN=");
+    expect(await adviceOn(b)).toContain(inheritedCa);
+    await b.kill();
+    await b.start("proa node start --existing --init --new-ca", "PROA_JOIN_TOKEN=");
+    expect((await adviceOn(b)).join()).not.toContain("key of the CA");
+
+    // No other disk has ever held the new key.
+    await b.kill();
+    await b.ok("proa node recover --yes");
+    await b.start("proa node start --existing");
+    expect(await adviceOn(b)).toEqual([expect.stringContaining("no backups are scheduled")]);
+  }),
+);
+
+nightlyTestUnless(obstacleToReleasedBuilds() !== null)(
+  "the doctors of this build and of 0.4.0 examine each other's nodes, and a rotation by 0.4.0 ends the advice",
+  withHosts(async (a, b) => {
+    const old = releasedBinary(release040);
+    await startCluster(a, [b], old);
+    expect(await adviceOn(a)).toHaveLength(2);
+
+    await Promise.all([a.kill(), b.kill()]);
+    await a.ok("proa node recover --yes");
+    await a.start("proa node start --existing");
+    expect(await adviceOn(a)).toContain(inheritedCa);
+    expect(await adviceOn(a, old)).toEqual([]);
+
+    await a.kill();
+    await a.start(`${old} node start --existing`);
+    await a.ok(`${old} cert rotate`);
+    await a.kill();
+    await a.start("proa node start --existing");
+    expect(await adviceOn(a)).toEqual([expect.stringContaining("no backups are scheduled")]);
+  }),
+);
