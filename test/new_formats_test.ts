@@ -7,10 +7,12 @@ import { withBackup } from "../src/recovery/backup_reader.ts";
 import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
 import { hasCertificate } from "../src/service/join/ca_adoption.ts";
 import { lineageField } from "../src/service/cluster/lineage.ts";
+import { replaceVoterAfterMs } from "../src/service/cluster/spare_setting.ts";
 import { x509Cryptography } from "../src/service/join/cryptography.ts";
 import { isInheritedCa } from "../src/service/join/inherited_ca.ts";
 import { authorityIn, replacedKeyIds } from "../src/service/join/join_records.ts";
 import { SegmentStore } from "../src/storage/mod.ts";
+import { sparesIn } from "../src/store/groups/mod.ts";
 import { Records } from "../src/store/mod.ts";
 import { fieldsOf } from "../src/wire/message_codec.ts";
 import { packFields } from "../src/wire/msgpack.ts";
@@ -23,6 +25,11 @@ test("a request for a repair is encoded as false and true after the heartbeat's 
   const envelope = { group: 0, from: 1, to: 2, term: 9, directory: 8 };
   const fields = fieldsOf({ kind: "HeartbeatResponse", ...envelope, round: 3, session: 4, boot: 5, needsRepair: true });
   expect(hexOf(packFields(fields))).toBe("970908030405c2c3");
+});
+
+test("the records of spares hold node ids and seconds", () => {
+  expect(sparesIn(recordsWith("spares/nodes", "4,12"))).toEqual([4, 12]);
+  expect(replaceVoterAfterMs(recordsWith("spares/replace_voter_after", "600"))).toBe(600_000);
 });
 
 test("the marker of a pending repair applies to its group", () => {

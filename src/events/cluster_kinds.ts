@@ -27,6 +27,16 @@ export const memberKinds = {
     text: ({ index, nodes }) =>
       `registers the data ${nodes.length === 1 ? "directory" : "directories"} of ${nodesText(nodes)} at ${index}`,
   }),
+  "voter-replaced": kind({
+    description: "a leader starts to replace a silent voter by a spare",
+    facts: {
+      voter: integer("the silent voter, which becomes a learner"),
+      spare: integer("the learner that becomes a voter"),
+      silentMs: millis("for how long this leader has observed the silence"),
+    },
+    text: ({ voter, spare, silentMs }) =>
+      `replaces node ${voter}, which has been silent for ${durationText(silentMs, "rounded")}, by the spare node ${spare}`,
+  }),
   removed: kind({
     description: "a node learns that it was removed from the cluster",
     facts: {},

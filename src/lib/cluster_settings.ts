@@ -8,14 +8,14 @@ import { sizeBytes, sizeText } from "./size.ts";
 import { isRecord } from "./json.ts";
 
 export interface ClusterSetting {
-  /** The number in log entries and snapshots of each space; it never changes. Backup settings are cluster records instead. */
+  /** The number in log entries and snapshots of each space; it never changes. Settings of the whole cluster are cluster records instead. */
   readonly id?: number;
   /** The field of the backup schedule that stores it. */
   readonly field?: string;
-  /** `seconds` and `ms` are durations, stored in that unit; 0 is `none`. `keys` is a list of public keys. */
+  /** `seconds` and `ms` are durations, stored in that unit; a default of 0 is `none`. `keys` is a list of public keys. */
   readonly type: "count" | "size" | "seconds" | "ms" | "text" | "keys";
   readonly default: number | string;
-  /** The bounds of the stored value, or of its length. */
+  /** The bounds of the stored value, or of its length. `none` is valid regardless. */
   readonly min: number;
   readonly max: number;
   /**
@@ -74,6 +74,15 @@ export const clusterSettings = {
     level: 6,
     retains: "history",
     description: "a duration; younger revisions are retained beyond history_revisions, but not beyond history_bytes",
+  },
+  replace_voter_after: {
+    type: "seconds",
+    default: 0,
+    min: 5,
+    max: 30 * 86_400,
+    level: 8,
+    description:
+      "a duration; a learner that has caught up takes the place of a voter that has been silent for that long",
   },
   backup_to: {
     type: "text",
@@ -190,9 +199,14 @@ export function readSetting(given: unknown, row: ClusterSetting, warn: Warn): nu
     // Compatibility (0.3.0): a count may have a binary unit.
     return row.type === "size" || /^\d+([KMG]iB)?$/.test(text) ? sizeBytes(text) : null;
   }
-  if (row.min === 0 && /^(none|off|0)$/i.test(text ?? String(given))) return 0;
+  if (hasNone(row) && /^(none|off|0)$/i.test(text ?? String(given))) return 0;
   const ms = text === null ? null : durationMs(text, row.warnsOfAmbiguity && warn);
   return ms === null ? null : Math.ceil(Math.round(ms) / (row.type === "seconds" ? 1000 : 1));
+}
+
+/** Whether the setting is a duration that can be turned off. */
+function hasNone({ type, default: value }: ClusterSetting): boolean {
+  return (type === "seconds" || type === "ms") && value === 0;
 }
 
 /** The words of a list with commas, or of a file with comments and blank lines. A shell turns a UTF-16 mark into U+FFFD. */
@@ -208,7 +222,7 @@ export function settingProblem(
 ): string | null {
   const { type, min, max } = row;
   const size = typeof value === "string" ? value.length : (value ?? NaN);
-  if (Number.isInteger(size) && size >= min && size <= max) return null;
+  if ((Number.isInteger(size) && size >= min && size <= max) || (size === 0 && hasNone(row))) return null;
   if (type === "text" || type === "keys") return `it is not a text of up to ${max} characters`;
   const isDuration = type === "seconds" || type === "ms";
   const least = settingText(min, row);
@@ -218,7 +232,7 @@ export function settingProblem(
       ? `of at least ${least}`
       : least === "none"
         ? `of up to ${most}, or none`
-        : `from ${least} to ${most}`;
+        : `from ${least} to ${most}${hasNone(row) ? ", or none" : ""}`;
   const expected = `${isDuration ? "a duration" : type === "size" ? "a size" : "an integer"} ${range}`;
   const ambiguity = isDuration && value === null ? ambiguityOf(String(given)) : null;
   return ambiguity ?? `${JSON.stringify(given)} is not ${expected}`;
@@ -246,8 +260,9 @@ export function settingsJson(values: SettingValues): Optional<JsonValues> {
 }
 
 /** A stored value as `proa cluster set` accepts it. */
-export function settingText(value: number | string, { type, min }: ClusterSetting): string {
+export function settingText(value: number | string, row: ClusterSetting): string {
+  const { type } = row;
   if (typeof value === "string" || type === "count") return String(value);
   if (type === "size") return sizeText(value, "exact");
-  return value === 0 && min === 0 ? "none" : durationText(type === "seconds" ? 1000 * value : value);
+  return value === 0 && hasNone(row) ? "none" : durationText(type === "seconds" ? 1000 * value : value);
 }

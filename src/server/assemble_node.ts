@@ -14,6 +14,7 @@ import { foundAtCurrentLevel, type FoundingPorts } from "./founding.ts";
 import { GuardedTransport, HealthMonitor, type MonitorOptions } from "./health/mod.ts";
 import { type Member, memberOf } from "./member.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
+import { SpareKeeper } from "./spares/spare_keeper.ts";
 import { createService, type Service, type ServiceOptions } from "./service_port.ts";
 
 export interface Assembly {
@@ -135,7 +136,8 @@ async function openPorts(
     etcd,
     serve(tasksOf) {
       running.defer(() => drain(node, service));
-      for (const task of tasksOf?.(context) ?? []) running.defer(startTask(task, context, logger));
+      for (const task of [new SpareKeeper(node, logger), ...(tasksOf?.(context) ?? [])])
+        running.defer(startTask(task, context, logger));
     },
   };
 }

@@ -15,6 +15,7 @@ test("the numbers of settings ascend, and only the first four need no feature le
   expect(rows.filter(({ level }) => level === undefined)).toHaveLength(4);
   for (const { level = 0 } of settingRows.values()) expect(level).toBeLessThanOrEqual(supportedLevel);
   expect(settingRows.get("history_age")?.level).toBe(featureLevels.time);
+  expect(settingRows.get("replace_voter_after")?.level).toBe(featureLevels.spares);
   expect(settingRows.get("backup_recipients")?.level).toBe(featureLevels.encryption);
 });
 

@@ -95,12 +95,12 @@ export function retentionQuestion(current: JsonSettings, changes: JsonSettings):
   return steps.length === 0 ? null : `Lower ${steps.join(" and ")}, and discard the ${data} beyond that?`;
 }
 
-/** The node omits the backup settings for other spaces and without the role root, so they are not known to be unset. */
+/** The node omits the settings of the whole cluster for other spaces and without the role root, so they are not known to be unset. */
 async function visibleDefaults(context: Context): Promise<JsonSettings> {
   const { enabled, roles } = await adminOf(context).auth();
-  const seesBackups = (context.globals.space ?? "default") === "default" && (!enabled || roles.includes("root"));
+  const seesAll = (context.globals.space ?? "default") === "default" && (!enabled || roles.includes("root"));
   return mapSettings(settingsJson(settingDefaults), (value, { id }) =>
-    seesBackups || id !== undefined ? value : undefined,
+    seesAll || id !== undefined ? value : undefined,
   );
 }
 

@@ -3,7 +3,8 @@ import { ProaError } from "../../lib/errors.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { Server } from "../../raft/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
-import type { Call } from "../../service/call.ts";
+import { type Call, catchUp } from "../../service/call.ts";
+import { promotesItself } from "../../service/cluster/member_record.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
@@ -88,7 +89,9 @@ export class MemberReconciler {
       await members.update(call, node.id, (record) => members.withOwnAttributes(record));
       this.isPublished = true;
     }
-    if (members.recordOf(node.id).addedAs === "voter" && node.status(groupZero).members.learners.includes(node.id))
+    // A configuration takes effect before the entries that precede it are applied, such as the list of spares.
+    if (promotesItself(node, node.id)) await catchUp(call);
+    if (promotesItself(node, node.id))
       await changeMembers(call, { request: { kind: "promote", id: node.id }, plan: false });
     const now = this.service.clock.now();
     this.readySince = Math.min(this.readySince, now);

@@ -9,6 +9,7 @@ import {
   memberRecordOf,
   defaultMemberName,
   memberRecordPrefix,
+  promotesItself,
 } from "../../service/cluster/member_record.ts";
 import { changeRecords, newestRecords } from "../../service/cluster/records.ts";
 import type { ServiceContext } from "../../service/context.ts";
@@ -68,7 +69,13 @@ export class EtcdMembers {
           const started = record.name === undefined ? await this.describe(server, isLearner) : record;
           const { name = "", clientURLs = [] } = started;
           const peerURLs = record.updatedURLs ?? record.peerURLs ?? started.peerURLs ?? [this.urlOf(server.replicate)];
-          return { ID: server.id, name, peerURLs, clientURLs, isLearner: isLearner && record.addedAs !== "voter" };
+          return {
+            ID: server.id,
+            name,
+            peerURLs,
+            clientURLs,
+            isLearner: isLearner && !promotesItself(node, server.id),
+          };
         }),
     );
   }

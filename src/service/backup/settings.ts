@@ -33,9 +33,9 @@ const invalid = invalidRequestTo(
   proa`cluster set backup_to=/var/backups/proa backup_interval=1h backup_keep=24`,
 );
 
-/** This file stores two settings by name. Any other row needs an `id` or a `field`, or its value would be dropped. */
+/** This file stores two settings by name, and `spare_setting.ts` one. Any other row needs an `id` or a `field`, or its value would be dropped. */
 type StoredRows = Record<
-  Exclude<keyof SettingValues, "backup_to" | "backup_recipients">,
+  Exclude<keyof SettingValues, "backup_to" | "backup_recipients" | "replace_voter_after">,
   { id: number } | { field: string }
 >;
 

@@ -1,6 +1,6 @@
 /** The cluster record that describes a member to etcd clients. */
 import { z } from "zod";
-import type { NodeService } from "../../store/groups/mod.ts";
+import { type NodeService, sparesIn } from "../../store/groups/mod.ts";
 import { parseJson } from "../../lib/json.ts";
 import { groupZero } from "../group.ts";
 
@@ -27,6 +27,12 @@ export function memberRecordOf(node: NodeService, id: number): MemberRecord {
   const value = node.records.get(`${memberRecordPrefix}${id}`)?.value ?? "{}";
   const record = memberRecord.safeParse(parseJson(Buffer.from(value))).data;
   return record?.cluster === node.clusterId ? record : {};
+}
+
+/** Whether `id` is a learner that was added as a voter, and has yet to become one. A voter that a spare replaced is not. */
+export function promotesItself(node: NodeService, id: number): boolean {
+  if (memberRecordOf(node, id).addedAs !== "voter" || sparesIn(node.records).includes(id)) return false;
+  return node.status(groupZero).members.learners.includes(id);
 }
 
 /** The name that etcd clients see for a member that was started without one. */

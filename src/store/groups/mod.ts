@@ -33,6 +33,7 @@ export type { NodePorts } from "./ports.ts";
 export type { GuardedOutcome } from "./removals.ts";
 export type { GroupView, NodeMetrics, NodeService, OpenImage } from "./service.ts";
 export type { SpaceVoters } from "./space_reconciler.ts";
+export { sparesChange, sparesIn } from "./spares_record.ts";
 export type { NodeStatus } from "./status.ts";
 export type { PolicyFloor } from "./store_machine.ts";
 export { countReadable, firstReadOnly, firstUnwritable, hasHiddenKey, isAttached, mayRenew, mayScan } from "../mod.ts";

@@ -16,6 +16,7 @@ import {
 } from "../../raft/mod.ts";
 import { type Clock, type HostedGroup, VoterCheck } from "../../driver/mod.ts";
 import type { HostedGroups } from "./hosted_groups.ts";
+import { sparesIn, sparesRecord } from "./spares_record.ts";
 import type { Space } from "../../wire/mod.ts";
 
 /** The committed voters of spaces, as confirmed by their leaders. */
@@ -37,6 +38,7 @@ export class SpaceReconciler {
   private readonly checks = new WeakMap<HostedGroup, VoterCheck>();
   private directory: Spaces | null = null;
   private cluster: Membership | null = null;
+  private sparesRevision = 0;
   private pauseMs = pauseMsMin;
   private cancelTimer: (() => void) | null = null;
   private isReading = false;
@@ -46,9 +48,12 @@ export class SpaceReconciler {
 
   afterTurn(activeGroups: readonly HostedGroup[]): void {
     const { groups } = this.ports;
-    const { spaces } = groups.zero.group.machine.store;
+    const { spaces, records } = groups.zero.group.machine.store;
     const { committedMembership } = groups.zero.group.raft.view;
-    const isChanged = spaces !== this.directory || committedMembership !== this.cluster;
+    const sparesRevision = records.get(sparesRecord)?.revision ?? 0;
+    const isChanged =
+      spaces !== this.directory || committedMembership !== this.cluster || sparesRevision !== this.sparesRevision;
+    this.sparesRevision = sparesRevision;
     this.directory = spaces;
     this.cluster = committedMembership;
     for (const hosted of isChanged ? groups.all : activeGroups) if (hosted !== groups.zero) this.pending.add(hosted);
@@ -134,7 +139,8 @@ export class SpaceReconciler {
     const zero = this.ports.groups.zero.group;
     const space = zero.machine.store.spaces.byId(id);
     if (space === null || isStopped || !raft.hasCommittedAsLeader || zero.raft.view.isRemoved) return null;
-    return nextMembers(space, raft.view.membership, zero.raft.view.committedMembership);
+    const spares = sparesIn(zero.machine.store.records);
+    return nextMembers(space, raft.view.membership, { cluster: zero.raft.view.committedMembership, spares });
   }
 
   /** A linearizable read without queries. `done` is deferred, because it may act on groups other than the one read. */
@@ -154,17 +160,22 @@ export class SpaceReconciler {
 
 /**
  * The next membership change that brings a space in line with the directory and the members of `default`; null if none
- * is possible now. New members start as learners. A voter that is no longer wanted remains a learner while it belongs
- * to the cluster: it may be needed again, and an id that has left a group can never return (rule P13).
+ * is possible now. New members start as learners. A space that follows the cluster has all of its learners, and any
+ * other space has the spares. A voter that is no longer wanted remains a learner while it belongs to the cluster: it may
+ * be needed again, and an id that has left a group can never return (rule P13).
  */
-function nextMembers(space: Space, current: Membership, cluster: Membership): MembershipTarget | null {
+function nextMembers(
+  space: Space,
+  current: Membership,
+  { cluster, spares }: { readonly cluster: Membership; readonly spares: readonly NodeId[] },
+): MembershipTarget | null {
   if (isJoint(current) || isJoint(cluster) || current.voters.length === 0) return null;
   const nodes = membersOf(cluster);
   const mayJoin = (id: NodeId): boolean => nodes.includes(id) && !current.retired.includes(id);
   const voters = (space.voters ?? cluster.voters).filter(mayJoin);
   if (voters.length === 0) return null;
   const members = membersOf(current);
-  const followers = space.voters === null ? cluster.learners.filter(mayJoin) : [];
+  const followers = cluster.learners.filter((id) => mayJoin(id) && (space.voters === null || spares.includes(id)));
   const missing = [...voters, ...followers].filter((id) => !members.includes(id));
   if (missing.length > 0)
     return { voters: current.voters, learners: ascending([...current.learners, ...missing]), servers: [] };

@@ -32,6 +32,7 @@ export function askDuringAlarm(api: DescribedApi): Promise<void> {
       backup_keep_daily: 1,
       backup_keep_weekly: 1,
       backup_recipients: recipient,
+      replace_voter_after: "1h",
     };
     await api.ask(url, "PATCH /v1/settings", json(schedule));
     await api.ask(url, "GET /v1/settings");

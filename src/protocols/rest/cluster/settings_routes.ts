@@ -1,6 +1,7 @@
 /** `GET` and `PATCH /v1/settings`: the cluster-wide settings (docs/reference/http.md). */
 import { changeBackupSettings, readBackupSettings, checkBackupSettings } from "../../../service/backup/settings.ts";
 import { changeSettings, readSettings } from "../../../service/cluster/settings.ts";
+import { changeSpareSetting, readSpareSetting } from "../../../service/cluster/spare_setting.ts";
 import { spaceSettings } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
 import { jsonResponse, warnAbout } from "../request/responses.ts";
@@ -12,18 +13,24 @@ import { mapSettings, parseSettings, settingsJson, storedSettings } from "../../
 export const settingsHandlers = routeHandlers({ "GET /v1/settings": getSettings, "PATCH /v1/settings": patchSettings });
 
 async function getSettings(exchange: Exchange): Promise<ServerResponse> {
-  const values = { ...(await readSettings(exchange)), ...readBackupSettings(exchange) };
+  const values = { ...(await readSettings(exchange)), ...readSpareSetting(exchange), ...readBackupSettings(exchange) };
   return jsonResponse(exchange.context, { status: 200 }, settingsJson(storedSettings(values)));
 }
 
 /** Responds with all settings after the change. */
 async function patchSettings(exchange: Exchange, { body }: { readonly body: unknown }): Promise<ServerResponse> {
-  const values = parseSettings(body, warnAbout(exchange));
+  const { replace_voter_after: replaceAfter, ...values } = parseSettings(body, warnAbout(exchange));
   const settings = spaceSettings(values);
   const backup = mapSettings(values, (value, _, name) => (name in settings ? undefined : value));
-  const changesBackups = Object.keys(backup).length > 0;
   await checkBackupSettings(backup);
-  await (changesBackups ? changeBackupSettings(exchange, backup) : changeSettings(exchange, settings));
-  if (changesBackups && Object.keys(settings).length > 0) await afterChange(changeSettings(exchange, settings));
+  // The settings of the whole cluster go first, so that a request for another space is rejected before any change.
+  const changeSpace = (): Promise<void> => changeSettings(exchange, settings);
+  const [first = changeSpace, ...others] = [
+    ...(replaceAfter === undefined ? [] : [() => changeSpareSetting(exchange, replaceAfter)]),
+    ...(Object.keys(backup).length === 0 ? [] : [() => changeBackupSettings(exchange, backup)]),
+    ...(Object.keys(settings).length === 0 ? [] : [changeSpace]),
+  ];
+  await first();
+  for (const change of others) await afterChange(change());
   return afterChange(getSettings(exchange));
 }

@@ -1,0 +1,207 @@
+/** The replacement of a silent voter by a spare, and the copies that a spare holds. */
+import { expect, test } from "bun:test";
+import { ownCaller } from "../../src/service/access/access.ts";
+import { memberRecordPrefix } from "../../src/service/cluster/member_record.ts";
+import { changeRecords } from "../../src/service/cluster/records.ts";
+import { serverOf } from "../../src/sim/world/incarnation.ts";
+import { sparesIn } from "../../src/store/groups/mod.ts";
+import { featureLevels } from "../../src/wire/mod.ts";
+import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
+import { until } from "../helpers/until.ts";
+
+const afterMs = 6000;
+const setting = { replace_voter_after: "6s" };
+/** Enough virtual time for a replacement that is due. */
+const longMs = 2 * afterMs;
+
+const votersAt = ({ node }: VirtualNode, group = 0): readonly number[] => node.status(group).members.voters;
+const ascending = (...ids: readonly number[]): readonly number[] => ids.toSorted((a, b) => a - b);
+
+async function addLearner({ cluster, client }: Scene, id: number): Promise<VirtualNode> {
+  await client.admin.addLearner(serverOf(id));
+  return cluster.join(id);
+}
+
+/** Turns the setting on, and waits until node 4 is a spare. */
+async function addSpare(scene: Scene): Promise<VirtualNode> {
+  await scene.client.admin.changeSettings(setting);
+  const spare = await addLearner(scene, 4);
+  await until(() => sparesIn(scene.leader.node.records).includes(4));
+  return spare;
+}
+
+test("the setting is off by default, and a learner then replaces no voter", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { cluster, world, client, leader, follower } = scene;
+    expect(await client.admin.settings()).not.toHaveProperty("replace_voter_after");
+    await addSpare(scene);
+    expect(await client.admin.changeSettings({ replace_voter_after: "none" })).not.toHaveProperty(
+      "replace_voter_after",
+    );
+    cluster.kill(follower.id);
+    await world.sleep(longMs);
+    expect(votersAt(leader)).toEqual([1, 2, 3]);
+  }));
+
+test("only turning the setting on raises the feature level", () =>
+  inVirtualTime({ level: 0 }, async ({ client: { admin }, leader }) => {
+    await admin.changeSettings({ replace_voter_after: "none" });
+    expect(leader.node.view(0).level).toBe(0);
+    expect(await admin.changeSettings({ ...setting, history_revisions: 7 })).toMatchObject({
+      ...setting,
+      history_revisions: 7,
+    });
+    expect(leader.node.view(0).level).toBe(featureLevels.spares);
+  }));
+
+test("a replaced voter returns as the spare, even if etcdctl added it as a voter", () =>
+  inVirtualTime({ joiners: 2 }, async (scene) => {
+    const { cluster, world, leader, follower } = scene;
+    const etcd = (path: string, body: unknown): Promise<Response> =>
+      fetch(`http://n${leader.id}:3/v3/cluster/member/${path}`, { method: "POST", body: JSON.stringify(body) });
+    await addSpare(scene);
+    const record = { cluster: leader.node.clusterId, name: "old", addedAs: "voter" };
+    const call = {
+      context: leader.service.context,
+      caller: ownCaller,
+      deadline: leader.service.context.clock.now() + 1000,
+    };
+    await changeRecords(call, [{ name: memberRecordPrefix + follower.id, value: JSON.stringify(record) }]);
+    cluster.kill(follower.id);
+    await until(() => leader.node.status(0).members.learners.includes(follower.id));
+    const voters = votersAt(leader);
+    expect(voters).toContain(4);
+
+    cluster.start(follower.id);
+    await world.sleep(longMs);
+    expect(votersAt(leader)).toEqual(voters);
+    const { members } = await (await etcd("list", {})).json();
+    expect(members.filter(({ isLearner }) => isLearner).map(({ ID }) => Number(ID))).toEqual([follower.id]);
+    cluster.kill(4);
+    await until(() => votersAt(leader).join() === "1,2,3");
+  }));
+
+test("a new leader counts only the silence that it has observed", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { cluster, world, leader, follower, other } = scene;
+    await addSpare(scene);
+    cluster.kill(other.id);
+    await world.sleep(afterMs - 1500);
+    for (const [from, to] of [
+      [leader, follower],
+      [follower, leader],
+    ]) {
+      await new Promise((done) => from.node.transferLeader(0, to.id, done));
+      await until(() => to.node.isEstablishedLeader(0));
+    }
+    await world.sleep(afterMs - 1000);
+    expect(votersAt(leader)).toEqual([1, 2, 3]);
+    await until(() => votersAt(leader).includes(4));
+  }));
+
+test("a pause of the whole cluster does not count as silence", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { cluster, world, leader, follower } = scene;
+    await addSpare(scene);
+    await world.sleep(afterMs);
+    const { term } = leader.node.view(0);
+    cluster.kill(follower.id);
+    await world.sleep(1500);
+    const running = cluster.ids.filter((id) => id !== follower.id);
+    for (const id of running) cluster.pause(id);
+    await world.sleep(longMs);
+    for (const id of [leader.id, ...running]) cluster.resume(id);
+    await world.sleep(2000);
+    expect(leader.node.view(0).term).toBe(term);
+    expect(votersAt(leader)).toEqual([1, 2, 3]);
+  }));
+
+test("the nearest spare goes first, and a spare with an alarm is passed over", () =>
+  inVirtualTime({ joiners: 3 }, async (scene) => {
+    const { cluster, world, leader, follower } = scene;
+    const full = await addSpare(scene);
+    for (const id of [5, 6]) await addLearner(scene, id);
+    await until(() => sparesIn(leader.node.records).length === 3);
+    world.stateOf(full).isDiskFull = true;
+    world.network.rates.set(5, 2);
+    world.network.rates.set(6, 20);
+    cluster.kill(follower.id);
+    await until(() => !votersAt(leader).includes(follower.id));
+    expect(votersAt(leader).filter((id) => id > 3)).toEqual([6]);
+  }));
+
+test("a spare that keeps losing contact is not promoted", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { cluster, world, leader, follower } = scene;
+    await addSpare(scene);
+    cluster.kill(follower.id);
+    for (let round = 0; round < 3; round++) {
+      await cluster.isolate(4);
+      await world.sleep(3000);
+      cluster.heal();
+      await world.sleep(afterMs / 2);
+    }
+    expect(votersAt(leader)).toEqual([1, 2, 3]);
+  }));
+
+test("a node whose removal was interrupted is no spare", () =>
+  inVirtualTime({ nodes: 4 }, async ({ cluster, world, client, leader, follower, other }) => {
+    await client.admin.changeSettings(setting);
+    await client.admin.createSpace({ name: "placed", voters: [leader.id] });
+    const request = { kind: "set", voters: cluster.ids.filter((id) => id !== other.id), demote: true } as const;
+    await new Promise((done) => leader.node.changeMembership(0, request, { plan: false }, done));
+    cluster.kill(follower.id);
+    await world.sleep(longMs);
+    expect(votersAt(leader)).toEqual(request.voters);
+    expect(other.node.hosts(1)).toBe(false);
+  }));
+
+test("a replacement does not undo a promotion that the operator makes at the same time", () =>
+  inVirtualTime({ joiners: 2 }, async (scene) => {
+    const { cluster, world, leader, follower, other } = scene;
+    await addSpare(scene);
+    await addLearner(scene, 5);
+    world.network.rates.set(5, 20);
+    cluster.kill(follower.id);
+    // The first step of the replacement records the voter as a spare.
+    const stop = leader.node.onChange(() => {
+      if (!sparesIn(leader.node.records).includes(follower.id)) return;
+      stop();
+      const promote = { kind: "promote", id: 5 } as const;
+      world.timeline.after(0, () => leader.node.changeMembership(0, promote, { plan: false }, () => undefined));
+    });
+    await until(() => leader.node.status(0).members.learners.includes(follower.id));
+    expect(votersAt(leader)).toEqual(ascending(leader.id, other.id, 4, 5));
+  }));
+
+test("a space with its own voters gets the spare only if it has a quorum", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { cluster, client, leader, follower, other } = scene;
+    await client.admin.createSpace({ name: "three", voters: [1, 2, 3] });
+    await client.admin.createSpace({ name: "two", voters: [leader.id, follower.id] });
+    await addSpare(scene);
+    cluster.kill(follower.id);
+    await until(() => [0, 1].every((group) => votersAt(leader, group).includes(4)));
+    expect(leader.node.spaces.list.map(({ voters }) => voters)).toEqual([
+      ascending(leader.id, other.id, 4),
+      ascending(leader.id, follower.id),
+    ]);
+  }));
+
+test("a learner that stays replicates every space, unlike a joining node or a host of selected spaces", () =>
+  inVirtualTime({ joiners: 3 }, async (scene) => {
+    const { client, world, leader, newSession } = scene;
+    await client.admin.createSpace({ name: "placed", voters: [leader.id] });
+    await newSession({ space: "placed" }).library.put("k", "v");
+    const [standby, joiner, dedicated] = [
+      await addLearner(scene, 4),
+      await addLearner(scene, 5),
+      await addLearner(scene, 6),
+    ];
+    await world.sleep(3000);
+    await client.admin.promote(joiner.id);
+    await client.admin.createSpace({ name: "apart", voters: [dedicated.id] });
+    await until(() => standby.node.hosts(1) && standby.node.status(1).key_count === 1 && standby.node.hosts(2));
+    await world.sleep(afterMs);
+    expect([joiner.node.hosts(1), dedicated.node.hosts(1)]).toEqual([false, false]);
+  }));
