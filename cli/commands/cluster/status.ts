@@ -1,6 +1,6 @@
 /** `proa cluster status`. */
 import { clientOf } from "../../client/client.ts";
-import { attemptsOf, clusterView, verdictText } from "../../../src/api/cluster_view.ts";
+import { assessHealth, attemptsOf, verdictText } from "../../../src/api/cluster_view.ts";
 import type { ClusterView, Health, NodeRow, Survey } from "../../../src/api/cluster_view.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -19,9 +19,9 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
     return watch(request.watch, context);
   }
   const surveyResult = await surveyCluster(context);
-  const view = clusterView(surveyResult, context.globals.space ?? undefined);
+  const { view, authority } = assessHealth(surveyResult, context.globals.space ?? undefined);
   if (view.health === "unreachable") throw unreachableError(surveyResult, request.check);
-  context.output.result(view, () => statusText(view, context.output));
+  context.output.result(view, () => statusText(view, context.output, authority?.members.learners));
   if (isShortTimeout(context.globals.timeoutMs) && surveyResult.silent.some(({ cause }) => cause === "timeout"))
     context.output.note("the timeout was too short to get a response from every node");
   if (request.check && view.health !== "healthy") {
@@ -32,7 +32,12 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
 }
 
 /** The human-readable status: one line for the cluster, one per node, and one per problem. */
-export function statusText(view: ClusterView, output: Pick<Output, "paint">, isTerminal = stdoutIsTerminal()): string {
+export function statusText(
+  view: ClusterView,
+  output: Pick<Output, "paint">,
+  learners: readonly number[] = [],
+  isTerminal = stdoutIsTerminal(),
+): string {
   const head = [
     `CLUSTER ${view.cluster ?? "–"}`,
     ...(view.space === "default" ? [] : [`space ${view.space}`]),
@@ -48,7 +53,10 @@ export function statusText(view: ClusterView, output: Pick<Output, "paint">, isT
   const problems = view.problems.map((problem) => `${output.paint("red", "!")} ${problem}\n`).join("");
   return `${head}\n${table(
     columns,
-    view.nodes.map((node) => cellsOf(node, output)),
+    // Scripts read the Raft role, which is `follower` for a learner too.
+    view.nodes.map((node) =>
+      cellsOf(isTerminal && learners.includes(node.id) ? { ...node, role: "learner" } : node, output),
+    ),
   )}${problems}`;
 }
 
@@ -58,12 +66,15 @@ async function watch(intervalMs: number, context: Context): Promise<never> {
   for (;;) {
     const startedAt = performance.now();
     const surveyResult = await surveyCluster(context);
-    const seen = clusterView(surveyResult, context.globals.space ?? undefined);
+    const { view: seen, authority } = assessHealth(surveyResult, context.globals.space ?? undefined);
     // Without a response there is no node to which a refused certificate could be attributed.
     const refusals = surveyResult.silent.flatMap(({ rejection }) => rejection?.message ?? []);
     const view = seen.health === "unreachable" ? { ...seen, problems: [...seen.problems, ...refusals] } : seen;
     if (context.output.mode !== "table") out(jsonLine(view));
-    else out(`${redraws ? clearScreen : ""}${statusText(view, context.output)}${redraws ? "" : "\n"}`);
+    else
+      out(
+        `${redraws ? clearScreen : ""}${statusText(view, context.output, authority?.members.learners)}${redraws ? "" : "\n"}`,
+      );
     await sleep(Math.max(0, intervalMs - (performance.now() - startedAt)));
   }
 }
