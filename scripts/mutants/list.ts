@@ -22,6 +22,7 @@ import { restartMutants } from "./restarts.ts";
 import { sessionsMutants } from "./sessions.ts";
 import { slicesMutants } from "./slices.ts";
 import { snapshotsMutants } from "./snapshots.ts";
+import { spareMutants } from "./spares.ts";
 import { transactionsMutants } from "./transactions.ts";
 import { usersMutants } from "./users.ts";
 import { segmentMutants } from "./segments.ts";
@@ -50,6 +51,7 @@ export const mutants: readonly Mutant[] = [
   ...usersMutants,
   ...certificateMutants,
   ...groupsMutants,
+  ...spareMutants,
   ...historyMutants,
   ...keyLeasesMutants,
   ...regressionMutants,

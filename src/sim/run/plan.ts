@@ -65,6 +65,7 @@ const faultModes = {
   "client-pauses": "whole", // a client freezes for up to three seconds
   restores: "whole", // at the end, a cluster that is restored from a backup takes over the addresses
   rotations: "whole", // afterwards, a cluster with its own CA replaces that CA while old credentials try to get in
+  spares: "whole", // afterwards, a cluster with spares loses hosts for long enough that they are replaced
 } as const;
 
 export type FaultName = keyof typeof faultModes;

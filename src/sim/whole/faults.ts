@@ -125,8 +125,9 @@ export function wholeFaults(
     },
     // It strikes once, at the end of the run.
     restores: () => undefined,
-    // It has a cluster of its own.
+    // Each has a cluster of its own.
     rotations: () => undefined,
+    spares: () => undefined,
     // All nodes start with an older build, and are upgraded one by one.
     levels: (context) => {
       const { cluster, random, timeoutMs, undoAfter } = context;

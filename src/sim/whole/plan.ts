@@ -17,14 +17,14 @@ const shares: Partial<Record<FaultName, number>> = {
   churn: 0.4,
 };
 
-/** The seed number selects the runs with rotations, so that any range of seeds has its share. */
-const rotationPeriod = 3;
+/** The seed number selects the runs with these faults, so that any range of seeds has its share. */
+const periods: Partial<Record<FaultName, number>> = { rotations: 3, spares: 7 };
 
 export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
   const random = streamOf(seed, "whole plan");
   const chance = pick(random, [0, 0.05, 0.05, 0.1, 0.1, 0.15, 0.25]);
   const drawn = wholeFaultNames.filter((name) =>
-    name === "rotations" ? seed % rotationPeriod === 0 : happens(random, shares[name] ?? chance),
+    periods[name] === undefined ? happens(random, shares[name] ?? chance) : seed % periods[name] === 0,
   );
   // Requests have the most paths where a node does not host their space.
   if (drawn.includes("spaces") && chance > 0) drawn.push("disconnects");

@@ -22,6 +22,8 @@ import { loadBackupDownload } from "../../client/admin.ts";
 import { observeLibrary } from "./library_methods.ts";
 import { ManagedCluster } from "./certificates/managed_cluster.ts";
 import { rotationPlanOf, Rotations } from "./certificates/rotations.ts";
+import { HostLosses, sparePlanOf } from "./spares/host_losses.ts";
+import { SpareCluster } from "./spares/spare_cluster.ts";
 import { checkRestore } from "./restore.ts";
 import { wallEpochMs } from "./world/platform.ts";
 import { defaultSpace, supportedLevel } from "../../wire/mod.ts";
@@ -50,7 +52,14 @@ export async function runWholeSeed(
   await loadBackupDownload();
   const stopObserving = observeLibrary((name) => coverage.add("library", name));
   await runInVirtualTime(cluster, () => runCluster(cluster));
-  if (cluster.failure === null && plan.faults.has("rotations")) await runRotations(cluster, write);
+  if (cluster.failure === null && plan.faults.has("rotations")) {
+    const managed = new ManagedCluster(rotationPlanOf(plan), write);
+    await runAfter(cluster, managed, "with its own CA", () => new Rotations(managed).run());
+  }
+  if (cluster.failure === null && plan.faults.has("spares")) {
+    const withSpares = new SpareCluster(sparePlanOf(plan), write);
+    await runAfter(cluster, withSpares, "with spares", () => new HostLosses(withSpares).run());
+  }
   stopObserving();
   Object.assign(simulation, usual);
   for (const { reference } of cluster.groups.all)
@@ -106,15 +115,19 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   else await checkGracefulStop(cluster);
 }
 
-/** Runs the second cluster of the seed, and adds its trace and its failure to those of `first`. */
-async function runRotations(first: WholeCluster, write: ((line: string) => void) | null): Promise<void> {
-  write?.("a new cluster with its own CA starts");
-  const cluster = new ManagedCluster(rotationPlanOf(first.plan), write);
+/** Runs a further cluster of the seed, and adds its trace and its failure to those of `first`. */
+async function runAfter(
+  first: WholeCluster,
+  cluster: WholeCluster,
+  kind: string,
+  body: () => Promise<void>,
+): Promise<void> {
+  cluster.trace.note(0, () => `a new cluster ${kind} starts`);
   cluster.sockets.onServed = first.sockets.onServed;
-  await runInVirtualTime(cluster, () => new Rotations(cluster).run());
+  await runInVirtualTime(cluster, body);
   cluster.trace.end();
   for (const dispose of cluster.sockets.disposals) first.sockets.disposals.add(dispose);
-  first.trace.note(cluster.trace.hash, () => "the cluster with its own CA stops");
+  first.trace.note(cluster.trace.hash, () => `the cluster ${kind} stops`);
   first.failure = cluster.failure;
 }
 

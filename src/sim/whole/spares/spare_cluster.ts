@@ -1,0 +1,104 @@
+/**
+ * A simulated cluster that checks each replacement of a voter by a spare. The checks rely on the messages that reached
+ * the leader and on its configurations, and not on what the leader has measured.
+ */
+import type { NodeEvent } from "../../../events/mod.ts";
+import { majority, type Membership, type Message, type Millis, type NodeId } from "../../../raft/mod.ts";
+import type { Node, NodeConfig, NodePorts } from "../../../store/groups/mod.ts";
+import type { ValueCache } from "../../../store/mod.ts";
+import { check } from "../../run/violation.ts";
+import type { Host } from "../../world/host.ts";
+import { WholeCluster } from "../world/whole_cluster.ts";
+
+/** The value of `replace_voter_after`. */
+export const replaceAfterMs = 5000;
+/** A message that has just arrived may still wait for its turn. */
+const unreadMs = 100;
+/** A node that responded within this time counts as up. It allows for timeouts that have grown under faults. */
+const recentMs = 4000;
+
+/** What one incarnation of a node has received in `default` as a leader. */
+interface Leadership {
+  readonly term: number;
+  readonly electedAt: Millis;
+  /** When the responses to its heartbeats arrived, by sender. */
+  readonly responses: Map<NodeId, Millis[]>;
+}
+
+export class SpareCluster extends WholeCluster {
+  /** The number of replacements that leaders have begun. */
+  replacements = 0;
+  readonly firstReplacement = Promise.withResolvers<null>();
+  /** The machines that stay down for now. */
+  readonly switchedOff = new Set<Host>();
+  private readonly leaderships = new Map<Node, Leadership>();
+  /** When the last replacement that involved a node began. */
+  private readonly lastChanges = new Map<NodeId, Millis>();
+
+  get membership(): Membership {
+    return this.safety.configurations.current.membership;
+  }
+
+  override newNode(config: NodeConfig, ports: NodePorts, cache: ValueCache): Node {
+    const node = super.newNode(config, ports, cache);
+    const { onMessage } = ports.transport;
+    ports.transport.onMessage = (message) => {
+      this.onMessage(node, message);
+      onMessage(message);
+    };
+    node.events.onEvent((event) => this.onNodeEvent(node, event));
+    return node;
+  }
+
+  override restart(host: Host): void {
+    if (!this.switchedOff.has(host)) super.restart(host);
+  }
+
+  private onMessage(node: Node, message: Message): void {
+    const leadership = this.leaderships.get(node);
+    if (message.kind !== "HeartbeatResponse" || message.group !== 0 || message.term !== leadership?.term) return;
+    const times = leadership.responses.get(message.from) ?? [];
+    leadership.responses.set(message.from, [...times.slice(-100), this.timeline.now]);
+  }
+
+  private onNodeEvent(node: Node, event: NodeEvent): void {
+    if (event.kind === "elected")
+      this.leaderships.set(node, { term: event.term, electedAt: this.timeline.now, responses: new Map() });
+    if (event.kind !== "voter-replaced") return;
+    this.replacements++;
+    this.firstReplacement.resolve(null);
+    try {
+      this.checkReplacement(node, event.facts);
+    } catch (error) {
+      this.fail(error); // the node would contain the exception
+    }
+  }
+
+  private checkReplacement(leader: Node, { voter, spare }: { readonly voter: NodeId; readonly spare: NodeId }): void {
+    const { now } = this.timeline;
+    const { membership, term } = leader.inspect(0);
+    const { voters, outgoing, learnersNext } = membership;
+    const leadership = this.leaderships.get(leader);
+    const require = (condition: boolean, invariant: string, problem: string): void =>
+      check(condition, invariant, () => `n${leader.id} replaces n${voter} by n${spare}, but ${problem}`);
+    const responsesOf = (id: NodeId): readonly Millis[] => leadership?.responses.get(id) ?? [];
+    const isUp = (id: NodeId): boolean => id === leader.id || responsesOf(id).some((at) => at > now - recentMs);
+
+    const hasResponded = responsesOf(voter).some((at) => at > now - replaceAfterMs && at < now - unreadMs);
+    require(!hasResponded && voter !== leader.id, "U20", "the voter has not been silent");
+    require(isUp(spare), "U20", "the spare does not respond");
+    const others = (ids: readonly NodeId[]): string => ids.filter((id) => id !== voter && id !== spare).join();
+    const isExchange = others(voters) === others(outgoing) && voters.length === outgoing.length;
+    require(isExchange && learnersNext.join() === String(voter), "U20", "other members change too");
+
+    require(outgoing.filter(isUp).length >= majority(outgoing.length), "U21", "it has no quorum");
+    const hasObserved = leadership?.term === term && now - leadership.electedAt >= replaceAfterMs;
+    require(hasObserved, "U21", "it has not led for long enough to observe the silence");
+
+    for (const id of [voter, spare]) {
+      const last = this.lastChanges.get(id);
+      require(last === undefined || now - last >= replaceAfterMs, "U22", `n${id} has just changed its role`);
+      this.lastChanges.set(id, now);
+    }
+  }
+}
