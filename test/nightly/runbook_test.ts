@@ -94,6 +94,9 @@ hostsTest(
     await follow(blocksOf("start/cluster.md", "Create the cluster"), host);
     await follow(blocksOf("operating/members.md", "Add a host"), host);
     await follow(blocksOf("operating/members.md", "Remove a host"), host);
+    await host("host-d").wipe();
+    await follow(blocksOf("operating/members.md", "Keep a spare"), host);
+    await follow(blocksOf("operating/members.md", "Remove a host"), host);
     await follow(blocksOf("operating/security.md", "Rotate the CA"), host);
     await follow(blocksOf("operating/upgrading.md", "Rolling upgrade"), host);
 
@@ -105,6 +108,44 @@ hostsTest(
     cpSync(join(c.home, ".local/state/proa/node"), join(e.home, ".local/state/proa/node"), { recursive: true });
     await follow([start], host);
     expect(await e.ok("proa get greeting")).toBe("hello");
+  },
+);
+
+hostsTest(
+  "the manual adds a standby, fails over to it with all spaces, and moves back to the first site",
+  [],
+  ["host-a", "host-b", "host-c", "host-d"],
+  async (host) => {
+    const [a, b, c, d] = [host("host-a"), host("host-b"), host("host-c"), host("host-d")];
+    const spaces = ["default", "team-a", "placed"];
+    const steps = (title: string): Promise<void> => follow(blocksOf("operating/standby.md", title), host);
+    await follow(blocksOf("start/cluster.md", "Create the cluster"), host);
+    await a.ok("proa space create team-a && proa space create placed --voters host-a,host-b");
+    await steps("Add the standby");
+    for (const space of spaces) {
+      await a.ok(`proa put site first --space ${space}`);
+      await until(`the standby has ${space}`, async () => {
+        const { nodes } = JSON.parse(await a.ok(`proa cluster status --space ${space} --json`));
+        return nodes.some(({ id, lag }) => id === 4 && lag === 0);
+      });
+    }
+    await steps("Watch the lag");
+
+    await Promise.all([a, b, c].map((each) => each.kill()));
+    await steps("Fail over");
+    for (const space of spaces) {
+      expect(await d.ok(`proa get site --space ${space}`)).toBe("first");
+      await d.ok(`proa put site second --space ${space}`);
+    }
+
+    await Promise.all([a, b, c].map((each) => each.start("proa node start --existing")));
+    await a.ok("proa put stray write");
+    expect(await a.ok("proa get site")).toBe("first");
+    await d.fails("proa get site -e host-a:5001 --context proa", 8, "certificate");
+    await steps("When the first site returns");
+    await steps("Add the standby");
+    for (const space of spaces) expect(await a.ok(`proa get site --space ${space}`)).toBe("second");
+    await a.fails("proa get stray", 5, "stray");
   },
 );
 
