@@ -30,6 +30,7 @@ const sentences: Readonly<Record<string, string>> = {
   "snapshot-installed": "installs the leader's snapshot up to entry 41 (812 B) in place of its own log",
   "corruption-found": "finds corrupt data: the value at offset 0 of 0-1.segment: missing",
   "members-changed": "adopts the configuration at 44: voters 1, 2 and 3; learners 4",
+  "voter-replaced": "replaces node 3, which has been silent for 1m, by the spare node 4",
   "voters-bound": "registers the data directories of nodes 1 and 2 at 2",
   removed: "was removed from the cluster",
   "peer-lost": "has heard nothing from node 3 for 406ms",

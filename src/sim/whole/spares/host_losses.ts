@@ -157,6 +157,7 @@ export class HostLosses {
     const lost = pick(random, cluster.membership.voters);
     const placed = this.placedVoters();
     cluster.failPermanently(cluster.host(lost));
+    if (happens(random, 0.4)) await this.checkReturningSpares();
     // The spare cannot vote twice in a space that has it already.
     const mayKeep = placed.some((id) => cluster.membership.learners.includes(id));
     const isReplaced = (): boolean =>
@@ -164,6 +165,17 @@ export class HostLosses {
     await cluster.eventually(isReplaced, "U23", () => `no spare has replaced n${lost} in every space`);
     if (!mayKeep) cluster.failPermanently(cluster.host(pick(random, cluster.membership.voters)));
     await this.write();
+  }
+
+  /** While a voter is silent, the spares fail and return. They must prove stable before one of them is promoted. */
+  private async checkReturningSpares(): Promise<void> {
+    const { cluster } = this;
+    const { replacements, membership } = cluster;
+    const ends = membership.learners.map((id) => outages["is cut off"](cluster, cluster.host(id)));
+    await cluster.sleep(replaceAfterMs);
+    for (const end of ends) end();
+    await cluster.sleep(replaceAfterMs - 500);
+    check(cluster.replacements === replacements, "U22", () => "a spare was promoted right after its own outage");
   }
 
   private placedVoters(): readonly NodeId[] {
