@@ -75,15 +75,6 @@ export const clusterSettings = {
     retains: "history",
     description: "a duration; younger revisions are retained beyond history_revisions, but not beyond history_bytes",
   },
-  replace_voter_after: {
-    type: "seconds",
-    default: 0,
-    min: 5,
-    max: 30 * 86_400,
-    level: 8,
-    description:
-      "a duration; a learner that has caught up takes the place of a voter that has been silent for that long",
-  },
   backup_to: {
     type: "text",
     default: "none",
@@ -136,6 +127,15 @@ export const clusterSettings = {
     max: 40_000,
     level: 5,
     description: "the public keys of age that all backups are encrypted to, as a list or the text of a recipients file",
+  },
+  replace_voter_after: {
+    type: "seconds",
+    default: 0,
+    min: 5,
+    max: 30 * 86_400,
+    level: 8,
+    description:
+      "a duration; a learner that has caught up takes the place of a voter that has been silent for that long",
   },
 } as const satisfies Record<string, ClusterSetting>;
 
