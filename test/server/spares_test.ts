@@ -188,16 +188,17 @@ test("a space with its own voters gets the spare only if it has a quorum", () =>
     ]);
   }));
 
-test("a learner that stays replicates every space, unlike a joining node or a host of selected spaces", () =>
+test("with the setting, a learner that stays replicates every space, unlike a joining node or a host of selected spaces", () =>
   inVirtualTime({ joiners: 3 }, async (scene) => {
     const { client, world, leader, newSession } = scene;
     await client.admin.createSpace({ name: "placed", voters: [leader.id] });
     await newSession({ space: "placed" }).library.put("k", "v");
-    const [standby, joiner, dedicated] = [
-      await addLearner(scene, 4),
-      await addLearner(scene, 5),
-      await addLearner(scene, 6),
-    ];
+    const standby = await addLearner(scene, 4);
+    await world.sleep(20_000);
+    expect(standby.node.hosts(1)).toBe(false);
+    await client.admin.changeSettings({ replace_voter_after: "30d" });
+    const joiner = await addLearner(scene, 5);
+    const dedicated = await addLearner(scene, 6);
     await world.sleep(3000);
     await client.admin.promote(joiner.id);
     await client.admin.createSpace({ name: "apart", voters: [dedicated.id] });

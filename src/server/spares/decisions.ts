@@ -30,11 +30,9 @@ export interface Replacement {
 /** A joining node is promoted as soon as it has caught up. A learner that stays for this long is meant to stay. */
 const settleMs = 5000;
 
-/** The spares that the record should list, ascending. */
+/** The spares that the record should list, ascending. While the setting is off, no space gets a replica that it lacks. */
 export function wantedSpares({ membership, spaces, spares, joining, peers, afterMs }: Situation): readonly NodeId[] {
   const named = spaces.flatMap(({ voters }) => voters ?? []);
-  // Otherwise the record would have no effect.
-  const isNeeded = afterMs !== null || named.length > 0;
   const qualifies = (id: NodeId): boolean => {
     // Only voters are bound to their directories. A former voter that no spare has replaced is being removed.
     const isLeaving = membership.directories.some((binding) => binding.id === id);
@@ -42,7 +40,7 @@ export function wantedSpares({ membership, spaces, spares, joining, peers, after
     const isDedicated = named.includes(id);
     return !isLeaving && !isDedicated && !joining.includes(id) && (peers.get(id)?.caughtUpMs ?? 0) >= settleMs;
   };
-  return membership.learners.filter((id) => spares.includes(id) || (isNeeded && qualifies(id)));
+  return membership.learners.filter((id) => spares.includes(id) || (afterMs !== null && qualifies(id)));
 }
 
 /**

@@ -140,15 +140,15 @@ export class HostLosses {
     await this.write();
     await cluster.eventually(
       () => this.isSettled(),
-      "U23",
+      "U25",
       () => "a space lacks a voter or a spare",
     );
     const { replacements } = cluster;
     await cluster.sleep(replaceAfterMs + 1000);
-    check(cluster.replacements === replacements, "U22", () => "a voter was replaced although all nodes are up");
+    check(cluster.replacements === replacements, "U24", () => "a voter was replaced although all nodes are up");
     const { voters, learners } = cluster.membership;
     const isComplete = voters.length === cluster.plan.nodes && learners.length === cluster.plan.joiners;
-    check(isComplete, "U20", () => `the voters are ${voters.join()}, and the learners ${learners.join()}`);
+    check(isComplete, "U22", () => `the voters are ${voters.join()}, and the learners ${learners.join()}`);
   }
 
   /** A voter is lost for good. All spaces get the spare, and then tolerate the loss of another voter. */
@@ -162,7 +162,7 @@ export class HostLosses {
     const mayKeep = placed.some((id) => cluster.membership.learners.includes(id));
     const isReplaced = (): boolean =>
       !cluster.membership.voters.includes(lost) && (mayKeep || !this.placedVoters().includes(lost)) && this.isSettled();
-    await cluster.eventually(isReplaced, "U23", () => `no spare has replaced n${lost} in every space`);
+    await cluster.eventually(isReplaced, "U25", () => `no spare has replaced n${lost} in every space`);
     if (!mayKeep) cluster.failPermanently(cluster.host(pick(random, cluster.membership.voters)));
     await this.write();
   }
@@ -175,7 +175,7 @@ export class HostLosses {
     await cluster.sleep(replaceAfterMs);
     for (const end of ends) end();
     await cluster.sleep(replaceAfterMs - 500);
-    check(cluster.replacements === replacements, "U22", () => "a spare was promoted right after its own outage");
+    check(cluster.replacements === replacements, "U24", () => "a spare was promoted right after its own outage");
   }
 
   private placedVoters(): readonly NodeId[] {

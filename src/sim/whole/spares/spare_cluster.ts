@@ -85,19 +85,19 @@ export class SpareCluster extends WholeCluster {
     const isUp = (id: NodeId): boolean => id === leader.id || responsesOf(id).some((at) => at > now - recentMs);
 
     const hasResponded = responsesOf(voter).some((at) => at > now - replaceAfterMs && at < now - unreadMs);
-    require(!hasResponded && voter !== leader.id, "U20", "the voter has not been silent");
-    require(isUp(spare), "U20", "the spare does not respond");
+    require(!hasResponded && voter !== leader.id, "U22", "the voter has not been silent");
+    require(isUp(spare), "U22", "the spare does not respond");
     const others = (ids: readonly NodeId[]): string => ids.filter((id) => id !== voter && id !== spare).join();
     const isExchange = others(voters) === others(outgoing) && voters.length === outgoing.length;
-    require(isExchange && learnersNext.join() === String(voter), "U20", "other members change too");
+    require(isExchange && learnersNext.join() === String(voter), "U22", "other members change too");
 
-    require(outgoing.filter(isUp).length >= majority(outgoing.length), "U21", "it has no quorum");
+    require(outgoing.filter(isUp).length >= majority(outgoing.length), "U23", "it has no quorum");
     const hasObserved = leadership?.term === term && now - leadership.electedAt >= replaceAfterMs;
-    require(hasObserved, "U21", "it has not led for long enough to observe the silence");
+    require(hasObserved, "U23", "it has not led for long enough to observe the silence");
 
     for (const id of [voter, spare]) {
       const last = this.lastChanges.get(id);
-      require(last === undefined || now - last >= replaceAfterMs, "U22", `n${id} has just changed its role`);
+      require(last === undefined || now - last >= replaceAfterMs, "U24", `n${id} has just changed its role`);
       this.lastChanges.set(id, now);
     }
   }
