@@ -1,5 +1,7 @@
 /** Bugs in the repair of a replica with a corrupt value or log payload. */
-import type { Edit, Mutant } from "./mutant.ts";
+import { type Edit, type Mutant, mutant } from "./mutant.ts";
+
+const integrity = "src/store/groups/integrity";
 
 export const repairMutants: readonly Mutant[] = [
   inCore("a corrupt follower goes on applying", "acknowledges entries during the transfer", {
@@ -44,7 +46,7 @@ export const repairMutants: readonly Mutant[] = [
   }),
   onNodes("a restart forgets a corrupt segment", "whenever the node is restarted", {
     file: "src/driver/repair.ts",
-    find: "if (hasPeers) files.recordCorruption(this.corruption);",
+    find: "if (needsTransfer) files.recordCorruption(this.corruption);",
     replace: "",
   }),
   onNodes("a paused replica counts as current", "a paused replica is not ready", {
@@ -52,7 +54,41 @@ export const repairMutants: readonly Mutant[] = [
     find: 'this.raft.awaitsRepair ? "repairing" : "current"',
     replace: '"current"',
   }),
+  ofOneValue("only one member is asked for a copy", "one intact copy repairs the other two", {
+    file: `${integrity}/copy_fetcher.ts`,
+    find: "if (search.asked === from) this.askNext(search);",
+    replace: "this.end(search, { from: null, mayAppear: false });",
+  }),
+  ofOneValue("an entry gives up on a peer that is down", "waits for the only intact copy", {
+    file: `${integrity}/group_repairs.ts`,
+    find: "isFinal || !waitsForPeers",
+    replace: "isFinal || !waitsForPeers || true",
+  }),
+  ofOneValue("a value without a copy is not tried again", "repaired without a read", {
+    file: `${integrity}/group_repairs.ts`,
+    find: "() => this.retryValues()",
+    replace: "() => undefined",
+  }),
+  ofOneValue("a removal verifies no member", "removed down to one", {
+    file: "src/service/cluster/members.ts",
+    find: "ids.some(isLeaving)",
+    replace: "ids.every(isLeaving)",
+  }),
+  mutant("a scrub skips a segment", {
+    file: `${integrity}/replica_scrub.ts`,
+    find: "for (const segment of segments) {",
+    replace: "for (const segment of segments.slice(1)) {",
+  }),
+  mutant("a fetched value is not stored", {
+    file: "src/storage/segments.ts",
+    find: "if (file === undefined) return done(true);",
+    replace: "if (file !== null) return done(true);",
+  }),
 ];
+
+function ofOneValue(name: string, title: string, edit: Edit): Mutant {
+  return { name, edits: [edit], scenario: { file: "test/service/value_repair_test.ts", title } };
+}
 
 function onNodes(name: string, title: string, edit: Edit): Mutant {
   return { name, edits: [edit], scenario: { file: "test/service/segment_repair_test.ts", title } };

@@ -68,7 +68,7 @@ export const valueMutants: readonly Mutant[] = [
   }),
   fast("a value is not checked", {
     file: "src/store/memory/value_load.ts",
-    find: " || crc32(value) !== checksum",
+    find: " && crc32(value) === checksum",
     replace: "",
   }),
   fast("a log payload is not checked", {

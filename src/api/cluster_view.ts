@@ -59,6 +59,8 @@ export interface NodeRow {
   readonly rtt_ms: number | null;
   readonly state: NodeState;
   readonly version: string | null;
+  /** When the node's last complete scrub ended; absent before the first, and in the view of another space. */
+  readonly scrubbed_at?: string;
 }
 
 /** The JSON of `proa cluster status`: field names are a contract. */
@@ -253,6 +255,7 @@ function rowsOf({ authority, leader, reports, alarms }: RowSources): readonly No
       rtt_ms: peer?.rtt_ms ?? null,
       state: isStopped(id, alarms) ? "out_of_service" : stateOf(report, peer),
       version: report?.version ?? null,
+      ...(report?.scrub?.last && { scrubbed_at: report.scrub.last.ended_at }),
     };
   });
   if (spareVoters(authority.members, activeIn(rows)) >= 0) return rows;

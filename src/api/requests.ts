@@ -17,6 +17,10 @@ export const memberChange = z.union([
   z.strictObject({ set: z.array(id).min(1).max(64), plan }),
 ]);
 export const transfer = z.strictObject({ to: z.int().positive().optional() });
+export const fileTask = z.strictObject({
+  id: z.string().min(1).max(64).optional().describe("chosen by the caller; a request with a known id only waits"),
+  local: z.boolean().optional().describe("only on the node that receives the request"),
+});
 export const compaction = z.strictObject({ revision: z.int().positive() });
 export const level = z.strictObject({ level: z.int().positive() });
 export const settingsChange = z.strictObject(settingFields("request")) as z.ZodType<SettingsChange>;

@@ -93,11 +93,38 @@ export const members = z.object({
   servers: z.array(servers.element.extend({ name: text.optional().describe("if the member was started with one") })),
   spaces: z.array(z.object({ id: z.int(), voters: ids })).optional(),
 });
+const unverified = z
+  .array(z.object({ id: z.int(), reason: text }))
+  .optional()
+  .describe("the remaining members whose files were not verified before a removal");
+
 export const memberChangeResult = z.object({
   changed: z.boolean(),
   before: memberSets,
   after: memberSets,
   needs_ca_rotation: z.boolean().optional().describe("set if a removed member still has the key of the cluster's CA"),
+  unverified,
+});
+
+export const scrubPass = z.object({
+  started_at: text,
+  ended_at: text.describe("for a running pass, the time of its last progress"),
+  bytes: number,
+  repaired: number.describe("values, entries and snapshots"),
+  unrepaired: number,
+});
+
+export const fileTaskResult = z.object({
+  nodes: z.array(
+    z.object({
+      id: z.int(),
+      state: z
+        .enum(["done", "running", "failed"])
+        .describe("running: repeat the request with the same id to keep waiting"),
+      reason: text.optional().describe("why it has failed"),
+      pass: scrubPass.optional().describe("the result of a scrub"),
+    }),
+  ),
 });
 
 export const status = z.object({
@@ -139,6 +166,14 @@ export const status = z.object({
         z.object({ kind: z.enum(alarmKinds), node: number, message: text, cause: z.enum(alarmCauses).optional() }),
       ),
       unavailable_spaces: z.array(text),
+    })
+    .optional(),
+  scrub: z
+    .object({
+      last: scrubPass.nullable().describe("the last complete pass over the files of all spaces"),
+      running: scrubPass.nullable(),
+      repairs: number.describe("the values, entries and snapshots that the node has repaired since its start"),
+      fetched_bytes: number.describe("the size of the copies that other nodes have sent for those repairs"),
     })
     .optional(),
   storage: z
@@ -357,7 +392,13 @@ export const joinOffer = z.object({
   time_ms: z.number(),
 });
 
-export const joinGrant = z.object({ ...cluster, id: z.int(), certificate: text, replaces: z.int().nullable() });
+export const joinGrant = z.object({
+  ...cluster,
+  id: z.int(),
+  certificate: text,
+  replaces: z.int().nullable(),
+  unverified,
+});
 
 /** The part of the status that a node started with `--id` needs. */
 export const joinMembers = z.object({

@@ -79,6 +79,15 @@ export const spaceRoutes = {
     response: "compactResult",
     errors: [404, 410, 413, 503, 504],
   },
+  "POST /v1/erase": {
+    summary: "Evict the stored responses, and remove all compacted versions from the files of every member",
+    needs: "root",
+    action: "erase",
+    example: '{"id":"7f3a"}',
+    body: "fileTask",
+    response: "fileTaskResult",
+    errors: [409, 413, 503, 504],
+  },
   "GET /api/status": {
     summary: "Get this node's status; never blocks",
     needs: "user",
@@ -226,6 +235,15 @@ export const apiRoutes = {
     body: "caRotation",
     response: "caStatus",
     errors: [413, 503],
+  },
+  "POST /v1/scrub": {
+    summary: "Verify and repair the files of every node now; needs no quorum",
+    needs: "root",
+    action: "scrub",
+    example: '{"id":"7f3a"}',
+    body: "fileTask",
+    response: "fileTaskResult",
+    errors: [413],
   },
   "POST /v1/level": {
     summary: "Raise the feature level if every member supports it; older versions cannot take part afterwards",

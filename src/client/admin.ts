@@ -12,6 +12,7 @@ import { anySignal } from "../lib/signals.ts";
 import { throwIfAborted, unlessAborted } from "../lib/sleep.ts";
 import { outcomeError } from "./outcomes.ts";
 import { servicePortOffset } from "../api/server_list.ts";
+import { type Platform, randomHex, systemPlatform } from "../runtime/platform.ts";
 import { supportedLevel } from "../wire/mod.ts";
 import { mapSettings, readSetting, settingsJson } from "../lib/cluster_settings.ts";
 
@@ -29,12 +30,16 @@ type Options = AdminCallOptions;
 type MemberChange = Promise<Json<"memberChangeResult">>;
 type Voters = { readonly voters?: readonly MemberReference[] | null | undefined };
 
+/** How long each further request waits for a scrub or an erasure. */
+const fileTaskWaitMs = 5000;
+
 /** The results are the JSON responses of docs/reference/http.md. Most calls need the role root. */
 export class Admin {
   /** Use `Client.admin`. `clientFor` returns a client whose deadline starts now, and which stops at `signal`. */
   constructor(
     private readonly clientFor: (options: Options) => HttpClient,
     private readonly closing?: AbortSignal,
+    private readonly platform: Platform = systemPlatform,
   ) {}
 
   /** The status of the first node that responds. */
@@ -219,6 +224,19 @@ export class Admin {
     });
   }
 
+  /**
+   * Removes the compacted versions of the client's space from the files of all its members, and evicts its stored
+   * responses. Call {@link compact} first. Resolves when every node is done or has failed, or after `timeoutMs`.
+   */
+  erase(options?: Options): Promise<Json<"fileTaskResult">> {
+    return this.runFileTask("POST /v1/erase", "erase the deleted data", options);
+  }
+
+  /** Makes every node verify and repair its files now. Resolves like {@link erase}. */
+  scrub(options?: Options): Promise<Json<"fileTaskResult">> {
+    return this.runFileTask("POST /v1/scrub", "scrub the nodes", options);
+  }
+
   /** The backup schedule and the result of its last run. */
   backupStatus(options?: Options): Promise<Json<"backupStatus">> {
     return this.call("GET /v1/backup", {}, "show the backups", options);
@@ -263,6 +281,21 @@ export class Admin {
   /** Starts a rotation, which the cluster completes by itself. Follow it with {@link ca}. */
   rotateCa(body: Json<"caRotation">, options?: Options): Promise<Json<"caStatus">> {
     return this.call("POST /v1/ca/rotation", { body }, "rotate the CA", options);
+  }
+
+  private async runFileTask(
+    route: "POST /v1/erase" | "POST /v1/scrub",
+    operationName: string,
+    options: Options = {},
+  ): Promise<Json<"fileTaskResult">> {
+    const { clock } = this.platform;
+    const body = { id: randomHex(this.platform, 12) };
+    const deadline = clock.now() + (options.timeoutMs ?? Infinity);
+    for (let limits = options; ; limits = { ...options, timeoutMs: Math.min(deadline - clock.now(), fileTaskWaitMs) }) {
+      const result = await this.call(route, { body }, operationName, limits);
+      if (result.nodes.every(({ state }) => state !== "running") || deadline - clock.now() < fileTaskWaitMs / 5)
+        return result;
+    }
   }
 
   private async call<R extends RouteName>(

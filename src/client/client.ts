@@ -140,7 +140,7 @@ export class Client {
     this.sessions = new LeaseSessions(this, platform, this.timeoutMs, this.router);
     this.lease = new ClientLeases(this.sessions);
     this.polls = new SharedPolls(this.router, this.closing.signal);
-    this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal);
+    this.admin = new Admin((limits) => this.httpClient(limits), this.closing.signal, platform);
     this.starts = new WatchStarts(this, clock);
     this.pipeline = new CallPipeline({
       gate: this.starts,

@@ -15,6 +15,7 @@ import { spaceFindings } from "./checks/spaces.ts";
 import type { Examination } from "./examination.ts";
 import { type Finding, needsAttention, sortBySeverity } from "./finding.ts";
 import { withFlagsReminder } from "./fixes.ts";
+import { scrubFindings } from "./checks/scrubs.ts";
 
 /** Pure functions. Causes come before their symptoms. */
 const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
@@ -30,6 +31,7 @@ const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
   certificateFindings,
   rotationFindings,
   backupFindings,
+  scrubFindings,
   levelFindings,
   checklistFindings,
 ];

@@ -172,12 +172,11 @@ export class Reads {
     const { queue, ports } = this;
     const { view } = ports.raft;
     const { appliedIndex, files } = ports.machine;
-    // Without a leader, a replica that cannot apply its next entry may never get a snapshot.
-    const isStranded =
-      view.needsRepair && view.leader === null && (view.log.isNextCorrupt || ports.machine.isStuck === true);
+    // Without a leader, a replica that cannot apply its next entry may never get a copy or a snapshot.
+    const isStranded = view.leader === null && (view.log.isNextCorrupt || ports.machine.isStuck === true);
     if (view.awaitsRepair || isStranded)
       for (const request of queue.takeBeyond(appliedIndex)) request.done(rejectAsNonLeader(view));
-    if (this.corrupt.length === 0 || expectsHealthyLeader(view)) return;
+    if (this.corrupt.length === 0 || (view.needsRepair && expectsHealthyLeader(view))) return;
     const problem = `${files?.corruption ?? "a stored value is corrupt"}, and no healthy node can serve the read`;
     const error = new ProaError("DATA_CORRUPT", `Cannot read on node ${view.id}: ${problem}`, {
       hint: "start the missing voters, overwrite or delete the key, or restore a backup",

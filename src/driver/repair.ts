@@ -1,4 +1,4 @@
-/** Reports corruption in a machine's files to the core, which obtains a snapshot, and to the operator. */
+/** Reports the corruption that a machine could not repair to the operator, and to the core if a snapshot can repair it. */
 import type { EventData } from "../events/mod.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
@@ -19,7 +19,7 @@ export interface RepairPorts {
 }
 
 export class Repair {
-  /** What is corrupt, with its file. Null once a snapshot is installed, or the only voter has dropped the value. */
+  /** What is corrupt, with its file. Null once a snapshot is installed, or the value is repaired or dropped. */
   corruption: string | null = null;
 
   constructor(private readonly ports: RepairPorts) {}
@@ -34,24 +34,26 @@ export class Repair {
       return;
     }
     const hasPeers = isRepairable(raft.view);
-    const { log } = raft.view;
-    if (!hasPeers && (machine.isStuck === true || log.isNextCorrupt))
+    const { log, needsRepair } = raft.view;
+    const isStuck = machine.isStuck === true;
+    if (!hasPeers && (isStuck || (log.isNextCorrupt && files.needsTransfer)))
       throw new CorruptError(`cannot apply entry ${machine.appliedIndex + 1}: ${files.corruption}`);
     if (!hasPeers && log.corrupt.length === 0) files.forgetCorruption();
-    const [before, found] = [this.corruption, files.corruption];
-    this.corruption = hasPeers ? (before ?? found) : found;
-    if (hasPeers) files.recordCorruption(this.corruption);
-    if (before === null && found !== null) {
-      const hint = hasPeers
+    const needsTransfer = hasPeers && (needsRepair || isStuck || files.needsTransfer);
+    const before = this.corruption;
+    const found = files.corruption;
+    this.corruption = needsTransfer ? (before ?? found) : found;
+    if (needsTransfer) files.recordCorruption(this.corruption);
+    if (found !== null && (before === null || (needsTransfer && !needsRepair))) {
+      const hint = needsTransfer
         ? "the replica repairs itself with a snapshot from the leader; check the disk"
-        : "no other voter can repair the replica: overwrite or delete the affected keys and compact the history, or restore a backup";
+        : "no member that responds has an intact copy: start the missing members, overwrite or delete the affected keys and compact the history, or restore a backup";
       logger.log("error", "replica corrupt", { reason: found, hint });
       emit({ kind: "corruption-found", facts: { problem: found } });
-      raft.requestRepair(now);
-    }
-    if ((before === null) === (this.corruption === null)) return;
-    // The next start must need neither the entry that holds the value nor, once it is dropped, the value itself.
-    if (!hasPeers) this.ports.compactLog();
+      if (needsTransfer) raft.requestRepair(now);
+      else this.ports.compactLog(); // the next start must not need the entry that holds the value
+    } else if (before !== null && this.corruption === null) this.ports.compactLog(); // nor a value that was dropped
+    else return;
     onChange();
   }
 

@@ -54,6 +54,8 @@ export interface MachineFiles {
   needsSnapshot(bytesMin: number): boolean;
   /** Describes a corrupt value of this state, a corrupt log payload, or the corruption that an earlier run recorded. */
   readonly corruption: string | null;
+  /** Whether only a snapshot from the leader can end that corruption. */
+  readonly needsTransfer: boolean;
   /** Records for the next run that the replica needs a repair; null removes the record. Idempotent. */
   recordCorruption(text: string | null): void;
   /** Clears {@link corruption}, unless it describes a value. */

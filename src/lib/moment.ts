@@ -113,3 +113,8 @@ export function formatInstant(at: Date): string {
   const [date = "", time = ""] = at.toISOString().split("T");
   return `on ${date} at ${time.slice(0, 5)} UTC, ${relativeTimeText(at.getTime() - Date.now())}`;
 }
+
+/** Milliseconds since 1970 as ISO 8601, in UTC. */
+export function isoText(ms: number): string {
+  return new Date(ms).toISOString();
+}

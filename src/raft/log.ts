@@ -43,7 +43,7 @@ export class Log {
   writtenIndex: Index;
   /** The index from which the next write must first truncate the durable log, or null. */
   truncateFrom: Index | null = null;
-  /** The entries whose payloads were found corrupt on disk. They are not read again. */
+  /** The entries that were found corrupt on disk. They are not read again until they are repaired. */
   corrupt: readonly Index[] = [];
 
   constructor(
@@ -248,6 +248,11 @@ export class Log {
   /** Whether the next entry to apply is corrupt. */
   get isNextCorrupt(): boolean {
     return this.corrupt.includes(this.handedOutIndex + 1);
+  }
+
+  setCorrupt(index: Index, isCorrupt: boolean): void {
+    const others = this.corrupt.filter((corrupt) => corrupt !== index);
+    this.corrupt = isCorrupt && index >= this.firstIndex && index <= this.stableIndex ? [...others, index] : others;
   }
 
   applied(index: Index): void {

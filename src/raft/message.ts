@@ -209,7 +209,14 @@ export interface Propose extends Envelope {
   readonly payload: Uint8Array;
 }
 
+/** Requests or supplies the copy of one corrupt value or entry. The core ignores it. Only at feature level 8 and above. */
+export interface Copy extends Envelope {
+  readonly kind: "Copy";
+  readonly payload: Uint8Array;
+}
+
 export type Message =
+  | Copy
   | Propose
   | HealthReport
   | RequestPreVote

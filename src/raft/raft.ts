@@ -188,6 +188,7 @@ export class Raft {
       case "Removed":
       case "DirectoryRefused":
         return; // handled by stepInAnyTerm
+      case "Copy":
       case "Propose":
       case "HealthReport":
       case "Pulse":
@@ -365,8 +366,13 @@ export class Raft {
   }
 
   /** A snapshot read for sending was corrupt. Stops sending it; the driver takes another if it was the newest. */
-  snapshotCorrupted(snapshot: EntryId): void {
-    onSnapshotCorrupted(this.state, snapshot);
+  snapshotCorrupted(snapshot: EntryId, cause = { isValueCorrupt: false }): void {
+    onSnapshotCorrupted(this.state, snapshot, cause);
+  }
+
+  /** Storage has found a durable entry corrupt, or has repaired it. The log reads no corrupt entry. */
+  setEntryCorrupt(index: Index, isCorrupt: boolean): void {
+    this.state.log.setCorrupt(index, isCorrupt);
   }
 
   /** The state machine is corrupt. The replica obtains a snapshot from a leader; see src/raft/repair.ts. */
@@ -400,7 +406,6 @@ export class Raft {
     const { entries: committed, isCopy: committedIsCopy } = state.log.takeCommitted(
       takesCommitted && !state.awaitsRepair ? state.options.applyBytesMax : 0,
     );
-    if (state.log.corrupt.length > 0) requestRepair(state);
     const softState = this.takeSoftState();
     if (messages.length > 0) state.messages = [];
     if (reads.length > 0) state.reads = [];

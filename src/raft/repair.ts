@@ -1,6 +1,8 @@
 /**
- * Repair of a replica whose state machine or log payloads are corrupt. Indexes, terms and votes are intact, so the
- * replica keeps voting and acknowledging entries. A follower reports the corruption in every heartbeat response until
+ * Repair of a replica by a snapshot, if its corrupt values or entries cannot be replaced one by one. Indexes, terms and
+ * votes are intact, so the replica keeps voting and acknowledging entries.
+ *
+ * A follower reports the corruption in every heartbeat response until
  * a snapshot has replaced its state. The leader sends that snapshot alongside the log, so that the follower keeps
  * counting towards the quorum. A leader cannot be sent a snapshot, and first hands its leadership over.
  */
@@ -59,9 +61,9 @@ export function expectsHealthyLeader(state: Readonly<RaftState>): boolean {
  * Whether the leader's driver must take a snapshot now: for a corrupt follower, or to replace a corrupt entry that a
  * follower lacks.
  */
-export function isSnapshotWanted({ role, log, snapshot }: Readonly<RaftState>): boolean {
+export function isSnapshotWanted({ role, log, snapshot, needsRepair }: Readonly<RaftState>): boolean {
   if (role.kind !== "leader") return false;
-  if (log.corrupt.some((index) => index <= log.appliedIndex)) return true;
+  if (needsRepair && log.corrupt.some((index) => index <= log.appliedIndex)) return true;
   for (const { repairIndex } of role.progress.values())
     if (repairIndex > (snapshot?.index ?? 0) && repairIndex <= log.appliedIndex) return true;
   return false;

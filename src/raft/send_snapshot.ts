@@ -119,7 +119,11 @@ export function checkSnapshotStall(state: RaftState, leader: Leader, progress: P
 }
 
 /** A snapshot was found to be corrupt. Followers that were receiving it wait for a new one (rule P12). */
-export function onSnapshotCorrupted(state: RaftState, { index }: EntryId): void {
+export function onSnapshotCorrupted(
+  state: RaftState,
+  { index }: EntryId,
+  cause: { readonly isValueCorrupt: boolean },
+): void {
   if (state.snapshot?.index === index) state.snapshotIsCorrupt = true;
   const { role } = state;
   if (role.kind !== "leader") return;
@@ -127,7 +131,7 @@ export function onSnapshotCorrupted(state: RaftState, { index }: EntryId): void 
     if (progress.sending?.snapshot.index !== index) continue;
     const session = ++role.sessions;
     // The next snapshot of a corrupt state machine is likely to fail too.
-    if (state.needsRepair)
+    if (state.needsRepair || cause.isValueCorrupt)
       progress.onSnapshotRejected({ session, now: state.now, waitMs: state.options.electionTimeoutMs });
     else progress.abortSnapshot(session);
   }

@@ -340,6 +340,7 @@ export class RaftState {
       case "TimeoutNow":
       case "Removed":
       case "DirectoryRefused":
+      case "Copy":
       case "Propose":
       case "HealthReport":
       case "Pulse":

@@ -111,9 +111,9 @@ export interface Restored {
 /** Reads entries that are durable. Synchronous: the core never awaits. */
 export interface LogReader {
   /**
-   * The entries from `from` to `to` inclusive. Stops early once the payloads exceed `bytesMax`, or before an entry of
-   * which only the payload is corrupt. The result is empty only if that entry is the first. Any other missing or corrupt
-   * entry throws and stops the process. The caller owns the payloads.
+   * The entries from `from` to `to` inclusive. Stops early once the payloads exceed `bytesMax`, or before a
+   * corrupt entry. The result is empty only if that entry is the first. A log that cannot be repaired throws instead,
+   * which stops the process. The caller owns the payloads.
    */
   entries(range: { readonly from: Index; readonly to: Index; readonly bytesMax: number }): readonly Entry[];
   /**

@@ -27,6 +27,7 @@ import {
 } from "../storage/mod.ts";
 import { checkClientFiles, openClientPorts } from "./client_ports.ts";
 import { removeNodeFile, writeNodeFile } from "../host/node_file.ts";
+import { scrubScheduleOf } from "./scrub_file.ts";
 import { rootResetTask } from "./root_reset.ts";
 import type { Logger } from "../lib/logger.ts";
 import { allKinds, type NodeEvent, textOf } from "../events/mod.ts";
@@ -116,6 +117,7 @@ async function attachStore(
     timeOfDay,
     clock: systemClock,
     random: seededRandom(randomBytes(4).readUInt32BE()),
+    scrubSchedule: scrubScheduleOf(data, identity.directoryNumber),
     newMachine: (group) => new Store(randomBytes(4).readInt32BE(), { segments: segments.of(group), cache }),
   };
   const health: Assembly["health"] = {

@@ -5,11 +5,11 @@
  */
 import { join } from "node:path";
 import { closeSync, fdatasync, fdatasyncSync, openSync } from "node:fs";
-import type { EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
-import { payloadRangeOf } from "./segmented_log.ts";
+import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
+import { payloadRangeOf } from "./payload_reference.ts";
 import type { SqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./sqlite_database.ts";
-import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
+import type { EntryRange, NewGroup, RepairableLog, Storage, StoredGroups } from "./storage.ts";
 import { WalPreallocator } from "./wal_preallocator.ts";
 import { changesDisk } from "./write_rules.ts";
 
@@ -31,7 +31,7 @@ const transactionBytesMax = 1024 * 1024;
 /** On macOS, SQLite's sync is stronger than that of the runtimes, so SQLite syncs the files itself. */
 const canSyncInBackground = process.platform !== "darwin";
 
-export class GroupCommitStorage implements Storage {
+export class GroupCommitStorage implements Storage, RepairableLog {
   onSynced: (elapsedMs: number) => void = () => undefined;
   /** Receives the errors of work in the background. The default lets them end the process. */
   onError = (error: unknown): void => {
@@ -95,6 +95,26 @@ export class GroupCommitStorage implements Storage {
   shrink(copyBytesMax: number): void {
     this.flush();
     this.store.shrink(copyBytesMax);
+  }
+
+  intactEntries(group: GroupId, range: EntryRange): readonly Entry[] {
+    return this.store.intactEntries(group, range);
+  }
+
+  rewrite(group: GroupId, entry: Entry): boolean {
+    this.flush();
+    return this.store.rewrite(group, entry);
+  }
+
+  verifyState(group: GroupId): ReturnType<RepairableLog["verifyState"]> {
+    if (this.store.isStateIntact(group)) return "intact";
+    this.flush();
+    return this.store.rewrite(group, null) && this.store.isStateIntact(group) ? "repaired" : "corrupt";
+  }
+
+  purge(): void {
+    this.flush();
+    this.store.shrink(null);
   }
 
   loadAll(groups: readonly NewGroup[]): readonly Restored[] {

@@ -21,7 +21,8 @@ import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
 import { chunksOfFile, openRandomAccessFile, wrapFileErrors, closingAfter } from "./files.ts";
 import { hasIdentity } from "./identity.ts";
 import { OfflineSegments } from "./offline_segments.ts";
-import { payloadRangeOf, resolveEntry } from "./segmented_log.ts";
+import { payloadRangeOf } from "./payload_reference.ts";
+import { resolveEntry } from "./segmented_log.ts";
 import type { SegmentStore } from "./segments.ts";
 import { decodeDroppedGroups, droppedGroupsKey } from "./dropped_log_cleaner.ts";
 import { decodeEntry, decodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
@@ -267,10 +268,10 @@ export class StoredLog {
   private resolve(group: GroupId, stored: Entry): InspectedEntry {
     const [{ index }, segments] = [stored, this.segments.of(group)];
     const entry = resolveEntry(stored, segments);
-    if (entry !== null) return { index, entry };
+    if (!(entry instanceof CorruptError)) return { index, entry };
     const { segment = 0, offset } = payloadRangeOf(stored) ?? {};
     const problem = `its payload at offset ${offset} of ${segments.nameOf(segment)} is missing or corrupt`;
-    return { index, entry, problem };
+    return { index, entry: null, problem };
   }
 
   private batch(group: GroupId, { from, to }: { readonly from: Index; readonly to: Index }): readonly InspectedEntry[] {

@@ -3,8 +3,8 @@ import { CorruptError } from "../lib/errors.ts";
 import { release } from "../lib/release.ts";
 import type { Entry, EntryId, GroupId, HardState, Membership } from "../raft/mod.ts";
 import { newestCommitted } from "./commit_note.ts";
-import { payloadRangeOf } from "./segmented_log.ts";
-import type { LoadedLog } from "./storage.ts";
+import { payloadRangeOf } from "./payload_reference.ts";
+import type { EntryRange, LoadedLog } from "./storage.ts";
 import type { Position } from "./write_rules.ts";
 
 /** What a store keeps for a group besides its entries. */
@@ -91,6 +91,18 @@ export function takeEntries(entries: Iterable<Entry>, bytesMax: number): readonl
     taken.push(entry);
   }
   return taken;
+}
+
+/** The result of `read` for `range`. If that meets corruption, only the first entry, or none if that entry is corrupt. */
+export function readIntact(range: EntryRange, read: (range: EntryRange) => readonly Entry[]): readonly Entry[] {
+  for (const to of new Set([range.to, range.from])) {
+    try {
+      return read({ ...range, to });
+    } catch (error) {
+      if (!(error instanceof CorruptError)) throw error;
+    }
+  }
+  return [];
 }
 
 /** The error for a corrupt entry. */

@@ -9,12 +9,13 @@ import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Re
 import {
   checkLog,
   corruptEntryError,
+  readIntact,
   takeEntries,
   type GroupState,
   loadedState,
   newGroupState,
 } from "./log_reading.ts";
-import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
+import type { EntryRange, NewGroup, RepairableLog, Storage, StoredGroups } from "./storage.ts";
 import { assertBootstrap, positionAfter, type Position } from "./write_rules.ts";
 
 /** The durable state of one group. Entries are shared with the writer and must not be modified. */
@@ -50,7 +51,7 @@ export interface CrashOptions {
 
 const checksumBytes = 4;
 
-export class MemoryStorage implements Storage {
+export class MemoryStorage implements Storage, RepairableLog {
   onPersisted: (group: GroupId, seq: number) => void = () => undefined;
   private readonly autoComplete: boolean;
   private readonly durable = new Map<GroupId, DurableGroup>();
@@ -120,6 +121,24 @@ export class MemoryStorage implements Storage {
     this.acceptedGroup(group);
     return { entries: (range) => this.read(group, range) };
   }
+
+  intactEntries(group: GroupId, range: EntryRange): readonly Entry[] {
+    return readIntact(range, (part) => this.read(group, part));
+  }
+
+  rewrite(group: GroupId, entry: Entry): boolean {
+    const { entries, compacted } = this.durableLog(group);
+    const position = entry.index - compacted.index - 1;
+    assert(entries[position]?.term === entry.term, "an entry was replaced by another entry");
+    entries[position] = entry;
+    return true;
+  }
+
+  verifyState(): "intact" {
+    return "intact";
+  }
+
+  purge(): void {}
 
   persist(writes: readonly Persist[]): void {
     assert(this.usable, "this storage is closed or lost its power");

@@ -15,6 +15,12 @@ class MemoryFile {
   isSyncing = false;
   /** Whether it has disappeared. Its writer does not notice, as if that descriptor had stayed open. */
   isLost = false;
+  /** Whether it was truncated, so that its original bytes are unknown. */
+  isTruncated = false;
+  /** The original of each corrupt byte, by offset. */
+  originals = new Map<number, number>();
+  /** The corrupt bytes that a write has replaced since the last sync began, by offset. */
+  replaced = new Map<number, number>();
 
   constructor(readonly name: string) {}
 }
@@ -55,6 +61,10 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     return new Map(files.map(({ name, content }) => [name, content.length]));
   }
 
+  sizeOf(name: string): number {
+    return this.list().get(name) ?? 0;
+  }
+
   open(name: string, flags: OpenFlags): number {
     if (flags === "w+") {
       assert(this.hasSegments, "a segment was written to a directory that older builds must be able to open");
@@ -80,11 +90,25 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     const { file, flags } = this.opened(descriptor);
     const { content } = file;
     assert(flags !== "r", "a descriptor for reading was written to");
-    assert(position >= content.length, "bytes of a segment were overwritten");
     if (this.fails()) throw systemError("ENOSPC");
+    if (position < content.length) return this.overwrite(file, bytes, position);
     if (position > content.length) content.bytes(new Uint8Array(position - content.length));
     const count = this.transferred(bytes.length);
     content.copy(bytes, 0, count);
+    return count;
+  }
+
+  private overwrite(file: MemoryFile, bytes: Uint8Array, position: number): number {
+    const content = file.content.peek();
+    const count = this.transferred(bytes.length);
+    assert(position + bytes.length <= content.length, "a repair extended a segment");
+    for (const [at, byte] of bytes.subarray(0, count).entries()) {
+      const offset = position + at;
+      const stored = content[offset] ?? 0;
+      assert(file.isTruncated || byte === (file.originals.get(offset) ?? stored), "bytes of a segment were changed");
+      if (byte !== stored) file.replaced.set(offset, stored);
+      content[offset] = byte;
+    }
     return count;
   }
 
@@ -114,10 +138,12 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     assert(flags !== "r", "a descriptor for reading was synced, which fails on Windows");
     assert(!file.isSyncing, "two syncs of a file overlap, so only one would report a write error");
     file.isSyncing = true;
+    const repaired = [...file.replaced.keys()];
     this.inBackground("sync", descriptor, () => {
       file.isSyncing = false;
       if (this.fails()) return done(systemError("EIO"));
       file.syncedBytes = bytes;
+      for (const offset of repaired) file.replaced.delete(offset);
       done(null);
     });
   }
@@ -164,18 +190,24 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
 
   /**
    * Simulates a power failure, and returns the directory that the next start finds. `draw` returns an integer from 0 to
-   * its argument. Each unsynced creation or removal may be undone. An unsynced tail has any length, and a range of zeros.
+   * its argument. Each unsynced creation or removal may be undone, and so may a repair. An unsynced tail has any length,
+   * and a range of zeros.
    */
   crash(draw: (max: number) => number = () => 0): MemoryFolder {
     const restarted = new MemoryFolder(this.hasSegments);
     const reappeared = [...this.removed].filter(() => draw(1) === 1);
-    for (const { name, content, syncedBytes, isLinked, isLost } of [...reappeared, ...this.files.values()]) {
+    for (const before of [...reappeared, ...this.files.values()]) {
+      const { name, content, syncedBytes, isLinked, isLost } = before;
       if (isLost || (!isLinked && draw(1) === 0)) continue;
       const intactBytes = Math.min(syncedBytes, content.length);
       const tailBytes = draw(content.length - intactBytes);
       const file = new MemoryFile(name);
       file.content.copy(content.peek(), 0, intactBytes + tailBytes);
       file.content.peek().fill(0, intactBytes + draw(tailBytes), intactBytes + draw(2 * tailBytes));
+      for (const [offset, byte] of before.replaced)
+        if (offset < intactBytes && draw(1) === 1) file.content.peek()[offset] = byte;
+      file.originals = before.originals;
+      file.isTruncated = before.isTruncated;
       file.syncedBytes = file.content.length;
       file.isLinked = true;
       restarted.files.set(name, file);
@@ -185,9 +217,11 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
 
   /** Flips the lowest bit at `offset` of the file. */
   corrupt(name: string, offset: number): void {
-    const bytes = this.contentOf(name);
-    assert(bytes !== null && offset < bytes.length, "the offset is outside the file");
-    bytes[offset] = (bytes[offset] ?? 0) ^ 1;
+    const file = this.files.get(name);
+    const byte = file?.content.peek()[offset];
+    assert(file !== undefined && byte !== undefined, "the offset is outside the file");
+    if (!file.originals.has(offset)) file.originals.set(offset, byte);
+    file.content.peek()[offset] = byte ^ 1;
   }
 
   /** Loses the end of the file, or with null the whole file. A later append leaves a gap of zeros. */
@@ -196,6 +230,7 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     assert(file !== undefined, "the file does not exist");
     if (bytes === null) file.isLost = true;
     else file.content.truncate(bytes);
+    file.isTruncated = true;
   }
 
   private inBackground(operation: FolderOperation, descriptor: number, complete: () => void): void {

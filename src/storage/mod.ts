@@ -48,7 +48,9 @@ export {
   segmentDescriptorsMax,
   segmentsDirectory,
 } from "./segment_files.ts";
-export { payloadRangeOf, SegmentedLog } from "./segmented_log.ts";
+export type { LogRepairs, VerifiedEntries } from "./log_repairs.ts";
+export { payloadRangeOf } from "./payload_reference.ts";
+export { SegmentedLog } from "./segmented_log.ts";
 export {
   defaultSegmentLimits,
   type SegmentDisk,

@@ -12,6 +12,7 @@ type UnnamedFile = ReturnType<typeof createUnnamedFile>;
 /** Keeps nothing. For a store whose values are never read. */
 export class DiscardedSegments implements SegmentDisk {
   readonly isEnabled = true;
+  readonly isRemoving = false;
 
   enable(): void {}
 
@@ -20,6 +21,10 @@ export class DiscardedSegments implements SegmentDisk {
   }
 
   append(_name: string, _offset: number, _bytes: Uint8Array): void {}
+
+  overwrite(): boolean {
+    return false;
+  }
 
   read(_name: string, _range: SegmentRange): Uint8Array | null {
     return null;
@@ -86,7 +91,7 @@ export class OfflineSegments extends DiscardedSegments {
   saveTo(target: string): void {
     const path = join(target, segmentsDirectory);
     createDirectory(path);
-    // No segment of an earlier run is ever changed, so two directories can share it.
+    // Only a repair writes to a segment of an earlier run, and only its original bytes, so two directories can share it.
     for (const name of path === this.path ? [] : namesIn(this.path).filter((name) => name.endsWith(".segment")))
       linkOrCopy(join(this.path, name), join(path, name));
     for (const [name, { file, start, end }] of this.temporary)

@@ -17,7 +17,7 @@ import { databaseFile, pageSizes } from "./sqlite_database.ts";
 import { quarantineFile } from "./quarantine.ts";
 import { incompleteMarks, markIncomplete, markComplete } from "./incomplete_recovery.ts";
 import { lockOutEtcd } from "./etcd_directory.ts";
-import { codecFile, writeStateFile, securityFile } from "./state_files.ts";
+import { codecFile, scrubFile, writeStateFile, securityFile } from "./state_files.ts";
 import type { SnapshotStore } from "./snapshots.ts";
 
 export interface RestoreOptions extends RestoredGroup {
@@ -116,7 +116,7 @@ export async function restoreDirectory<T extends RestoreOptions>(
 
 /** Whether an entry of a data directory belongs to the log, the snapshots, the segments or the identity. */
 export function isStoreFile(name: string): boolean {
-  if ([quarantineFile, incompleteMarks.repair, "node.json", "joining.json"].includes(name)) return true; // they describe these files
+  if ([quarantineFile, scrubFile, incompleteMarks.repair, "node.json", "joining.json"].includes(name)) return true; // they describe these files
   return (
     [snapshotsDirectory, segmentsDirectory].includes(name) ||
     name.startsWith(databaseFile) ||

@@ -16,6 +16,8 @@ export interface SegmentFolder {
   readonly loads: TaskQueue;
   /** The size of each file, by name. */
   list(): ReadonlyMap<string, number>;
+  /** 0 if the file does not exist. */
+  sizeOf(name: string): number;
   /** Returns a descriptor. The directory is created with its first file. */
   open(name: string, flags: OpenFlags): number;
   close(descriptor: number): void;
@@ -53,6 +55,7 @@ export function systemFolder(path: string, threads = 2 * loadsMax): SegmentFolde
     path,
     loads: sharedLoads,
     list: () => new Map(namesIn(path).map((name) => [name, sizeOf(name)])),
+    sizeOf,
     open(name, flags) {
       if (flags === "w+") createDirectory(path);
       return openSync(join(path, name), flags, 0o600);

@@ -8,16 +8,12 @@
  */
 import { assert } from "../lib/assert.ts";
 import { entryChecksum } from "../lib/checksum.ts";
-import { decodeStart, encode, fields, u8, u32, unused } from "../lib/codec.ts";
+import { CorruptError } from "../lib/errors.ts";
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist } from "../raft/mod.ts";
-import { afterCalls, type SegmentRange, type Segments, type SegmentStore } from "./segments.ts";
-import type { LoadedLog, NewGroup, Storage, StoredGroups } from "./storage.ts";
-
-/** No payload of a state machine begins with this byte. */
-const referenceTag = 255;
-const referenceBytes = 1 + 4 * 4;
-/** `checksum` is that of the entry with its real payload. */
-const reference = fields({ tag: unused(u8, referenceTag), segment: u32, offset: u32, length: u32, checksum: u32 });
+import { LogRepairs } from "./log_repairs.ts";
+import { fittingEntries, payloadRangeOf, referenceTo } from "./payload_reference.ts";
+import { afterCalls, type Segments, type SegmentStore } from "./segments.ts";
+import type { EntryRange, LoadedLog, NewGroup, RepairableLog, Storage, StoredGroups } from "./storage.ts";
 
 /** The log counts only the bytes of a reference, so a read that may meet references is limited to this many entries. */
 const entriesPerReadMax = 64;
@@ -31,21 +27,13 @@ interface Batch {
   isLoading: boolean;
 }
 
-/** The range that holds the payload of a stored entry; null if the entry has its own payload. */
-export function payloadRangeOf({ kind, payload }: Entry): (SegmentRange & { readonly checksum: number }) | null {
-  const isReference = kind === "commands" && payload.length === referenceBytes && payload[0] === referenceTag;
-  return isReference ? decodeStart(reference, payload) : null;
-}
-
-/** A stored entry with its real payload; null if that payload is missing or corrupt. */
-export function resolveEntry(stored: Entry, segments: Segments, loaded?: Uint8Array | null): Entry | null {
+/** A stored entry with its real payload, or the error if that payload is missing or corrupt. */
+export function resolveEntry(stored: Entry, segments: Segments, loaded?: Uint8Array | null): Entry | CorruptError {
   const range = payloadRangeOf(stored);
   if (range === null) return stored;
   const payload = loaded === undefined ? segments.read(range) : loaded;
-  if (payload === null || entryChecksum({ ...stored, payload }) !== range.checksum) {
-    segments.corruption = segments.corruptionOf(`log entry ${stored.index}`, range, payload === null).message;
-    return null;
-  }
+  if (payload === null || entryChecksum({ ...stored, payload }) !== range.checksum)
+    return segments.corruptionOf(`log entry ${stored.index}`, range, payload === null);
   const entry = { ...stored, payload, checksum: range.checksum };
   segments.addEntry(entry, range);
   return entry;
@@ -56,7 +44,7 @@ function resolveAll(stored: readonly Entry[], segments: Segments, payloads?: Bat
   const entries: Entry[] = [];
   for (const each of stored) {
     const entry = resolveEntry(each, segments, payloads?.get(each));
-    if (entry === null) break;
+    if (entry instanceof CorruptError) break;
     entries.push(entry);
   }
   return entries;
@@ -83,6 +71,7 @@ function loadBatch(stored: readonly Entry[], segments: Segments, wake: () => voi
 }
 
 export class SegmentedLog implements Storage {
+  readonly repairs: LogRepairs;
   /** The calls that wait for a sync of segments, or behind such a call. */
   private waiting: (() => void)[] = [];
   /** The groups with payloads that no sync covers yet. */
@@ -91,9 +80,11 @@ export class SegmentedLog implements Storage {
 
   /** `log` must not be used directly any more. */
   constructor(
-    private readonly log: Storage,
+    private readonly log: Storage & RepairableLog,
     private readonly segments: SegmentStore,
-  ) {}
+  ) {
+    this.repairs = new LogRepairs(log, segments);
+  }
 
   set onPersisted(listener: Storage["onPersisted"]) {
     this.log.onPersisted = listener;
@@ -121,7 +112,11 @@ export class SegmentedLog implements Storage {
 
   private register(group: GroupId, loaded: LoadedLog): LoadedLog {
     const segments = this.segments.of(group);
-    for (const entry of loaded.references ?? []) segments.addEntry(entry, decodeStart(reference, entry.payload));
+    for (const entry of loaded.references ?? []) {
+      const range = payloadRangeOf(entry);
+      assert(range !== null, "an entry with its own payload was listed as a reference");
+      segments.addEntry(entry, range);
+    }
     return loaded;
   }
 
@@ -139,19 +134,16 @@ export class SegmentedLog implements Storage {
   }
 
   reader(group: GroupId, wake?: () => void): LogReader {
-    const log = this.log.reader(group);
+    const { log } = this;
     const segments = this.segments.of(group);
     const batches = new Map<string, Batch>();
-    const storedIn = (range: Parameters<LogReader["entries"]>[0]): readonly Entry[] => {
-      const stored = log.entries({ ...range, to: Math.min(range.to, range.from + entriesPerReadMax - 1) });
-      let bytes = 0;
-      return stored.filter(
-        (entry, at) => (bytes += (payloadRangeOf(entry) ?? entry.payload).length) <= range.bytesMax || at === 0,
-      );
+    const storedIn = (range: EntryRange): readonly Entry[] => {
+      const to = Math.min(range.to, range.from + entriesPerReadMax - 1);
+      return fittingEntries(log.intactEntries(group, { ...range, to }), range.bytesMax);
     };
     return {
       entries: (range) =>
-        segments.hasEntriesFrom(range.from) ? resolveAll(storedIn(range), segments) : log.entries(range),
+        segments.hasEntriesFrom(range.from) ? resolveAll(storedIn(range), segments) : log.intactEntries(group, range),
       entriesToSend(range, term) {
         if (wake === undefined || !segments.hasEntriesFrom(range.from)) return this.entries(range);
         const key = `${term}-${range.from}`;
@@ -190,13 +182,7 @@ export class SegmentedLog implements Storage {
     const position = segments.append("log", entry.payload);
     segments.addEntry(entry, position);
     this.unsynced.add(segments);
-    const payload = encode(reference, {
-      ...position,
-      length: entry.payload.length,
-      checksum: entry.checksum,
-    });
-    assert(payload.length === referenceBytes, "a reference would not be recognized when it is read");
-    return { ...entry, payload, checksum: entryChecksum({ ...entry, payload }) };
+    return referenceTo(entry, position);
   }
 
   private inOrder(call: () => void): void {

@@ -74,6 +74,7 @@ class SnapshotFiles implements SnapshotStore {
   private readonly descriptors = new SharedDescriptors(openFilesMax);
   private readonly syncs = { groupZero: new TaskQueue(syncsMax.groupZero), others: new TaskQueue(syncsMax.others) };
   private readonly removals = new TaskQueue(1);
+  private setAsideCount = 0;
   private readonly syncNames: TemporaryFileOwner["syncNames"];
 
   constructor(private readonly directory: string) {
@@ -135,6 +136,10 @@ class SnapshotFiles implements SnapshotStore {
     }
   }
 
+  get isRemoving(): boolean {
+    return this.setAsideCount > 0;
+  }
+
   private trackFile(name: string): void {
     const group = parseSnapshotName(name.replace(temporarySuffix, ""))?.group;
     if (this.filesByGroup === null || group === undefined) return;
@@ -167,7 +172,12 @@ class SnapshotFiles implements SnapshotStore {
     // No writer, not even of a later run, may take this name: the file may still be linked to a snapshot.
     const path = join(this.directory, `${name.replace(temporarySuffix, "")}.${randomInt(2 ** 46, 2 ** 47)}.tmp`);
     if (orNull(() => move(join(this.directory, name), path)) === null) return null;
-    return () => this.removals.add((next) => void (orNull(() => unlinkLargeFile(path)) ?? setImmediate)(next));
+    this.setAsideCount++;
+    return () =>
+      this.removals.add((next) => {
+        (orNull(() => unlinkLargeFile(path)) ?? setImmediate)(next);
+        this.setAsideCount--;
+      });
   }
 
   open(name: string): SnapshotDecoder {

@@ -37,6 +37,8 @@ export interface SnapshotStore {
   /** The groups that have any snapshot file, including unfinished files left by a crash. */
   groups(): ReadonlySet<GroupId>;
 
+  /** Whether a removed snapshot still has a file. */
+  readonly isRemoving?: boolean;
   /** Removes all snapshots of `group` except `names`, and unfinished files left by a crash. Active writers continue. */
   removeAllBut(group: GroupId, names: readonly string[]): void;
 }

@@ -9,20 +9,23 @@ import { SqliteError, type SqliteDatabase } from "../runtime/runtime.ts";
 import { CommitFile, decodeNote, encodeNote, readCommitFile } from "./commit_note.ts";
 import { lockDirectory, type DirectoryLock } from "./directory_lock.ts";
 import { DroppedLogCleaner } from "./dropped_log_cleaner.ts";
-import { loadedState, newGroupState } from "./log_reading.ts";
+import { loadedState, newGroupState, readIntact } from "./log_reading.ts";
 import { decodeGroup, encodeEntry, encodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
 import {
+  asCorruption,
   type DatabaseLocation,
   databaseFile,
   diskError,
   formatWithSegments,
+  isIntact,
   openDatabase,
   wrapDatabaseErrors,
 } from "./sqlite_database.ts";
-import { payloadRangeOf } from "./segmented_log.ts";
+import { payloadRangeOf } from "./payload_reference.ts";
 import { SqliteEntries, type VerifiedLog } from "./sqlite_entries.ts";
-import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
+import type { EntryRange, NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalGauge } from "./wal_gauge.ts";
+import { readWal } from "./wal_scan.ts";
 import { assertBootstrap, changesDisk, positionAfter, type Position } from "./write_rules.ts";
 import { closeDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
 import { prepareAll, type Statements } from "./sqlite_statements.ts";
@@ -222,6 +225,36 @@ export class SqliteStorage implements Storage {
     }
   }
 
+  /** See {@link RepairableLog.intactEntries}. */
+  intactEntries(group: GroupId, range: EntryRange): readonly Entry[] {
+    const loaded = this.loadedGroup(group);
+    return this.use("read", () => readIntact(range, (part) => asCorruption(() => this.readRange(loaded, part))));
+  }
+
+  /** Reads the row of a group from disk. For group 0, also the write-ahead log, which the next start would verify. */
+  isStateIntact(group: GroupId): boolean {
+    const verify = (): void => {
+      this.database.exec("PRAGMA shrink_memory");
+      decodeGroup(group, this.statements.selectGroup.get(group) ?? {});
+    };
+    const isWalIntact = group !== 0 || readWal(`${this.path}-wal`).corruptFrame() === null;
+    return this.use("read", () => isIntact(verify)) && isWalIntact;
+  }
+
+  /**
+   * Stores the row of a group and `entry` again, and empties the write-ahead log, which may hold the corrupt pages. Every
+   * earlier write must be durable. Returns false if the structure of the database is corrupt.
+   */
+  rewrite(group: GroupId, entry: Entry | null): boolean {
+    const write = (): void => {
+      if (entry !== null) this.statements.replaceEntry.run(...encodeEntry(group, entry, null));
+      this.saveRow(this.loadedGroup(group));
+    };
+    const isWritten = this.use("write to", () => isIntact(write));
+    if (isWritten) this.truncateWal();
+    return isWritten;
+  }
+
   persist(writes: readonly Persist[]): void {
     this.write(writes, { syncs: true });
     this.confirm(writes);
@@ -286,15 +319,16 @@ export class SqliteStorage implements Storage {
     this.use("write to", () => this.database.exec("PRAGMA wal_checkpoint(TRUNCATE)"));
   }
 
-  /** Returns the space of compacted entries to the file system, if that means copying at most `copyBytesMax`. */
-  shrink(copyBytesMax: number): void {
+  /** Returns the space of compacted entries to the file system, if that means copying at most `copyBytesMax`. Null: always. */
+  shrink(copyBytesMax: number | null): void {
     this.use("write to", () => {
       this.statements.begin.run();
       for (const loaded of this.groups.values()) this.deleteCompacted(loaded, Infinity);
       this.commit();
+      while (copyBytesMax === null && !this.cleaner.isEmpty) this.cleaner.deleteBatch();
       const pages = this.statements.pages.get();
       const free = Number(pages?.["free"]);
-      if (Number(pages?.["total"]) - free > Math.min(free, copyBytesMax)) return;
+      if (copyBytesMax !== null && Number(pages?.["total"]) - free > Math.min(free, copyBytesMax)) return;
       this.database.exec("VACUUM");
       this.truncateWal();
     });
@@ -347,11 +381,7 @@ export class SqliteStorage implements Storage {
     return { row, ...loadedState({ ...row, boot: row.boot + 1 }, log, notes) };
   }
 
-  private readRange(
-    { group, position }: LoadedGroup,
-    range: { readonly from: Index; readonly to: Index; readonly bytesMax: number },
-  ): readonly Entry[] {
-    const { from, to, bytesMax } = range;
+  private readRange({ group, position }: LoadedGroup, { from, to, bytesMax }: EntryRange): readonly Entry[] {
     assert(
       from > position.compacted.index && from <= to && to <= position.last.index,
       "entries outside the durable log",

@@ -1,6 +1,6 @@
 /** The SQLite file of a data directory: its settings, schema and error messages. Contains no Raft logic. */
 import { join } from "node:path";
-import { ProaError } from "../lib/errors.ts";
+import { CorruptError, ProaError } from "../lib/errors.ts";
 import { SqliteError, type SqliteDatabase, type SqliteValue } from "../runtime/runtime.ts";
 import type { DirectoryLocation } from "./directory_lock.ts";
 import { rowKeySql } from "./rows.ts";
@@ -158,6 +158,28 @@ export function wrapDatabaseErrors<T>(action: string, work: () => T): T {
     return work();
   } catch (error) {
     throw diskError(action, error);
+  }
+}
+
+/** Runs `work`, and reports a corrupt structure of the database as a {@link CorruptError}, like a corrupt row. */
+export function asCorruption<T>(work: () => T): T {
+  try {
+    return work();
+  } catch (cause) {
+    throw cause instanceof SqliteError && cause.code === "SQLITE_CORRUPT"
+      ? new CorruptError(cause.message, { cause })
+      : cause;
+  }
+}
+
+/** Whether `work` meets no corruption. */
+export function isIntact(work: () => void): boolean {
+  try {
+    asCorruption(work);
+    return true;
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return false;
   }
 }
 

@@ -30,6 +30,9 @@ export const sql = {
   selectNote: "SELECT committed FROM entries WHERE place = ?",
   insertEntry: `
     INSERT INTO entries (place, group_id, idx, term, kind, checksum, payload, committed) VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
+  replaceEntry: `
+    INSERT OR REPLACE INTO entries (place, group_id, idx, term, kind, checksum, payload, committed)
+    VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
   deleteEntries: "DELETE FROM entries WHERE place BETWEEN ? AND ?",
   pages: `
     SELECT page_count * page_size AS total, freelist_count * page_size AS free

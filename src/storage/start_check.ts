@@ -18,7 +18,8 @@ import { identityFile, readIdentity } from "./identity.ts";
 import type { StoredLog } from "./inspection.ts";
 import { quarantineFile } from "./quarantine.ts";
 import { segmentsDirectory } from "./segment_files.ts";
-import { payloadRangeOf, resolveEntry } from "./segmented_log.ts";
+import { payloadRangeOf } from "./payload_reference.ts";
+import { resolveEntry } from "./segmented_log.ts";
 import type { Segments } from "./segments.ts";
 import { snapshotsDirectory, storedSnapshots } from "./snapshot_files.ts";
 import { parseSnapshotName, snapshotName, type SnapshotReader } from "./snapshots.ts";
@@ -191,7 +192,7 @@ class GroupFiles {
     const segments = log.segments.of(group);
     for (const stored of verified.references.filter(({ index }) => index > snapshot.index)) {
       const entry = resolveEntry(stored, segments);
-      if (entry === null) throw new CorruptError(`cannot apply entry ${stored.index}: ${segments.corruption}`);
+      if (entry instanceof CorruptError) throw new CorruptError(`cannot apply entry ${stored.index}: ${entry.message}`);
       release(entry.payload);
     }
   }
@@ -267,7 +268,7 @@ export function hasLostWal(log: StoredLog, group: GroupId): boolean {
   return sizeOf(join(log.directory, `${databaseFile}-wal`)) === 0 && log.notedIndex(group) > log.bounds(group).last;
 }
 
-/** A node never writes to a segment of an earlier run. */
+/** A node can run without writing to a segment of an earlier run. */
 export function segmentAccessError(checked: CheckedDirectory, name: string): ProaError | null {
   return accessError(checked, join(checked.directory, segmentsDirectory, name), "read");
 }

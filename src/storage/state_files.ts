@@ -46,3 +46,6 @@ export const securityFile = "security.json";
 
 /** How a replica of `proa/raft` encodes values. See src/server/replica/value_encoding.ts. */
 export const codecFile = "codec.json";
+
+/** The progress of the scrub. See src/server/scrub_file.ts. */
+export const scrubFile = "scrub.json";

@@ -3,6 +3,7 @@
  * stops the process (rule P7), because retrying on a disk that has failed is unsafe.
  */
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
+import type { LogRepairs } from "./log_repairs.ts";
 
 /** A group to be opened, and its first configuration if the store has never seen it. */
 export interface NewGroup {
@@ -61,5 +62,25 @@ export interface Storage {
    * Receives the sync latency of each transaction, in milliseconds. Set by the driver. In-memory stores never call it.
    */
   onSynced?: (elapsedMs: number) => void;
+  /** Set if a corrupt entry does not stop the node. */
+  readonly repairs?: LogRepairs;
   close(): void;
+}
+
+/** Both ends are included. The first entry is read whatever its size. */
+export type EntryRange = Parameters<LogReader["entries"]>[0];
+
+/** A log whose corrupt rows can be replaced while the node runs. Corruption that these methods meet leaves it usable. */
+export interface RepairableLog {
+  /** Like {@link LogReader.entries}, but stops before any corrupt entry. */
+  intactEntries(group: GroupId, range: EntryRange): readonly Entry[];
+  /** Durably replaces a stored entry by a copy. Returns false if the log is too corrupt for that. */
+  rewrite(group: GroupId, entry: Entry): boolean;
+  /**
+   * Verifies what the log stores for a group besides its entries, and stores it again from memory if it is corrupt. Later
+   * reads bypass what the log has cached so far.
+   */
+  verifyState(group: GroupId): "intact" | "repaired" | "corrupt";
+  /** Rewrites the files, so that they contain no trace of compacted entries. */
+  purge(): void;
 }

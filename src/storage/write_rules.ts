@@ -78,7 +78,8 @@ function lastAfterCompaction(
     return next;
   }
   assert(compaction.snapshot.index <= last.index, "a snapshot stands for entries of the log");
-  const term = next.index === compacted.index ? compacted.term : termAt(next.index);
+  // The last entry is not read, because a compaction may be the repair of that entry.
+  const term = [compacted, last].find(({ index }) => index === next.index)?.term ?? termAt(next.index);
   assert(next.term === term, "a compaction must name the entry that is there");
   return last;
 }

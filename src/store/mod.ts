@@ -51,4 +51,4 @@ export {
 } from "./lease_permissions.ts";
 export { imageHeader, imageHeaderBytes } from "./images/mod.ts";
 export { referencesIn } from "./images/mod.ts";
-export type { LargeValues } from "./memory/mod.ts";
+export type { Extent, LargeValues, StoredValue, ValueRepairs } from "./memory/mod.ts";

@@ -82,5 +82,6 @@ export function newTransportCounters(): TransportCounters {
  * window would be rejected if it arrived before the entries in that window.
  */
 export function isUrgent(message: Message): boolean {
-  return message.kind !== "AppendEntries" && message.kind !== "InstallSnapshot" && message.kind !== "Propose";
+  const { kind } = message;
+  return kind !== "AppendEntries" && kind !== "InstallSnapshot" && kind !== "Propose" && kind !== "Copy";
 }

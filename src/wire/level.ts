@@ -33,6 +33,8 @@ export const featureLevels = {
   revocation: 8,
   /** The setting that replaces a silent voter by a spare, which an older leader would ignore. */
   spares: 8,
+  /** The messages with which a replica fetches one corrupt value or entry from its peers. */
+  copies: 8,
 } as const;
 
 /** The level of this build. */
@@ -47,7 +49,7 @@ const descriptions = [
   "encrypted backups, daily and weekly retention, and CA rotation",
   "times in the history, and the setting history_age",
   "values on disk, for data larger than memory",
-  "stored responses that fit the memory of every member, revoked certificates, and spares",
+  "stored responses that fit the memory of every member, revoked certificates, spares, and the repair of single values",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */

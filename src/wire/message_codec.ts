@@ -107,6 +107,7 @@ const formats: { readonly [K in MessageKind]: MessageFormat<Extract<Message, { k
   Pulse: withParts(16, { boot: integer }),
   HealthReport: withPayload(17),
   Propose: withPayload(18),
+  Copy: withPayload(19),
 };
 
 const kindByNumber: MessageKind[] = [];

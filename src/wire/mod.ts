@@ -26,3 +26,4 @@ export * from "./settings_codec.ts";
 export * from "./space_codec.ts";
 export * from "./time_codec.ts";
 export * from "./txn_codec.ts";
+export * from "./copy_codec.ts";

@@ -36,6 +36,8 @@ const adminArguments: Record<string, readonly unknown[]> = {
   ...{ setVoters: [["name"]], idsOf: [["name"]], addLearner: [{ id: 9, replicate: "node-9:4001" }] },
   ...{ createSpace: [{ name: "s" }], changeSpace: ["s", {}], changeUser: ["u", {}], changeRole: ["r", {}] },
   ...{ signIn: [{ user: "u", password: "p" }], addUser: [{ name: "u", password: "p" }], addRole: [{ name: "r" }] },
+  erase: [],
+  scrub: [],
   ...{ setAuth: [true], raiseLevel: [1], changeSettings: [{}], compact: [undefined], saveBackup: [() => undefined] },
   ...{ createJoinToken: [{}], rotateCa: [{ replace: "all" }] },
 };
@@ -88,7 +90,7 @@ const runnable = Object.entries(calls).filter(([name]) => !isNode || name !== "a
 /** Methods that are private, or that send nothing, or that take no signal. */
 const others = [
   "client.election client.prefix client.json client.close client.pinned client.revisionAt client.overHttp",
-  "client.httpClient admin.call admin.send view.prefix view.json view.full view.entryOf kept.lost kept.ended kept.stop",
+  "client.httpClient admin.call admin.send admin.runFileTask view.prefix view.json view.full view.entryOf kept.lost kept.ended kept.stop",
   "view.statesOf",
 ].flatMap((line) => line.split(" "));
 

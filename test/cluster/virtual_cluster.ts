@@ -13,7 +13,7 @@ import type { Host } from "../../src/sim/world/host.ts";
 import { serverOf } from "../../src/sim/world/incarnation.ts";
 import type { Link } from "../../src/sim/world/links.ts";
 import { defaultSegmentLimits } from "../../src/storage/mod.ts";
-import { defaultLimits } from "../../src/store/groups/mod.ts";
+import { defaultLimits, defaultScrubTimes } from "../../src/store/groups/mod.ts";
 import { supportedLevel } from "../../src/wire/mod.ts";
 import { until } from "../helpers/until.ts";
 import { Cluster } from "./cluster.ts";
@@ -33,6 +33,8 @@ interface Options {
   readonly limits?: Partial<ServiceLimits>;
   readonly etcd?: EtcdOptions;
   readonly values?: Partial<ValuePlan>;
+  /** Whether nodes scrub on their default schedule, and not only on request. */
+  readonly scrubs?: boolean;
 }
 
 /** The nodes are named by their roles at the start of the test. */
@@ -73,6 +75,7 @@ export async function beforeFirstElection(body: (cluster: VirtualCluster) => Pro
   world.sockets.sharesCuts = false;
   world.serviceLimits = options.limits ?? {};
   world.etcdOptions = options.etcd ?? {};
+  world.scrubTimes = options.scrubs === true ? defaultScrubTimes : null;
   for (const host of world.machines) world.stateOf(host).level = supportedLevel;
   const restore = usePlatform(world.newClient("test").platform);
   await runInVirtualTime(world, async () => {

@@ -57,6 +57,8 @@ export const clusterCases: Table = {
   "GET /v1/backup": asRoot(),
   "GET /v1/machine": asRoot(),
   "GET /v1/openapi.json": asUser,
+  "POST /v1/scrub": asRoot(() => padded({})),
+  "POST /v1/erase": asRoot(() => padded({})),
   "POST /v1/level": asRoot(() => padded({ level: supportedLevel })),
   "POST /v1/leader/transfer": asRoot(() => padded({ to: 1 }), { fails: "already leads" }),
   // This cluster has no CA, so it rejects joins after it has read the request.

@@ -104,6 +104,18 @@ class Space {
     );
   }
 
+  /** Waits until the node has repaired the segment in place, and serves its own copy of `keys`. */
+  async expectRepairedInPlace(id: number, path: string, keys: readonly string[]): Promise<void> {
+    const { cluster } = this;
+    await until("the segment is repaired", () => /(value|entry) repaired/.test(cluster.log(id)));
+    expect(cluster.log(id)).toContain(basename(path));
+    await this.restart(id);
+    const logged = cluster.log(id).length;
+    for (const key of keys) expect((await this.get(id, `kv/${key}`)) === valueOf(key), key).toBe(true);
+    expect(cluster.log(id).slice(logged)).not.toContain("repaired");
+    expect(cluster.log(id)).not.toContain("replica repaired");
+  }
+
   /** Writes through node `id` while `body` runs, and returns the keys of the acknowledged writes. */
   async underWrites(id: number, body: () => Promise<unknown>): Promise<readonly string[]> {
     const keys: string[] = [];
@@ -140,9 +152,9 @@ async function alarmsOf(cluster: ProcessCluster, id: number): Promise<string> {
 
 const samples = variants([["truncated", "app"]], {
   nightly: [
-    ["flipped", "default"],
+    ["truncated", "default"],
     ["deleted", "default"],
-    ["flipped", "app"],
+    ["deleted", "app"],
   ],
 });
 
@@ -173,7 +185,7 @@ for (const [fault, name] of samples) {
     }));
 }
 
-test("a leader that cannot send a corrupt entry to a follower hands over, and both catch up", () =>
+test("a leader that cannot send a corrupt entry to a follower fetches it from the other follower", () =>
   withSpace(
     "default",
     async (space) => {
@@ -184,19 +196,19 @@ test("a leader that cannot send a corrupt entry to a follower hands over, and bo
       const path = space.corrupt(1, "k1");
       await space.start(3);
       expect(await space.get(3, "kv/k1")).toBe(valueOf("k1"));
-      await space.expectRepaired(1, path, keys);
+      await space.expectRepairedInPlace(1, path, keys);
     },
     3,
     [],
   ));
 
-nightlyTest("a leader that meets a corrupt value in a snapshot hands over, and both catch up", () =>
+nightlyTest("a leader that meets a truncated value in a snapshot hands over, and both catch up", () =>
   withSpace("default", async (space) => {
     await space.compactLog();
     await space.restart(1);
     await space.makeLeader(1);
     await space.cluster.kill(3, "SIGTERM");
-    const paths = [space.corrupt(1, "b"), space.corrupt(3, "a", "deleted")];
+    const paths = [space.corrupt(1, "b", "truncated"), space.corrupt(3, "a", "deleted")];
     space.cluster.start(3); // notices the missing file without a read
     await until("node 1 is repaired", () => space.cluster.log(1).includes("replica repaired"));
     await space.expectRepaired(3, paths[1] ?? "", ["a", "b", "c"]);
@@ -223,39 +235,30 @@ test("a watch and a transaction that meet a corrupt value complete", () =>
       then: [{ op: "put", key: "d", value: valueOf("d") }],
     });
     await space.fetch(3, "txn", { method: "POST", body });
-    await space.expectRepaired(3, path, ["c", "d"]);
+    await space.expectRepairedInPlace(3, path, ["c", "d"]);
   }));
 
-test("the alarm lasts across a restart until a healthy voter returns, and the corrupt node stays in the quorum", () =>
+test("the alarm lasts until the node with the only intact copy returns, and the other nodes keep serving", () =>
   withSpace("default", async (space) => {
     const { cluster } = space;
     await space.compactLog();
     for (const id of [1, 2]) await space.restart(id);
     await space.makeLeader(1);
     await cluster.kill(3);
-    const paths = [space.corrupt(1, "a"), space.corrupt(2, "b")];
-    expect(await space.get(2, "kv/b")).toBe(valueOf("b"));
+    const paths = [space.corrupt(1, "a"), space.corrupt(2, "a")];
+    expect(await space.get(2, "kv/a")).toContain("DATA_CORRUPT");
     const both = "CORRUPT 1 segment_corrupt,CORRUPT 2 segment_corrupt";
     await until("both nodes raise the alarm", async () => (await alarmsOf(cluster, 1)) === both);
-    expect(await space.get(1, "kv/a")).toContain("DATA_CORRUPT");
-    const { nodes } = JSON.parse((await cluster.proa(["cluster", "status", "--json"])).stdout);
-    expect(nodes.map(({ state }) => state)).toEqual(["ok", "catching_up", "unreachable"]);
-    await cluster.kill(2);
-    cluster.start(2);
-    await until("node 2 raises the alarm again", async () => (await alarmsOf(cluster, 2)) === both);
-    // Node 1 steps down if the restart takes longer than an election timeout, and then either node can lead.
-    await space.put(await cluster.leader(), "d");
-    const follower = (await cluster.leader()) === 1 ? 2 : 1;
-    expect((await cluster.fetch(follower, "/readyz")).status).toBe(503);
+    await space.put(2, "d");
+    expect(await space.get(2, "kv/b")).toBe(valueOf("b"));
     expect(await (await cluster.fetch(2, "/metrics")).text()).toContain('proa_alarm{kind="CORRUPT"} 1');
     for (const args of [["cluster", "status"], ["doctor"]])
       expect((await cluster.proa(args)).stdout).toContain("node 2 has corrupt data in space default");
     await space.start(3);
-    await until(
-      "the alarms clear",
-      async () => (await alarmsOf(cluster, 3)) === "" && cluster.log(1).includes("repaired"),
-    );
-    for (const id of [2, 1]) await space.expectRepaired(id, paths[id - 1] ?? "", ["a", "b", "c", "d"]);
+    expect(await space.get(2, "kv/a")).toBe(valueOf("a"));
+    expect(await space.get(1, "kv/a")).toBe(valueOf("a"));
+    await until("the alarms clear", async () => (await alarmsOf(cluster, 3)) === "");
+    await space.expectRepairedInPlace(2, paths[1], ["a", "b", "c", "d"]);
   }));
 
 const noEtcdctl = missing(["etcdctl"]);
@@ -276,7 +279,7 @@ test.skipIf(noEtcdctl !== null)(`etcd ranges that meet a corrupt value are serve
       const path = space.corrupt(id, key);
       const { stdout, status } = await run("etcdctl", [`--endpoints=127.0.0.1:${port}`, "get", ...args]);
       expect([id, status, stdout.includes(valueOf(key))]).toEqual([id, 0, true]);
-      await space.expectRepaired(id, path, [key]);
+      await space.expectRepairedInPlace(id, path, [key]);
     }
   }),
 );

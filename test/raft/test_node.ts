@@ -183,12 +183,16 @@ export class TestNode {
   endTurn(): void {
     this.turnOpen = false;
     const { raft } = this;
+    let isRepairRequested = false;
     do {
       this.hasReported = false;
       const ready = raft.ready();
       this.check(raft);
       if (ready !== null) this.carryOut(raft, ready);
-    } while (raft.hasMore || this.hasReported);
+      // Like a driver that cannot obtain the entry from a peer.
+      isRepairRequested = raft.view.log.corrupt.length > 0 && !raft.view.needsRepair;
+      if (isRepairRequested) raft.requestRepair(raft.view.now);
+    } while (raft.hasMore || this.hasReported || isRepairRequested);
     assert(raft.ready() === null, "the core had more to say without a new input");
     if (this.autoDisk) this.complete(this.writes.length);
     if (isSnapshotWanted(raft.view) || raft.view.snapshotIsCorrupt) this.takeSnapshot(Infinity);

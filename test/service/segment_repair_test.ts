@@ -1,6 +1,5 @@
-/** Rule V6 on whole nodes in virtual time. No value is cached, so every read checks a segment. */
+/** Rule V6 on whole nodes in virtual time: the repair of a lost file by a snapshot. No value is cached, so every read checks a segment. */
 import { expect, test } from "bun:test";
-import { connect } from "../../src/connect.ts";
 import { encodeQuery } from "../../src/sim/workload/queries.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
@@ -8,7 +7,7 @@ import { until } from "../helpers/until.ts";
 const values = { cacheBytes: 0, limits: { segmentBytes: 4000, payloadBytesMin: 500, valueBytesMin: 100 } };
 const valueOf = (key: string): string => key.padEnd(1000, ".");
 
-/** Stores the keys, drops their log, and corrupts the first value on `host`. Returns the name of its segment. */
+/** Stores the keys, drops their log, and truncates their segment on `host`. Returns the name of its segment. */
 async function corrupt({ cluster, client }: Scene, host: VirtualNode, keys = ["a", "b"]): Promise<string> {
   for (const key of keys) await client.put(key, valueOf(key));
   await cluster.caughtUp();
@@ -16,7 +15,7 @@ async function corrupt({ cluster, client }: Scene, host: VirtualNode, keys = ["a
   await cluster.world.sleep(500);
   const [name = ""] = host.disk.folder.list().keys();
   host.disk.hasCorruptValues = true;
-  host.disk.folder.corrupt(name, 500);
+  host.disk.folder.truncate(name, 500);
   return name;
 }
 
@@ -68,23 +67,24 @@ test("V6 reclamation that meets a corrupt value starts a repair", () =>
     await expectRepaired(scene, follower, name);
   }));
 
-test("V6 if every voter is corrupt, all are repaired once the leader has dropped its corrupt value", () =>
+test("V6 if every voter has lost another file, all are repaired", () =>
   inVirtualTime({ values }, async (scene) => {
-    const { cluster, leader, follower, other } = scene;
-    const hosts = [leader, follower, other];
-    const names: string[] = [];
-    for (const host of hosts) names.push(await corrupt(scene, host, host === leader ? ["a", "b"] : []));
-    for (const host of hosts.toReversed()) await cluster.fetch(host.id, "/v1/kv/a");
-    const [first = leader] = hosts.filter(({ node }) => node.view(0).role === "leader");
-    expect(await (await cluster.fetch(first.id, "/v1/kv/a")).text()).toContain("DATA_CORRUPT");
-    const rpc = connect({ endpoints: [first.endpoint] });
-    expect(await rpc.get("a").catch((error) => error.code)).toBe("DATA_CORRUPT");
-    await rpc.close();
-    expect(await (await cluster.fetch(first.id, "/v1/kv/b")).text()).toBe(valueOf("b"));
-    await cluster.fetch(first.id, "/v1/kv/a", { method: "PUT", body: valueOf("a") });
-    const body = JSON.stringify({ revision: first.node.view(0).revision });
-    expect((await cluster.fetch(first.id, "/v1/compact", { method: "POST", body })).status).toBe(200);
-    for (const [position, host] of hosts.entries()) await expectRepaired(scene, host, names[position] ?? "");
+    const { cluster, client, world } = scene;
+    const keys = Array.from("abcdefghijklm");
+    for (const key of keys) await client.put(key, valueOf(key));
+    await cluster.caughtUp();
+    for (const { node } of cluster.nodes) node.compactLog(0);
+    await world.sleep(500);
+    const names = cluster.nodes.map(({ disk }, position) => {
+      const name = [...disk.folder.list().keys()][position];
+      disk.hasCorruptValues = true;
+      disk.folder.truncate(name, null);
+      return name;
+    });
+    await client.admin.scrub();
+    await until("no node needs a repair", () => cluster.nodes.every(({ node }) => node.corruptionOf(0) === null));
+    for (const [position, host] of cluster.nodes.entries()) await expectRepaired(scene, host, names[position]);
+    for (const key of keys) expect((await client.get(key)).text).toBe(valueOf(key));
   }));
 
 test("a replica without a leader rejects a stale read that waits for a corrupt entry", () =>

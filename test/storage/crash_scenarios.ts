@@ -12,7 +12,7 @@ import { bunRuntime } from "../../src/runtime/bun.ts";
 import { startOptionsOf } from "../../src/server/library_options.ts";
 import { startStoreNode } from "../../src/server/store_node.ts";
 import { namesIn, openSnapshotFiles, SegmentStore, snapshotName } from "../../src/storage/mod.ts";
-import { payloadRangeOf } from "../../src/storage/segmented_log.ts";
+import { payloadRangeOf } from "../../src/storage/payload_reference.ts";
 import { openSqliteStorage } from "../../src/storage/sqlite.ts";
 import { Store, ValueCache } from "../../src/store/mod.ts";
 import { type Place, ProcessCluster, withLogs } from "../cluster/process_cluster.ts";

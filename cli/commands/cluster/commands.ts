@@ -161,12 +161,17 @@ const compact = command({
   summary: "Discard the history before a revision",
   description:
     "Frees the space of old versions ahead of automatic compaction. Current values are not affected. Earlier " +
-    "revisions can no longer be read, watched or reverted to.",
+    "revisions can no longer be read, watched or reverted to. Their bytes stay in the files of the nodes for some " +
+    "time, unless you pass --erase.",
   args: { revision: optional(integer(1), "the oldest revision to keep; default: the current revision") },
-  options: { yes: yesFlag },
+  options: {
+    erase: flag("also rewrite the files of every member, so that none contains a discarded version"),
+    yes: yesFlag,
+  },
   examples: [
     { command: "proa cluster compact", description: "keep only the current values" },
     { command: "proa cluster compact 5000 --space team-a", description: "keep revision 5000 and later" },
+    { command: "proa cluster compact --erase", description: "after a secret was deleted or overwritten" },
   ],
 });
 

@@ -5,21 +5,50 @@ import { adminOf, clientOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
 import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { nodesText } from "../../../src/lib/phrases.ts";
 
-export async function compact({ revision, yes }: RequestOf<"cluster compact">, context: Context): Promise<void> {
+export async function compact({ revision, erase, yes }: RequestOf<"cluster compact">, context: Context): Promise<void> {
   const limit = revision === undefined ? "the current revision" : `revision ${revision}`;
   const question = `Discard the history of the space ${context.globals.space ?? "default"} before ${limit}?`;
   try {
     await confirmAtTerminal({ yes }, context.output, async () => {
-      if (revision !== undefined) await checkRevision(revision, context);
+      if (revision !== undefined && !erase) await checkRevision(revision, context);
       return question;
     });
+    if (erase) return await compactAndErase(revision, context);
     const result = await adminOf(context).compact(revision);
     context.output.confirmation(result, `ok the history starts at revision ${result.compacted_revision}`);
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "FUTURE_REVISION") throw error;
     throw error.with({ hint: ["to keep only the current values: ", proa`cluster compact`] });
   }
+}
+
+/** A revision that is compacted already is no error here, so that an incomplete erasure can be repeated. */
+async function compactAndErase(revision: number | undefined, context: Context): Promise<void> {
+  const admin = adminOf(context);
+  const result = await admin.compact(revision).catch((error: unknown) => {
+    if (!(error instanceof ProaError) || error.code !== "COMPACTED" || error.revision === undefined) throw error;
+    return { revision: error.revision, compacted_revision: error.revision };
+  });
+  const history = `the history starts at revision ${result.compacted_revision}`;
+  const notErased = (reason: string, cause?: ProaError): ProaError =>
+    new ProaError("OUTCOME_UNKNOWN", `The erasure is incomplete, although ${history}: ${reason}`, {
+      hint: ["start or repair those nodes, and repeat the command; to see them: ", proa`doctor`],
+      cause,
+    });
+  const { nodes } = await admin.erase().catch((error: unknown) => {
+    throw error instanceof ProaError ? notErased(error.message, error) : error;
+  });
+  const failures = nodes.flatMap(({ id, state, reason = "it is still erasing" }) =>
+    state === "done" ? [] : `node ${id}: ${reason}`,
+  );
+  if (failures.length > 0) throw notErased(failures.join("; "));
+  const erased = nodes.map(({ id }) => id);
+  context.output.confirmation(
+    { ...result, erased },
+    `ok ${history}, and earlier versions are erased on ${nodesText(erased)}`,
+  );
 }
 
 /** Throws if the revision is compacted or in the future. */

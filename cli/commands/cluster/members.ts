@@ -11,6 +11,9 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
+import { unverifiedText } from "../../../src/api/scrub_text.ts";
+import { nodesText } from "../../../src/lib/phrases.ts";
+import { featureLevels } from "../../../src/wire/mod.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { memberList } from "../../parser/values.ts";
 import type { RequestOf } from "../index.ts";
@@ -91,9 +94,11 @@ export async function remove(
 ): Promise<void> {
   const id = await adminOf(context).idOf(member);
   if (!plan) await confirmRemoval(() => adminOf(context).removeMember(id, { plan: true }), yes, context);
+  const isBeingUpgraded = await hasOldLevel(context);
   const change = await adminOf(context).removeMember(id, { plan });
   if (plan) showPlan(change, context);
   else printChange(context, change, `node ${id} removed permanently   ${changeText(change)}`);
+  warnIfUnverified(change, isBeingUpgraded, context);
 }
 
 export async function setVoters(
@@ -116,9 +121,11 @@ export async function setVoters(
       context,
     );
   if (!plan) await confirmRemoval(() => apply(true), yes, context);
+  const isBeingUpgraded = await hasOldLevel(context);
   const change = await apply(plan);
   if (plan) showPlan(change, context);
   else printChange(context, change, changeText(change));
+  warnIfUnverified(change, isBeingUpgraded, context);
   const { learners } = change.after;
   if (!plan && !change.changed && learners.length > 0)
     noteCommand(
@@ -134,9 +141,9 @@ export async function setVoters(
 async function confirmRemoval(planned: () => Promise<Change>, yes: boolean, context: Context): Promise<void> {
   if (yes || !canAsk(context.output)) return;
   const isTyped = isTypedCommand();
-  const { before, after } = await planned();
-  const kept = [...after.voters, ...after.learners];
-  const removed = [...before.voters, ...before.learners].filter((id) => !kept.includes(id));
+  const change = await planned();
+  const { before, after } = change;
+  const removed = removedIn(change);
   const removesMost = 2 * before.voters.filter((id) => removed.includes(id)).length > before.voters.length;
   if (isTyped ? removed.length === 0 : !removesMost) return;
   const { servers } = await adminOf(context).members();
@@ -144,7 +151,30 @@ async function confirmRemoval(planned: () => Promise<Change>, yes: boolean, cont
     const server = servers.find((each) => each.id === id);
     return `node ${id}${server === undefined ? "" : ` (${server.name ?? server.service})`}`;
   });
+  warnIfUnverified(change, false, context);
   await requireConfirmation(`Remove ${names.join(" and ")} permanently, leaving the voters ${after.voters.join(",")}?`);
+}
+
+function removedIn({ before, after }: Change): readonly number[] {
+  const kept = [...after.voters, ...after.learners];
+  return [...before.voters, ...before.learners].filter((id) => !kept.includes(id));
+}
+
+/** Compatibility (0.4.0): a leader neither verifies the remaining members, nor reports that. */
+async function hasOldLevel(context: Context): Promise<boolean> {
+  return ((await adminOf(context).status()).level?.agreed ?? Infinity) < featureLevels.copies;
+}
+
+function warnIfUnverified(change: Change, isBeingUpgraded: boolean, context: Context): void {
+  const removed = removedIn(change);
+  if (removed.length === 0 || (change.unverified === undefined && !isBeingUpgraded)) return;
+  const problem =
+    change.unverified === undefined
+      ? `below feature level ${featureLevels.copies}, the remaining nodes may not have been verified`
+      : unverifiedText(change.unverified);
+  const risk = `${nodesText(removed)} may have the only intact copy of a value`;
+  const advice = change.changed ? "keep the removed data until this command succeeds" : "first run";
+  noteCommand([`proa: warning: ${problem}, so ${risk}; ${advice}: `, proa`doctor --scrub`], context);
 }
 
 function votersIn(ids: string): readonly MemberReference[] {

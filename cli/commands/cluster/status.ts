@@ -12,6 +12,7 @@ import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { lastScrubsText } from "../../../src/api/scrub_text.ts";
 
 export async function status(request: RequestOf<"cluster status">, context: Context): Promise<void> {
   if (request.watch !== undefined) {
@@ -51,13 +52,14 @@ export function statusText(
   ].join("   ");
   const columns = ["NODE", "ROLE", "CLIENT", ...rightAligned("MATCH", "APPLIED", "LAG"), "RTT", "STATE"];
   const problems = view.problems.map((problem) => `${output.paint("red", "!")} ${problem}\n`).join("");
+  const scrubs = isTerminal ? lastScrubsText(view.nodes, Date.now()) : null; // scripts take each further line for a node
   return `${head}\n${table(
     columns,
     // Scripts read the Raft role, which is `follower` for a learner too.
     view.nodes.map((node) =>
       cellsOf(isTerminal && learners.includes(node.id) ? { ...node, role: "learner" } : node, output),
     ),
-  )}${problems}`;
+  )}${scrubs === null ? "" : `${output.paint("dim", scrubs)}\n`}${problems}`;
 }
 
 /** Refreshes the status until the process is interrupted. */

@@ -3,19 +3,34 @@ import type { Context } from "../../context.ts";
 import { commandsInLine, connectedText } from "../../client/suggested_commands.ts";
 import { examine } from "./examination.ts";
 import { diagnose } from "../../../src/doctor/diagnose.ts";
-import { type Finding, findingJson, needsAttention, type Severity } from "../../../src/doctor/finding.ts";
+import {
+  type Finding,
+  findingJson,
+  needsAttention,
+  type Severity,
+  sortBySeverity,
+} from "../../../src/doctor/finding.ts";
 import { summaryText } from "../../../src/doctor/summary.ts";
 import type { Style } from "../../output/output.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
+import { lastScrubsText } from "../../../src/api/scrub_text.ts";
+import { unfinishedScrubFindings } from "../../../src/doctor/checks/scrubs.ts";
+import { sizeText } from "../../../src/lib/size.ts";
+import { adminOf } from "../../client/client.ts";
+import type { RequestOf } from "../index.ts";
 
 /** Throws CHECK_FAILED if a finding needs attention, whether or not the cluster is healthy. */
-export async function runDoctor(_request: unknown, context: Context): Promise<void> {
+export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context): Promise<void> {
   const { output } = context;
+  const scrubs = scrub ? (await adminOf(context).scrub()).nodes : null;
   const examination = await examine(context);
-  const findings = diagnose(examination);
+  const findings = sortBySeverity([...diagnose(examination), ...unfinishedScrubFindings(scrubs ?? [])]);
   const ok = !findings.some(needsAttention);
   const { view, reports } = examination;
+  const lastPasses = reports.flatMap(({ node_id, scrub: status }) =>
+    status?.last ? { node: node_id, ...status.last } : [],
+  );
   const json = {
     ok,
     cluster: view.cluster,
@@ -24,8 +39,16 @@ export async function runDoctor(_request: unknown, context: Context): Promise<vo
     answered: reports.map(({ node_id }) => node_id),
     findings: findings.map(findingJson),
     health: view.health,
+    ...(lastPasses.length > 0 && { scrub: lastPasses }),
   };
   output.result(json, () => findings.map((finding) => lineOf(finding, context)).join(""));
+  for (const { id, pass } of scrubs ?? [])
+    if (pass !== undefined)
+      output.note(
+        `node ${id} verified ${sizeText(pass.bytes)}: ${pass.repaired} repaired, ${pass.unrepaired} not repaired`,
+      );
+  const lastScrubs = scrubs === null ? lastScrubsText(view.nodes, Date.now()) : null;
+  if (lastScrubs !== null) output.note(lastScrubs);
   const machines = [...examination.machines.values()];
   if (examination.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
     output.note("disks, certificates, settings, backups and join tokens were not checked: that needs the role root");

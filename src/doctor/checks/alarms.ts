@@ -38,7 +38,7 @@ function limitAdvice(examination: Examination, id: number): Advice {
 function adviceFor({ kind, cause }: Alarm, data: string, level: number): Advice {
   if (cause === "segment_corrupt") {
     const effect =
-      "check the disk. The node repairs itself from a healthy voter; without one, overwrite or delete the affected keys " +
+      "check the disk. The node repairs itself from any member with an intact copy; without one, overwrite or delete the affected keys " +
       "and run proa cluster compact in their space, or restore a backup";
     return ["disk", effect, "proa cluster status --watch"];
   }

@@ -22,6 +22,7 @@ import { ensureRoot } from "./permission.ts";
 import { RangeReader } from "./ranges.ts";
 import { asDiagnostic, type Rpc, unary } from "./rpc.ts";
 import { ProaError } from "../../lib/errors.ts";
+import { eraseIfPossible } from "../../service/cluster/file_tasks.ts";
 import { transferLeadership } from "../../service/cluster/leadership.ts";
 import { alarmRpc, alarmText, etcdAlarms } from "./alarms.ts";
 import { serverStream } from "./server_stream.ts";
@@ -55,6 +56,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
       HeaderOnlyResponse,
       async (_, { context }) => {
         await ensureRoot(context);
+        await eraseIfPossible(callOf(context));
         return {};
       },
     ),

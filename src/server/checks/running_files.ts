@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
+import { displayKey } from "../../lib/key_text.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { FileReport } from "../../runtime/host_statistics.ts";
 import {
@@ -43,6 +44,7 @@ export interface RunningDirectory {
 const readingMsMax = 800;
 const stepBytes = 1024 * 1024;
 const problemsMax = 10;
+const namedKeysMax = 100;
 
 export async function checkRunningDirectory(running: RunningDirectory): Promise<FileReport> {
   const deadline = performance.now() + readingMsMax;
@@ -70,7 +72,7 @@ export async function checkRunningDirectory(running: RunningDirectory): Promise<
     }
     await nextTurn();
   }
-  const distinct = new Map(obstacles.map((error) => [error.message, error]));
+  const distinct = new Map([...corruptKeyErrors(node), ...obstacles].map((error) => [error.message, error]));
   return {
     problems: [...distinct.values()].slice(0, problemsMax).map((error) => ({
       message: error.message,
@@ -83,6 +85,22 @@ export async function checkRunningDirectory(running: RunningDirectory): Promise<
       inodes: inodes ?? null,
     })),
   };
+}
+
+/** Only the role root may see this report. An alarm is visible to every user, so it names no key. */
+function corruptKeyErrors({ integrity }: Node): readonly ProaError[] {
+  const versions = integrity.corruptVersions(namedKeysMax + 1);
+  return [...Map.groupBy(versions.slice(0, namedKeysMax), ({ space }) => space)].map(([space, inSpace]) => {
+    const names = inSpace.map(({ key, revision }) => `${displayKey(key)} (revision ${revision})`).join(", ");
+    const more = versions.length > namedKeysMax ? " and more" : "";
+    return new ProaError(
+      "DATA_CORRUPT",
+      `no member that responds has an intact copy of ${names}${more} in space ${space}`,
+      {
+        hint: `start the missing members, or overwrite or delete those keys and run proa cluster compact --space ${space}`,
+      },
+    );
+  });
 }
 
 function checkDatabase({ directory, owner }: RunningDirectory): void {

@@ -7,6 +7,7 @@ import { dirname } from "node:path";
 import type { JoinToken } from "../../auth/join_token.ts";
 import { exchange } from "../../client/http/exchange.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
+import { unverifiedText } from "../../api/scrub_text.ts";
 import { assert } from "../../lib/assert.ts";
 import { joinGrant } from "../../api/responses.ts";
 import { ProaError } from "../../lib/errors.ts";
@@ -90,6 +91,10 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
     address: own.replicate,
     ...(replaces !== null && { replaces }),
   });
+  if (grant.unverified !== undefined)
+    logger.log("warn", `node ${replaces} was replaced, but ${unverifiedText(grant.unverified)}`, {
+      hint: "if its old disk still exists, keep it until proa doctor --scrub succeeds",
+    });
   const member = { cluster, clusterId, self: own, seeds: [...servers], wantsPromotion: !options.learner };
   return [member, { "ca.crt": ca, "node.crt": certificate, "node.key": key }];
 }

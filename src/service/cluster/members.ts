@@ -12,6 +12,9 @@ import { awaitSpaceVoters, surveyPauseMs, surveySpaceVoters } from "../spaces/sp
 import { blockedError, membershipError, spacesNamed } from "./membership_errors.ts";
 import type { Json } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { memberIds } from "../../api/cluster_view.ts";
+import { unverifiedText } from "../../api/scrub_text.ts";
+import { verifyRemaining } from "./file_tasks.ts";
 import { pause, within } from "../../lib/sleep.ts";
 
 export interface MemberChange {
@@ -41,6 +44,7 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
     if ("server" in request) checkServer(request.server);
     if (request.kind === "move") await checkMove(request.server, plan, call.context.followMember);
     if (request.kind === "set") checkMajorityRetained(call, request.voters);
+    const unverified = await verifyBeforeRemoval(call, desired);
 
     const outcome = await changeWithRetries(call, desired);
     if (outcome.kind === "blocked") throw blockedError(outcome, node);
@@ -50,9 +54,36 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
     if (isApplied && !plan && (request.kind === "promote" || request.kind === "set"))
       await awaitFollowers(call, "they keep trying: repeat the command to wait, and keep all nodes running until then");
     if (!("after" in outcome)) throw membershipError(outcome, node);
-    return { changed: outcome.kind !== "planned", before: setsOf(outcome.before), after: setsOf(outcome.after) };
+    const result = {
+      changed: outcome.kind !== "planned",
+      before: setsOf(outcome.before),
+      after: setsOf(outcome.after),
+    };
+    if (unverified.length === 0) return result;
+    if (!plan) node.integrity.onUnverifiedRemoval(unverifiedText(unverified));
+    return { ...result, unverified };
   },
 });
+
+/** A leaving member may hold the only intact copy of a value. Returns the remaining members that could not rule that out. */
+async function verifyBeforeRemoval(
+  call: Call,
+  { request, isFollowUp }: MemberChange,
+): ReturnType<typeof verifyRemaining> {
+  const { role, members } = call.context.node.status(groupZero);
+  if (role !== "leader" || isFollowUp === true) return [];
+  const isLeaving = (id: NodeId): boolean =>
+    request.kind === "remove"
+      ? id === request.id
+      : request.kind === "set" && members.voters.includes(id) && !request.voters.includes(id);
+  const ids = memberIds(members);
+  return ids.some(isLeaving)
+    ? verifyRemaining(
+        call,
+        ids.filter((id) => !isLeaving(id)),
+      )
+    : [];
+}
 
 /** The second half of a removal. If this node has demoted itself, the requests go to the next leader. */
 async function removeDemoted(call: Call, leaving: readonly NodeId[]): Promise<void> {

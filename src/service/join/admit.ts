@@ -98,7 +98,7 @@ async function addLearner(call: Call, request: Json<"joinRequest">, token: JoinT
     service: formatHostPort({ ...request.service, host: serviceHost }).toLowerCase(),
   };
   await checkToken(call, token); // it may have been revoked during the name lookups
-  const replaces = await removeFormerMember(own, addresses);
+  const replacement = await removeFormerMember(own, addresses);
 
   const { cluster, cluster_id: clusterId, members } = node.status(groupZero);
   const id = 1 + Math.max(...members.voters, ...members.outgoing, ...members.learners, ...members.retired);
@@ -113,7 +113,7 @@ async function addLearner(call: Call, request: Json<"joinRequest">, token: JoinT
   const server = { id, ...addresses };
   await changeMembers(own, { request: { kind: "add", server }, plan: false });
   const servers = [...node.servers.filter((other) => other.id !== id), server];
-  return { id, cluster, cluster_id: clusterId, servers, certificate, replaces };
+  return { id, cluster, cluster_id: clusterId, servers, certificate, ...replacement };
 }
 
 /** Runs before any change: the leader must be able to connect to it. */

@@ -1,4 +1,5 @@
 /** Replaces a member that lost its disk. Its votes are gone (rule P13), so the host returns under a new id. */
+import type { Json } from "../../api/types.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Server } from "../../raft/mod.ts";
 import type { Call } from "../call.ts";
@@ -11,14 +12,14 @@ import { changeSpace } from "../spaces/space_changes.ts";
 import { surveySpaceVoters } from "../spaces/space_voters.ts";
 import { inheritedSpaces, replacementRecordPrefix } from "./join_records.ts";
 
-/** Removes the member at these addresses and returns its id; null if there is none. Refuses if it is running. */
+/** Removes the member at these addresses, if there is one. Refuses if it is running. */
 export async function removeFormerMember(
   call: Call,
   { replicate, service }: Omit<Server, "id">,
-): Promise<number | null> {
+): Promise<Pick<Json<"joinGrant">, "replaces" | "unverified">> {
   const { node } = call.context;
   const former = node.servers.find((server) => server.replicate.toLowerCase() === replicate)?.id;
-  if (former === undefined) return null;
+  if (former === undefined) return { replaces: null };
   if (await isRunning(call, former)) {
     throw new ProaError(
       "MEMBERSHIP_REFUSED",
@@ -34,8 +35,8 @@ export async function removeFormerMember(
   await changeRecords(call, [{ name: replacementRecordPrefix + service, value: JSON.stringify([...spaces]) }]);
   for (const { name, voters } of pinned)
     await changeSpace(call, name, { voters: voters?.filter((id) => id !== former) });
-  await changeMembers(call, { request: { kind: "remove", id: former }, plan: false });
-  return former;
+  const { unverified } = await changeMembers(call, { request: { kind: "remove", id: former }, plan: false });
+  return { replaces: former, ...(unverified && { unverified }) };
 }
 
 /** Runs before any change, because the old disk may be the only way to bring back a space that has no quorum. */

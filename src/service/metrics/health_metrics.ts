@@ -1,4 +1,4 @@
-/** Alarms and availability, as `proa cluster status` reports them. */
+/** Alarms, availability and the scrub, as `proa cluster status` reports them. */
 import { alarmKinds } from "../../lib/alarms.ts";
 import type { Metric } from "./metric.ts";
 
@@ -21,5 +21,24 @@ export const healthMetrics: readonly Metric[] = [
     type: "gauge",
     help: "Spaces other than default that have no leader, including spaces that this node does not host",
     read: ({ status }) => status.health?.unavailable_spaces.length ?? null,
+  },
+  {
+    name: "proa_scrub_last_complete_timestamp_seconds",
+    type: "gauge",
+    help: "When the last complete scrub of this node's files ended; 0 before the first",
+    read: ({ status: { scrub } }) =>
+      scrub === undefined ? null : scrub.last === null ? 0 : Date.parse(scrub.last.ended_at) / 1000,
+  },
+  {
+    name: "proa_scrub_unrepaired",
+    type: "gauge",
+    help: "Corrupt values, entries and snapshots that the last complete scrub could not repair",
+    read: ({ status: { scrub } }) => (scrub === undefined ? null : (scrub.last?.unrepaired ?? 0)),
+  },
+  {
+    name: "proa_repairs_total",
+    type: "counter",
+    help: "Corrupt values, entries and snapshots that this node has repaired",
+    read: ({ status }) => status.scrub?.repairs ?? null,
   },
 ];

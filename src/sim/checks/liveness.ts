@@ -111,6 +111,7 @@ function isDeadEnd(hosts: readonly Host[]): boolean {
  */
 function chooseHealthy(cluster: Cluster, random: Random): readonly Host[] {
   const usable = cluster.hosts.filter((host) => !host.isLost);
+  if (usable.some(({ disk }) => disk.hasScatteredRot)) return usable; // any of them may have the only intact copy
   const wanted = random.integer(1, usable.length);
   let healedHosts = usable;
   for (const host of shuffled(random, usable)) {

@@ -2,6 +2,7 @@
 import { between, happens, pick } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Faults } from "./fault.ts";
+import { startFileTasks, startScatteredRot } from "./scattered_rot.ts";
 import type { Host } from "../world/host.ts";
 
 export const diskFaults = {
@@ -13,7 +14,9 @@ export const diskFaults = {
     });
   },
   // Entries, snapshots and deletions overtake a load.
-  "slow-loads": ({ cluster, random, strength, timeoutMs, undoAfter }) => {
+  "slow-loads": (context) => {
+    const { cluster, random, strength, timeoutMs, undoAfter } = context;
+    startFileTasks(context);
     for (const { disk } of cluster.machines) {
       disk.stallMs = () => (happens(random, 0.3 * strength) ? between(random, 0, 2 * timeoutMs) : 0);
       undoAfter(Infinity, () => (disk.stallMs = () => 0));
@@ -40,7 +43,10 @@ export const diskFaults = {
     });
   },
   // The node must repair itself. Corruption can stay unnoticed, so the majority never includes a disk that had any.
-  "segment-rot": ({ cluster, random, intervalMs, repeat, undoAfter }) => {
+  "segment-rot": (context) => {
+    const { cluster, random, intervalMs, repeat, undoAfter } = context;
+    startFileTasks(context);
+    if (startScatteredRot(context)) return;
     // The operator of whole nodes removes members and moves spaces without regard to their disks.
     const { isWhole, faults } = cluster.plan;
     if (isWhole && faults.has("members")) return;

@@ -34,7 +34,7 @@ const faultModes = {
   "hung-disk": "both",
   "disk-errors": "fast", // full disks, and failed writes and syncs
   "bit-rot": "fast",
-  "segment-rot": "both", // on a minority, a segment gets a flipped bit, is truncated, disappears or cannot be read
+  "segment-rot": "both", // values are corrupt on all disks, or a minority has segments that are truncated, lost or unreadable
   churn: "both", // hot values are overwritten and compacted during slow loads and checkpoints
   wipes: "fast", // a disk is replaced
   pauses: "both",

@@ -113,13 +113,14 @@ function startUpgrade(cluster: Cluster, isOver: () => boolean): void {
   const { plan, timeline } = cluster;
   const random = streamOf(plan.seed, "upgrade");
   const settings = { history_revisions: pick(random, [1, 5, 20, 10_000]) };
+  const level = plan.seed % 4 === 0 ? featureLevels.segments : featureLevels.copies; // the first repairs only by snapshots
   const upgrade = (): void => {
-    if (isOver() || cluster.groups.of(0).level >= featureLevels.segments) return;
+    if (isOver() || cluster.groups.of(0).level >= level) return;
     cluster.leader?.propose((writer) => {
       writeSet(writer, settings);
       return 1;
     });
-    cluster.raiseLevel(featureLevels.segments);
+    cluster.raiseLevel(level);
     timeline.after(plan.limits.electionTimeoutMs / 3, upgrade);
   };
   timeline.after(pick(random, [0, 1, 1.3]) * between(random, 0, plan.faultsMs), upgrade);

@@ -56,6 +56,7 @@ function detail(message: Message): string {
       return "";
     case "DirectoryRefused":
       return ` ${message.refused}`;
+    case "Copy":
     case "Propose":
     case "HealthReport":
       return "";

@@ -31,6 +31,8 @@ import {
   MemoryStorage,
   snapshotName,
   type SnapshotStore,
+  type RepairableLog,
+  type SegmentRange,
   type Storage,
 } from "../../storage/mod.ts";
 import { SegmentReferences } from "../checks/segment_references.ts";
@@ -88,6 +90,8 @@ export class SimDisk {
   hasBitRot = false;
   /** Whether a segment was ever corrupted. The node must recover from its peers. */
   hasCorruptValues = false;
+  /** Whether that corruption is of a kind that the node must always survive, because each value has an intact copy. */
+  hasScatteredRot = false;
   /** The additional mean latency of each load, removal and commit of a snapshot. */
   backgroundMs: Millis = 0;
   /** Called after a snapshot was committed. */
@@ -143,7 +147,7 @@ export class SimDisk {
   /** Opens the log for a new incarnation of the node. The watcher sees writes before their payloads go to `segments`. */
   open(segments: SegmentStore | null = null): Storage {
     const { memory } = this;
-    const storage: Storage = {
+    const storage: Storage & RepairableLog = {
       onPersisted: () => undefined,
       storedGroups: () => memory.storedGroups(),
       load: (group, bootstrap) => this.verifyRestored(group, memory.load(group, bootstrap)),
@@ -156,6 +160,10 @@ export class SimDisk {
       },
       deleteLeftovers: () => memory.deleteLeftovers(),
       reader: (group) => memory.reader(group),
+      intactEntries: (group, range) => memory.intactEntries(group, range),
+      rewrite: (group, entry) => memory.rewrite(group, entry),
+      verifyState: () => memory.verifyState(),
+      purge: () => memory.purge(),
       persist: (writes) => this.persist(writes),
       noteCommitted: (group, committed) => memory.noteCommitted(group, committed),
       close: () => undefined,
@@ -301,6 +309,14 @@ export class SimDisk {
     this.hasCorruptValues = true;
     if (happens(random, 0.8)) this.folder.corrupt(name, offset);
     else this.folder.truncate(name, pick(random, [offset, null]));
+  }
+
+  /** Flips a bit in each byte of a range of a segment. Returns false if they are not in the file yet. */
+  corruptRange(name: string, { offset, length }: Omit<SegmentRange, "segment">): boolean {
+    if (this.folder.durableBytesOf(name) < offset + length) return false;
+    this.hasCorruptValues = this.hasScatteredRot = true;
+    for (let at = offset; at < offset + length; at++) this.folder.corrupt(name, at);
+    return true;
   }
 
   /** Reads of segments fail until a restart, or until the returned function is called. */

@@ -127,7 +127,7 @@ export class Host {
 
   /** Whether no quorum may depend on the machine. */
   get isLost(): boolean {
-    return this.isWiped || this.disk.hasBitRot || this.disk.hasCorruptValues;
+    return this.isWiped || this.mayStop;
   }
 
   /** The node that runs here now; null while the machine is down. */
@@ -192,7 +192,12 @@ export class Host {
 
   /** Whether the node stopped correctly: its log is corrupt, or a value is and the node is the only voter. */
   private isCorruption(error: unknown): error is CorruptError {
-    return error instanceof CorruptError && (this.disk.hasBitRot || this.disk.hasCorruptValues);
+    return error instanceof CorruptError && this.mayStop;
+  }
+
+  private get mayStop(): boolean {
+    const { hasBitRot, hasCorruptValues, hasScatteredRot } = this.disk;
+    return hasBitRot || (hasCorruptValues && !hasScatteredRot);
   }
 
   /** Cuts the power. */

@@ -139,7 +139,7 @@ export class Incarnation {
       if (!this.node.hasReplica(group)) continue;
       checker.afterTurn(this.node.inspect(group));
       const reason = this.node.storeOf(group).corruption?.message ?? this.node.inspect(group).log.corrupt[0];
-      const isExpected = reason === undefined || this.machine.disk.hasCorruptValues;
+      const isExpected = reason === undefined || this.machine.disk.hasCorruptValues || this.machine.disk.hasBitRot;
       check(isExpected, "I14", () => `n${this.machine.id} finds corruption on an intact disk: ${reason}`);
     }
     const { level } = this.environment.groups.of(0);
@@ -196,7 +196,7 @@ export class Incarnation {
   private onSend(message: Message): void {
     this.machine.maybeCutPower();
     const { group } = message;
-    if (!this.node.hasReplica(group) || message.kind === "Pulse" || message.kind === "HealthReport") return;
+    if (!this.node.hasReplica(group) || ["Pulse", "HealthReport", "Copy"].includes(message.kind)) return;
     this.observe();
     this.environment.groups.of(group).safety.onSend(message, this.node.inspect(group).log.commitIndex);
   }

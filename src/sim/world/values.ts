@@ -3,9 +3,7 @@ import { crc32 } from "../../lib/checksum.ts";
 import { SegmentStore } from "../../storage/mod.ts";
 import type { Node } from "../../store/groups/mod.ts";
 import { type LargeValues, ValueCache } from "../../store/mod.ts";
-import { CorruptError } from "../../lib/errors.ts";
 import type { GroupId } from "../../raft/mod.ts";
-import { encodeQuery } from "../workload/queries.ts";
 import type { Plan } from "../run/plan.ts";
 import { check } from "../run/violation.ts";
 import type { SimDisk } from "./disk.ts";
@@ -18,6 +16,8 @@ export class SimValues extends ValueCache {
   private readonly checked = new WeakMap<LargeValues, number[]>();
   private loads = 0;
   private isInspected = false;
+  private scrub: "due" | "running" | "clean" = "due";
+  private scrubCount = 0;
 
   constructor(
     private readonly disk: SimDisk,
@@ -96,7 +96,7 @@ export class SimValues extends ValueCache {
     if (fileBytes !== sumOf("segments") && !this.disk.hasCorruptValues)
       return `${fileBytes} bytes of files for segments of ${sumOf("segments")} bytes`;
     for (const { group, evictable } of stores.filter((store) => groups.includes(store.group))) {
-      if (node.corruptionOf(group) !== null || !this.scrub(node, group)) return `corrupt data in group ${group}`;
+      if (node.corruptionOf(group) !== null || !this.isClean(node, group)) return `corrupt data in group ${group}`;
       const segments = this.segments.of(group);
       const { log, snapshot, role } = node.inspect(group);
       // A transfer to a silent follower stays open for as long as the log could continue it.
@@ -121,27 +121,39 @@ export class SimValues extends ValueCache {
     return null;
   }
 
-  /** Reads every value, as a backup does. Returns whether all are intact. */
-  private scrub(node: Node, group: GroupId): boolean {
+  /** Repeats the node's own scrub until a pass has nothing to repair. That pass must have left no corrupt value (rule V7). */
+  private isClean(node: Node, group: GroupId): boolean {
+    if (this.disk.hasCorruptValues && this.scrub !== "clean") {
+      if (this.scrub === "running") return false;
+      this.scrub = "running";
+      node.integrity.scrub(
+        `check ${++this.scrubCount}`,
+        ({ repaired }) => (this.scrub = repaired === 0 ? "clean" : "due"),
+      );
+      return false;
+    }
     const store = node.storeOf(group);
     if (store.isApplying) return false;
+    const large = store.files?.large;
+    for (let extent = 1; large !== undefined && this.disk.hasCorruptValues && extent < large.end; extent++) {
+      if (large.segmentOf(extent) === 0) continue;
+      const reference = large.referenceOf(extent);
+      const stored = large.storage.segments.read(reference);
+      const isIntact = stored !== null && crc32(stored) === reference.checksum;
+      check(
+        isIntact,
+        "V7",
+        () => `a scrub has left a corrupt value at offset ${reference.offset} of segment ${reference.segment}`,
+      );
+    }
     const image = store.image();
     try {
       this.atOnce(() => {
-        while (image.next(1024 * 1024) !== null);
+        while (image.next(1024 * 1024) !== null) check(image.isWaiting !== true, "I14", () => "a value cannot be read");
       });
-      return true;
-    } catch (error) {
-      if (!(error instanceof CorruptError && this.disk.hasCorruptValues)) throw error;
-      // Any request starts the turn in which the replica reports the corruption.
-      node.read(
-        group,
-        { queries: encodeQuery({ kind: "get", key: "\0" }), count: 1, consistency: "stale" },
-        () => undefined,
-      );
-      return false;
     } finally {
       image.close();
     }
+    return true;
   }
 }

@@ -29,6 +29,8 @@ import type { Transport } from "../../transport/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import { type NodeHealth, noopHealth } from "./health.ts";
 import { groupZero, HostedGroups } from "./hosted_groups.ts";
+import { Integrity } from "./integrity/mod.ts";
+import { QuiescentGroups } from "./quiescent_groups.ts";
 import { NodeHeartbeats } from "./node_heartbeats.ts";
 import type { NodePorts } from "./ports.ts";
 import { type GuardedChange, type GuardedOutcome, NodeRemover } from "./removals.ts";
@@ -47,6 +49,7 @@ export class Node implements NodeService {
   readonly boot: number;
   health: NodeHealth = noopHealth;
   isFounder = false;
+  readonly integrity: Integrity;
   private readonly options: NodeConfig;
   private readonly transport: Transport;
   private readonly clock: Clock;
@@ -87,8 +90,9 @@ export class Node implements NodeService {
       afterTurn: (groups) => {
         this.groups.reconcile();
         this.announceClusterState();
+        this.integrity.afterTurn(groups);
         if (!this.hasSpaces) return;
-        for (const hosted of groups) this.wakeIfLeaderLost(hosted);
+        for (const hosted of groups) quiescent.wakeIfLeaderLost(hosted);
         if (setbacks.poll()) for (const hosted of this.groups.all) this.turns.wake(hosted);
         this.balancer.afterTurn(groups);
         this.reconciler.afterTurn(groups);
@@ -96,17 +100,23 @@ export class Node implements NodeService {
         this.balancer.start();
       },
     });
+    const wake = (hosted: HostedGroup): void => this.turns.wake(hosted);
+    const { electionTimeoutMs } = options.limits;
+    this.integrity = new Integrity({ ...ports, electionTimeoutMs, groups: () => this.groups, wake });
     this.groups = new HostedGroups(options, {
       timeOfDay: () => clock.now(),
       ...ports,
       onChange: (group) => this.notify(group),
       wake: (hosted) => this.turns.wake(hosted),
       onOpened: (hosted) => {
-        this.monitor(hosted.id, hosted.group);
+        this.monitor(hosted);
         this.turns.add(hosted);
         this.hasSpaces = true;
       },
-      onDropped: (hosted) => this.turns.delete(hosted),
+      onDropped: (hosted) => {
+        this.turns.delete(hosted);
+        this.integrity.delete(hosted);
+      },
     });
     this.boot = this.groups.zero.events.boot;
     storage.onPersisted = (group, seq) => {
@@ -119,9 +129,17 @@ export class Node implements NodeService {
       silenceMs: () => this.groups.zero.group.raft.view.silenceMs,
       peers: () => this.servers.map(({ id }) => id),
       send: (messages) => transport.send(messages),
-      onLost: (peer) => this.onPeerLost(peer),
-      onReturned: (peer) => this.onPeerReturned(peer),
+      onLost: (peer) => {
+        this.balancer.onPeersChanged();
+        quiescent.onPeerLost(peer);
+      },
+      onReturned: (peer) => {
+        this.balancer.onPeersChanged();
+        quiescent.onPeerReturned(peer);
+      },
     });
+    const { groups } = this;
+    const quiescent = new QuiescentGroups({ clock, groups, wake, isLost: (peer) => this.heartbeats.isLost(peer) });
     this.balancer = new LeaderBalancer({
       ...{ self: this.id, clock, random: ports.random, groups: this.groups },
       wake: (hosted) => this.turns.wake(hosted),
@@ -137,10 +155,11 @@ export class Node implements NodeService {
     });
     transport.onMessage = (message) => {
       if (message.kind === "Pulse") this.heartbeats.receive(message);
+      else if (message.kind === "Copy") this.integrity.receive(message);
       else this.turns.receive(message);
     };
     transport.onPeerDown = (peer) => this.turns.onPeerDown(peer, this.groups.all);
-    this.monitor(groupZero, this.groups.zero.group);
+    this.monitor(this.groups.zero);
     this.turns.add(this.groups.zero);
   }
 
@@ -198,6 +217,10 @@ export class Node implements NodeService {
   releaseRetained(group: GroupId): void {
     this.groupOf(group).machine.retention.releaseAll(this.clock.now());
     this.turns.wake(this.groups.of(group));
+  }
+
+  lastStoredResponse(group: GroupId): number {
+    return this.storeOf(group).responses.evictionToFit(0);
   }
 
   isReadingDisk(group: GroupId): boolean {
@@ -324,7 +347,7 @@ export class Node implements NodeService {
       counters: this.transport.counters,
       counted: this.groupOf(group).metrics,
     });
-    return group === groupZero ? { ...status, health: this.health.status() } : status;
+    return group === groupZero ? { ...status, health: this.health.status(), scrub: this.integrity.status() } : status;
   }
 
   metrics(group: GroupId): NodeMetrics {
@@ -430,45 +453,15 @@ export class Node implements NodeService {
     this.balancer.stop();
     this.reconciler.stop();
     this.groups.stop();
+    this.integrity.stop();
     this.remover.stop();
     this.notify(groupZero);
   }
 
-  /** Quiescent groups that the peer led elect a new leader. Those that this node leads check their quorum. */
-  private onPeerLost(peer: NodeId): void {
-    this.balancer.onPeersChanged();
-    for (const hosted of this.groups.all) {
-      const { raft } = hosted.group;
-      const { quiescent, leader, role } = raft.view;
-      if (quiescent && leader === peer) raft.suspectLeader(this.clock.now());
-      else if (quiescent && role.kind === "leader" && role.progress.has(peer)) raft.wake(this.clock.now());
-      else continue;
-      this.turns.wake(hosted);
-    }
-  }
-
-  /** A delayed heartbeat can quiesce a group after its leader was reported as lost, and no second report would follow. */
-  private wakeIfLeaderLost(hosted: HostedGroup): void {
-    const { raft } = hosted.group;
-    const { quiescent, leader } = raft.view;
-    if (!quiescent || leader === null || !this.heartbeats.isLost(leader)) return;
-    raft.suspectLeader(this.clock.now());
-    this.turns.wake(hosted);
-  }
-
-  /** The peer may be missing entries of quiescent groups that this node leads. */
-  private onPeerReturned(peer: NodeId): void {
-    this.balancer.onPeersChanged();
-    for (const hosted of this.groups.all) {
-      const { raft } = hosted.group;
-      const { role, quiescent } = raft.view;
-      if (!quiescent || role.kind !== "leader" || !role.progress.has(peer)) continue;
-      raft.wake(this.clock.now());
-      this.turns.wake(hosted);
-    }
-  }
-
-  private monitor(id: GroupId, { machine, snapshotter }: Group<StoreMachine>): void {
+  private monitor(hosted: HostedGroup<StoreMachine>): void {
+    const { id } = hosted;
+    const { machine, snapshotter } = hosted.group;
+    this.integrity.add(hosted);
     machine.onApplied = (entry) => this.health.onApplied(id, entry);
     machine.onReleased = () => this.health.onReleased();
     machine.compactor.historyBytesMax = () => this.health.roomOf(id).historyBytesMax;

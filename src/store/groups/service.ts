@@ -30,6 +30,7 @@ import type {
 } from "../../driver/mod.ts";
 import type { SnapshotMeta } from "../../storage/snapshots.ts";
 import type { NodeHealth } from "./health.ts";
+import type { Integrity } from "./integrity/mod.ts";
 import type { GuardedChange, GuardedOutcome } from "./removals.ts";
 import type { SpaceVoters } from "./space_reconciler.ts";
 import type { NodeStatus } from "./status.ts";
@@ -41,12 +42,15 @@ export interface NodeService {
   readonly pid: number;
   readonly clusterId: string;
   readonly health: NodeHealth;
+  readonly integrity: Omit<Integrity, "add" | "delete" | "afterTurn" | "receive" | "stop">;
   /** Whether this process started as a voter of a new cluster, whose first leader writes a level and a lineage. */
   readonly isFounder: boolean;
   /** The events of `default` and of the node itself. */
   readonly events: EventLog;
   /** The events of one group. */
   eventsOf(group: GroupId): EventLog;
+  /** The number of the newest stored response. An eviction up to that number leaves none. */
+  lastStoredResponse(group: GroupId): number;
   /** This node's view of one group. Cheap enough to call for every response. */
   view(group: GroupId): GroupView;
   /** How many bytes valid `commands` would add to {@link GroupView.bytes}, as far as this node has applied the log. */

@@ -5,8 +5,8 @@ import type { NodeConfig } from "./config.ts";
 import type { StoreMachine } from "./store_machine.ts";
 import type { Json } from "../../api/types.ts";
 
-/** `health` covers all spaces, so the node computes it only for the status of `default`. */
-export interface NodeStatus extends ReplicaStatus, Pick<Json<"status">, "health" | "level" | "etcd"> {
+/** `health` and `scrub` cover all spaces, so the node computes them only for the status of `default`. */
+export interface NodeStatus extends ReplicaStatus, Pick<Json<"status">, "health" | "scrub" | "level" | "etcd"> {
   readonly key_count: number;
   readonly state_hash: string;
 }

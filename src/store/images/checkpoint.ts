@@ -128,8 +128,11 @@ function* expand(file: FileCursor, writer: ByteWriter): Generator<undefined, voi
       const rest = readVersionMetadata(new ByteReader(file.bytes(versionMetadataBytes)), metadata, true);
       writeVersionMetadata(writer, metadata, metadata.keyLength, metadata.valueLength);
       writer.bytes(file.bytes(metadata.isReference ? metadata.keyLength : rest));
-      if (metadata.isReference)
-        writeHole(writer, readReference(new ByteReader(file.bytes(referenceBytes)), metadata.valueLength));
+      if (metadata.isReference) {
+        const reference = readReference(new ByteReader(file.bytes(referenceBytes)), metadata.valueLength);
+        const { segment, offset, length, checksum } = reference;
+        writeHole(writer, { segment, offset, length, checksum, revision: metadata.modRevision, extent: 0 });
+      }
       if (isFull()) isFull = yield;
     }
   }

@@ -41,9 +41,9 @@
  */
 export { KeyBatch, batchKeysMax } from "./key_batch.ts";
 export { type KeyLocation, KeyTable, lowerBound, upperBound } from "./key_table.ts";
-export type { Extent, LargeValues, ValueStorage } from "./large_values.ts";
+export type { Extent, LargeValues, ValueRepairs, ValueStorage } from "./large_values.ts";
 export { ValueCache } from "./value_cache.ts";
-export { holesOf, type ValueLoad, type ValueReference, writeHole } from "./value_load.ts";
+export { holesOf, type StoredValue, type ValueLoad, type ValueReference, writeHole } from "./value_load.ts";
 export { PrefetchBatch } from "./prefetch_batch.ts";
 export { prefetchFor } from "./command_prefetch.ts";
 export { type OrderedKeys, compareStrings, newOrderedKeys, orderedKeysOf, scanUnion } from "./ordered_keys.ts";

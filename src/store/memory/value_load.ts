@@ -6,19 +6,35 @@ import type { CorruptError } from "../../lib/errors.ts";
 import { release } from "../../lib/release.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import { ReadyListeners, type Waiting } from "../../lib/waiting.ts";
-import type { SegmentPosition, SegmentRange, Segments } from "../../storage/mod.ts";
+import type { SegmentRange, Segments } from "../../storage/mod.ts";
 
 /** A value in a segment, with its CRC-32. */
 export interface ValueReference extends SegmentRange {
   readonly checksum: number;
 }
 
-export interface ValueRequest extends ValueReference {
+/** A reference with what identifies the value on other replicas. */
+export interface StoredValue extends ValueReference {
+  readonly revision: number;
+  /** The extent that had this position when the value was requested; 0 if it is not known. */
+  readonly extent: number;
+}
+
+export interface ValueRequest extends StoredValue {
   /** Receives the checked value, which is valid during the call. */
   readonly onLoaded?: ((value: Uint8Array) => void) | undefined;
 }
 
 export type ValueHole = ValueRequest & Hole;
+
+export interface LoadPorts {
+  readonly segments: Segments;
+  /** Obtains the checked bytes of a value that failed its check; null if it cannot. */
+  readonly recover: (value: StoredValue, isMissing: boolean, done: (bytes: Uint8Array | null) => void) => void;
+  /** Whether to read the remaining values after one could not be recovered. */
+  readonly continuesAfterError: boolean;
+  readonly onEnd: () => void;
+}
 
 /** Values that one system call reads. */
 interface Run {
@@ -33,10 +49,10 @@ const runBytesMax = 256 * 1024;
 const runsInFlightMax = 8;
 
 export class ValueLoad implements Waiting {
-  /** Set if a value is missing or does not match its checksum. Its hole then stays, so the writer cannot be read. */
+  /** Set if a corrupt value could not be recovered. Its hole then stays, so the writer cannot be read. */
   error: CorruptError | null = null;
-  /** The value that `error` refers to. */
-  failed: SegmentPosition | null = null;
+  /** The number of such values. */
+  failedCount = 0;
   /** Whether reads are in flight. A disk may also respond before the constructor returns. */
   isWaiting = true;
   private readonly runs: Run[];
@@ -46,10 +62,9 @@ export class ValueLoad implements Waiting {
 
   /** The segments of `holes` must exist until `onEnd` is called. */
   constructor(
-    private readonly segments: Segments,
     private readonly target: ByteWriter | null,
     holes: ValueHole[],
-    private readonly onEnd: (load: ValueLoad) => void,
+    private readonly ports: LoadPorts,
   ) {
     this.runs = runsOf(holes).reverse();
     this.startRuns();
@@ -62,14 +77,14 @@ export class ValueLoad implements Waiting {
   private startRuns(): void {
     if (this.isStarting) return;
     this.isStarting = true;
-    while (this.inFlight < pageSize(runsInFlightMax) && this.error === null) {
+    while (this.inFlight < pageSize(runsInFlightMax) && (this.error === null || this.ports.continuesAfterError)) {
       const run = this.runs.pop();
       if (run === undefined) break;
       this.inFlight++;
-      this.segments.load(run.range, (bytes) => {
+      this.ports.segments.load(run.range, (bytes) => {
         assert(this.inFlight > 0, "more reads ended than began");
-        this.inFlight--;
         this.fill(run, bytes);
+        this.inFlight--;
         this.startRuns();
       });
     }
@@ -78,32 +93,48 @@ export class ValueLoad implements Waiting {
     assert(this.isWaiting, "a load ended twice");
     assert(this.error !== null || this.target?.hasHoles !== true, "a load succeeded but left a hole");
     this.isWaiting = false;
-    this.onEnd(this);
+    this.ports.onEnd();
     this.listeners.resume();
   }
 
   private fill({ range, holes }: Run, bytes: Uint8Array | null): void {
     assert(bytes === null || bytes.length === range.length, "a read returned a part of its range");
     for (const hole of holes) {
-      const { offset, length, checksum, onLoaded } = hole;
+      const { offset, length, checksum } = hole;
       assert(offset >= range.offset, "a value begins before the range that was read");
       assert(offset + length <= range.offset + range.length, "a value ends after the range that was read");
       const value = bytes?.subarray(offset - range.offset, offset - range.offset + length);
-      if (value === undefined || crc32(value) !== checksum) {
-        this.failed ??= { segment: range.segment, offset };
-        this.error ??= this.segments.corruptionOf("the value", this.failed, value === undefined);
-        continue;
-      }
-      this.target?.fillHole(hole, value);
-      onLoaded?.(value);
+      if (value !== undefined && crc32(value) === checksum) this.fillHole(hole, value);
+      else this.recover(hole, value === undefined);
     }
     if (bytes !== null) release(bytes);
+  }
+
+  private recover(hole: ValueHole, isMissing: boolean): void {
+    this.inFlight++;
+    this.ports.recover(hole, isMissing, (value) => {
+      if (value === null) {
+        this.failedCount++;
+        this.error ??= this.ports.segments.corruptionOf("the value", hole, isMissing);
+      } else {
+        assert(crc32(value) === hole.checksum, "a recovered value does not match its checksum");
+        this.fillHole(hole, value);
+      }
+      this.inFlight--;
+      this.startRuns();
+    });
+  }
+
+  private fillHole(hole: ValueHole, value: Uint8Array): void {
+    this.target?.fillHole(hole, value);
+    hole.onLoaded?.(value);
   }
 }
 
 /** Appends a hole for a value on disk. */
-export function writeHole(writer: ByteWriter, { segment, offset, length, checksum, onLoaded }: ValueRequest): void {
-  const hole: ValueHole = { at: writer.length, segment, offset, length, checksum, onLoaded };
+export function writeHole(writer: ByteWriter, request: ValueRequest): void {
+  const { segment, offset, length, checksum, revision, extent, onLoaded } = request;
+  const hole: ValueHole = { at: writer.length, segment, offset, length, checksum, revision, extent, onLoaded };
   writer.hole(hole);
 }
 

@@ -1,4 +1,4 @@
-/** The routes that show and change the cluster: members, leadership, the feature level, compaction and backups. */
+/** The routes that show and change the cluster: members, leadership, the feature level, compaction, files and backups. */
 import { routeHandlers } from "../request/handlers.ts";
 import { authorize } from "../../../service/call.ts";
 import { groupZero } from "../../../service/group.ts";
@@ -8,6 +8,7 @@ import { ownSpaceVoters } from "../../../service/spaces/space_voters.ts";
 import { memberNameOf } from "../../../service/cluster/member_record.ts";
 import { changeMembers, type MemberChange } from "../../../service/cluster/members.ts";
 import { transferLeadership } from "../../../service/cluster/leadership.ts";
+import { eraseDeleted, scrubNodes } from "../../../service/cluster/file_tasks.ts";
 import { compactHistory } from "../../../service/keys/compaction.ts";
 import { agreeOnLevel } from "../../../service/cluster/level.ts";
 import { backupStatus } from "../../../service/backup/schedule.ts";
@@ -39,6 +40,8 @@ export const clusterHandlers = routeHandlers({
   },
   "POST /v1/leader/transfer": (exchange, { body }) => transferLeadership(exchange, body.to ?? null),
   "POST /v1/compact": (exchange, { body }) => compactHistory(exchange, body.revision),
+  "POST /v1/erase": (exchange, { body }) => eraseDeleted(exchange, body),
+  "POST /v1/scrub": (exchange, { body }) => scrubNodes(exchange, body),
   async "POST /v1/level"(exchange, { body: { level } }) {
     await agreeOnLevel(exchange, level);
     return { agreed: Math.max(level, exchange.context.node.view(groupZero).level) };

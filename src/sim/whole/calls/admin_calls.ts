@@ -83,6 +83,8 @@ export const adminRouteCalls = {
     plainRoute(draw, "PATCH /v1/spaces/{space}", { name: temporarySpace, body: { quota_bytes: 1 } }),
   "DELETE /v1/spaces/{space}": (draw) => plainRoute(draw, "DELETE /v1/spaces/{space}", { name: temporarySpace }),
   "POST /v1/members": (draw) => plainRoute(draw, "POST /v1/members", { body: { remove: draw.host.id, plan: true } }),
+  "POST /v1/scrub": (draw) => ({ ...plainRoute(draw, "POST /v1/scrub", { body: {} }), isStale: true }),
+  "POST /v1/erase": (draw) => plainRoute(draw, "POST /v1/erase", { body: {} }),
   "POST /v1/level": (draw) => ({
     ...plainRoute(draw, "POST /v1/level", { body: { level: draw.random.integer(1, supportedLevel) } }),
     isStale: true,

@@ -85,6 +85,10 @@ export const adminMethodCalls: Readonly<Record<keyof Admin, CallDraw>> = {
       agreed: (agreed: number) => agreed >= level,
     });
   },
+  scrub: (draw) =>
+    returning(draw, "POST /v1/scrub", (admin) => admin.scrub({ timeoutMs: 1000 }), { nodes: Array.isArray }),
+  erase: (draw) =>
+    returning(draw, "POST /v1/erase", (admin) => admin.erase({ timeoutMs: 1000 }), { nodes: Array.isArray }),
   spaces: (draw) =>
     returning(draw, "GET /v1/spaces", (admin) => admin.spaces(), { spaces: { 0: { name: defaultSpace, id: 0 } } }),
   space(draw) {

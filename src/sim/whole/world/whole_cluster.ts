@@ -22,6 +22,7 @@ import type { Store, ValueCache } from "../../../store/mod.ts";
 import { check } from "../../run/violation.ts";
 import type { TargetFault } from "./backup_target.ts";
 import { LeaseTimes } from "../checks/lease_times.ts";
+import type { ScrubTimes } from "./whole_node.ts";
 import type { EtcdOptions } from "../../../protocols/etcd/mod.ts";
 import type { Rpc } from "../../../protocols/etcd/rpc.ts";
 import { Mix } from "../plan.ts";
@@ -48,6 +49,7 @@ export class WholeCluster extends Cluster {
   /** Set if the reference stores follow the logs. Tests leave them out, because they model only small stores. */
   leaseTimes: LeaseTimes | null = null;
   etcdOptions: EtcdOptions = {};
+  scrubTimes: ScrubTimes | null = this.plan.faults.has("segment-rot") ? { intervalMs: 3000, startDelayMs: 200 } : null;
   /** By `Service/Method`, once a node has started. */
   readonly etcdMethods = new Map<string, Rpc>();
   readonly clients: ClientMachine[] = [];

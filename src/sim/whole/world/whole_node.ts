@@ -25,9 +25,12 @@ import type { Cluster } from "../../world/cluster.ts";
 import { type TargetWorld, memoryTarget } from "./backup_target.ts";
 import type { TokenExpiry } from "../../../service/access/sliding_tokens.ts";
 import type { Quarantine } from "../../../storage/mod.ts";
+import type { ScrubRecord, ScrubSchedule } from "../../../store/groups/mod.ts";
 import type { ValueCache } from "../../../store/mod.ts";
 import type { Rpc } from "../../../protocols/etcd/rpc.ts";
 import { etcdMethodName } from "../coverage.ts";
+
+export type ScrubTimes = Pick<ScrubSchedule, "intervalMs" | "startDelayMs">;
 
 /** What survives a restart besides the disk, and the faults of a machine that only the service notices. */
 export interface MachineState {
@@ -47,6 +50,7 @@ export interface MachineState {
   /** The group whose entries do not arrive. */
   laggingGroup?: number | undefined;
   quarantine?: Quarantine;
+  scrub?: ScrubRecord;
   tokenExpiries?: readonly TokenExpiry[];
 }
 
@@ -67,6 +71,8 @@ interface NodeWorld extends Pick<Cluster, "plan">, TargetWorld {
   readonly serviceLimits: Partial<ServiceLimits>;
   readonly sockets: Sockets;
   readonly etcdOptions: EtcdOptions;
+  /** Null if nodes scrub only on request. */
+  readonly scrubTimes: ScrubTimes | null;
   readonly etcdMethods: Map<string, Rpc>;
   newSecurity(host: Host, logger: Logger): SimSecurity | null;
   stateOf(host: Host): MachineState;
@@ -116,9 +122,14 @@ export class WholeNode {
     };
     const acceptsConnections = (address: string): Promise<boolean> =>
       Promise.resolve(servers.some(({ id, replicate }) => replicate === address && cluster.areConnected(host.id, id)));
+    const scrubSchedule = cluster.scrubTimes && {
+      ...cluster.scrubTimes,
+      record: machine.scrub ?? { last: null, running: null },
+      save: (record: ScrubRecord) => void (machine.scrub = structuredClone(record)),
+    };
     const assembly: Assembly = {
       config: { ...config, ...own, ...(this.security !== null && { transportKind: "tcp" }) },
-      ports: { ...ports, transport: peerPort, wallTime },
+      ports: { ...ports, transport: peerPort, wallTime, ...(scrubSchedule && { scrubSchedule }) },
       health: { ...healthOf(machine, cache), process: random.integer(1, 2 ** 30) },
       founding: cluster.plan.faults.has("levels") ? null : { acceptsConnections },
     };

@@ -1,0 +1,159 @@
+/**
+ * Runs a scrub or an erasure on several nodes. Both can outlast a request, so each has an id under which the caller
+ * continues to wait.
+ */
+import { requestOf } from "../../api/build_request.ts";
+import type { Json } from "../../api/types.ts";
+import { written } from "../../lib/byte_writer.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { within } from "../../lib/sleep.ts";
+import type { NodeId } from "../../raft/mod.ts";
+import { memberIds } from "../../api/cluster_view.ts";
+import { catchInternalErrors } from "../../net/http/failure_boundary.ts";
+import { randomHex } from "../../runtime/platform.ts";
+import { featureLevels, readResult, writeEvict } from "../../wire/mod.ts";
+import { awaitApplied, type Call, remainingMs, submitHere } from "../call.ts";
+import { groupZero } from "../group.ts";
+import { nodeTimeoutMs } from "../limits.ts";
+import { operation, requireLeader } from "../operation.ts";
+import { agreeOnLevel } from "./level.ts";
+
+type FileTask = Json<"fileTask">;
+type TaskResult = Json<"fileTaskResult">;
+type NodeResult = TaskResult["nodes"][number];
+
+/** A member that Raft reports as inactive is probably down. */
+const inactiveTimeoutMs = 1000;
+
+export const scrubNodes = operation<FileTask, TaskResult>({
+  action: "scrub",
+  need: "root",
+  async run(call, { id = newTaskId(call), local = false }) {
+    const { node } = call.context;
+    return { nodes: await scrubOn(call, local ? [node.id] : memberIds(node.status(groupZero).members), id) };
+  },
+});
+
+/**
+ * Scrubs the members that will remain after a removal, while those that leave can still supply values (rule V8). Returns
+ * the members that may have a corrupt copy. Waits for a third of the remaining time, because the removal needs the rest.
+ */
+export async function verifyRemaining(
+  call: Call,
+  remaining: readonly NodeId[],
+): Promise<NonNullable<Json<"memberChangeResult">["unverified"]>> {
+  const deadline = call.context.clock.now() + remainingMs(call) / 3;
+  const results = await scrubOn({ ...call, deadline }, remaining, newTaskId(call));
+  return results.flatMap(({ id, state, reason = "its scrub has not finished in time" }) =>
+    state === "done" ? [] : { id, reason },
+  );
+}
+
+function scrubOn(call: Call, ids: readonly NodeId[], id: string): Promise<readonly NodeResult[]> {
+  const { node } = call.context;
+  return onNodes(call, ids, { route: "POST /v1/scrub", id }, (done) =>
+    node.integrity.scrub(id, (pass) =>
+      done(
+        pass.unrepaired === 0
+          ? { state: "done", pass }
+          : { state: "failed", reason: "it has corrupt data that it could not repair", pass },
+      ),
+    ),
+  );
+}
+
+/** The caller compacts the history first. */
+export function eraseDeleted(call: Call, { id = newTaskId(call), local = false }: FileTask): Promise<TaskResult> {
+  return local ? eraseHere(call, id) : eraseEverywhere(call, id);
+}
+
+const eraseEverywhere = operation<string, TaskResult>({
+  action: "erase",
+  need: "root",
+  audit: () => ({ event: "erase" }),
+  forward: (id) => requestOf("POST /v1/erase", { body: { id } }),
+  async run(call, id) {
+    const { node, group } = call.context;
+    requireLeader(call);
+    if (!node.integrity.hasErasure(group, id)) {
+      await agreeOnLevel(call, featureLevels.eviction);
+      await awaitApplied(call);
+      // The stored response of a transaction holds the values that it has read.
+      await submitHere(call, written(writeEvict, node.lastStoredResponse(group)), readResult);
+    }
+    return { nodes: await eraseOn(call, memberIds(node.status(group).members), id) };
+  },
+});
+
+const eraseHere = operation<string, TaskResult>({
+  action: "erase",
+  need: "root",
+  async run(call, id) {
+    const { node, group } = call.context;
+    if (!node.integrity.hasErasure(group, id)) await awaitApplied(call); // the compaction may not have arrived yet
+    return { nodes: await eraseOn(call, [node.id], id) };
+  },
+});
+
+/**
+ * Erases on this node, for etcd's Defragment. That call needs no quorum and has always succeeded, so the erasure continues
+ * in the background after half of the remaining time, and only logs a failure.
+ */
+export async function eraseIfPossible(call: Call): Promise<void> {
+  const { node, group, clock } = call.context;
+  if (!node.hosts(group)) return;
+  const deadline = clock.now() + remainingMs(call) / 2;
+  await awaitApplied({ ...call, deadline: Math.min(deadline, clock.now() + inactiveTimeoutMs) }).catch(
+    (error: unknown) => {
+      if (!(error instanceof ProaError)) throw error;
+    },
+  );
+  await eraseOn({ ...call, deadline }, [node.id], newTaskId(call));
+}
+
+function eraseOn(call: Call, ids: readonly NodeId[], id: string): Promise<readonly NodeResult[]> {
+  const { node, group } = call.context;
+  return onNodes(call, ids, { route: "POST /v1/erase", id }, (done) =>
+    node.integrity.erase(group, id, (reason) =>
+      done(reason === null ? { state: "done" } : { state: "failed", reason }),
+    ),
+  );
+}
+
+/** `runHere` starts the task on this node. Resolves shortly before the deadline of the call, at the latest. */
+function onNodes(
+  call: Call,
+  ids: readonly NodeId[],
+  task: { readonly route: "POST /v1/scrub" | "POST /v1/erase"; readonly id: string },
+  runHere: (done: (result: Omit<NodeResult, "id">) => void) => void,
+): Promise<readonly NodeResult[]> {
+  const { node, clock, router, space } = call.context;
+  const waitMs = nodeTimeoutMs(remainingMs(call));
+  const { peers } = node.status(groupZero);
+  const resultOf = async (id: NodeId): Promise<NodeResult> => {
+    if (id === node.id) {
+      const result = await within<Omit<NodeResult, "id">>(clock, waitMs, (done) => runHere(catchInternalErrors(done)));
+      return { id, ...(result ?? { state: "running" }) };
+    }
+    const server = node.servers.find((other) => other.id === id);
+    if (server === undefined) return { id, state: "failed", reason: "its address is not known" };
+    const isInactive = peers.some((peer) => peer.id === id && !peer.active);
+    const timeoutMs = Math.ceil(isInactive ? Math.min(waitMs, inactiveTimeoutMs) : waitMs);
+    // The peer responds early, so that a distant or busy node that is still working is not taken for a silent one.
+    const headers = { "x-proa-timeout-ms": String(Math.ceil(0.75 * timeoutMs)) };
+    const input = { body: { id: task.id, local: true }, headers };
+    const { value, failure, error } = await router.http.call(server, task.route, input, { timeoutMs, space });
+    const isOlderBuild = error?.code === "NOT_FOUND" || error?.code === "INVALID_REQUEST";
+    const reason = isOlderBuild
+      ? "it runs an older build"
+      : error === null
+        ? `it does not respond: ${failure}`
+        : error.message;
+    return value?.nodes.find((result) => result.id === id) ?? { id, state: "failed", reason };
+  };
+  return Promise.all(ids.toSorted((a, b) => a - b).map(resultOf));
+}
+
+function newTaskId({ context: { platform } }: Call): string {
+  return randomHex(platform, 12);
+}

@@ -1,0 +1,79 @@
+/** Verifies and repairs the stored entries of a running node, in the log and in segments. Does not obtain the copies. */
+import { entryChecksum } from "../lib/checksum.ts";
+import { release } from "../lib/release.ts";
+import type { Entry, GroupId, Index } from "../raft/mod.ts";
+import { fittingEntries, payloadRangeOf } from "./payload_reference.ts";
+import { afterCalls, type SegmentStore } from "./segments.ts";
+import { databaseFile } from "./sqlite_database.ts";
+import type { EntryRange, RepairableLog } from "./storage.ts";
+
+/** The result of verifying the first entries of a range. */
+export interface VerifiedEntries {
+  /** The last entry that was read. */
+  readonly lastIndex: Index;
+  readonly bytes: number;
+  readonly corrupt: readonly Index[];
+}
+
+export class LogRepairs {
+  constructor(
+    private readonly log: RepairableLog,
+    private readonly segments: SegmentStore,
+  ) {}
+
+  /** Reads at least the first entry of `range`, which must be durable. May call `done` before it returns. */
+  verify(group: GroupId, range: EntryRange, done: (result: VerifiedEntries) => void): void {
+    const segments = this.segments.of(group);
+    const entries = fittingEntries(this.log.intactEntries(group, range), range.bytesMax);
+    const corrupt = entries.length === 0 ? [range.from] : [];
+    const bytes = entries.reduce((sum, entry) => sum + (payloadRangeOf(entry) ?? entry.payload).length, 0);
+    const releaseSegments = segments.hold();
+    const onVerified = afterCalls(entries.length, () => {
+      releaseSegments();
+      done({ lastIndex: entries.at(-1)?.index ?? range.from, bytes, corrupt });
+    });
+    for (const entry of entries) {
+      const stored = payloadRangeOf(entry);
+      if (stored === null) onVerified();
+      else
+        segments.load(stored, (payload) => {
+          if (payload === null || entryChecksum({ ...entry, payload }) !== stored.checksum) corrupt.push(entry.index);
+          if (payload !== null) release(payload);
+          onVerified();
+        });
+    }
+  }
+
+  /** Names a durable entry and its file. */
+  locationOf(group: GroupId, index: Index): string {
+    const range = this.rangeOf(group, index);
+    if (range === null) return `log entry ${index} in ${databaseFile}`;
+    return `log entry ${index} at offset ${range.offset} of ${this.segments.of(group).nameOf(range.segment)}`;
+  }
+
+  /** Replaces a durable entry by its verified copy. `done` receives whether the entry is intact now. */
+  restore(group: GroupId, entry: Entry, done: (isRestored: boolean) => void): void {
+    const range = this.rangeOf(group, entry.index);
+    if (range === null) return done(this.log.rewrite(group, entry) && this.rowOf(group, entry.index) !== undefined);
+    if (range.checksum !== entry.checksum || range.length !== entry.payload.length) return done(false);
+    this.segments.of(group).restore(range, entry.payload, done);
+  }
+
+  verifyState(group: GroupId): ReturnType<RepairableLog["verifyState"]> {
+    return this.log.verifyState(group);
+  }
+
+  purge(): void {
+    this.log.purge();
+  }
+
+  /** Null if the row has its own payload, or is corrupt. */
+  private rangeOf(group: GroupId, index: Index): ReturnType<typeof payloadRangeOf> {
+    const row = this.rowOf(group, index);
+    return row === undefined ? null : payloadRangeOf(row);
+  }
+
+  private rowOf(group: GroupId, index: Index): Entry | undefined {
+    return this.log.intactEntries(group, { from: index, to: index, bytesMax: 1 })[0];
+  }
+}

@@ -1,0 +1,136 @@
+/** Asks the other members of a group for one value or entry, one member after another, so that it is transferred once. */
+import { crc32 } from "../../../lib/checksum.ts";
+import { encode } from "../../../lib/codec.ts";
+import { RingQueue } from "../../../lib/ring_queue.ts";
+import { membersOf, type Millis, type NodeId } from "../../../raft/mod.ts";
+import { type CopyItem, type CopyPayload, copyPayload } from "../../../wire/mod.ts";
+import type { IntegrityPorts, Replica } from "./ports.ts";
+
+export type Fetched =
+  | (Pick<CopyPayload, "bytes" | "entryKind"> & { readonly from: NodeId })
+  /** `mayAppear`: a member that is silent or behind may supply the item later, and none has compacted it. */
+  | { readonly from: null; readonly mayAppear: boolean };
+
+interface Search {
+  readonly replica: Replica;
+  readonly item: CopyItem;
+  readonly done: (fetched: Fetched) => void;
+  /** The members that have no intact copy, and will not get one from the log. */
+  readonly refusals: Map<NodeId, "corrupt" | "compacted">;
+  /** The members to ask in this round. */
+  remaining: NodeId[];
+  asked: NodeId | null;
+  rounds: number;
+  cancelTimer: () => void;
+}
+
+/** Bounds the memory of the responses in flight. */
+const activeMax = 4;
+/** A request may be lost, and a follower may need a moment to apply the value. */
+const roundsMax = 3;
+/** A response gets an election timeout, and the time that its bytes take at this rate. */
+const bytesPerMsMin = 1024;
+
+export class CopyFetcher {
+  /** The size of all copies that have arrived. */
+  receivedBytes = 0;
+  private readonly active = new Set<Search>();
+  private readonly queued = new RingQueue<Search>();
+  /** When each peer last failed to respond. */
+  private readonly silentAt = new Map<NodeId, Millis>();
+
+  constructor(private readonly ports: IntegrityPorts) {}
+
+  /** A value that `done` receives matches its checksum. Its bytes belong to the caller. */
+  fetch(replica: Replica, item: CopyItem, done: Search["done"]): void {
+    const cancelTimer = (): void => undefined;
+    this.queued.push({ replica, item, done, refusals: new Map(), remaining: [], asked: null, rounds: 0, cancelTimer });
+    this.startQueued();
+  }
+
+  /** A late copy counts too. */
+  onResponse(replica: Replica, from: NodeId, { item, status, entryKind, bytes }: CopyPayload): void {
+    this.silentAt.delete(from);
+    this.receivedBytes += bytes.length;
+    const isIntact = item.kind === "entry" || (bytes.length === item.length && crc32(bytes) === item.checksum);
+    for (const search of [...this.active]) {
+      if (search.replica !== replica || !isSameItem(search.item, item) || !this.active.has(search)) continue;
+      if (status === "copy" && isIntact) this.end(search, { from, entryKind, bytes: new Uint8Array(bytes) });
+      else {
+        if (status !== "behind") search.refusals.set(from, status === "compacted" ? status : "corrupt");
+        if (search.asked === from) this.askNext(search);
+      }
+    }
+  }
+
+  stop(): void {
+    for (const search of this.active) search.cancelTimer();
+    this.active.clear();
+    while (this.queued.length > 0) this.queued.shift();
+  }
+
+  private startQueued(): void {
+    while (this.active.size < activeMax) {
+      const search = this.queued.shift();
+      if (search === undefined) return;
+      this.active.add(search);
+      this.after(search, 0, () => this.startRound(search));
+    }
+  }
+
+  private startRound(search: Search): void {
+    const { transport } = this.ports;
+    const silentAt = (id: NodeId): Millis => this.silentAt.get(id) ?? 0;
+    search.rounds++;
+    search.remaining = candidatesOf(search).toSorted(
+      (a, b) => Number(transport.connected(b)) - Number(transport.connected(a)) || silentAt(a) - silentAt(b),
+    );
+    this.askNext(search);
+  }
+
+  private askNext(search: Search): void {
+    const { clock, transport, electionTimeoutMs } = this.ports;
+    const { replica, item } = search;
+    const to = replica.isStopped ? null : (search.remaining.shift() ?? null);
+    search.asked = to;
+    if (to === null) return this.endRound(search);
+    const payload = encode(copyPayload, { status: "request", item, entryKind: "commands", bytes: new Uint8Array(0) });
+    transport.send([{ kind: "Copy", ...replica.group.raft.view.envelope(to), payload }]);
+    const transferMs = item.kind === "value" ? item.length / bytesPerMsMin : electionTimeoutMs;
+    this.after(search, transport.connected(to) ? electionTimeoutMs + transferMs : electionTimeoutMs / 4, () => {
+      this.silentAt.set(to, clock.now());
+      this.askNext(search);
+    });
+  }
+
+  private endRound(search: Search): void {
+    const hasCandidates = !search.replica.isStopped && candidatesOf(search).length > 0;
+    if (hasCandidates && search.rounds < roundsMax)
+      return this.after(search, this.ports.electionTimeoutMs / 4, () => this.startRound(search));
+    this.end(search, { from: null, mayAppear: hasCandidates && ![...search.refusals.values()].includes("compacted") });
+  }
+
+  private end(search: Search, fetched: Fetched): void {
+    search.cancelTimer();
+    this.active.delete(search);
+    search.done(fetched);
+    this.startQueued();
+  }
+
+  private after(search: Search, delayMs: Millis, callback: () => void): void {
+    const { clock } = this.ports;
+    search.cancelTimer();
+    search.cancelTimer = clock.at(clock.now() + delayMs, callback);
+  }
+}
+
+/** Learners count, so a sole voter can be repaired by its standby, and a cluster by a member that is leaving. */
+function candidatesOf({ replica, refusals }: Search): readonly NodeId[] {
+  const { membership, id } = replica.group.raft.view;
+  return membersOf(membership).filter((member) => member !== id && !refusals.has(member));
+}
+
+function isSameItem(a: CopyItem, b: CopyItem): boolean {
+  if (a.kind === "entry") return b.kind === "entry" && a.index === b.index && a.term === b.term;
+  return b.kind === "value" && a.revision === b.revision && a.length === b.length && a.checksum === b.checksum;
+}

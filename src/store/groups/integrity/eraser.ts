@@ -1,0 +1,121 @@
+/**
+ * Rewrites the files of a node, so that none holds a version that was compacted before the erasure began. Such a version
+ * can remain in a log entry, in a free page of the database, in a snapshot, or between the live values of a segment.
+ */
+import type { GroupId } from "../../../raft/mod.ts";
+import { parseSnapshotName } from "../../../storage/snapshots.ts";
+import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
+import { type BackgroundSteps, pollMs, runSteps, whileHosted } from "./steps.ts";
+
+/** Receives why the erasure has failed, or null. */
+export type OnErased = (problem: string | null) => void;
+
+/** A reader of an old file, such as a slow transfer, is awaited for this many election timeouts. */
+const readerTimeouts = 60;
+
+export class Eraser {
+  private groups = new Set<GroupId>();
+  private waiting: OnErased[] = [];
+  private cancel: () => void = () => undefined;
+
+  constructor(private readonly ports: IntegrityPorts) {}
+
+  /** Begins again if an erasure is running, because more may have been compacted. Finished segments are not copied twice. */
+  erase(group: GroupId, done: OnErased): void {
+    this.groups.add(group);
+    this.waiting.push(done);
+    this.cancel();
+    this.cancel = runSteps(this.ports.clock, this.run());
+  }
+
+  stop(): void {
+    this.cancel();
+  }
+
+  private *run(): BackgroundSteps {
+    const { ports } = this;
+    const problems: string[] = [];
+    for (const replica of [...ports.groups().all].filter(({ id }) => this.groups.has(id))) {
+      const problem = yield* whileHosted(replica, eraseReplica(replica, ports));
+      if (problem !== null) problems.push(`${problem} in space ${spaceNameOf(replica, ports)}`);
+    }
+    // The purge copies the entries of all groups in memory, and blocks meanwhile.
+    for (const replica of [...ports.groups().all].filter(hasLongLog))
+      yield* whileHosted(replica, replaceLog(replica, ports));
+    ports.storage.repairs?.purge();
+    const [problem = null] = problems;
+    if (problem === null) ports.logger.log("info", "deleted data erased");
+    else ports.logger.log("error", "deleted data not erased", { reason: problem });
+    const { waiting } = this;
+    this.groups = new Set();
+    this.waiting = [];
+    this.cancel = () => undefined; // a generator cannot abandon itself
+    for (const done of waiting) done(problem);
+  }
+}
+
+/** Returns what has prevented the erasure, or null. */
+function* eraseReplica(replica: Replica, ports: IntegrityPorts): BackgroundSteps<string | null> {
+  const { machine, snapshotter } = replica.group;
+  const { store } = machine;
+  const timeoutMs = readerTimeouts * ports.electionTimeoutMs;
+  // A compacted version stays live while a watcher, a backup or a snapshot reads it, and would be copied like any other.
+  for (const deadline = ports.clock.now() + timeoutMs; ; yield pollMs) {
+    if (store.retained.bytes > 0) machine.retention.releaseAll(ports.clock.now());
+    if (!store.isApplying && store.retained.bytes === 0 && store.memory.viewCount === 0) break;
+    if (ports.clock.now() > deadline) return "a backup or a long read still holds the old state";
+    ports.wake(replica);
+  }
+  const { files, appliedIndex } = store;
+  const segments = files?.large.storage.segments;
+  const liveBytesOf = (segment: number): number => store.files?.large.liveBytes.get(segment) ?? 0;
+  segments?.seal();
+  const withGarbage = segments?.all().filter(({ number, bytes }) => liveBytesOf(number) < bytes) ?? [];
+  const condemned = new Set(withGarbage.map(({ number }) => number));
+  files?.reclaimer.condemn(condemned);
+  const isOld = (name: string): boolean => (parseSnapshotName(name)?.index ?? 0) < appliedIndex;
+  const remainingSegments = (): readonly number[] =>
+    segments?.all().flatMap(({ number }) => (condemned.has(number) ? number : [])) ?? [];
+  const isRemoving = (): boolean => segments?.isDeleting === true || ports.snapshots.isRemoving === true;
+  // The first snapshot frees the segments from the log, and the second from the checkpoint.
+  for (let attempt = 0; attempt < readerTimeouts; attempt++) {
+    if (attempt > 1) yield ports.electionTimeoutMs;
+    if (!(yield* replaceLog(replica, ports))) return "no snapshot could be written";
+    if (remainingSegments().length === 0 && !ports.snapshots.listOf(replica.id).some(isOld)) {
+      for (const deadline = ports.clock.now() + timeoutMs; isRemoving() && ports.clock.now() < deadline;) yield pollMs;
+      return isRemoving() ? "a transfer still reads the old files" : null;
+    }
+    const isCopying = (): boolean =>
+      segments?.settled().some(({ number }) => condemned.has(number) && liveBytesOf(number) > 0) === true;
+    while (files !== null && store.files === files && isCopying() && !files.reclaimer.lacksDiskSpace) {
+      if (remainingSegments().some((number) => files.reclaimer.skipped.has(number)))
+        return "a corrupt value cannot be copied";
+      yield pollMs;
+    }
+    if (!snapshotter.hasRoom()) break;
+  }
+  const isDiskFull = files?.reclaimer.lacksDiskSpace === true || !snapshotter.hasRoom();
+  return isDiskFull ? "the disk has no room for the copies" : "the log or a transfer still needs the old files";
+}
+
+/** Takes a snapshot that replaces the applied log. Returns false if it cannot begin. */
+function* replaceLog(replica: Replica, ports: IntegrityPorts): BackgroundSteps<boolean> {
+  const { snapshotter } = replica.group;
+  let deadline = ports.clock.now() + readerTimeouts * ports.electionTimeoutMs;
+  snapshotter.force();
+  ports.wake(replica);
+  while (!snapshotter.isSettled) {
+    if (snapshotter.isTaking) deadline = ports.clock.now() + readerTimeouts * ports.electionTimeoutMs;
+    if (ports.clock.now() > deadline) return false;
+    yield pollMs;
+  }
+  return true;
+}
+
+/** The entries of a shorter log are not worth a snapshot. */
+const longLogEntries = 16;
+
+function hasLongLog({ group }: Replica): boolean {
+  const { appliedIndex, compacted } = group.raft.view.log;
+  return appliedIndex - compacted.index > longLogEntries;
+}

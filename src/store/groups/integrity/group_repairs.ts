@@ -1,0 +1,263 @@
+/**
+ * Replaces the corrupt values and entries of one replica, one by one, while it keeps serving (rule V7). The original bytes
+ * go back to their position, so neither the checkpoint nor the log changes, and no log entry is needed.
+ *
+ *     found                      source                         if there is none
+ *     a value                    the cache, or any member       reads of it fail, and the members are asked again
+ *     an applied entry           any member                     a local snapshot replaces the log
+ *     an entry still to apply    any member                     a snapshot from the leader replaces the state
+ *
+ * A file that is lost or cannot be written also needs a snapshot from the leader.
+ */
+import { crc32, entryChecksum } from "../../../lib/checksum.ts";
+import { displayKey } from "../../../lib/key_text.ts";
+import { mark } from "../../../lib/simulation.ts";
+import type { Index, Millis, NodeId } from "../../../raft/mod.ts";
+import { type CopyItem, featureLevels } from "../../../wire/mod.ts";
+import type { Extent, LargeValues, StoredValue, ValueRepairs } from "../../mod.ts";
+import type { CopyFetcher, Fetched } from "./copy_fetcher.ts";
+import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
+
+/** The repair of one value, which all of its readers share. */
+interface ValueRepair {
+  readonly large: LargeValues;
+  readonly value: StoredValue;
+  waiters: { readonly waitsForPeers: boolean; readonly done: (bytes: Uint8Array | null) => void }[];
+  isMissing: boolean;
+  readonly releaseSegment: () => void;
+}
+
+/** How many election timeouts pass before the members are asked again for the values that none had. */
+const retryTimeouts = 10;
+/** How many of those values one retry covers, and the log names. */
+const retriedValuesMax = 64;
+
+export class GroupRepairs implements ValueRepairs {
+  /** By position. */
+  private readonly values = new Map<string, ValueRepair>();
+  /** The entries that are being fetched, or that wait for a snapshot. */
+  private readonly entries = new Set<Index>();
+  private readonly timers = new Set<() => void>();
+  private isRetryScheduled = false;
+  private retryPosition = 0;
+
+  constructor(
+    private readonly replica: Replica,
+    private readonly ports: IntegrityPorts,
+    private readonly fetcher: CopyFetcher,
+    private readonly onRepaired: () => void,
+  ) {}
+
+  repair(...[large, value, { waitsForPeers }, done]: Parameters<ValueRepairs["repair"]>): void {
+    const running = this.values.get(keyOf(value));
+    if (running !== undefined) return void running.waiters.push({ waitsForPeers, done });
+    const { segments } = large.storage;
+    const releaseSegment = segments.hold([value]);
+    const repair = { large, value, waiters: [{ waitsForPeers, done }], isMissing: false, releaseSegment };
+    this.values.set(keyOf(value), repair);
+    // The read may have failed at a neighbouring value, or have begun before an earlier repair.
+    segments.load(value, (bytes) => {
+      if (bytes !== null && crc32(bytes) === value.checksum) return this.endValue(repair, bytes);
+      repair.isMissing = bytes === null;
+      const extent = large.extentAt(value);
+      const cached = extent !== 0 && large.isCached(extent) ? large.cachedValueOf(extent).slice() : null;
+      if (cached !== null && crc32(cached) === value.checksum) this.restoreValue(repair, cached, "memory");
+      else this.fetchValue(repair);
+    });
+  }
+
+  /** Starts a repair, unless one has run already. A peer that asks again would otherwise cause an endless exchange. */
+  onCorruptValue(large: LargeValues, extent: Extent): void {
+    if (large === this.large && !large.corrupt.has(extent)) large.verify([extent]);
+  }
+
+  /** Call it after each turn of the group. */
+  afterTurn(): void {
+    const { corrupt } = this.replica.group.raft.view.log;
+    if (corrupt.length + this.entries.size > 0) {
+      for (const index of this.entries) if (!corrupt.includes(index)) this.entries.delete(index);
+      for (const index of corrupt) if (!this.entries.has(index)) this.fetchEntry(index);
+    }
+    if (this.isRetryScheduled || (this.large?.corrupt.size ?? 0) === 0) return;
+    this.isRetryScheduled = true;
+    this.after(retryTimeouts * this.ports.electionTimeoutMs, () => this.retryValues());
+  }
+
+  /** The replica has stopped. An entry that waits for a value is abandoned with it. */
+  stop(): void {
+    for (const cancel of this.timers) cancel();
+    this.timers.clear();
+    for (const repair of this.values.values()) if (repair.waiters.length > 0) this.fail(repair, { isFinal: true });
+  }
+
+  private get large(): LargeValues | undefined {
+    return this.replica.isStopped ? undefined : this.replica.group.machine.store.files?.large;
+  }
+
+  /** Compatibility (0.4.0): nodes know only the repair by a snapshot. */
+  private get canFetch(): boolean {
+    return this.ports.groups().zero.group.machine.store.level >= featureLevels.copies;
+  }
+
+  private fetch(item: CopyItem, done: (fetched: Fetched) => void): void {
+    if (this.canFetch) this.fetcher.fetch(this.replica, item, done);
+    else done({ from: null, mayAppear: false });
+  }
+
+  private fetchValue(repair: ValueRepair): void {
+    const { large, value } = repair;
+    const { revision, length, checksum } = value;
+    this.fetch({ kind: "value", revision, length, checksum }, (fetched) => {
+      if (this.replica.isStopped) return;
+      if (fetched.from !== null) return this.restoreValue(repair, fetched.bytes, fetched.from);
+      this.markCorrupt(repair);
+      if (!this.canFetch) this.requestTransfer(large, problemOf(repair));
+      this.fail(repair, { isFinal: !fetched.mayAppear || large !== this.large });
+    });
+  }
+
+  /** Unless the failure is final, an entry that needs the value keeps waiting. */
+  private fail(repair: ValueRepair, { isFinal }: { readonly isFinal: boolean }): void {
+    const failed = repair.waiters.filter(({ waitsForPeers }) => isFinal || !waitsForPeers);
+    if (failed.length === repair.waiters.length) return this.endValue(repair, null);
+    mark("repair: entry waits for a peer");
+    repair.waiters = repair.waiters.filter((waiter) => !failed.includes(waiter));
+    this.after(this.ports.electionTimeoutMs, () => this.fetchValue(repair));
+    for (const { done } of failed) done(null);
+  }
+
+  private markCorrupt({ large, value, isMissing }: ValueRepair): void {
+    const { files } = this.replica.group.machine.store;
+    const extent = files?.large === large ? large.extentAt(value) : 0;
+    if (files === null || extent === 0 || large.corrupt.has(extent)) return;
+    large.setCorrupt(extent, { isMissing });
+    if (this.canFetch && large.corrupt.size <= retriedValuesMax) {
+      const { key, revision } = files.versionOf(extent);
+      const fields = { space: spaceNameOf(this.replica, this.ports), key: displayKey(key), revision };
+      this.ports.logger.log("error", "value has no intact copy", fields);
+    }
+    this.ports.wake(this.replica);
+  }
+
+  private restoreValue(repair: ValueRepair, bytes: Uint8Array, source: NodeId | "memory"): void {
+    const { large, value } = repair;
+    if (this.replica.isStopped) return;
+    large.storage.segments.restore(value, bytes, (isRestored) => {
+      if (this.replica.isStopped) return;
+      if (isRestored) {
+        mark(source === "memory" ? "repair: value from memory" : "repair: value from a peer");
+        this.reportRepair("value repaired", problemOf(repair), source);
+      } else this.requestTransfer(large, problemOf(repair));
+      this.endValue(repair, bytes);
+    });
+  }
+
+  private endValue(repair: ValueRepair, bytes: Uint8Array | null): void {
+    const { large, value } = repair;
+    if (this.values.get(keyOf(value)) !== repair) return;
+    this.values.delete(keyOf(value));
+    const extent = bytes === null || large.corrupt.size === 0 ? 0 : large.extentAt(value);
+    if (extent !== 0 && !repair.isMissing) this.forgetCorrupt(large, extent);
+    for (const { done } of repair.waiters) done(bytes);
+    repair.releaseSegment();
+  }
+
+  private forgetCorrupt(large: LargeValues, extent: Extent): void {
+    if (large !== this.large || !large.corrupt.has(extent)) return;
+    large.setCorrupt(extent, null);
+    this.replica.group.machine.store.files?.reclaimer.retrySkipped();
+    this.ports.wake(this.replica);
+  }
+
+  /** Takes turns if there are many values. One that passes its check needs no repair any more, as after a disk error. */
+  private retryValues(): void {
+    const { large } = this;
+    const all = [...(large?.corrupt.keys() ?? [])];
+    if (this.retryPosition >= all.length) this.retryPosition = 0;
+    for (const extent of all.slice(this.retryPosition, (this.retryPosition += retriedValuesMax))) {
+      if (large?.corrupt.has(extent) !== true) continue;
+      const { segment, offset } = large.referenceOf(extent);
+      const load = large.verify([extent]);
+      const onChecked = (): void => {
+        const isSame = large.segmentOf(extent) === segment && large.offsetOf(extent) === offset;
+        if (load.error === null && isSame) this.forgetCorrupt(large, extent);
+      };
+      if (load.isWaiting) load.whenReady(onChecked);
+      else onChecked();
+    }
+    this.isRetryScheduled = false;
+    if (large !== undefined) this.ports.wake(this.replica);
+  }
+
+  private fetchEntry(index: Index): void {
+    const { replica, ports } = this;
+    const { raft } = replica.group;
+    const { log } = raft.view;
+    const { repairs } = ports.storage;
+    if (repairs === undefined || !log.corrupt.includes(index)) return;
+    this.entries.add(index);
+    const term = log.termAt(index);
+    const isCorrupt = (): boolean => !replica.isStopped && log.corrupt.includes(index) && log.matches({ index, term });
+    const problem = `${repairs.locationOf(replica.id, index)} is missing or corrupt`;
+    this.fetch({ kind: "entry", index, term }, (fetched) => {
+      if (!isCorrupt()) return void this.entries.delete(index);
+      if (fetched.from === null) return this.onEntryUnavailable(index, problem, fetched);
+      const copy = { index, term, kind: fetched.entryKind, payload: fetched.bytes };
+      repairs.restore(replica.id, { ...copy, checksum: entryChecksum(copy) }, (isRestored) => {
+        if (!isCorrupt()) return void this.entries.delete(index);
+        if (!isRestored) return this.onEntryUnavailable(index, problem, { mayAppear: false });
+        mark("repair: entry from a peer");
+        this.entries.delete(index);
+        raft.setEntryCorrupt(index, false);
+        this.reportRepair("entry repaired", problem, fetched.from);
+        ports.wake(replica);
+      });
+    });
+  }
+
+  private onEntryUnavailable(index: Index, problem: string, { mayAppear }: { readonly mayAppear: boolean }): void {
+    const { replica, ports, large } = this;
+    const { raft, snapshotter } = replica.group;
+    const { log } = raft.view;
+    if (index <= log.appliedIndex) {
+      snapshotter.force();
+      this.reportRepair("entry dropped", problem, "memory");
+      ports.wake(replica);
+    } else if (index <= log.handedOutIndex || (mayAppear && index <= log.commitIndex))
+      this.after(ports.electionTimeoutMs, () => this.fetchEntry(index));
+    // An uncommitted entry may exist nowhere else. The leader that holds it must step down.
+    else if (large !== undefined) this.requestTransfer(large, problem);
+  }
+
+  private requestTransfer(large: LargeValues, problem: string): void {
+    if (large !== this.large) return; // a snapshot has replaced that state
+    mark("repair: snapshot requested");
+    large.storage.segments.corruption ??= problem;
+    this.ports.wake(this.replica);
+  }
+
+  private reportRepair(message: string, problem: string, source: NodeId | "memory"): void {
+    const { replica } = this;
+    const from = source === "memory" ? source : `node ${source}`;
+    this.ports.logger.log("warn", message, { space: spaceNameOf(replica, this.ports), reason: problem, from });
+    replica.group.emit({ kind: "corruption-found", facts: { problem } });
+    this.onRepaired();
+  }
+
+  private after(delayMs: Millis, callback: () => void): void {
+    const { clock } = this.ports;
+    const cancel = clock.at(clock.now() + delayMs, () => {
+      this.timers.delete(cancel);
+      callback();
+    });
+    this.timers.add(cancel);
+  }
+}
+
+function problemOf({ large, value, isMissing }: ValueRepair): string {
+  return large.storage.segments.corruptionOf("the value", value, isMissing).message;
+}
+
+function keyOf({ segment, offset }: StoredValue): string {
+  return `${segment}:${offset}`;
+}

@@ -1,0 +1,160 @@
+/** Connects the scrub, the repairs and the eraser to the groups and the messages of a node. */
+import type { Json } from "../../../api/types.ts";
+import type { HostedGroup } from "../../../driver/mod.ts";
+import { decode, encode } from "../../../lib/codec.ts";
+import { CorruptError } from "../../../lib/errors.ts";
+import { isoText } from "../../../lib/moment.ts";
+import { type Copy, type GroupId, membersOf } from "../../../raft/mod.ts";
+import { type CopyPayload, copyPayload } from "../../../wire/mod.ts";
+import { CopyFetcher } from "./copy_fetcher.ts";
+import { type Supplied, supplyCopy, without } from "./copy_supplier.ts";
+import { Eraser, type OnErased } from "./eraser.ts";
+import { GroupRepairs } from "./group_repairs.ts";
+import { NamedTasks } from "./named_tasks.ts";
+import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
+import { Scrub, type ScrubPass, type ScrubSchedule } from "./scrub.ts";
+
+/** A version whose value no member has supplied. */
+export interface CorruptVersion {
+  readonly space: string;
+  readonly key: Uint8Array;
+  readonly revision: number;
+}
+
+export class Integrity {
+  private readonly fetcher: CopyFetcher;
+  private readonly scrubber: Scrub;
+  private readonly eraser: Eraser;
+  private readonly repairs = new Map<HostedGroup, GroupRepairs>();
+  private readonly scrubs = new NamedTasks<ScrubPass>();
+  private readonly erasures = new NamedTasks<string | null>();
+  private repairCount = 0;
+  private isStopped = false;
+
+  constructor(private readonly ports: IntegrityPorts & { readonly scrubSchedule?: ScrubSchedule }) {
+    this.fetcher = new CopyFetcher(ports);
+    this.scrubber = new Scrub(ports, ports.scrubSchedule ?? null);
+    this.eraser = new Eraser(ports);
+  }
+
+  /** Call it before the first turn of a group. */
+  add(replica: Replica): void {
+    const repairs = new GroupRepairs(replica, this.ports, this.fetcher, () => {
+      this.repairCount++;
+      this.scrubber.onRepaired();
+    });
+    this.repairs.set(replica, repairs);
+    const storage = replica.group.machine.store.files?.large.storage;
+    if (storage !== undefined) storage.repairs = repairs;
+  }
+
+  /** The node has dropped the group. */
+  delete(hosted: HostedGroup): void {
+    this.repairs.get(hosted)?.stop();
+    this.repairs.delete(hosted);
+  }
+
+  afterTurn(groups: readonly HostedGroup[]): void {
+    for (const hosted of groups) this.repairs.get(hosted)?.afterTurn();
+  }
+
+  receive({ group, from, payload: bytes }: Copy): void {
+    const { transport, wake } = this.ports;
+    const groups = this.ports.groups();
+    const { view } = groups.zero.group.raft;
+    const payload = decodeOrNull(bytes);
+    if (this.isStopped || payload === null || !membersOf(view.membership).includes(from)) return;
+    const replica = groups.has(group) ? groups.of(group) : null;
+    if (payload.status !== "request")
+      return replica === null ? undefined : this.fetcher.onResponse(replica, from, payload);
+    const respond = (supplied: Supplied): void => {
+      const response = encode(copyPayload, { ...supplied, item: payload.item });
+      if (!this.isStopped) transport.send([{ kind: "Copy", ...view.envelope(from), group, payload: response }]);
+    };
+    if (replica === null) return respond(without("behind"));
+    supplyCopy(
+      replica,
+      payload.item,
+      (large, extent) => this.repairs.get(replica)?.onCorruptValue(large, extent),
+      respond,
+    );
+    wake(replica); // its own entry may have turned out to be corrupt
+  }
+
+  /** Verifies and repairs all files now, or waits for the scrub with this id. `done` is not called if the node stops. */
+  scrub(id: string, done: (pass: Json<"scrubPass">) => void): void {
+    if (!this.isStopped)
+      this.scrubs.run(
+        id,
+        (onEnd) => this.scrubber.request(onEnd),
+        (pass) => done(passJson(pass)),
+      );
+  }
+
+  /** Removes the compacted versions of a group from all files. Otherwise like {@link scrub}. */
+  erase(group: GroupId, id: string, done: OnErased): void {
+    if (!this.isStopped) this.erasures.run(`${group} ${id}`, (onEnd) => this.eraser.erase(group, onEnd), done);
+  }
+
+  hasErasure(group: GroupId, id: string): boolean {
+    return this.erasures.has(`${group} ${id}`);
+  }
+
+  /** Clients of the etcd API have no other way to learn of it. */
+  onUnverifiedRemoval(reason: string): void {
+    const hint = "keep the data of the removed member until proa doctor --scrub succeeds";
+    this.ports.logger.log("warn", "member removed without verification", { reason, hint });
+  }
+
+  status(): NonNullable<Json<"status">["scrub"]> {
+    const { last, running } = this.scrubber;
+    return {
+      last: last && passJson(last),
+      running: running && passJson(running),
+      repairs: this.repairCount,
+      fetched_bytes: this.fetcher.receivedBytes,
+    };
+  }
+
+  /** The first `countMax` versions that this node cannot read. */
+  corruptVersions(countMax: number): readonly CorruptVersion[] {
+    const versions: CorruptVersion[] = [];
+    for (const replica of this.ports.groups().all) {
+      const { files } = replica.group.machine.store;
+      for (const extent of files?.large.corrupt.keys() ?? []) {
+        if (files === null || versions.length === countMax) return versions;
+        versions.push({ space: spaceNameOf(replica, this.ports), ...files.versionOf(extent) });
+      }
+    }
+    return versions;
+  }
+
+  /** Call it after the groups have stopped. */
+  stop(): void {
+    this.isStopped = true;
+    this.scrubber.stop();
+    this.eraser.stop();
+    this.fetcher.stop();
+    for (const hosted of [...this.repairs.keys()]) this.delete(hosted);
+  }
+}
+
+function passJson({ startedAt, endedAt, bytes, repaired, unrepaired }: ScrubPass): Json<"scrubPass"> {
+  return {
+    started_at: isoText(startedAt),
+    ended_at: isoText(endedAt),
+    bytes,
+    repaired,
+    unrepaired,
+  };
+}
+
+/** Null for a payload of a newer build. */
+function decodeOrNull(bytes: Uint8Array): CopyPayload | null {
+  try {
+    return decode(copyPayload, bytes);
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return null;
+  }
+}

@@ -1,0 +1,12 @@
+/**
+ * Keeps the files of a node intact, and free of erased data.
+ *
+ *     Scrub          reads all values, snapshots and entries in the background
+ *     GroupRepairs   replaces a value or an entry that a read or the scrub has found corrupt
+ *     CopyFetcher    obtains its bytes from the peers, which respond with `supplyCopy`
+ *     Eraser         rewrites the files that may hold deleted data
+ *
+ * What cannot be replaced by itself, such as a lost file, is left to a snapshot from the leader (src/raft/repair.ts).
+ */
+export { Integrity } from "./integrity.ts";
+export { defaultScrubTimes, type ScrubPass, type ScrubRecord, type ScrubSchedule } from "./scrub.ts";

@@ -1,0 +1,176 @@
+/** Decides when a node verifies its files, and how fast. `replica_scrub.ts` does the reading. */
+import type { GroupId, Millis } from "../../../raft/mod.ts";
+import type { IntegrityPorts } from "./ports.ts";
+import { scrubReplica } from "./replica_scrub.ts";
+import { type BackgroundSteps, runSteps, whileHosted } from "./steps.ts";
+
+/** One reading of all files. Times are milliseconds since 1970. */
+export interface ScrubPass {
+  readonly startedAt: number;
+  /** The end of a complete pass, and otherwise the time of the last progress. */
+  readonly endedAt: number;
+  readonly bytes: number;
+  /** The values, entries and snapshots that the node has repaired during the pass, and those that it could not repair. */
+  readonly repaired: number;
+  readonly unrepaired: number;
+}
+
+/** What a restart keeps. `group` and `segment` are where the running pass continues. */
+export interface ScrubRecord {
+  readonly last: ScrubPass | null;
+  readonly running: (ScrubPass & { readonly group: GroupId; readonly segment: number }) | null;
+}
+
+export interface ScrubSchedule {
+  readonly record: ScrubRecord;
+  /** Best effort: a lost record only repeats work. */
+  readonly save: (record: ScrubRecord) => void;
+  /** A pass begins this long after the previous pass began, and is paced to take no longer. */
+  readonly intervalMs: Millis;
+  /** A node that has just started has its log to replay, and its cache to fill. */
+  readonly startDelayMs: Millis;
+}
+
+/** Two checks of the same byte are at most two intervals apart, which is less than a week. */
+export const defaultScrubTimes = { intervalMs: 3 * 86_400_000, startDelayMs: 60_000 } as const;
+
+/**
+ * After each step, a pass pauses for a multiple of the time that the step took. It therefore slows down when clients keep
+ * the disk or the event loop busy.
+ */
+const paces = {
+  scheduled: { pauseFactor: 9, bytesPerMsMax: 8 * 1024 },
+  requested: { pauseFactor: 3, bytesPerMsMax: Infinity },
+} as const;
+/** A step may also have waited for a peer that is down. */
+const pauseMsMax = 500;
+/** Each save takes two syncs. */
+const saveIntervalMs = 30_000;
+/** The wall clock may jump, or the machine sleep. */
+const timerMsMax = 3_600_000;
+
+type Running = { -readonly [Name in keyof NonNullable<ScrubRecord["running"]>]: number };
+
+export class Scrub {
+  last: ScrubPass | null;
+  running: Running | null;
+  private pace: keyof typeof paces = "scheduled";
+  /** The callers of {@link request} that wait for the next pass to begin. */
+  private readonly waiting: ((pass: ScrubPass) => void)[] = [];
+  private cancel: () => void = () => undefined;
+  private savedAt: Millis;
+  /** A restart forgets which values are corrupt, so the node must find them again. */
+  private isOverdue: boolean;
+
+  constructor(
+    private readonly ports: IntegrityPorts,
+    private readonly schedule: ScrubSchedule | null,
+  ) {
+    const { last = null, running = null } = schedule?.record ?? {};
+    this.last = last;
+    this.running = running && { ...running };
+    this.savedAt = ports.clock.now();
+    this.isOverdue = last !== null && last.unrepaired > 0;
+    if (schedule !== null) this.cancel = ports.clock.at(ports.clock.now() + schedule.startDelayMs, () => this.next());
+  }
+
+  /**
+   * Calls `done` after a pass that begins after this call. A requested pass that is running ends first, because frequent
+   * requests would otherwise keep every pass from ending.
+   */
+  request(done: (pass: ScrubPass) => void): void {
+    this.waiting.push(done);
+    if (this.pace === "scheduled") this.next();
+  }
+
+  onRepaired(): void {
+    if (this.running !== null) this.running.repaired++;
+  }
+
+  stop(): void {
+    this.cancel();
+    if (this.running !== null) this.save();
+  }
+
+  private get timeOfDay(): number {
+    return Math.floor(this.ports.timeOfDay?.() ?? this.ports.clock.now());
+  }
+
+  /** Starts the pass that is requested, interrupted or due, or waits for the next. */
+  private next(): void {
+    const { clock } = this.ports;
+    const { schedule, last, timeOfDay } = this;
+    const waiting = this.waiting.splice(0);
+    this.cancel();
+    this.pace = waiting.length > 0 ? "requested" : "scheduled";
+    if (waiting.length > 0) this.running = null;
+    else if (this.running === null) {
+      if (schedule === null) return;
+      const waitMs = last === null || last.startedAt > timeOfDay ? 0 : last.startedAt + schedule.intervalMs - timeOfDay;
+      if (waitMs > 0 && !this.isOverdue) {
+        this.cancel = clock.at(clock.now() + Math.min(waitMs, timerMsMax), () => this.next());
+        return;
+      }
+    }
+    this.isOverdue = false;
+    this.running ??= {
+      startedAt: timeOfDay,
+      endedAt: timeOfDay,
+      bytes: 0,
+      repaired: 0,
+      unrepaired: 0,
+      group: 0,
+      segment: 0,
+    };
+    this.cancel = runSteps(clock, this.pass(this.running, waiting));
+  }
+
+  private *pass(running: Running, waiting: readonly ((pass: ScrubPass) => void)[]): BackgroundSteps {
+    const { ports } = this;
+    const replicas = [...ports.groups().all].filter(({ id }) => id >= running.group).sort((a, b) => a.id - b.id);
+    const totalBytes = replicas.reduce((sum, { group }) => sum + group.machine.store.memory.segments, 0);
+    let resumedAt = ports.clock.now();
+    let repairedBefore = running.repaired;
+    const pauseAfter = (bytes: number): Millis => {
+      // A step that has waited for a repair says nothing about the load.
+      const stepMs = running.repaired === repairedBefore ? ports.clock.now() - resumedAt : 0;
+      const pauseMs = this.pauseMs({ bytes, totalBytes, stepMs });
+      repairedBefore = running.repaired;
+      resumedAt = ports.clock.now() + pauseMs;
+      running.bytes += bytes;
+      running.endedAt = this.timeOfDay;
+      if (ports.clock.now() - this.savedAt >= saveIntervalMs) this.save();
+      return pauseMs;
+    };
+    const onRepaired = (): void => this.onRepaired();
+    for (const replica of replicas) {
+      if (replica.id !== running.group) running.segment = 0;
+      running.group = replica.id;
+      yield* whileHosted(replica, scrubReplica(replica, ports, { progress: running, pauseAfter, onRepaired }));
+    }
+    const { startedAt, bytes, repaired, unrepaired } = running;
+    const pass = { startedAt, endedAt: this.timeOfDay, bytes, repaired, unrepaired };
+    this.last = pass;
+    this.running = null;
+    this.save();
+    ports.logger.log(repaired + unrepaired > 0 ? "warn" : "info", "scrub complete", { bytes, repaired, unrepaired });
+    this.cancel = () => undefined; // a generator cannot abandon itself
+    this.next();
+    for (const done of waiting) done(pass);
+  }
+
+  private pauseMs(step: { readonly bytes: number; readonly totalBytes: number; readonly stepMs: Millis }): Millis {
+    const { bytes, totalBytes, stepMs } = step;
+    const { pauseFactor, bytesPerMsMax } = paces[this.pace];
+    const shareOfInterval = bytes === 0 ? Infinity : ((this.schedule?.intervalMs ?? Infinity) * bytes) / totalBytes;
+    return Math.max(
+      0,
+      Math.min(Math.max(pauseFactor * stepMs, bytes / bytesPerMsMax), shareOfInterval - stepMs, pauseMsMax),
+    );
+  }
+
+  private save(): void {
+    this.savedAt = this.ports.clock.now();
+    this.schedule?.save({ last: this.last, running: this.running });
+  }
+}

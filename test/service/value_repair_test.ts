@@ -1,0 +1,223 @@
+/** Rules V7 and V8 on whole nodes in virtual time. Unless a test says otherwise, no value is cached. */
+import { expect, test } from "bun:test";
+import { connect } from "../../src/connect.ts";
+import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
+import { until } from "../helpers/until.ts";
+
+const limits = { segmentBytes: 4000, payloadBytesMin: 500, valueBytesMin: 100 };
+const values = { cacheBytes: 0, limits };
+const keys = ["a", "b", "c"];
+const valueOf = (key: string): string => `<${key}>`.padEnd(1000, ".");
+
+/** Stores the keys. With `keepsLog`, their entries still hold them. */
+async function store({ cluster, client, world }: Scene, { keepsLog = false } = {}): Promise<void> {
+  for (const key of keys) await client.put(key, valueOf(key));
+  await client.put("last", ""); // its write records durably that the others are committed
+  await cluster.caughtUp();
+  if (!keepsLog) for (const { node } of cluster.nodes) node.compactLog(0);
+  await world.sleep(500);
+}
+
+function positionOf({ disk: { folder } }: VirtualNode, key: string): readonly [name: string, offset: number] {
+  for (const name of folder.list().keys()) {
+    const offset = Buffer.from(folder.contentOf(name)).indexOf(`<${key}>`);
+    if (offset !== -1) return [name, offset];
+  }
+  throw new Error(`no segment holds ${key}`);
+}
+
+/** `at` is relative to the start of the value. */
+function corrupt(host: VirtualNode, key: string, at = 500): void {
+  const [name, offset] = positionOf(host, key);
+  host.disk.hasCorruptValues = true;
+  host.disk.folder.corrupt(name, offset + at);
+}
+
+function isIntact(host: VirtualNode, key: string): boolean {
+  const [name, offset] = positionOf(host, key);
+  return Buffer.from(host.disk.folder.contentOf(name)).toString("latin1", offset, offset + 1000) === valueOf(key);
+}
+
+async function get({ cluster }: Scene, { id }: VirtualNode, key: string): Promise<string> {
+  return (await cluster.fetch(id, `/v1/kv/${key}?consistency=stale`)).text();
+}
+
+const fetchedBytes = ({ node }: VirtualNode): number => node.integrity.status().fetched_bytes;
+const hasInstalled = ({ node }: VirtualNode): boolean =>
+  node.events.read({ after: 0, wanted: new Set(["snapshot-installed"]), max: 1 }).events.length > 0;
+
+test("V7 nodes with different corrupt values serve all of them, and fetch only those values", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { nodes } = scene.cluster;
+    await store(scene);
+    const { term } = scene.leader.node.view(0);
+    for (const [at, host] of nodes.entries()) corrupt(host, keys[at]);
+    for (const host of nodes) for (const key of keys) expect(await get(scene, host, key)).toBe(valueOf(key));
+    expect(nodes.map((host, at) => isIntact(host, keys[at]))).toEqual([true, true, true]);
+    expect(nodes.map(fetchedBytes)).toEqual([1000, 1000, 1000]);
+    expect([nodes.some(hasInstalled), scene.leader.node.view(0).term]).toEqual([false, term]);
+  }));
+
+test("V7 one intact copy repairs the other two", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { leader, follower, other } = scene;
+    await store(scene);
+    const [first, last] = [follower, other].sort((a, b) => a.id - b.id);
+    for (const host of [leader, first]) corrupt(host, "a");
+    expect(await get(scene, leader, "a")).toBe(valueOf("a"));
+    await until("the request has shown the peer its own corrupt copy", () => isIntact(first, "a"));
+    expect(fetchedBytes(last)).toBe(0);
+  }));
+
+test("V7 a value without an intact copy is named, and every node serves everything else", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, client } = scene;
+    await store(scene);
+    for (const host of cluster.nodes) corrupt(host, "b");
+    const { nodes } = await client.admin.scrub();
+    expect(nodes.map(({ state, pass }) => [state, pass.unrepaired])).toEqual(keys.map(() => ["failed", 1]));
+    await client.put("d", valueOf("d"));
+    await cluster.caughtUp();
+    for (const host of cluster.nodes) {
+      const [version] = host.node.integrity.corruptVersions(10);
+      expect({ ...version, key: Buffer.from(version.key).toString() }).toEqual({
+        space: "default",
+        key: "b",
+        revision: 3,
+      });
+      expect(await get(scene, host, "b")).toContain("DATA_CORRUPT");
+      expect(await get(scene, host, "d")).toBe(valueOf("d"));
+      expect((await cluster.fetch(host.id, "/readyz")).status).toBe(200);
+    }
+    expect((await cluster.statusOf(1)).health.alarms.map(({ cause }) => cause)).toEqual(
+      keys.map(() => "segment_corrupt"),
+    );
+    await client.put("b", "new");
+    await client.admin.compact();
+    await until("the alarms clear", async () => (await cluster.statusOf(1)).health.alarms.length === 0);
+  }));
+
+test("V7 a value is repaired without a read when the node with its only intact copy returns", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, leader, follower, other } = scene;
+    await store(scene);
+    cluster.kill(other.id);
+    for (const host of [leader, follower]) corrupt(host, "a");
+    expect(await get(scene, leader, "a")).toContain("DATA_CORRUPT");
+    cluster.start(other.id);
+    await until("the alarms clear", () => [leader, follower].every(({ node }) => node.corruptionOf(0) === null));
+    expect([isIntact(leader, "a"), isIntact(follower, "a")]).toEqual([true, true]);
+    expect(cluster.nodes.some(hasInstalled)).toBe(false);
+  }));
+
+test("V7 a transaction that compares a corrupt value waits for the only intact copy", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, client, follower, other, world } = scene;
+    await store(scene);
+    corrupt(follower, "a");
+    const body = JSON.stringify({
+      compare: [{ key: "a", value: valueOf("a") }],
+      then: [{ op: "put", key: "d", value: "1" }],
+    });
+    cluster.kill(follower.id);
+    expect((await cluster.fetch(scene.leader.id, "/v1/txn", { method: "POST", body })).status).toBe(200);
+    cluster.kill(other.id);
+    corrupt(scene.leader, "a");
+    cluster.start(follower.id);
+    await world.sleep(30_000);
+    expect(follower.node.corruptionOf(0)).toContain("checksum mismatch");
+    cluster.start(other.id);
+    await until("the follower applies the transaction", async () => (await get(scene, follower, "d")) === "1");
+    await client.put("e", "");
+    expect([isIntact(follower, "a"), hasInstalled(follower)]).toEqual([true, false]);
+  }));
+
+test("V7 a node that starts with a corrupt log payload fetches that entry", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, follower } = scene;
+    await store(scene, { keepsLog: true });
+    corrupt(follower, "b");
+    cluster.kill(follower.id);
+    cluster.start(follower.id);
+    await cluster.caughtUp();
+    expect([isIntact(follower, "b"), hasInstalled(follower)]).toEqual([true, false]);
+    expect(fetchedBytes(follower)).toBeWithin(1000, 1100);
+  }));
+
+test("V7 a scrub repairs values, entries in segments and in the log, and a snapshot", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, client, follower } = scene;
+    await store(scene);
+    await client.put("d", valueOf("d"));
+    await client.put("small", "");
+    await cluster.caughtUp();
+    corrupt(follower, "a");
+    corrupt(follower, "d", -2); // in the command, before the value
+    follower.disk["memory"].corrupt(0, { index: follower.node.view(0).appliedIndex, bit: 3 });
+    follower.disk["snapshots"].corrupt(follower.disk.snapshotNames[0], 100);
+    const repairs = async (): Promise<unknown> =>
+      (await client.admin.scrub()).nodes.flatMap(({ id, state, pass }) =>
+        id === follower.id ? [state, pass.repaired] : [],
+      );
+    expect(await repairs()).toEqual(["done", 4]);
+    expect(await repairs()).toEqual(["done", 0]);
+    cluster.kill(follower.id);
+    cluster.start(follower.id);
+    await cluster.caughtUp();
+    expect([follower.node.integrity.status().repairs, hasInstalled(follower)]).toEqual([0, false]);
+  }));
+
+test("V7 a sole voter repairs a cached value, and drops an applied entry that is corrupt", () =>
+  inVirtualTime({ nodes: 1, values: { limits } }, async (scene) => {
+    const { cluster, client, leader } = scene;
+    await store(scene, { keepsLog: true });
+    corrupt(leader, "a");
+    corrupt(leader, "c", -2);
+    expect((await client.admin.scrub()).nodes).toMatchObject([{ state: "done", pass: { repaired: 2 } }]);
+    await scene.world.sleep(500);
+    cluster.kill(leader.id);
+    cluster.start(leader.id);
+    await cluster.agreedLeader();
+    for (const key of keys) expect(await get(scene, leader, key)).toBe(valueOf(key));
+  }));
+
+test("V7 a snapshot for a new member is completed with values from the peers", () =>
+  inVirtualTime({ values, joiners: 1 }, async (scene) => {
+    const { cluster, client, leader } = scene;
+    await store(scene);
+    corrupt(leader, "b");
+    const joiner = await cluster.join(4);
+    await client.admin.addLearner({ id: 4, replicate: "n4:1", service: cluster.endpoint(4) });
+    await until("the learner has the value", async () => (await get(scene, joiner, "b")) === valueOf("b"));
+    expect([hasInstalled(joiner), isIntact(leader, "b"), leader.node.view(0).role]).toEqual([true, true, "leader"]);
+  }));
+
+test("V8 members are removed down to one that was silently corrupt, and no value is lost", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { leader, follower, other } = scene;
+    await store(scene);
+    corrupt(leader, "a");
+    corrupt(follower, "a");
+    const client = connect({ endpoints: [leader.endpoint] });
+    expect(await client.admin.removeMember(other.id)).not.toHaveProperty("unverified");
+    corrupt(leader, "b");
+    expect(await client.admin.setVoters([leader.id])).not.toHaveProperty("unverified");
+    for (const key of keys) expect(await get(scene, leader, key)).toBe(valueOf(key));
+    await client.close();
+  }));
+
+test("V8 a removal names the remaining members that are down or cannot be repaired", () =>
+  inVirtualTime({ nodes: 5, values }, async (scene) => {
+    const { cluster, client, leader } = scene;
+    await store(scene);
+    const [leaving, down, ...others] = cluster.nodes.filter((host) => host !== leader);
+    cluster.kill(down.id);
+    const unverified = async (): Promise<unknown> =>
+      (await client.admin.removeMember(leaving.id, { plan: true })).unverified;
+    expect(await unverified()).toEqual([{ id: down.id, reason: expect.stringContaining("it does not respond") }]);
+    for (const host of [leader, leaving, ...others]) corrupt(host, "a");
+    expect(await unverified()).toContainEqual({
+      id: leader.id,
+      reason: "it has corrupt data that it could not repair",
+    });
+  }));
