@@ -107,7 +107,27 @@ export const certificateMutants: readonly Mutant[] = [
   }),
   wholeMutant("certificates: a watch of another space outlasts its CA", {
     file: "src/service/access/startup_gate.ts",
-    find: "return group !== groupZero &&",
-    replace: "return false &&",
+    find: "return access.trust?.mayHaveEnded(credentials) === true ||",
+    replace: "return",
+  }),
+  wholeMutant("certificates: a follower that missed a revocation forwards without naming the certificate", {
+    file: "src/service/access/revoked_certificates.ts",
+    find: "return presented.length === 0 ? token",
+    replace: "return presented.length >= 0 ? token",
+  }),
+  wholeMutant("certificates: a revocation keeps the policy revision", {
+    file: "src/service/access/certificates.ts",
+    find: "writeRules(writer, []);",
+    replace: "writeRecordChanges(writer, []);",
+  }),
+  wholeMutant("edge: certificates: without users, a new leader has not applied a revocation", {
+    file: "src/service/routing/router.ts",
+    find: "return freshness.hasAppliedEarlierTerms();",
+    replace: "return true;",
+  }),
+  wholeMutant("certificates: a host keeps the key of its revoked certificate", {
+    file: directory,
+    find: "const key = isUsable ? existingKey",
+    replace: 'const key = isRevoked ? (existingKey ?? "") : isUsable ? existingKey',
   }),
 ];

@@ -75,6 +75,13 @@ export const caRotation = z.strictObject({
     .describe("ends the old CA once a majority has new certificates, instead of all members"),
 });
 
+const certificate = text.describe("in PEM, without its key");
+export const newCertificate = z.strictObject({ certificate });
+export const certificateRevocation = z.union([
+  z.strictObject({ serial: text.describe("hexadecimal, with or without colons") }),
+  z.strictObject({ certificate }),
+]);
+
 export const joinTokenRequest = z.strictObject({
   ttl_ms: number.max(3650 * 86_400_000).optional(),
   token: text.optional(),

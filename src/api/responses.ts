@@ -383,6 +383,8 @@ export const caStatus = z.object({
     .describe("whether that CA is from before a restore or recovery; absent up to 0.4.0"),
 });
 
+export * from "./certificate_schemas.ts";
+
 export const joinOffer = z.object({
   ca: text,
   /** Authenticates `ca` to the holder of the token; null if the cluster does not know the token. */

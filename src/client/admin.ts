@@ -283,6 +283,21 @@ export class Admin {
     return this.call("POST /v1/ca/rotation", { body }, "rotate the CA", options);
   }
 
+  /** The client certificates that were added or revoked. The cluster does not know those that were signed offline. */
+  certificates(options?: Options): Promise<Json<"clientCertificates">> {
+    return this.call("GET /v1/certificates", {}, "list certificates", options);
+  }
+
+  /** Adds a certificate to {@link certificates}. It is also valid without that. */
+  addCertificate(body: Json<"newCertificate">, options?: Options): Promise<Json<"clientCertificate">> {
+    return this.call("POST /v1/certificates", { body }, "add the certificate", options);
+  }
+
+  /** Permanent. Rejects with UPGRADE_NEEDED while a member may run a build that would accept the certificate. */
+  revokeCertificate(body: Json<"certificateRevocation">, options?: Options): Promise<Json<"clientCertificate">> {
+    return this.call("POST /v1/certificates/revocations", { body }, "revoke the certificate", options);
+  }
+
   private async runFileTask(
     route: "POST /v1/erase" | "POST /v1/scrub",
     operationName: string,

@@ -20,7 +20,7 @@ import { Access } from "../service/access/access.ts";
 import { authBusyError } from "../service/access/access_errors.ts";
 import { auditLeaders } from "../service/access/audit.ts";
 import { OriginCheck } from "../service/access/origin_check.ts";
-import { checkClient, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
+import { checkClient, checkRevocation, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
 import { BackupScheduler } from "../service/backup/scheduler.ts";
 import { deny } from "../service/call.ts";
 import { EventStreams } from "../service/cluster/event_streams.ts";
@@ -208,6 +208,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     listen: options.listen ?? tls?.listen,
     fetch: (request, upgrade) => serve({ context, routes: allRoutes, originCheck, tls, page }, request, upgrade),
     connectionLimit,
+    revocations: access.revoked,
     webSocket: new RpcService({
       context,
       logger,
@@ -291,6 +292,7 @@ async function handleRequest(
     const lacksCertificate =
       tls?.needsCertificate === true && request.client.isEncrypted && request.client.certificate === null;
     if (tls !== null && !(isPage && lacksCertificate)) checkClient(request.client, target.path, tls);
+    checkRevocation(request.client, target.path, context.access);
     if (isPage) {
       matched.route = "/";
       return await page({ request, servers: lacksCertificate ? [] : context.node.servers });

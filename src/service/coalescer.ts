@@ -152,7 +152,7 @@ export class Coalescer {
   }
 
   private distributeResponses(batch: OpenBatch, { body, appliedIndex }: ServiceOutcome & { kind: "done" }): void {
-    const { needsCompletion } = this.context.pipeline;
+    const needsCompletion = this.context.pipeline.needsCompletion(batch.rules);
     const reader = new ByteReader(body);
     for (const call of batch.calls) {
       const start = reader.position;

@@ -88,16 +88,17 @@ export class Pipeline {
     return invalid === null ? this.denialOf(request) : validationError(invalid);
   }
 
-  /** False if {@link complete} has nothing to do, because there is neither authentication nor an audit log. */
-  get needsCompletion(): boolean {
-    const { rules, audit } = this.options.access;
-    return rules.enabled || audit !== null;
+  /** False if {@link complete} has nothing to do: there is no authentication, no audit log, and no policy after `rules`. */
+  needsCompletion(rules: Rules): boolean {
+    const { access } = this.options;
+    return rules.enabled || access.audit !== null || access.rules !== rules;
   }
 
   /** Audits a request that was authorized under `rules`, and returns the outcome as its caller may see it. */
   complete(request: ServiceRequest, rules: Rules, outcome: ServiceOutcome): ServiceOutcome {
     const { access } = this.options;
-    const visible = outcome.kind === "done" && access.rules.enabled ? this.filter(request, rules, outcome) : outcome;
+    const isChecked = access.rules.enabled || (request.kind === "read" && access.rules !== rules);
+    const visible = outcome.kind === "done" && isChecked ? this.filter(request, rules, outcome) : outcome;
     if (access.audit !== null) auditRequest(access.audit, this.options.node, request, visible);
     return visible;
   }

@@ -7,6 +7,7 @@ import { type Clock, mayScan, type NodeService, type WriteOutcome, type WriteChe
 import {
   areSingleKeyCommands,
   checkEntrySize,
+  type CommandCursor,
   decodeRules,
   payloadHeaderBytesMax,
   scanCostMax,
@@ -78,13 +79,14 @@ export class Proposer {
     }
     const commands = guarded?.commands ?? body;
     const revokes = group === groupZero && !areSingleKeyCommands(body) && mayRevoke(body, rules);
+    const revokesCertificate = revokes && someCommand(body, isCertificateRevocation);
     const end = guarded?.begin();
     node.write(
       group,
       { commands, count, owned: inFrame === true && commands === body, stamp: rules.stamp, check },
       (outcome) => {
         end?.();
-        if (revokes) this.acknowledgeRevocation(outcome, done);
+        if (revokesCertificate || (revokes && access.rules.enabled)) this.acknowledgeRevocation(outcome, done);
         else done(outcome);
       },
     );
@@ -93,8 +95,8 @@ export class Proposer {
 
   /** A revocation is acknowledged only when no node can still serve another space under the policy before it. */
   private acknowledgeRevocation(outcome: WriteOutcome, done: (outcome: WriteOutcome) => void): void {
-    const { node, clock, access } = this.options;
-    if (outcome.kind !== "applied" || !access.rules.enabled || node.spaces.list.length === 0) return done(outcome);
+    const { node, clock } = this.options;
+    if (outcome.kind !== "applied" || node.spaces.list.length === 0) return done(outcome);
     const copy = { ...outcome, results: new Uint8Array(outcome.results) };
     clock.at(clock.now() + revocationDelayMs, () => done(copy));
   }
@@ -103,8 +105,15 @@ export class Proposer {
 function mayRevoke(commands: Uint8Array, before: Rules): boolean {
   return someCommand(
     commands,
-    (command) => command.kind === "rules" && decodeRules(command.body()).some((change) => !onlyGrants(change, before)),
+    (command) =>
+      isCertificateRevocation(command) ||
+      (command.kind === "rules" && decodeRules(command.body()).some((change) => !onlyGrants(change, before))),
   );
+}
+
+/** The revocation of a certificate ends with a `rules` command without changes. It also counts while users are disabled. */
+function isCertificateRevocation(command: CommandCursor): boolean {
+  return command.kind === "rules" && command.body().length === 0;
 }
 
 function onlyGrants(change: RulesChange, before: Rules): boolean {

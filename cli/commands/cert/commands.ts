@@ -1,4 +1,4 @@
-/** The definitions of the `proa cert` commands, which issue and inspect certificates, and rotate a cluster's CA. */
+/** The definitions of the `proa cert` commands, which issue, inspect and revoke certificates, and rotate a cluster's CA. */
 import { command, flag, option, optionOr, required, rest, yesFlag } from "../../parser/command.ts";
 import { pathText } from "../../../src/host/home_path.ts";
 import { text, integer, duration } from "../../parser/values.ts";
@@ -92,6 +92,29 @@ const show = command({
   ],
 });
 
+const ls = command({
+  path: ["cert", "ls"],
+  summary: "List the client certificates that the cluster knows",
+  description:
+    "Lists the certificates from proa context export --for, those of root on the nodes' hosts, and all revoked certificates, until they expire. " +
+    "A certificate that was signed offline, as by proa cert client, is valid without being listed.",
+  examples: [{ command: "proa cert ls", description: "serial numbers, users and expiry times" }],
+});
+
+const revoke = command({
+  path: ["cert", "revoke"],
+  summary: "Revoke a client certificate",
+  description:
+    "All nodes reject the certificate, also on open connections. Its user, and the user's password, tokens and other certificates stay valid. " +
+    "The certificate need not be listed. A revocation cannot be undone.",
+  args: { certificate: required(text, "a serial number, a certificate file, or a file from proa context export") },
+  options: { yes: yesFlag },
+  examples: [
+    { command: "proa cert revoke 5C1E0A7B93D2F4468A01B7C3E95D2F10", description: "a serial number from proa cert ls" },
+    { command: "proa cert revoke tls/ada.crt", description: "a certificate from proa cert client" },
+  ],
+});
+
 const rotate = command({
   path: ["cert", "rotate"],
   summary: "Replace the CA of a running cluster that was created with --init",
@@ -115,4 +138,4 @@ const rotate = command({
   ],
 });
 
-export const certCommands = [ca, node, client, show, rotate] as const;
+export const certCommands = [ca, node, client, show, ls, revoke, rotate] as const;

@@ -25,6 +25,8 @@ import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspe
 import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
 import { readPemFile } from "../../../src/net/tls/pem.ts";
+import { normalSerial } from "../../../src/net/tls/serial_number.ts";
+import { featureLevels } from "../../../src/wire/level.ts";
 import { signedInUser } from "../../client/contexts.ts";
 import { givenCredentials } from "../../../src/client/contexts.ts";
 
@@ -46,7 +48,7 @@ export async function exportContext(request: ExportRequest, context: Context): P
   const { servers } = await admin.members().catch((error: unknown) => {
     throw withSystemdHint(error, context);
   });
-  const { cluster } = await admin.status();
+  const { cluster, level } = await admin.status();
   const name = [user, context.globals.context ?? cluster].filter(Boolean).join("@");
   const addresses = publicEndpoints(
     servers.map(({ service }) => service),
@@ -62,6 +64,21 @@ export async function exportContext(request: ExportRequest, context: Context): P
       : credentialsFor({ ...request, user }, tls, context))),
   };
   await write(connection, request, context);
+  // An export must not raise the feature level, which would prevent a rollback.
+  const mayList = (level?.agreed ?? 0) >= featureLevels.records;
+  if (user !== undefined && connection.cert !== undefined && mayList) await addToList(connection.cert, context);
+}
+
+/** The certificate is valid without being listed, so a failure does not fail the export. */
+async function addToList(certificate: string, context: Context): Promise<void> {
+  try {
+    await adminOf(context).addCertificate({ certificate });
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    if (error.reason === "unknown_route") return; // Compatibility (0.4.0): nodes have no list.
+    const serial = normalSerial(parseCertificate(certificate, "the certificate").serialNumber);
+    warn(`proa cert ls may not list the certificate ${serial}: ${error.message}`);
+  }
 }
 
 /** The data directory of deploy/systemd/proa.service, which is also the home directory of the user proa. */

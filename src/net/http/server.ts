@@ -17,7 +17,7 @@ import type { HttpServer, ServeOptions } from "./types.ts";
 const stopGraceMs = 250;
 
 export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServer {
-  const { listen: listenTcp = listenPlain, connectionLimit, timeouts = defaultTimeouts } = options;
+  const { listen: listenTcp = listenPlain, connectionLimit, revocations, timeouts = defaultTimeouts } = options;
   const connections = new Set<HttpConnection>();
   const budget = connectionLimit === undefined ? null : ConnectionBudget.of(connectionLimit);
   const output = connectionLimit?.output ?? new OutputBudget();
@@ -44,6 +44,9 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
     for (const connection of connections) sweep(connection, now);
   }, timeouts.sweepMs);
   sweeper.unref();
+  const stopRevocations = revocations?.onRevoked(() => {
+    for (const connection of connections) if (revocations.isRevoked(connection.client)) connection.finish(null);
+  });
   let stopped: Promise<void> | null = null;
   const bound = Promise.resolve(listener.bound).catch((error: unknown) => {
     throw portError(error, options);
@@ -61,6 +64,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
   };
   async function stop(): Promise<void> {
     clearInterval(sweeper);
+    stopRevocations?.();
     listener.close();
     for (const connection of connections) connection.finish(null);
     const deadline = performance.now() + stopGraceMs;

@@ -25,6 +25,17 @@ export interface ServeOptions {
   readonly connectionLimit?: ConnectionLimit;
   /** The listener that accepts connections, such as `listenWithTls`. Default: the runtime's TCP listener. */
   readonly listen?: Listen | undefined;
+  readonly revocations?: Revocations;
+}
+
+/**
+ * The server shuts down the connections of a certificate when it is revoked, so that a client with a new certificate
+ * connects again. That is only a courtesy: the handlers must deny the requests.
+ */
+export interface Revocations {
+  /** Returns a function that stops the calls of `listener`. */
+  onRevoked(listener: () => void): () => void;
+  isRevoked(client: ClientConnection): boolean;
 }
 
 /** A received request. Parts that a web `Request` would normalize or reject stay as the client sent them. */

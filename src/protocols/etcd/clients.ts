@@ -96,8 +96,8 @@ class ClientsOfSpace {
   }
 
   contextOf(call: CallHead): EtcdContext {
-    if (this.isAnonymous) return this.open;
     const { client } = call;
+    if (this.isAnonymous && client.certificate === null) return this.open;
     const credentials = credentialsOfCall(call);
     const { authorization, certificate, lacksCertificate, commonName } = credentials;
     // A cached password would let a blocked address test guesses, so each call with a password is checked.
@@ -114,7 +114,7 @@ class ClientsOfSpace {
     return context;
   }
 
-  /** Without users, an audit log and a CA of the cluster, nothing depends on which client calls. */
+  /** Without users, an audit log and a CA of the cluster, clients differ only in a certificate that may be revoked. */
   private get isAnonymous(): boolean {
     const { rules, audit, trust } = this.service.access;
     return !rules.enabled && audit === null && trust === null;
@@ -160,7 +160,10 @@ class ClientsOfSpace {
           : this.remoteFeed,
       store: new StoreAccess(service, user, this.acknowledged),
       clusterId: clusterIdOf(node),
-      ofStream: () => (this.isAnonymous ? this.open : this.contextFor(new Caller(user.from, user.credentials))),
+      ofStream: () =>
+        this.isAnonymous && user.credentials.certificate === undefined
+          ? this.open
+          : this.contextFor(new Caller(user.from, user.credentials)),
       get term() {
         return currentTerm();
       },

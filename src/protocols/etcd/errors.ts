@@ -119,6 +119,8 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
   const name = namesOfCodes[error.code];
   if (name !== undefined) return etcdError(name);
   if (error.reason === "auth_disabled") return etcdError("authNotEnabled");
+  if (error.reason === "certificate_revoked")
+    return { code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}` };
   if (error.code === "FORBIDDEN") return etcdError("permissionDenied");
   if (error.code === "UPGRADE_NEEDED")
     return { code: grpcCodes.failedPrecondition, message: `etcdserver: ${error.message}` };

@@ -37,7 +37,8 @@ export function authorizeWatch(context: EtcdContext, query: ChangesQuery): Promi
 
 /** Holds a request on an open call at the same gate as a new call. Null if it need not wait. */
 export function confirmCredentials({ service, user: { credentials } }: EtcdContext): Promise<void> | null {
-  if (service.access.trust?.mayHaveEnded(credentials) !== true) return null;
+  const { trust, revoked } = service.access;
+  if (trust?.mayHaveEnded(credentials) !== true && revoked.check(credentials) === null) return null;
   return holdMessage(service, credentials, 0, requestTimeoutMs).then((error) => {
     if (error !== null) throw error;
   });

@@ -7,7 +7,7 @@ import { grpcCodes, type GrpcMethod, serveHttp2 } from "../../net/http2/mod.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { Caller } from "../../service/access/caller.ts";
 import { OriginCheck } from "../../service/access/origin_check.ts";
-import { checkClient, type ServiceTls } from "../../service/access/tls.ts";
+import { checkClient, checkRevocation, type ServiceTls } from "../../service/access/tls.ts";
 import { deny } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { scraper } from "../../service/metrics/scrape.ts";
@@ -237,6 +237,7 @@ function serve(
     listen: serves === "all" ? traffic.metered(listen) : listen,
     fetch,
     http2,
+    revocations: service.access.revoked,
     ...(connectionLimit && { connectionLimit }),
     webSocket: {
       messageBytesMax: api.jsonBytesMax,
@@ -276,6 +277,7 @@ async function handleHttp(request: ServerRequest, { gate, gateway, plain }: Api)
 function admit(context: ServiceContext, client: ClientConnection, check: () => void): ProaError | null {
   try {
     check();
+    checkRevocation(client, "/", context.access);
     return null;
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;

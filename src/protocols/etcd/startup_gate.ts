@@ -85,7 +85,10 @@ export class StartupGate {
   }
 
   private mayHaveEnded(call: CallHead): boolean {
-    return this.service.access.trust?.mayHaveEnded(credentialsOfCall(call)) === true;
+    const { trust, revoked } = this.service.access;
+    if (trust === null && call.client.certificate === null) return false;
+    const credentials = credentialsOfCall(call);
+    return trust?.mayHaveEnded(credentials) === true || revoked.check(credentials) !== null;
   }
 
   private isExempt(rpc: Rpc | undefined): boolean {

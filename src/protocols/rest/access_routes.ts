@@ -14,6 +14,7 @@ import {
 import { durationMs } from "../../lib/duration.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { userJson, roleJson, rightOf } from "../../service/access/rules_json.ts";
+import { addCertificate, listCertificates, revokeCertificate } from "../../service/access/certificates.ts";
 import { checkedName } from "../../service/access/policy_limits.ts";
 import type { RulesChange } from "../../wire/mod.ts";
 import { authorize, awaitApplied, afterChange } from "../../service/call.ts";
@@ -47,6 +48,10 @@ export const accessHandlers = routeHandlers({
   "POST /v1/auth/expiries": ({ context: { access } }, { body: { tokens } }) => ({
     tokens: access.rules.enabled ? access.slidingTokens.merge(tokens) : tokens,
   }),
+
+  "GET /v1/certificates": async (exchange) => ({ certificates: await listCertificates(exchange) }),
+  "POST /v1/certificates": (exchange, { body }) => addCertificate(exchange, body.certificate),
+  "POST /v1/certificates/revocations": (exchange, { body }) => revokeCertificate(exchange, body),
 
   "GET /v1/users": async (exchange) => ({ users: [...(await readPolicy(exchange)).users.values()].map(userJson) }),
   async "POST /v1/users"(exchange, { body }) {

@@ -182,9 +182,14 @@ export class PkiDirectory {
 
   /**
    * Issues the certificate if it is missing, lacks a name, comes from another CA, or has passed half of its lifetime.
-   * Returns whether it did. The key is replaced only with the CA, because it may have leaked together with that.
+   * Returns whether it did. The key is replaced only if it may have leaked: together with the CA, or with `isRevoked`.
    */
-  async renew(name: "node" | "root", subject: Subject, lifetimeMs: number): Promise<boolean> {
+  async renew(
+    name: "node" | "root",
+    subject: Subject,
+    lifetimeMs: number,
+    { isRevoked = false } = {},
+  ): Promise<boolean> {
     const authority = this.authority();
     if (authority === null) return false;
     const { cert: path, key: keyPath } = this.pathsOf(name);
@@ -195,6 +200,7 @@ export class PkiDirectory {
     const cross = this.read("cross.crt") ?? "";
     const chain = cross !== "" && cryptography.isKeyOf(authority.key, cross, this.path("cross.crt")) ? cross : "";
     const isUsable =
+      !isRevoked &&
       leaf !== undefined &&
       existingKey !== null &&
       cryptography.isKeyOf(existingKey, leaf, path) &&

@@ -19,6 +19,7 @@ import {
 import { finishReplacement } from "../../service/join/replacement.ts";
 import { parseAddress, isSameAddress } from "../addresses.ts";
 import type { BackgroundTask } from "../background_task.ts";
+import { hostCertificateTask } from "./host_certificate.ts";
 import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
 import type { NodeSettings } from "../settings.ts";
 import { isWildcard } from "../../lib/hosts.ts";
@@ -47,6 +48,8 @@ export class PkiMaintenance {
   /** The revision of the CA's record that {@link followApplied} has last handled. */
   private comparedRevision = 0;
   private announcedEndpoints = "";
+  /** How often this process has issued the certificate of root. */
+  private rootsIssued = 0;
   /** Changes of the files run one at a time. */
   private writing: Promise<unknown> = Promise.resolve();
   /** The node's address on loopback, if its advertised address may be unreachable from its own host. */
@@ -68,7 +71,12 @@ export class PkiMaintenance {
   start(tls: RunningTls, context: ServiceContext, running: Disposals): readonly BackgroundTask[] {
     // Closes the connections of an ended CA at once. The rotation task repeats a failed attempt, and reports its error.
     running.defer(context.node.onChange(() => void this.followApplied(tls, context).catch(() => undefined)));
-    return [this.rotationTask(tls), this.joinTask(), this.renewalTask(), this.removalTask()];
+    const hostCertificate = hostCertificateTask({
+      pki: this.pki,
+      issuedCount: () => this.rootsIssued,
+      replace: () => this.inTurn(() => this.renewRoot({ isRevoked: true })),
+    });
+    return [this.rotationTask(tls), this.joinTask(), this.renewalTask(), this.removalTask(), hostCertificate];
   }
 
   /** Needs no other node, so it also works for certificates that expired while the whole cluster was down. */
@@ -116,7 +124,14 @@ export class PkiMaintenance {
     const subject = memberSubject({ id, clusterId: member.clusterId }, [...hosts]);
     const isRenewal = pki.has("node.crt");
     if ((await pki.renew("node", subject, certLifetime)) && isRenewal) this.logger.log("info", "certificate renewed");
-    await pki.renew("root", { commonName: rootRole }, certLifetime);
+    await this.renewRoot({ isRevoked: false });
+  }
+
+  private async renewRoot({ isRevoked }: { readonly isRevoked: boolean }): Promise<void> {
+    const { certLifetime = certificateLifetimeMsDefault } = this.settings;
+    if (!(await this.pki.renew("root", { commonName: rootRole }, certLifetime, { isRevoked }))) return;
+    this.rootsIssued++;
+    if (isRevoked) this.logger.log("info", "the revoked certificate of root was replaced");
   }
 
   /**

@@ -54,6 +54,8 @@ export class Freshness {
   /** When the last read index of `default` that this node has applied was requested. */
   private confirmedAt = -Infinity;
   private isConfirming = false;
+  /** Whether requests wait for the running confirmation because of {@link hasAppliedEarlierTerms}. */
+  private isAwaitingTerm = false;
   /** Floors that a confirmation has overruled. A restored cluster may never reach the revision of an old entry. */
   private readonly confirmedFloors = new WeakSet<PolicyFloor>();
   private readonly unconfirmedFloors = new Set<PolicyFloor>();
@@ -107,6 +109,14 @@ export class Freshness {
   /** Whether the policy includes every revocation that was acknowledged before `time`. Renews the lease early. */
   hasLeaseAt(time: number): boolean {
     return this.isConfirmedSince(time - policyLeaseMs / 2) || this.confirmedAt >= time - policyLeaseMs;
+  }
+
+  /** Whether this leader of `default` has applied every change that earlier leaders acknowledged. */
+  hasAppliedEarlierTerms(): boolean {
+    if (!this.isAwaitingTerm && this.options.node.isEstablishedLeader(groupZero)) return true;
+    this.isAwaitingTerm = true;
+    this.confirm();
+    return false;
   }
 
   /**
@@ -169,6 +179,7 @@ export class Freshness {
       // Published together with the notification, so that no later request overtakes one that waits.
       clock.defer(() => {
         this.isConfirming = false;
+        this.isAwaitingTerm = false;
         if (this.isStopped) return;
         if (kind === "answered") {
           this.confirmedAt = startedAt;

@@ -36,10 +36,12 @@ export function isGateOpen({ access }: ServiceContext, group: GroupId | null, cr
 
 /**
  * Whether the changes for a running watch must pass the gate after they were read. The end of a CA is an entry of
- * `default`, so a node that has missed it may still get the later changes of other spaces.
+ * `default`, so a node that has missed it may still get the later changes of other spaces. Conversely, the host of a space
+ * may have missed a revocation that this node knows.
  */
 export function mustConfirmChanges({ access, group }: ServiceContext, credentials: Credentials): boolean {
-  return group !== groupZero && access.trust?.mayHaveEnded(credentials) === true;
+  if (group === groupZero) return false;
+  return access.trust?.mayHaveEnded(credentials) === true || access.revoked.check(credentials) !== null;
 }
 
 /** Holds a message of an open stream, of the size `bytes`, at the gate. Resolves to null if it may pass. */
@@ -56,7 +58,7 @@ export function holdMessage(
 
 /** Calls `done` once, with null when the node has caught up, or with an error. Returns a function that cancels. */
 export function holdUntilCaughtUp(
-  { node, clock, access: { freshness, trust } }: ServiceContext,
+  { node, clock, access: { freshness, trust, revoked } }: ServiceContext,
   { kind, credentials, groupOf, timeoutMs, bytes, failsFast }: GatedRequest,
   done: (error: ProaError | null) => void,
 ): () => void {
@@ -73,7 +75,8 @@ export function holdUntilCaughtUp(
   const end = (outcome: WaitOutcome): void => {
     if (!hasCaughtUp() || outcome === "overloaded" || outcome === "stopping")
       done(waitError(kind, outcome, { node, group: group() }, timeoutMs));
-    else done(isConfirmed() ? (trust?.admit(credentials) ?? null) : unconfirmedRotationError(node.id));
+    else if (!isConfirmed()) done(unconfirmedRotationError(node.id));
+    else done(trust?.admit(credentials) ?? revoked.check(credentials));
   };
   if (!isReady()) return freshness.hold({ isReady, deadline: arrivedAt + nodeTimeoutMs(timeoutMs), bytes, done: end });
   end("ready");

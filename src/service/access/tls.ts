@@ -3,6 +3,7 @@ import type { Security } from "../../client/security.ts";
 import { ProaError, type ErrorReason } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
+import type { Access } from "./access.ts";
 import type { CaTrust } from "./ca_trust.ts";
 import type { UsedCertificate } from "../../net/tls/node_tls.ts";
 
@@ -49,6 +50,13 @@ export function checkClient(client: ClientConnection, path: string, tls: Omit<Se
     "the client presented no certificate",
     "issue one with the cluster's CA (proa cert client NAME), and pass it with --cert",
   );
+}
+
+/** Throws UNAUTHORIZED for a connection with a revoked certificate, also on the routes that need no user. */
+export function checkRevocation({ certificate }: ClientConnection, path: string, { revoked }: Access): void {
+  const denial =
+    certificate === null || openPaths.has(path) ? null : revoked.check({ certificate, authorization: null });
+  if (denial !== null) throw denial;
 }
 
 /** For a cluster with its own CA, where a certificate is the only credential while users are disabled. */

@@ -72,7 +72,7 @@ export const signIn = operation<
         reason: "auth_disabled",
         hint: "no token is needed",
       });
-    const denial = access.authorizeNeed(caller, "user");
+    const denial = access.revoked.check(call.caller.credentials) ?? access.authorizeNeed(caller, "user");
     const user = caller.user === name ? access.rules.users.get(name) : undefined;
     if (denial !== null || user === undefined) throw deny({ ...call, caller }, denial ?? wrongPassword());
     return { token: await access.tokenOf(user, ttlMs, { isForEtcd }), roles: user.roles };

@@ -1,5 +1,6 @@
 /** The cryptography of a cluster's own CA. It decides nothing about trust, so the simulator replaces it and runs the policy. */
 import { fingerprintOf } from "../../auth/join_token.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { chainLeadsTo, hasSigned } from "../../net/tls/checks.ts";
 import {
   type CertificateDetails,
@@ -10,6 +11,16 @@ import {
 } from "../../net/tls/inspect.ts";
 import type { CertificateRequest, KeyPair } from "../../net/tls/issue.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
+import { namesIn } from "../../net/tls/names.ts";
+import { normalSerial } from "../../net/tls/serial_number.ts";
+
+/** What the list of client certificates needs to know. */
+export interface CertificateIdentity extends Pick<CertificateDetails, "name" | "until" | "isCa" | "alternativeNames"> {
+  readonly serial: string;
+  /** The common name of the issuer, or an empty string. */
+  readonly issuer: string;
+  readonly isServer: boolean;
+}
 
 /** Certificates and keys are PEM text. A corrupt text causes TLS_FAILED, which names `path` as its source. */
 export interface Cryptography {
@@ -19,6 +30,8 @@ export interface Cryptography {
   readonly newPrivateKey: typeof newPrivateKey;
   readonly publicKeyOf: typeof publicKeyOf;
   detailsOf(cert: string, path: string): Pick<CertificateDetails, "name" | "from" | "until" | "alternativeNames">;
+  /** Null unless `cert` is a certificate. */
+  identityOf(cert: string): CertificateIdentity | null;
   isKeyOf(key: string, cert: string, path: string): boolean;
   /** Whether `ca` has signed `cert` directly. */
   hasSigned(ca: string, cert: string): boolean;
@@ -38,6 +51,7 @@ export const x509Cryptography: Cryptography = {
   newPrivateKey,
   publicKeyOf,
   detailsOf: (cert, path) => certificateDetails(parseCertificate(cert, path)),
+  identityOf,
   isKeyOf: (key, cert, path) =>
     parseCertificate(cert, path).checkPrivateKey(parseKey(key, path.replace(/crt$/, "key"))),
   hasSigned: (ca, cert) => hasSigned(parseCertificate(ca, "the CA"), parseCertificate(cert, "a certificate")),
@@ -45,3 +59,16 @@ export const x509Cryptography: Cryptography = {
   signAuthority: async (ca, cert) => (await loadIssuer()).signAuthority(ca, cert),
   signPublicKey: async (ca, publicKey, request) => (await loadIssuer()).signPublicKey(ca, publicKey, request),
 };
+
+function identityOf(cert: string): CertificateIdentity | null {
+  try {
+    const certificate = parseCertificate(cert, "the request");
+    const { name, until, isCa, alternativeNames, serialNumber, usages } = certificateDetails(certificate);
+    const issuer = namesIn(certificate.raw).issuer.commonName ?? "";
+    const isServer = usages?.includes("server") ?? true;
+    return { name, until, isCa, alternativeNames, serial: normalSerial(serialNumber), issuer, isServer };
+  } catch (error) {
+    if (error instanceof ProaError) return null;
+    throw error;
+  }
+}

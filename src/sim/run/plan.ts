@@ -64,7 +64,7 @@ const faultModes = {
   lags: "whole", // one replica receives no entries, but keeps its leader
   "client-pauses": "whole", // a client freezes for up to three seconds
   restores: "whole", // at the end, a cluster that is restored from a backup takes over the addresses
-  rotations: "whole", // afterwards, a cluster with its own CA replaces that CA while old credentials try to get in
+  rotations: "whole", // afterwards, a cluster with its own CA revokes certificates and that CA, and old credentials try to get in
   spares: "whole", // afterwards, a cluster with spares loses hosts for long enough that they are replaced
 } as const;
 

@@ -155,6 +155,12 @@ export const adminMethodCalls: Readonly<Record<keyof Admin, CallDraw>> = {
     returning(draw, "DELETE /v1/join/tokens/{name}", (admin) => admin.revokeJoinToken(absent), never),
   ca: (draw) => returning(draw, "GET /v1/ca", (admin) => admin.ca(), never),
   rotateCa: (draw) => returning(draw, "POST /v1/ca/rotation", (admin) => admin.rotateCa({ replace: absent }), never),
+  certificates: (draw) =>
+    returning(draw, "GET /v1/certificates", (admin) => admin.certificates(), { certificates: [] }),
+  addCertificate: (draw) =>
+    returning(draw, "POST /v1/certificates", (admin) => admin.addCertificate({ certificate: absent }), never),
+  revokeCertificate: (draw) =>
+    returning(draw, "POST /v1/certificates/revocations", (admin) => admin.revokeCertificate({ serial: absent }), never),
 };
 
 /** Compacts up to the current revision, which the client reads during the call. */

@@ -57,6 +57,11 @@ export class Administrator {
     return context;
   }
 
+  /** A real node closes the connections of a revoked certificate, and later commands present the new one. */
+  reconnect(host: Host): void {
+    this.contexts.delete(host);
+  }
+
   /** Usually the context on the leader's host. */
   pickContext(): Context {
     const { leader, members } = this.cluster;

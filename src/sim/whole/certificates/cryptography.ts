@@ -5,10 +5,12 @@ import type { ClientCertificate } from "../../../net/http/client_connection.ts";
 import type { ClientMaterial } from "../../../net/tls/credentials.ts";
 import type { CertificateRequest, KeyPair, Subject } from "../../../net/tls/issue.ts";
 import { splitPem } from "../../../net/tls/pem.ts";
-import type { Cryptography } from "../../../service/join/cryptography.ts";
+import { normalSerial } from "../../../net/tls/serial_number.ts";
+import type { CertificateIdentity, Cryptography } from "../../../service/join/cryptography.ts";
 
 interface Certificate extends Subject {
   readonly kind: "ca" | "node" | "client";
+  readonly serial: string;
   readonly publicKey: string;
   /** The public key of the signer. */
   readonly issuer: string;
@@ -41,6 +43,12 @@ export class SimCryptography implements Cryptography {
     const { commonName: name, hosts = [], from, until } = this.parse(cert);
     const alternativeNames = hosts.map((host) => `${/^[a-z]/.test(host) ? "DNS" : "IP"}:${host}`);
     return { name, alternativeNames, from: new Date(from), until: new Date(until) };
+  }
+
+  identityOf(cert: string): CertificateIdentity | null {
+    if (!this.issued.has(cert)) return null;
+    const { kind, serial, issuer } = this.parse(cert);
+    return { ...this.detailsOf(cert), serial, issuer, isCa: kind === "ca", isServer: kind === "node" };
   }
 
   isKeyOf(key: string, cert: string): boolean {
@@ -82,7 +90,7 @@ export class SimCryptography implements Cryptography {
     const chain = splitPem(cert);
     const [leaf] = chain;
     if (leaf === undefined || !this.isKeyOf(key, leaf)) return null;
-    const { kind, commonName, organizations = [], issuer, publicKey, from, until } = this.parse(leaf);
+    const { kind, commonName, organizations = [], issuer, serial, from, until } = this.parse(leaf);
     const now = this.wallTime();
     if (now < from || now > until || !splitPem(cas).some((ca) => this.chainLeadsTo(chain, ca))) return null;
     const isServer = kind === "node";
@@ -91,7 +99,7 @@ export class SimCryptography implements Cryptography {
       organizations,
       alternativeNames: [],
       issuer,
-      serialNumber: publicKey,
+      serialNumber: serial,
       chain,
       chainDigest: cert,
       isServer,
@@ -105,8 +113,9 @@ export class SimCryptography implements Cryptography {
     return this.parse(certificate.chain[0] ?? "").hosts?.includes(host) === true ? certificate : null;
   }
 
-  private sign(key: string, content: Omit<Certificate, "issuer">): string {
-    const certificate = { ...content, issuer: this.publicKeyOf(key) };
+  private sign(key: string, content: Omit<Certificate, "issuer" | "serial">): string {
+    const serial = normalSerial((0x1000 + this.issued.size).toString(16));
+    const certificate = { ...content, serial, issuer: this.publicKeyOf(key) };
     const text = `-----BEGIN CERTIFICATE-----\n${JSON.stringify(certificate)}\n-----END CERTIFICATE-----\n`;
     this.issued.set(text, certificate);
     return text;

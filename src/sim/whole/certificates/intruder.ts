@@ -1,12 +1,13 @@
 /**
  * Presents old credentials to one node: as a peer, as a server, in new requests, and on the connections and streams that it
- * opened while the credentials were valid. Checks everything that it gets (U16 and U17).
+ * opened while the credentials were valid. Checks everything that it gets (U16, U17 and U21).
  */
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { apiRoutes } from "../../../api/routes.ts";
 import type { Client } from "../../../client/client.ts";
 import type { HttpRequest } from "../../../client/http/exchange.ts";
 import { asProaError, ProaError } from "../../../lib/errors.ts";
+import { defaultSpace } from "../../../wire/mod.ts";
 import { pick, sample } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 import type { Host } from "../../world/host.ts";
@@ -23,7 +24,7 @@ type Attempt = readonly [name: string, send: () => Promise<unknown>];
 
 /** The key that the rightful client keeps changing. */
 export const dataKey = "data";
-/** The prefix of the keys that intruders write after their CA has ended. No such key may ever exist. */
+/** The prefix of the keys that intruders write after their credentials have ended. No such key may ever exist. */
 export const forbiddenPrefix = "forbidden/";
 
 const key = Buffer.from(dataKey);
@@ -94,6 +95,25 @@ export class Intruder {
       ...sample(this.session.random, this.attempts(), count),
     ];
     for (const attempt of attempts) this.cluster.spawn(this.attempt(attempt));
+  }
+
+  /** After a revocation was acknowledged, writes and linearizable reads fail even on a node that has missed it. */
+  async sendLinearizable(): Promise<void> {
+    const { session, host } = this;
+    // In another space, a write that its client has given up may still be applied once `default` has no leader.
+    const written = `${this.cluster.space === defaultSpace ? forbiddenPrefix : "permitted/"}n${host.id}`;
+    const attempts: readonly Attempt[] = [
+      ["a put over HTTP", () => session.http(host, { method: "PUT", path: `/v1/kv/${written}`, body: "" })],
+      ["a get over HTTP", () => session.http(host, { method: "GET", path: `/v1/kv/${dataKey}` })],
+      ["a new join token", () => session.http(host, { method: "POST", path: "/v1/join/tokens", body: "{}" })],
+      ["a put of the library", () => this.library.put(written, "")],
+      ["a get of the library", () => this.library.get(dataKey)],
+      ["KV/Put", () => session.etcd(host, "KV/Put", { key: Buffer.from(written) })],
+      ["KV/Range", () => session.etcd(host, "KV/Range", { key })],
+    ];
+    const expectFailure = async ([name, send]: Attempt): Promise<void> =>
+      this.expect((await send().catch(asProaError)) instanceof ProaError, `gets a response to ${name}`);
+    await Promise.all(sample(session.random, attempts, 3).map(expectFailure));
   }
 
   /** A peer receives the log and the snapshots, with the key of the CA. A server receives forwarded requests. */

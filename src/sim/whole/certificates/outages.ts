@@ -1,7 +1,8 @@
-/** Faults that strike a node at a step of a rotation. The steps take milliseconds, so faults at random times miss them. */
+/** Faults that strike a node at a step of a rotation or revocation. The steps take milliseconds, so faults at random times miss them. */
 import type { Random } from "../../../lib/random.ts";
+import { revokedIn } from "../../../service/access/certificate_records.ts";
 import { adoptedRecordPrefix, rotationIn } from "../../../service/join/join_records.ts";
-import type { Store } from "../../../store/mod.ts";
+import { Records, type Store } from "../../../store/mod.ts";
 import { between, happens, pick } from "../../run/random_draws.ts";
 import type { Host } from "../../world/host.ts";
 import { type Link, linksBetween } from "../../world/links.ts";
@@ -66,6 +67,25 @@ export function planMissedEnd(cluster: ManagedCluster, random: Random, host: Hos
     cluster.timeline.after(0, () => {
       cluster.network.dropAll(); // the leader has already sent its commit index
       beginOutage(cluster, host, name, between(random, 300, 1500));
+    });
+  };
+  cluster.entryListeners.add(onEntry);
+}
+
+export function beginAnyOutage(cluster: ManagedCluster, random: Random, host: Host, durationMs: number): void {
+  beginOutage(cluster, host, pick(random, [...(Object.keys(outages) as OutageName[]), "gets no entries"]), durationMs);
+}
+
+/** The leader acknowledges the next revocation of a certificate, and no other node learns that it is committed. */
+export function planLostLeader(cluster: ManagedCluster, durationMs: number): void {
+  const before = revokedIn(cluster.leader?.node?.records ?? Records.none).length;
+  const onEntry = ({ records }: Store): void => {
+    const { leader } = cluster;
+    if (revokedIn(records).length <= before) return;
+    cluster.entryListeners.delete(onEntry);
+    cluster.timeline.after(0, () => {
+      cluster.network.dropAll();
+      if (leader !== null) beginOutage(cluster, leader, "is cut off", durationMs);
     });
   };
   cluster.entryListeners.add(onEntry);

@@ -1,15 +1,17 @@
-/** Follows the committed log, and knows which credentials have ended, since when, and for which nodes (U16 to U18). */
+/** Follows the committed log, and knows which credentials have ended, since when, and for which nodes (U16 to U18, U21). */
 import type { NodeId } from "../../../raft/mod.ts";
+import { revokedIn } from "../../../service/access/certificate_records.ts";
 import { hasCertificate } from "../../../service/join/ca_adoption.ts";
 import { adoptedRecordPrefix, authorityIn, type Rotation, rotationIn } from "../../../service/join/join_records.ts";
 import type { Store } from "../../../store/mod.ts";
+import { defaultSpace } from "../../../wire/mod.ts";
 import { isMajority } from "../../checks/quorums.ts";
 import { check } from "../../run/violation.ts";
 import type { Host } from "../../world/host.ts";
 import type { ManagedCluster } from "./managed_cluster.ts";
 
 export interface Revocation {
-  readonly invariant: "U16" | "U17";
+  readonly invariant: "U16" | "U17" | "U21";
   /** Completes "although …". */
   readonly reason: string;
   /** The number of the first value that the node must withhold. */
@@ -30,6 +32,8 @@ export class Revocations {
   /** By the certificate of the CA. */
   readonly endedCas = new Map<string, EndedCa>();
   readonly removals = new Map<NodeId, Revocation>();
+  /** By the serial number of the client certificate. */
+  readonly certificates = new Map<string, Revocation>();
   /** The least that the operator has asked of the present rotation. */
   requested: Rotation = { endsAt: Infinity, isForced: false };
   /** The nodes whose new certificates the leader knew of when it ended the last CA. */
@@ -38,8 +42,8 @@ export class Revocations {
   onRevoked: () => void = () => undefined;
   /** The CA that is being replaced. */
   private previous: string | undefined;
-  /** For each value, the removals that the nodes knew of when it was written. */
-  private readonly values: ReadonlyMap<Host, readonly NodeId[]>[] = [];
+  /** For each value, the removed ids and the revoked serial numbers that the nodes knew of when it was written. */
+  private readonly values: ReadonlyMap<Host, readonly (NodeId | string)[]>[] = [];
 
   constructor(private readonly cluster: ManagedCluster) {
     cluster.entryListeners.add((store) => this.onEntry(store));
@@ -47,7 +51,11 @@ export class Revocations {
 
   /** A value that can be recognized in the bytes of any response. */
   newValue(): string {
-    this.values.push(new Map(this.cluster.up.map((host) => [host, host.state.committedMembership.retired])));
+    const knownTo = (host: Host): (NodeId | string)[] => [
+      ...host.state.committedMembership.retired,
+      ...serialsAt(host),
+    ];
+    this.values.push(new Map(this.cluster.up.map((host) => [host, knownTo(host)])));
     return `value-${this.values.length - 1}.`;
   }
 
@@ -59,6 +67,7 @@ export class Revocations {
   private onEntry({ records, rules, spaces }: Store): void {
     this.policyRevision = rules.revision;
     for (const id of this.cluster.membership.retired) if (!this.removals.has(id)) this.onRemoved(id);
+    for (const { serial } of revokedIn(records)) if (!this.certificates.has(serial)) this.onCertificateRevoked(serial);
     const { previous, missedBy = [] } = authorityIn(records) ?? {};
     const isWhole = (previous === undefined) === (rotationIn(records) === null);
     check(isWhole, "U18", () => "the records of the CA and of its rotation disagree");
@@ -73,12 +82,25 @@ export class Revocations {
   /** Unlike the end of a CA, a removal takes effect on each node when that node learns of it. */
   private onRemoved(id: NodeId): void {
     const binds = ({ node }: Host): boolean => node?.inspect(0).hasLeft(id) === true;
-    const firstValueAt = (host: Host): number => {
-      const first = this.values.findIndex((known) => known.get(host)?.includes(id));
-      return first === -1 ? Infinity : first;
-    };
+    const firstValueAt = (host: Host): number => this.firstValueKnowing(host, id);
     this.removals.set(id, { invariant: "U17", reason: `n${id} was removed`, firstValueAt, binds });
     this.onRevoked();
+  }
+
+  /** In `default`, a node that has later data also has the revocation. */
+  private onCertificateRevoked(serial: string): void {
+    const firstValue = this.values.length;
+    this.certificates.set(serial, {
+      invariant: "U21",
+      reason: `the certificate ${serial} was revoked`,
+      firstValueAt: (host) => (this.cluster.space === defaultSpace ? firstValue : this.firstValueKnowing(host, serial)),
+      binds: (host) => serialsAt(host).includes(serial),
+    });
+  }
+
+  private firstValueKnowing(host: Host, revoked: NodeId | string): number {
+    const first = this.values.findIndex((known) => known.get(host)?.includes(revoked));
+    return first === -1 ? Infinity : first;
   }
 
   private onEnded(ca: string, missedBy: readonly NodeId[], spaces: Store["spaces"]): void {
@@ -106,6 +128,10 @@ export class Revocations {
     });
     this.onRevoked();
   }
+}
+
+function serialsAt({ node }: Host): readonly string[] {
+  return node === null ? [] : revokedIn(node.records).map(({ serial }) => serial);
 }
 
 /** The number of the newest value in `text`; -1 if it has none. */

@@ -1,6 +1,6 @@
 /**
  * The fault "rotations": a cluster with its own CA is set up, replaces its CA once or twice, and adds and removes nodes,
- * while nodes fail and intruders present old credentials. The cluster is separate from that of the other clients of a
+ * and revokes client certificates, while nodes fail and intruders present old credentials. The cluster is separate from that of the other clients of a
  * seed, whose checks do not allow for the connections and tokens that a rotation ends.
  */
 import type { Rules } from "../../../auth/rules.ts";
@@ -17,6 +17,7 @@ import type { Host } from "../../world/host.ts";
 import { healthyConditions } from "../../world/network.ts";
 import { wholeFaults } from "../faults.ts";
 import { Administrator } from "./administrator.ts";
+import { revokeClient, revokeHostCertificate } from "./client_revocations.ts";
 import { dataKey, forbiddenPrefix, Intruder } from "./intruder.ts";
 import type { ManagedCluster } from "./managed_cluster.ts";
 import {
@@ -89,6 +90,7 @@ export class Rotations {
     });
     for (let left = pick(random, [1, 2, 2]); left > 0; left--) {
       if (happens(random, 0.1)) await this.removeNode();
+      await this.revokeCertificates();
       await this.rotate();
     }
     await this.checkCompletion();
@@ -96,7 +98,7 @@ export class Rotations {
     const { items } = await this.administrator.insist("list the keys", ({ library }) =>
       library.range({ prefix: forbiddenPrefix }),
     );
-    check(items.length === 0, "U16", () => `credentials of an ended CA have written ${items.length} keys`);
+    check(items.length === 0, "U16", () => `credentials that had ended have written ${items.length} keys`);
   }
 
   private async setUp(): Promise<void> {
@@ -126,6 +128,15 @@ export class Rotations {
     }
     if (happens(random, 0.5)) await administrator.insist("disable users", ({ admin }) => admin.setAuth(false));
     await this.write();
+  }
+
+  private async revokeCertificates(): Promise<void> {
+    const { cluster, administrator, revocations } = this;
+    const addIntruder = this.addIntruder.bind(this);
+    const stage = { cluster, administrator, revocations, random: this.random, addIntruder, write: () => this.write() };
+    if (administrator.leftOut.size > 0) return;
+    if (happens(this.random, 0.5)) await revokeClient(stage);
+    if (happens(this.random, 0.2)) await revokeHostCertificate(stage);
   }
 
   private async rotate(): Promise<void> {

@@ -1,0 +1,103 @@
+/** `proa cert ls` and `proa cert revoke`: the client certificates that a cluster knows. */
+import { existsSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { adminOf } from "../../client/client.ts";
+import { tlsPathsOf } from "../../client/security.ts";
+import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { warn } from "../../output/output.ts";
+import { table } from "../../output/table.ts";
+import type { RequestOf } from "../index.ts";
+import type { Json } from "../../../src/api/types.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { isRecord, readJsonText } from "../../../src/lib/json.ts";
+import { readOnce } from "../../../src/lib/pipes.ts";
+import { orNull } from "../../../src/lib/system_errors.ts";
+import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
+import { readPemFile, splitPem, tlsError } from "../../../src/net/tls/pem.ts";
+import { normalSerial, parseSerial } from "../../../src/net/tls/serial_number.ts";
+
+type Revocation = Json<"certificateRevocation">;
+
+/** How long the command waits for the node on this host to replace the certificate that it uses. */
+const replacementMsMax = 3000;
+
+export async function listCertificates(_request: unknown, context: Context): Promise<void> {
+  const response = await adminOf(context).certificates().catch(failOnOldNode("list certificates"));
+  const rows = response.certificates.map(({ serial, name, node, expires_at, revoked_at }) => [
+    serial,
+    name ?? "-",
+    node === null ? "-" : String(node),
+    expires_at ?? "-",
+    revoked_at === null ? "valid" : "revoked",
+  ]);
+  context.output.result(response, () => table(["SERIAL", "USER", "NODE", "EXPIRES", "STATE"], rows));
+}
+
+export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, context: Context): Promise<void> {
+  const { output } = context;
+  const request = revocationOf(certificate);
+  await confirmAtTerminal({ yes }, output, async () => `Revoke ${await describe(request, context)} permanently?`);
+  const revoked = await adminOf(context).revokeCertificate(request).catch(failOnOldNode("revoke the certificate"));
+  const { serial, name, node } = revoked;
+  output.confirmation(revoked, `ok revoked ${label(serial, name)}`);
+  if (name === null) warn("the cluster knows no certificate with this serial number, so check it for typing errors");
+  if (node === null) return;
+  output.note(`node ${node} replaces the certificate and key of root on its host; exported copies stay revoked`);
+  await awaitReplacement(serial, context);
+}
+
+/** A file takes precedence, as in `proa cert show`. Only the certificate is sent, even if the file has its key. */
+function revocationOf(argument: string): Revocation {
+  if (existsSync(argument)) return { certificate: certificateIn(argument) };
+  const serial = parseSerial(argument);
+  if (serial !== null) return { serial: `0x${serial}` };
+  throw new ProaError("USAGE", `Cannot revoke ${JSON.stringify(argument)}: it is neither a file nor a serial number`, {
+    hint: ["find the serial number with: ", proa`cert ls`],
+  });
+}
+
+/** Reads PEM, DER, or a connection file of `proa context export`. */
+function certificateIn(path: string): string {
+  const json = readJsonText(orNull(() => readOnce(path, () => readFileSync(path)))?.toString() ?? "");
+  const exported = json.ok && isRecord(json.value) ? json.value : null;
+  const [first] = exported === null ? readPemFile(path).certificates : splitPem(String(exported["cert"]));
+  if (first !== undefined) return first;
+  throw tlsError(`Cannot use ${path}: it holds no client certificate`, {
+    hint: "specify the certificate, and not its key",
+  });
+}
+
+async function describe(request: Revocation, context: Context): Promise<string> {
+  if ("certificate" in request) {
+    const { serialNumber, name } = certificateDetails(parseCertificate(request.certificate, "the file"));
+    return label(normalSerial(serialNumber), name);
+  }
+  const serial = parseSerial(request.serial) ?? "";
+  const { certificates } = await adminOf(context).certificates().catch(failOnOldNode("revoke the certificate"));
+  return label(serial, certificates.find((one) => one.serial === serial)?.name ?? null);
+}
+
+function label(serial: string, name: string | null): string {
+  return `the certificate ${serial}${name === null ? "" : ` of ${name}`}`;
+}
+
+/** The next command on this host would otherwise race with the node. */
+async function awaitReplacement(serial: string, context: Context): Promise<void> {
+  const path = tlsPathsOf(context)?.cert ?? null;
+  if (path === null || !existsSync(join(dirname(path), "member.json"))) return;
+  const isRevoked = (): boolean => normalSerial(parseCertificate(certificateIn(path), path).serialNumber) === serial;
+  for (const deadline = performance.now() + replacementMsMax; isRevoked(); await sleep(50))
+    if (performance.now() > deadline) return warn("commands on this host fail until its node runs and has caught up");
+}
+
+/** Compatibility (0.4.0): nodes have no routes for certificates. */
+function failOnOldNode(action: string): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof ProaError) || error.reason !== "unknown_route") throw error;
+    throw new ProaError("UPGRADE_NEEDED", `Cannot ${action}: the node runs an older build`, {
+      hint: "upgrade all members first",
+    });
+  };
+}

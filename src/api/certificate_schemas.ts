@@ -1,0 +1,15 @@
+/** The schemas of the responses about client certificates. */
+import { z } from "zod";
+import { positive, text } from "./schema_parts.ts";
+
+const ifKnown = text.nullable().describe("null if the cluster knows only the serial number");
+
+export const clientCertificate = z.strictObject({
+  serial: text.describe("in upper-case hexadecimal"),
+  name: ifKnown,
+  issuer: ifKnown,
+  node: positive.nullable().describe("the member on whose host this is the certificate of root"),
+  expires_at: ifKnown,
+  revoked_at: text.nullable(),
+});
+export const clientCertificates = z.strictObject({ certificates: z.array(clientCertificate) });

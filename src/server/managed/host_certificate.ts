@@ -1,0 +1,49 @@
+/** Keeps the certificate of root on this host in the cluster's list, and replaces it when it is revoked. */
+import { splitPem } from "../../net/tls/pem.ts";
+import {
+  certificateId,
+  issuedIn,
+  ownCasIn,
+  revocationOf,
+  revokedIn,
+} from "../../service/access/certificate_records.ts";
+import { addCertificate } from "../../service/access/certificates.ts";
+import type { Records } from "../../service/join/join_records.ts";
+import type { BackgroundTask } from "../background_task.ts";
+import type { PkiDirectory } from "./pki_directory.ts";
+
+export interface HostCertificateOptions {
+  readonly pki: PkiDirectory;
+  /** Changes whenever the node has issued a certificate of root. */
+  readonly issuedCount: () => number;
+  /** Issues the certificate for a new key. */
+  readonly replace: () => Promise<void>;
+}
+
+export function hostCertificateTask({ pki, issuedCount, replace }: HostCertificateOptions): BackgroundTask {
+  const { cryptography } = pki;
+  let handled: { readonly records: Records; readonly count: number } | null = null;
+  return {
+    failure: "cannot list or replace the certificate of root on this host",
+    intervalMs: 250,
+    async run(call) {
+      const { node } = call.context;
+      const { records } = node;
+      const count = issuedCount();
+      const { removed, ready } = node.view(0);
+      if (removed || !ready || (handled?.records === records && handled.count === count)) return removed;
+      const [pem = ""] = splitPem(pki.read("root.crt") ?? "");
+      const own = cryptography.identityOf(pem);
+      // During a join or a rotation, the files and the applied record may be at different CAs.
+      if (own !== null && ownCasIn(records).some((ca) => cryptography.hasSigned(ca, pem))) {
+        const host = { node: node.id, clusterId: node.clusterId, keyId: cryptography.keyIdOf(pem) };
+        const isKeyRevoked = revokedIn(records).some((one) => one.host?.keyId === host.keyId);
+        if (isKeyRevoked || revocationOf(records, own) !== null) await replace();
+        else if (!issuedIn(records).some((one) => one.host && certificateId(one) === certificateId(own)))
+          await addCertificate(call, pem, host);
+      }
+      handled = { records, count };
+      return false;
+    },
+  };
+}

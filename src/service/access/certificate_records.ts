@@ -1,0 +1,80 @@
+/**
+ * The cluster records of client certificates. A certificate is identified by its serial number and its issuer, and not by
+ * its fingerprint: the holder of an ECDSA certificate can change the signature, and with it the fingerprint.
+ */
+import { crc32 } from "../../lib/checksum.ts";
+import type { RecordChange } from "../../wire/mod.ts";
+import type { Cryptography } from "../join/cryptography.ts";
+import { authorityIn, type Records } from "../join/join_records.ts";
+
+/** Followed by a {@link certificateId}. Holds a {@link StoredCertificate}. */
+export const issuedRecordPrefix = "certificate/issued/";
+/** The same for a revoked certificate. The name alone decides what is revoked. */
+export const revokedRecordPrefix = "certificate/revoked/";
+
+/** For each of the two prefixes, so that certificates leave room for the other cluster records. */
+export const certificatesMax = 1000;
+
+/** Times are in milliseconds since 1970. Of a certificate that was revoked by its number alone, little else is known. */
+export interface StoredCertificate {
+  /** See `normalSerial`. */
+  readonly serial: string;
+  /** The common name of the issuer, or an empty string. If it is unknown, the serial number counts for every issuer. */
+  readonly issuer?: string;
+  readonly name?: string;
+  readonly expiresAt?: number;
+  /** In a cluster with its own CA: the key id of the newest CA that can have signed the certificate. */
+  readonly ca?: string;
+  /** Set for the certificate of root on the host of a node. A renewal keeps the key. */
+  readonly host?: { readonly node: number; readonly clusterId: string; readonly keyId: string };
+  readonly revokedAt?: number;
+}
+
+/** Short, and safe in a header, because it travels with each forwarded request. */
+export function certificateId({ serial, issuer }: Pick<StoredCertificate, "serial" | "issuer">): string {
+  return issuer === undefined ? serial : `${serial}-${(crc32(Buffer.from(issuer)) >>> 0).toString(16)}`;
+}
+
+export function issuedIn(records: Records): readonly StoredCertificate[] {
+  return records.list(issuedRecordPrefix).map(({ value }) => JSON.parse(value) as StoredCertificate);
+}
+
+export function revokedIn(records: Records): readonly StoredCertificate[] {
+  return records.list(revokedRecordPrefix).map(({ value }) => JSON.parse(value) as StoredCertificate);
+}
+
+/** The revocation that covers `certificate`, or null. */
+export function revocationOf(records: Records, certificate: StoredCertificate): StoredCertificate | null {
+  const record =
+    records.get(revokedRecordPrefix + certificateId(certificate)) ??
+    records.get(revokedRecordPrefix + certificate.serial);
+  return record === null ? null : (JSON.parse(record.value) as StoredCertificate);
+}
+
+export function storeChange(certificate: StoredCertificate): RecordChange {
+  return { name: recordNameOf(certificate), value: JSON.stringify(certificate) };
+}
+
+export function deleteChange(certificate: StoredCertificate): RecordChange {
+  return { name: recordNameOf(certificate), value: null };
+}
+
+function recordNameOf(certificate: StoredCertificate): string {
+  return (certificate.revokedAt === undefined ? issuedRecordPrefix : revokedRecordPrefix) + certificateId(certificate);
+}
+
+/** The certificates of the cluster's own CAs, the newest first. Empty if the operator manages the certificates. */
+export function ownCasIn(records: Records): readonly string[] {
+  const authority = authorityIn(records);
+  return authority === null ? [] : [authority.cert, ...(authority.previous ? [authority.previous.cert] : [])];
+}
+
+/** Returns the test for a certificate that no handshake accepts at `now`, because it has expired or its CA has ended. */
+export function endTest(
+  records: Records,
+  { keyIdOf }: Cryptography,
+  now: number,
+): (certificate: StoredCertificate) => boolean {
+  const cas = ownCasIn(records).map(keyIdOf);
+  return ({ expiresAt = Infinity, ca }) => expiresAt < now || (ca !== undefined && !cas.includes(ca));
+}

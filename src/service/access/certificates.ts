@@ -1,0 +1,212 @@
+/** The operations on client certificates. The holder of a CA key signs offline, so the cluster knows only what it is told. */
+import type { Json } from "../../api/types.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
+import { parseHost } from "../../lib/hosts.ts";
+import { isMemberName } from "../../net/tls/member_certificate.ts";
+import { splitPem } from "../../net/tls/pem.ts";
+import { parseSerial } from "../../net/tls/serial_number.ts";
+import { featureLevels, readResult, type RecordChange, writeRecordChanges, writeRules } from "../../wire/mod.ts";
+import { type Call, submit } from "../call.ts";
+import { agreeOnLevel } from "../cluster/level.ts";
+import { changeRecords, newestRecords } from "../cluster/records.ts";
+import type { ServiceContext } from "../context.ts";
+import type { Records } from "../join/join_records.ts";
+import { operation } from "../operation.ts";
+import {
+  certificateId,
+  certificatesMax,
+  deleteChange,
+  endTest,
+  issuedIn,
+  ownCasIn,
+  revocationOf,
+  revokedIn,
+  storeChange,
+  type StoredCertificate,
+} from "./certificate_records.ts";
+import { certificateIdsOf } from "./revoked_certificates.ts";
+
+type Certificate = Json<"clientCertificate">;
+
+const adding = "add the certificate";
+const revoking = "revoke the certificate";
+/** The limit of X.509 for a common name. */
+const nameLengthMax = 64;
+
+/** The certificates that were added or revoked, until they expire or their CA ends. */
+export const listCertificates = operation({
+  action: "list certificates",
+  need: "root",
+  async run(call): Promise<readonly Certificate[]> {
+    const { context } = call;
+    const records = await newestRecords(call);
+    const hasEnded = endTestOf(context, records);
+    return knownIn(records)
+      .filter((certificate) => !hasEnded(certificate))
+      .map((certificate) => certificateJson(certificate, context));
+  },
+});
+
+/** Adds a certificate to the list. This grants nothing, and never undoes a revocation. */
+export async function addCertificate(call: Call, pem: string, host?: StoredCertificate["host"]): Promise<Certificate> {
+  await newestRecords(call);
+  return storeIssued(call, { ...describe(call.context, pem, adding), ...(host && { host }) });
+}
+
+const storeIssued = operation<StoredCertificate, Certificate>({
+  action: adding,
+  need: "root",
+  audit: ({ serial, name = null }) => ({ event: "certificate", change: "add", serial, name }),
+  async run(call, certificate) {
+    const { context } = call;
+    const { records } = context.node;
+    const known = knownIn(records).find((one) => certificateId(one) === certificateId(certificate));
+    if (known !== undefined && (known.host !== undefined || certificate.host === undefined))
+      return certificateJson(known, context);
+    const issued = issuedIn(records);
+    const ended = issued.filter(endTestOf(context, records));
+    // The certificates of the hosts are few, and their nodes would repeat the attempt forever.
+    if (issued.length - ended.length >= certificatesMax && certificate.host === undefined)
+      throw new ProaError("TOO_LARGE", `Cannot ${adding}: the list has ${certificatesMax} valid certificates`, {
+        hint: "keep the certificate or its serial number, with which it can still be revoked",
+      });
+    await changeRecords(call, [...ended.map(deleteChange), storeChange(certificate)]);
+    return certificateJson(withRevocation(records, certificate), context);
+  },
+});
+
+/** Revokes a certificate for good. It need not be in the list, and a repeated request is harmless. */
+export async function revokeCertificate(call: Call, request: Json<"certificateRevocation">): Promise<Certificate> {
+  const { context } = call;
+  const known = knownIn(await newestRecords(call));
+  if ("serial" in request) return storeRevoked(call, findBySerial(context, known, request.serial));
+  const described = describe(context, request.certificate, revoking);
+  // An old copy of a host's certificate is not listed, but may have the key that the host still uses.
+  const keyId = context.platform.cryptography.keyIdOf(splitPem(request.certificate)[0] ?? "");
+  const host = known.find((one) => one.host?.keyId === keyId)?.host;
+  const listed = known.find((one) => certificateId(one) === certificateId(described));
+  return storeRevoked(call, listed ?? { ...described, ...(host && { host }) });
+}
+
+const storeRevoked = operation<StoredCertificate, Certificate>({
+  action: revoking,
+  need: "root",
+  audit: ({ serial, name = null }) => ({ event: "certificate", change: "revoke", serial, name }),
+  async run(call, certificate) {
+    const { context } = call;
+    rejectLockout(call, certificate);
+    await agreeOnLevel(call, featureLevels.revocation);
+    const { records } = context.node;
+    const revoked = { ...certificate, revokedAt: certificate.revokedAt ?? context.platform.wallTime() };
+    const writer = new ByteWriter();
+    writeRecordChanges(writer, revocationChanges(context, records, revoked));
+    // A new policy revision makes every node authorize its requests and watches again. Last, because it outdates the entry.
+    writeRules(writer, []);
+    const batch = { kind: "write", consistency: "linearizable", count: 2, body: writer.take() } as const;
+    if ((await submit(call, batch, readResult)).status !== "ok") throw fullError("the cluster records are full");
+    return certificateJson(revoked, context);
+  },
+});
+
+/** The holder of a key could use any certificate for it, so the renewals of a host's certificate are revoked together. */
+function revocationChanges(
+  context: ServiceContext,
+  records: Records,
+  revoked: StoredCertificate & { readonly revokedAt: number },
+): readonly RecordChange[] {
+  const { host, revokedAt } = revoked;
+  const isTarget = (one: StoredCertificate): boolean => certificateId(one) === certificateId(revoked);
+  const hasEnded = endTestOf(context, records);
+  const replaced = issuedIn(records).filter((one) => isTarget(one) || (host && one.host?.keyId === host.keyId));
+  const renewals = replaced.filter((one) => !isTarget(one) && !hasEnded(one));
+  const others = revokedIn(records).filter((one) => !isTarget(one));
+  // Revocations are deleted only to make room, so that a wrong clock rarely gets the chance to undo one.
+  const ended = others.length < certificatesMax ? [] : others.filter(hasEnded);
+  if (others.length - ended.length >= certificatesMax) throw fullError(`${certificatesMax} certificates are revoked`);
+  return [
+    ...[...ended, ...replaced].map(deleteChange),
+    ...[revoked, ...renewals].map((one) => storeChange({ ...one, revokedAt })),
+  ];
+}
+
+function fullError(reason: string): ProaError {
+  return new ProaError("TOO_LARGE", `Cannot ${revoking}: ${reason}`, {
+    hint: "delete the user, or replace the CA",
+  });
+}
+
+/** A node replaces the certificate of its host, so the administrator there keeps access. */
+function rejectLockout({ caller, context }: Call, certificate: StoredCertificate): void {
+  const id = certificateId(certificate);
+  const isOwn = certificateIdsOf(caller.credentials).some((own) => own === id || own.startsWith(`${id}-`));
+  if (isOwn && nodeOf(certificate, context) === null)
+    throw invalidRequest(revoking, "this request uses it", "connect with another certificate, or with a password");
+}
+
+function findBySerial(context: ServiceContext, known: readonly StoredCertificate[], text: string): StoredCertificate {
+  const serial = parseSerial(text);
+  if (serial === null) throw invalidRequest(revoking, "serial is not a hexadecimal serial number", proa`cert ls`);
+  const [match, other] = known.filter((one) => one.serial === serial);
+  if (other !== undefined)
+    throw invalidRequest(revoking, `several CAs have used the serial number ${serial}`, "specify the certificate");
+  const [ca] = ownCasIn(context.node.records);
+  return match ?? { serial, ...(ca !== undefined && { ca: context.platform.cryptography.keyIdOf(ca) }) };
+}
+
+/** Throws INVALID_REQUEST unless `text` begins with a certificate that a client of this cluster could have. */
+function describe(context: ServiceContext, text: string, action: string): StoredCertificate {
+  const { cryptography } = context.platform;
+  const [pem = ""] = splitPem(text);
+  const details = cryptography.identityOf(pem);
+  if (details === null) throw invalidRequest(action, "certificate is not a certificate in PEM format");
+  const { serial, issuer, name, until, isCa, isServer, alternativeNames } = details;
+  if (isCa) throw invalidRequest(action, `${name} is a CA`, "specify the certificate of a client");
+  const hosts = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "").toLowerCase());
+  const namesMember = context.node.servers.some(({ replicate }) => hosts.includes(parseHost(replicate)?.name ?? ""));
+  if (isServer && (isMemberName(name) || namesMember))
+    throw invalidRequest(action, "it is valid for a node, and the peer port would still accept it", [
+      "remove the node, and replace the CA: ",
+      proa`cluster remove ID`,
+    ]);
+  const cas = ownCasIn(context.node.records);
+  const ca = cas.find((one) => cryptography.hasSigned(one, pem));
+  if (cas.length > 0 && ca === undefined)
+    throw invalidRequest(action, "the CA of this cluster has not signed it", ["check the context: ", proa`context ls`]);
+  return {
+    serial,
+    issuer,
+    name: name.slice(0, nameLengthMax),
+    expiresAt: until.getTime(),
+    ...(ca !== undefined && { ca: cryptography.keyIdOf(ca) }),
+  };
+}
+
+/** Each certificate once. A certificate may have been added after its revocation, and then tells more about it. */
+function knownIn(records: Records): readonly StoredCertificate[] {
+  const issued = issuedIn(records).map((certificate) => withRevocation(records, certificate));
+  const byId = new Map([...issued, ...revokedIn(records)].map((one) => [certificateId(one), one]));
+  const described = new Set([...byId.values()].flatMap((one) => (one.issuer === undefined ? [] : one.serial)));
+  return [...byId.values()].filter(({ issuer, serial }) => issuer !== undefined || !described.has(serial));
+}
+
+function withRevocation(records: Records, certificate: StoredCertificate): StoredCertificate {
+  const revokedAt = revocationOf(records, certificate)?.revokedAt;
+  return revokedAt === undefined ? certificate : { ...certificate, revokedAt };
+}
+
+function endTestOf({ platform }: ServiceContext, records: Records): (certificate: StoredCertificate) => boolean {
+  return endTest(records, platform.cryptography, platform.wallTime());
+}
+
+/** The member that replaces the certificate. A restored cluster reuses node ids. */
+function nodeOf({ host }: StoredCertificate, { node }: ServiceContext): number | null {
+  return host?.clusterId === node.clusterId && node.servers.some(({ id }) => id === host.node) ? host.node : null;
+}
+
+function certificateJson(certificate: StoredCertificate, context: ServiceContext): Certificate {
+  const { serial, name = null, issuer = null, expiresAt, revokedAt } = certificate;
+  const timeOf = (ms: number | undefined): string | null => (ms === undefined ? null : new Date(ms).toISOString());
+  const node = nodeOf(certificate, context);
+  return { serial, name, issuer, node, expires_at: timeOf(expiresAt), revoked_at: timeOf(revokedAt) };
+}

@@ -1,0 +1,116 @@
+/**
+ * Decides whether a request uses a revoked client certificate.
+ *
+ * The node that has the client's connection may not have applied a revocation yet. A forwarded request therefore names
+ * the client's certificate after its delegation token, and the next node checks it too. The name needs no signature,
+ * because it can only cause a denial. Compatibility (0.4.0): nodes read only the first two parts of a token.
+ *
+ *     CLAIMS.SIGNATURE..ID,ID      while users are disabled: ...ID,ID
+ */
+import type { ProaError } from "../../lib/errors.ts";
+import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
+import type { Revocations } from "../../net/http/types.ts";
+import { normalSerial } from "../../net/tls/serial_number.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
+import type { Records } from "../join/join_records.ts";
+import { isMemberCertificate } from "./ca_trust.ts";
+import type { Caller, Credentials } from "./caller.ts";
+import { certificateId, revokedRecordPrefix } from "./certificate_records.ts";
+import { clientRejected } from "./tls.ts";
+
+/** Takes the place of a delegation token while users are disabled. */
+const noToken = ".";
+const idPattern = /^[0-9A-F]{2,128}-[0-9a-f]{1,8}$/;
+/** More than a request has hops. A client can send ids too, so the list must be bounded. */
+const forwardedIdsMax = 8;
+
+const ids = new WeakMap<ClientCertificate, string | null>();
+
+export class RevokedCertificates implements Revocations {
+  /** Never shrinks: the record of an expired certificate may be deleted while a connection with it is still open. */
+  private readonly revoked = new Set<string>();
+  private lastRead: Records | null = null;
+  private readonly listeners = new Set<() => void>();
+
+  constructor(private readonly node: Pick<NodeService, "records" | "onChange">) {
+    let announced = 0;
+    node.onChange(() => {
+      this.readRecords();
+      if (this.revoked.size === announced) return;
+      announced = this.revoked.size;
+      for (const listener of this.listeners) listener();
+    });
+  }
+
+  onRevoked(listener: () => void): () => void {
+    this.listeners.add(listener);
+    return () => void this.listeners.delete(listener);
+  }
+
+  isRevoked({ certificate }: ClientConnection): boolean {
+    return certificate !== null && this.check({ certificate, authorization: null }) !== null;
+  }
+
+  /** The denial for a revoked certificate, as far as this node has applied the log; otherwise null. */
+  check(credentials: Pick<Credentials, "certificate" | "authorization">): ProaError | null {
+    this.readRecords();
+    const { revoked } = this;
+    if (revoked.size === 0) return null;
+    const id = certificateIdsOf(credentials).find((one) => revoked.has(one) || revoked.has(serialIn(one)));
+    if (id === undefined) return null;
+    return clientRejected(
+      `its certificate ${serialIn(id)} was revoked`,
+      "ask an administrator for a new certificate: see proa help context export",
+      "certificate_revoked",
+    );
+  }
+
+  private readRecords(): void {
+    const { records } = this.node;
+    if (records === this.lastRead) return;
+    this.lastRead = records;
+    for (const { name } of records.list(revokedRecordPrefix)) this.revoked.add(name.slice(revokedRecordPrefix.length));
+  }
+}
+
+/** The certificates of the connection and of the earlier hops, the nearest first. */
+export function certificateIdsOf({
+  certificate,
+  authorization,
+}: Pick<Credentials, "certificate" | "authorization">): readonly string[] {
+  const own = certificate === undefined ? null : idOf(certificate);
+  const list = authorization?.includes("..") === true ? authorization.split(".", 4)[3] : undefined;
+  const forwarded = list?.split(",", forwardedIdsMax).filter((id) => idPattern.test(id)) ?? [];
+  return own === null ? forwarded : [own, ...forwarded];
+}
+
+/** A quick test that is true for every caller that {@link certificateIdsOf} finds a certificate for. */
+export function mayHaveCertificate(caller: Caller | undefined): boolean {
+  const { certificate, authorization } = caller?.credentials ?? {};
+  return certificate !== undefined || authorization?.includes("..") === true;
+}
+
+/** Appends the certificates of `credentials` to a delegation token. Null if there is neither. */
+export function withCertificateIds(token: string | null, credentials: Credentials): string | null {
+  const presented = certificateIdsOf(credentials);
+  return presented.length === 0 ? token : `${token ?? noToken}..${presented.join()}`;
+}
+
+/** Whether a result of {@link withCertificateIds} has no delegation token. */
+export function hasOnlyCertificateIds(text: string): boolean {
+  return text.startsWith(`${noToken}..`);
+}
+
+/** Null for a member of a cluster with its own CA, whose certificate ends with its membership. */
+function idOf(certificate: ClientCertificate): string | null {
+  let id = ids.get(certificate);
+  if (id === undefined) {
+    const named = { serial: normalSerial(certificate.serialNumber), issuer: certificate.issuer ?? "" };
+    ids.set(certificate, (id = isMemberCertificate(certificate) ? null : certificateId(named)));
+  }
+  return id;
+}
+
+function serialIn(id: string): string {
+  return id.slice(0, id.indexOf("-"));
+}
