@@ -4,6 +4,8 @@ import { createSecretKey } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { JwtTokens } from "../src/auth/jwt.ts";
 import { withBackup } from "../src/recovery/backup_reader.ts";
+import { issuedIn, revocationOf } from "../src/service/access/certificate_records.ts";
+import { certificateIdsOf } from "../src/service/access/revoked_certificates.ts";
 import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
 import { hasCertificate } from "../src/service/join/ca_adoption.ts";
 import { lineageField } from "../src/service/cluster/lineage.ts";
@@ -93,4 +95,19 @@ test("a JWT names the cluster that issued it", async () => {
     "apXAarT64rX8rzS6tcmrrns1wD4MHHcFWlkwf55v4rI",
   ].join(".");
   expect(await tokens.verify(sample, 0)).toEqual({ name: "ada", revision: 3, clusterId: "ab", expiresAt: 1000 });
+});
+
+test("a revoked certificate is named by its serial number and the checksum of its issuer", () => {
+  const sample =
+    '{"serial":"0A","issuer":"proa","name":"root","expiresAt":9,"ca":"0b","host":{"node":1,"clusterId":"ab","keyId":"0c"},"revokedAt":5}';
+  const records = recordsWith("certificate/revoked/0A-c5dee518", sample);
+  const revoked = revocationOf(records, { serial: "0A", issuer: "proa" });
+  expect(revoked).toMatchObject({ name: "root", expiresAt: 9, host: { node: 1, keyId: "0c" }, revokedAt: 5 });
+  expect(revocationOf(records, { serial: "0A", issuer: "other" })).toBeNull();
+  expect(issuedIn(recordsWith("certificate/issued/0A-c5dee518", '{"serial":"0A","issuer":"proa"}'))).toHaveLength(1);
+});
+
+test("a delegation token names the certificates of a forwarded request after its signature", () => {
+  for (const token of ["claims.signature..0A-c5dee518,0B-0", "...0A-c5dee518,0B-0"])
+    expect(certificateIdsOf({ authorization: `Bearer ${token}` })).toEqual(["0A-c5dee518", "0B-0"]);
 });

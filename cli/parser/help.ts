@@ -24,7 +24,7 @@ export const groupSummaries: Readonly<Record<string, string>> = {
   backup: "Back up and restore a cluster",
   log: "Inspect the data directory of a stopped node",
   config: "Create and validate configuration files",
-  cert: "Issue and inspect certificates",
+  cert: "Issue, inspect and revoke certificates",
   demo: "Run a cluster of three nodes on this machine",
   lab: "Experiments that show how Raft works",
 };

@@ -26,7 +26,9 @@ const iterators: Record<string, (client: Client, options: Options) => AsyncGener
 /** The arguments of the methods of `client.admin`, before their options. */
 const adminArguments: Record<string, readonly unknown[]> = {
   ...Object.fromEntries(
-    "status members spaces auth users roles settings backupStatus joinTokens ca".split(" ").map((name) => [name, []]),
+    "status members spaces auth users roles settings backupStatus joinTokens ca certificates"
+      .split(" ")
+      .map((name) => [name, []]),
   ),
   ...Object.fromEntries(
     "promote removeMember transferLeadership idOf space removeSpace user removeUser role removeRole revokeJoinToken"
@@ -40,6 +42,7 @@ const adminArguments: Record<string, readonly unknown[]> = {
   scrub: [],
   ...{ setAuth: [true], raiseLevel: [1], changeSettings: [{}], compact: [undefined], saveBackup: [() => undefined] },
   ...{ createJoinToken: [{}], rotateCa: [{ replace: "all" }] },
+  ...{ addCertificate: [{ certificate: "" }], revokeCertificate: [{ serial: "01" }] },
 };
 
 const calls: Record<string, Call> = {

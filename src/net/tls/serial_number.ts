@@ -19,7 +19,7 @@ export function normalSerial(digits: string): string {
  */
 export function parseSerial(text: string): string | null {
   const trimmed = text.trim();
-  if (/^[a-f]{1,15}$/i.test(trimmed)) return null;
+  if (/^[A-Fa-f][a-f]{1,14}$/.test(trimmed)) return null;
   const digits = trimmed.replace(/^\d+ \((0x\w+)\)$/, "$1").replace(/^(?:serial=|0x)|:/gi, "");
   return /^[0-9a-f]+$/i.test(digits) && digits.length <= digitsMax ? normalSerial(digits) : null;
 }

@@ -6,7 +6,8 @@ import { caRecord, requireAuthority } from "../../../src/service/join/join_recor
 import { parseJoinToken, fingerprintOf } from "../../../src/auth/join_token.ts";
 import { featureLevels, writeLevel, writeRecordChanges } from "../../../src/wire/mod.ts";
 import type { DescribedApi } from "./described_api.ts";
-import { newAuthority } from "../../../src/net/tls/issue.ts";
+import { issueCertificate, newAuthority } from "../../../src/net/tls/issue.ts";
+import { validFor } from "../../../src/net/tls/member_certificate.ts";
 import { until } from "../../helpers/until.ts";
 import type { TestNode } from "../../cluster/single_node.ts";
 
@@ -50,11 +51,20 @@ export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promi
   for (const status of [200, 404]) await ask(`DELETE /v1/join/tokens/${parseJoinToken(token).id}`, status);
 
   const { cert } = requireAuthority(node.records);
+  const request = { kind: "client", subject: { commonName: "ada" }, validity: validFor(60_000) } as const;
+  const { cert: certificate } = await issueCertificate(requireAuthority(node.records), request);
+  await ask("POST /v1/members", 200, { remove: 3 });
+  for (const call of ["POST /v1/certificates", "POST /v1/certificates/revocations"]) {
+    await ask(call, 400, { certificate: "none" });
+    await ask(call, 413, " ".repeat(20_000));
+    await ask(call, 200, { certificate });
+  }
+  await ask("POST /v1/certificates/revocations", 200, { serial: "0A" });
+  await ask("GET /v1/certificates", 200);
   await ask("POST /v1/ca/rotation", 400, { replace: "short" });
   await ask("POST /v1/ca/rotation", 413, " ".repeat(100_000));
   await ask("POST /v1/ca/rotation", 200, { replace: "0".repeat(64) }); // a CA that has ended already
   expect(requireAuthority(node.records).cert).toBe(cert);
-  await ask("POST /v1/members", 200, { remove: 3 });
   await ask("POST /v1/ca/rotation", 200, { replace: fingerprintOf(cert), overlap_ms: 60_000, force: false });
   await ask("GET /v1/ca", 200);
   expect(requireAuthority(node.records).previous?.cert).toBe(cert);
@@ -62,9 +72,17 @@ export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promi
 
 export async function askJoinWithoutLeader(api: DescribedApi, url: string): Promise<void> {
   const headers = { "x-proa-timeout-ms": "60" };
-  for (const call of ["GET /v1/join", "GET /v1/join/tokens", "DELETE /v1/join/tokens/a", "GET /v1/ca"])
+  for (const call of [
+    "GET /v1/join",
+    "GET /v1/join/tokens",
+    "DELETE /v1/join/tokens/a",
+    "GET /v1/ca",
+    "GET /v1/certificates",
+  ])
     await api.ask(url, call, { headers });
   await api.ask(url, "POST /v1/join", { headers, body: JSON.stringify(joinBody) });
   await api.ask(url, "POST /v1/join/tokens", { headers, body: "{}" });
+  for (const call of ["POST /v1/certificates", "POST /v1/certificates/revocations"])
+    await api.ask(url, call, { headers, body: '{"certificate":""}' });
   await api.ask(url, "POST /v1/ca/rotation", { headers, body: JSON.stringify({ replace: "0".repeat(64) }) });
 }
