@@ -113,6 +113,7 @@ const kindOfTitle: Readonly<Record<string, ValueKind>> = {
   prefix: "keys",
   file: "files",
   path: "files",
+  certificate: "files",
   directory: "directories",
   cmd: "programs",
   command: "programs",
