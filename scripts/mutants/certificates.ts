@@ -120,11 +120,17 @@ export const certificateMutants: readonly Mutant[] = [
     find: "writeRules(writer, []);",
     replace: "writeRecordChanges(writer, []);",
   }),
-  wholeMutant("edge: certificates: without users, a new leader has not applied a revocation", {
-    file: "src/service/routing/router.ts",
-    find: "return freshness.hasAppliedEarlierTerms();",
-    replace: "return true;",
-  }),
+  {
+    name: "certificates: without users, a new leader has not applied a revocation",
+    edits: [
+      {
+        file: "src/service/routing/router.ts",
+        find: "return freshness.hasAppliedEarlierTerms();",
+        replace: "return true;",
+      },
+    ],
+    scenario: { file: "test/service/revocation_freshness_test.ts", title: "a new leader that has not applied" },
+  },
   wholeMutant("certificates: a host keeps the key of its revoked certificate", {
     file: directory,
     find: "const key = isUsable ? existingKey",
