@@ -26,7 +26,7 @@ import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
 import { readPemFile } from "../../../src/net/tls/pem.ts";
 import { normalSerial } from "../../../src/net/tls/serial_number.ts";
-import { featureLevels } from "../../../src/wire/level.ts";
+import { featureLevels } from "../../../src/wire/mod.ts";
 import { signedInUser } from "../../client/contexts.ts";
 import { givenCredentials } from "../../../src/client/contexts.ts";
 
