@@ -1,5 +1,7 @@
 /** Samples of the small formats of 0.4.0 and later (docs/internals/formats.md). Later builds must keep reading them. */
 import { expect, test } from "bun:test";
+import { decode, encode } from "../src/lib/codec.ts";
+import { copyPayload } from "../src/wire/copy_codec.ts";
 import { createSecretKey } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { JwtTokens } from "../src/auth/jwt.ts";
@@ -110,4 +112,26 @@ test("a revoked certificate is named by its serial number and the checksum of it
 test("a delegation token names the certificates of a forwarded request after its signature", () => {
   for (const token of ["claims.signature..0A-c5dee518,0B-0", "...0A-c5dee518,0B-0"])
     expect(certificateIdsOf({ authorization: `Bearer ${token}` })).toEqual(["0A-c5dee518", "0B-0"]);
+});
+
+test("the payload of a Copy message keeps its bytes", () => {
+  const samples = [
+    [
+      "00010000000000000007000003e8deadbeef00",
+      {
+        status: "request",
+        item: { kind: "value", revision: 7, length: 1000, checksum: 0xdeadbeef },
+        entryKind: "commands",
+        bytes: new Uint8Array(0),
+      },
+    ],
+    [
+      "010200000000000000090000000000000002022a",
+      { status: "copy", item: { kind: "entry", index: 9, term: 2 }, entryKind: "membership", bytes: Uint8Array.of(42) },
+    ],
+  ] as const;
+  for (const [hex, payload] of samples) {
+    expect(Buffer.from(encode(copyPayload, payload)).toString("hex")).toBe(hex);
+    expect(decode(copyPayload, Uint8Array.from(Buffer.from(hex, "hex")))).toEqual(payload);
+  }
 });

@@ -146,6 +146,7 @@ export function sampleMessages({ from, to }: { readonly from: number; readonly t
     { kind: "ReadIndexResponse", ...route, term: 8, request: 9, boot: 1, index: 77, lease: true },
     { kind: "ReadIndexResponse", ...route, term: 8, request: 9, boot: 1, index: 77, lease: false },
     { kind: "Propose", ...route, term: 8, payload: Uint8Array.of(1, 2, 3) },
+    { kind: "Copy", ...route, term: 8, payload: Uint8Array.of(4, 5) },
     { kind: "HealthReport", ...route, term: 0, payload: Uint8Array.of(123, 125) },
     { kind: "TimeoutNow", ...route, term: 8 },
     { kind: "Removed", ...route, term: 8 },
