@@ -68,7 +68,7 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
   open(name: string, flags: OpenFlags): number {
     if (flags === "w+") {
       assert(this.hasSegments, "a segment was written to a directory that older builds must be able to open");
-      assert(!this.files.has(name), "a segment was overwritten");
+      assert(this.files.get(name)?.isLost !== false, "a segment was overwritten");
       if (this.fails()) throw systemError("ENOSPC");
       this.files.set(name, new MemoryFile(name));
     }

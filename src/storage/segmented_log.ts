@@ -135,6 +135,7 @@ export class SegmentedLog implements Storage {
 
   reader(group: GroupId, wake?: () => void): LogReader {
     const { log } = this;
+    const strictReader = log.reader(group);
     const segments = this.segments.of(group);
     const batches = new Map<string, Batch>();
     const storedIn = (range: EntryRange): readonly Entry[] => {
@@ -142,8 +143,13 @@ export class SegmentedLog implements Storage {
       return fittingEntries(log.intactEntries(group, { ...range, to }), range.bytesMax);
     };
     return {
-      entries: (range) =>
-        segments.hasEntriesFrom(range.from) ? resolveAll(storedIn(range), segments) : log.intactEntries(group, range),
+      entries(range) {
+        // Compatibility (0.3.0): a cluster without segments cannot repair a replica, so a corrupt entry stops the node.
+        if (!segments.isEnabled) return strictReader.entries(range);
+        return segments.hasEntriesFrom(range.from)
+          ? resolveAll(storedIn(range), segments)
+          : log.intactEntries(group, range);
+      },
       entriesToSend(range, term) {
         if (wake === undefined || !segments.hasEntriesFrom(range.from)) return this.entries(range);
         const key = `${term}-${range.from}`;

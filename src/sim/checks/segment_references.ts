@@ -54,6 +54,12 @@ export class SegmentReferences {
     this.checkSnapshot(group, recorded.snapshot, "V3");
   }
 
+  /** A repair has stored the entry with its payload. */
+  onRewritten(group: GroupId, index: Index): void {
+    const recorded = this.recorded.get(group);
+    if (recorded !== undefined) recorded.payloads = recorded.payloads.filter((payload) => payload.index !== index);
+  }
+
   /** The drop of a group is durable. */
   onDropped(group: GroupId): void {
     this.recorded.delete(group);

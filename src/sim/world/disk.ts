@@ -161,7 +161,10 @@ export class SimDisk {
       deleteLeftovers: () => memory.deleteLeftovers(),
       reader: (group) => memory.reader(group),
       intactEntries: (group, range) => memory.intactEntries(group, range),
-      rewrite: (group, entry) => memory.rewrite(group, entry),
+      rewrite: (group, entry) => {
+        this.references.onRewritten(group, entry.index);
+        return memory.rewrite(group, entry);
+      },
       verifyState: () => memory.verifyState(),
       purge: () => memory.purge(),
       persist: (writes) => this.persist(writes),

@@ -8,8 +8,14 @@ import type { IntegrityPorts, Replica } from "./ports.ts";
 
 export type Fetched =
   | (Pick<CopyPayload, "bytes" | "entryKind"> & { readonly from: NodeId })
-  /** `mayAppear`: a member that is silent or behind may supply the item later, and none has compacted it. */
-  | { readonly from: null; readonly mayAppear: boolean };
+  | { readonly from: null; readonly failure: FetchFailure };
+
+/**
+ * - `compacted`: a member has dropped the item, so the group no longer needs it.
+ * - `unavailable`: a member that is silent or behind may supply the item later.
+ * - `corrupt`: no member has an intact copy.
+ */
+export type FetchFailure = "compacted" | "unavailable" | "corrupt";
 
 interface Search {
   readonly replica: Replica;
@@ -107,7 +113,8 @@ export class CopyFetcher {
     const hasCandidates = !search.replica.isStopped && candidatesOf(search).length > 0;
     if (hasCandidates && search.rounds < roundsMax)
       return this.after(search, this.ports.electionTimeoutMs / 4, () => this.startRound(search));
-    this.end(search, { from: null, mayAppear: hasCandidates && ![...search.refusals.values()].includes("compacted") });
+    const isCompacted = [...search.refusals.values()].includes("compacted");
+    this.end(search, { from: null, failure: isCompacted ? "compacted" : hasCandidates ? "unavailable" : "corrupt" });
   }
 
   private end(search: Search, fetched: Fetched): void {

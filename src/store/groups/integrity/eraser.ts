@@ -88,7 +88,7 @@ function* eraseReplica(replica: Replica, ports: IntegrityPorts): BackgroundSteps
     const isCopying = (): boolean =>
       segments?.settled().some(({ number }) => condemned.has(number) && liveBytesOf(number) > 0) === true;
     while (files !== null && store.files === files && isCopying() && !files.reclaimer.lacksDiskSpace) {
-      if (remainingSegments().some((number) => files.reclaimer.skipped.has(number)))
+      if ([...files.large.corruptSegments()].some((number) => condemned.has(number)))
         return "a corrupt value cannot be copied";
       yield pollMs;
     }

@@ -15,7 +15,7 @@ import { mark } from "../../../lib/simulation.ts";
 import type { Index, Millis, NodeId } from "../../../raft/mod.ts";
 import { type CopyItem, featureLevels } from "../../../wire/mod.ts";
 import type { Extent, LargeValues, StoredValue, ValueRepairs } from "../../mod.ts";
-import type { CopyFetcher, Fetched } from "./copy_fetcher.ts";
+import type { CopyFetcher, Fetched, FetchFailure } from "./copy_fetcher.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
 
 /** The repair of one value, which all of its readers share. */
@@ -101,7 +101,7 @@ export class GroupRepairs implements ValueRepairs {
 
   private fetch(item: CopyItem, done: (fetched: Fetched) => void): void {
     if (this.canFetch) this.fetcher.fetch(this.replica, item, done);
-    else done({ from: null, mayAppear: false });
+    else done({ from: null, failure: "corrupt" });
   }
 
   private fetchValue(repair: ValueRepair): void {
@@ -110,9 +110,12 @@ export class GroupRepairs implements ValueRepairs {
     this.fetch({ kind: "value", revision, length, checksum }, (fetched) => {
       if (this.replica.isStopped) return;
       if (fetched.from !== null) return this.restoreValue(repair, fetched.bytes, fetched.from);
-      this.markCorrupt(repair);
+      const { failure } = fetched;
+      if (failure !== "compacted" || repair.waiters.some(({ waitsForPeers }) => waitsForPeers))
+        this.markCorrupt(repair);
+      else this.releaseCompacted();
       if (!this.canFetch) this.requestTransfer(large, problemOf(repair));
-      this.fail(repair, { isFinal: !fetched.mayAppear || large !== this.large });
+      this.fail(repair, { isFinal: failure !== "unavailable" || large !== this.large });
     });
   }
 
@@ -124,6 +127,12 @@ export class GroupRepairs implements ValueRepairs {
     repair.waiters = repair.waiters.filter((waiter) => !failed.includes(waiter));
     this.after(this.ports.electionTimeoutMs, () => this.fetchValue(repair));
     for (const { done } of failed) done(null);
+  }
+
+  /** Nothing is lost with a version that only this node keeps for its watchers. They fail with COMPACTED instead. */
+  private releaseCompacted(): void {
+    this.replica.group.machine.retention.releaseAll(this.ports.clock.now());
+    this.ports.wake(this.replica);
   }
 
   private markCorrupt({ large, value, isMissing }: ValueRepair): void {
@@ -165,7 +174,6 @@ export class GroupRepairs implements ValueRepairs {
   private forgetCorrupt(large: LargeValues, extent: Extent): void {
     if (large !== this.large || !large.corrupt.has(extent)) return;
     large.setCorrupt(extent, null);
-    this.replica.group.machine.store.files?.reclaimer.retrySkipped();
     this.ports.wake(this.replica);
   }
 
@@ -201,11 +209,11 @@ export class GroupRepairs implements ValueRepairs {
     const problem = `${repairs.locationOf(replica.id, index)} is missing or corrupt`;
     this.fetch({ kind: "entry", index, term }, (fetched) => {
       if (!isCorrupt()) return void this.entries.delete(index);
-      if (fetched.from === null) return this.onEntryUnavailable(index, problem, fetched);
+      if (fetched.from === null) return this.onEntryUnavailable(index, problem, fetched.failure);
       const copy = { index, term, kind: fetched.entryKind, payload: fetched.bytes };
       repairs.restore(replica.id, { ...copy, checksum: entryChecksum(copy) }, (isRestored) => {
         if (!isCorrupt()) return void this.entries.delete(index);
-        if (!isRestored) return this.onEntryUnavailable(index, problem, { mayAppear: false });
+        if (!isRestored) return this.onEntryUnavailable(index, problem, "corrupt");
         mark("repair: entry from a peer");
         this.entries.delete(index);
         raft.setEntryCorrupt(index, false);
@@ -215,7 +223,7 @@ export class GroupRepairs implements ValueRepairs {
     });
   }
 
-  private onEntryUnavailable(index: Index, problem: string, { mayAppear }: { readonly mayAppear: boolean }): void {
+  private onEntryUnavailable(index: Index, problem: string, failure: FetchFailure): void {
     const { replica, ports, large } = this;
     const { raft, snapshotter } = replica.group;
     const { log } = raft.view;
@@ -223,7 +231,7 @@ export class GroupRepairs implements ValueRepairs {
       snapshotter.force();
       this.reportRepair("entry dropped", problem, "memory");
       ports.wake(replica);
-    } else if (index <= log.handedOutIndex || (mayAppear && index <= log.commitIndex))
+    } else if (index <= log.handedOutIndex || (failure === "unavailable" && index <= log.commitIndex))
       this.after(ports.electionTimeoutMs, () => this.fetchEntry(index));
     // An uncommitted entry may exist nowhere else. The leader that holds it must step down.
     else if (large !== undefined) this.requestTransfer(large, problem);
