@@ -28,6 +28,9 @@ export function startRound(state: RaftState, leader: Leader): void {
   leader.quiesceRound = quiescent ? leader.round : 0;
   for (const [to, progress] of leader.progress) {
     if (progress.isLost && state.options.takeTransferSlot !== undefined) checkSnapshotStall(state, leader, progress);
+    // The log cannot continue that snapshot, and the transfer would keep its files until the follower returns.
+    if (progress.isLost && (progress.sending?.snapshot.index ?? Infinity) < state.log.compacted.index)
+      progress.abortSnapshot(++leader.sessions);
     sendHeartbeat(state, { to, progress, round: leader.round, quiescent, leaseMs });
     maybeEmitPeerLost(state, to, progress);
   }

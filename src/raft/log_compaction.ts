@@ -27,13 +27,7 @@ export function takeSnapshot(state: RaftState, snapshot: SnapshotInfo, compactTo
     facts: { index: snapshot.index, bytes: snapshot.bytes, firstIndex: log.firstIndex },
   });
   if (state.role.kind !== "leader") return;
-  for (const progress of state.role.progress.values()) {
-    // The log cannot continue such a snapshot. A transfer to a silent follower would keep its files for ever.
-    const isOutdated =
-      progress.state === "snapshot" && (progress.sending?.snapshot.index ?? Infinity) < log.compacted.index;
-    if (isOutdated) progress.abortSnapshot(++state.role.sessions);
-    progress.onCompacted(log.firstIndex);
-  }
+  for (const progress of state.role.progress.values()) progress.onCompacted(log.firstIndex);
 }
 
 /** The change of the log's start and of the snapshot that the next write must record; null if there is none. */
