@@ -3,7 +3,7 @@ import type { Security } from "../../client/security.ts";
 import { ProaError, type ErrorReason } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
-import type { Access } from "./access.ts";
+import type { Credentials } from "./caller.ts";
 import type { CaTrust } from "./ca_trust.ts";
 import type { UsedCertificate } from "../../net/tls/node_tls.ts";
 
@@ -53,7 +53,13 @@ export function checkClient(client: ClientConnection, path: string, tls: Omit<Se
 }
 
 /** Throws UNAUTHORIZED for a connection with a revoked certificate, also on the routes that need no user. */
-export function checkRevocation({ certificate }: ClientConnection, path: string, { revoked }: Access): void {
+export function checkRevocation(
+  { certificate }: ClientConnection,
+  path: string,
+  {
+    revoked,
+  }: { readonly revoked: { check(credentials: Pick<Credentials, "certificate" | "authorization">): ProaError | null } },
+): void {
   const denial =
     certificate === null || openPaths.has(path) ? null : revoked.check({ certificate, authorization: null });
   if (denial !== null) throw denial;
