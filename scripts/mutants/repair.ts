@@ -57,7 +57,7 @@ export const repairMutants: readonly Mutant[] = [
   ofOneValue("only one member is asked for a copy", "one intact copy repairs the other two", {
     file: `${integrity}/copy_fetcher.ts`,
     find: "if (search.asked === from) this.askNext(search);",
-    replace: 'this.end(search, { from: null, failure: "corrupt" });',
+    replace: 'this.end(search, { from: null, failure: "corrupt", corruptCopies: [] });',
   }),
   ofOneValue("an entry gives up on a peer that is down", "waits for the only intact copy", {
     file: `${integrity}/group_repairs.ts`,

@@ -320,7 +320,13 @@ export const machine = z.object({
     .describe("the certificates in use"),
   files: z
     .object({
-      problems: z.array(z.object({ message: text, hint: text.nullable() })),
+      problems: z.array(
+        z.object({
+          message: text,
+          hint: text.nullable(),
+          is_value: z.literal(true).optional().describe("set if the message names keys without an intact copy"),
+        }),
+      ),
       file_systems: z.array(
         z.object({
           path: text,

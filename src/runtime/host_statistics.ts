@@ -37,7 +37,7 @@ export interface DataStats {
 
 /** The field `files` of `GET /v1/machine`. */
 export interface FileReport {
-  readonly problems: { readonly message: string; readonly hint: string | null }[];
+  readonly problems: { readonly message: string; readonly hint: string | null; readonly is_value?: true }[];
   readonly file_systems: {
     readonly path: string;
     readonly available_bytes: number;

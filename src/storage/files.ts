@@ -235,3 +235,6 @@ export function closingAfter<R extends { close(): void }, T>(resource: R, work: 
     resource.close();
   }
 }
+
+/** The log in a data directory. */
+export const databaseFile = "raft.db";

@@ -9,7 +9,8 @@ import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Re
 import { payloadRangeOf } from "./payload_reference.ts";
 import type { SqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./sqlite_database.ts";
-import type { EntryRange, NewGroup, RepairableLog, Storage, StoredGroups } from "./storage.ts";
+import type { EntryRange, RepairableLog } from "./repairable_log.ts";
+import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalPreallocator } from "./wal_preallocator.ts";
 import { changesDisk } from "./write_rules.ts";
 

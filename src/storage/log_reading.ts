@@ -4,7 +4,8 @@ import { release } from "../lib/release.ts";
 import type { Entry, EntryId, GroupId, HardState, Membership } from "../raft/mod.ts";
 import { newestCommitted } from "./commit_note.ts";
 import { payloadRangeOf } from "./payload_reference.ts";
-import type { EntryRange, LoadedLog } from "./storage.ts";
+import type { EntryRange } from "./repairable_log.ts";
+import type { LoadedLog } from "./storage.ts";
 import type { Position } from "./write_rules.ts";
 
 /** What a store keeps for a group besides its entries. */

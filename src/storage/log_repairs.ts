@@ -4,8 +4,8 @@ import { release } from "../lib/release.ts";
 import type { Entry, GroupId, Index } from "../raft/mod.ts";
 import { fittingEntries, payloadRangeOf } from "./payload_reference.ts";
 import { afterCalls, type SegmentStore } from "./segments.ts";
-import { databaseFile } from "./sqlite_database.ts";
-import type { EntryRange, RepairableLog } from "./storage.ts";
+import { databaseFile } from "./files.ts";
+import type { EntryRange, RepairableLog } from "./repairable_log.ts";
 
 /** The result of verifying the first entries of a range. */
 export interface VerifiedEntries {
@@ -16,6 +16,9 @@ export interface VerifiedEntries {
 }
 
 export class LogRepairs {
+  /** Set if the database is corrupt in a way that the node cannot repair. It may keep running, but cannot start again. */
+  isDatabaseCorrupt = false;
+
   constructor(
     private readonly log: RepairableLog,
     private readonly segments: SegmentStore,
@@ -51,16 +54,29 @@ export class LogRepairs {
     return `log entry ${index} at offset ${range.offset} of ${this.segments.of(group).nameOf(range.segment)}`;
   }
 
+  /** What a segment holds for a corrupt entry, and the checksum that the entry must have; null if that is unreadable. */
+  remainsOf(group: GroupId, index: Index): { readonly payload: Uint8Array; readonly checksum: number } | null {
+    const range = this.rangeOf(group, index);
+    const payload = range && this.segments.of(group).read(range);
+    return range && payload && { payload, checksum: range.checksum };
+  }
+
   /** Replaces a durable entry by its verified copy. `done` receives whether the entry is intact now. */
   restore(group: GroupId, entry: Entry, done: (isRestored: boolean) => void): void {
     const range = this.rangeOf(group, entry.index);
-    if (range === null) return done(this.log.rewrite(group, entry) && this.rowOf(group, entry.index) !== undefined);
+    if (range === null) {
+      const isRestored = this.log.rewrite(group, entry) && this.rowOf(group, entry.index) !== undefined;
+      this.isDatabaseCorrupt ||= !isRestored;
+      return done(isRestored);
+    }
     if (range.checksum !== entry.checksum || range.length !== entry.payload.length) return done(false);
     this.segments.of(group).restore(range, entry.payload, done);
   }
 
   verifyState(group: GroupId): ReturnType<RepairableLog["verifyState"]> {
-    return this.log.verifyState(group);
+    const state = this.log.verifyState(group);
+    this.isDatabaseCorrupt ||= state === "corrupt";
+    return state;
   }
 
   purge(): void {

@@ -15,7 +15,8 @@ import {
   loadedState,
   newGroupState,
 } from "./log_reading.ts";
-import type { EntryRange, NewGroup, RepairableLog, Storage, StoredGroups } from "./storage.ts";
+import type { EntryRange, RepairableLog } from "./repairable_log.ts";
+import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { assertBootstrap, positionAfter, type Position } from "./write_rules.ts";
 
 /** The durable state of one group. Entries are shared with the writer and must not be modified. */

@@ -27,7 +27,7 @@ export * from "./files.ts";
 export { type FolderOperation, MemoryFolder } from "./memory_folder.ts";
 export { DiscardedSegments, OfflineSegments } from "./offline_segments.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
-export { checkWal, databaseFile, pageSizes } from "./sqlite_database.ts";
+export { checkWal, pageSizes } from "./sqlite_database.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
 export { unusedPath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";
 export {
@@ -48,6 +48,7 @@ export {
   segmentDescriptorsMax,
   segmentsDirectory,
 } from "./segment_files.ts";
+export type { RepairableLog } from "./repairable_log.ts";
 export type { LogRepairs, VerifiedEntries } from "./log_repairs.ts";
 export { payloadRangeOf } from "./payload_reference.ts";
 export { SegmentedLog } from "./segmented_log.ts";

@@ -22,6 +22,10 @@ export class DiscardedSegments implements SegmentDisk {
 
   append(_name: string, _offset: number, _bytes: Uint8Array): void {}
 
+  sizeOf(name: string): number {
+    return this.list().get(name) ?? 0;
+  }
+
   overwrite(): boolean {
     return false;
   }

@@ -13,7 +13,8 @@ import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist } f
 import { LogRepairs } from "./log_repairs.ts";
 import { fittingEntries, payloadRangeOf, referenceTo } from "./payload_reference.ts";
 import { afterCalls, type Segments, type SegmentStore } from "./segments.ts";
-import type { EntryRange, LoadedLog, NewGroup, RepairableLog, Storage, StoredGroups } from "./storage.ts";
+import type { EntryRange, RepairableLog } from "./repairable_log.ts";
+import type { LoadedLog, NewGroup, Storage, StoredGroups } from "./storage.ts";
 
 /** The log counts only the bytes of a reference, so a read that may meet references is limited to this many entries. */
 const entriesPerReadMax = 64;

@@ -83,6 +83,7 @@ class SnapshotFiles implements SnapshotStore {
 
   create(meta: SnapshotMeta, wake?: () => void): SnapshotWriter {
     this.created++;
+    wrapFileErrors(`write ${this.directory}`, () => createDirectory(this.directory)); // it may have been lost
     const temporary = `${snapshotName(meta)}.${this.created}.tmp`;
     const [path, finalPath] = [join(this.directory, temporary), join(this.directory, snapshotName(meta))];
     const file = new TemporaryFile(path, {

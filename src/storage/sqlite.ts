@@ -13,6 +13,7 @@ import { loadedState, newGroupState, readIntact } from "./log_reading.ts";
 import { decodeGroup, encodeEntry, encodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
 import {
   asCorruption,
+  checkSmallTables,
   type DatabaseLocation,
   databaseFile,
   diskError,
@@ -23,7 +24,8 @@ import {
 } from "./sqlite_database.ts";
 import { payloadRangeOf } from "./payload_reference.ts";
 import { SqliteEntries, type VerifiedLog } from "./sqlite_entries.ts";
-import type { EntryRange, NewGroup, Storage, StoredGroups } from "./storage.ts";
+import type { EntryRange } from "./repairable_log.ts";
+import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalGauge } from "./wal_gauge.ts";
 import { readWal } from "./wal_scan.ts";
 import { assertBootstrap, changesDisk, positionAfter, type Position } from "./write_rules.ts";
@@ -231,11 +233,12 @@ export class SqliteStorage implements Storage {
     return this.use("read", () => readIntact(range, (part) => asCorruption(() => this.readRange(loaded, part))));
   }
 
-  /** Reads the row of a group from disk. For group 0, also the write-ahead log, which the next start would verify. */
+  /** Reads the row of a group from disk. For group 0, also the rest of what a start needs, except for the entries. */
   isStateIntact(group: GroupId): boolean {
     const verify = (): void => {
       this.database.exec("PRAGMA shrink_memory");
       decodeGroup(group, this.statements.selectGroup.get(group) ?? {});
+      if (group === 0) checkSmallTables(this.database, this.path);
     };
     const isWalIntact = group !== 0 || readWal(`${this.path}-wal`).corruptFrame() === null;
     return this.use("read", () => isIntact(verify)) && isWalIntact;

@@ -5,11 +5,11 @@ import { SqliteError, type SqliteDatabase, type SqliteValue } from "../runtime/r
 import type { DirectoryLocation } from "./directory_lock.ts";
 import { rowKeySql } from "./rows.ts";
 import { readWal } from "./wal_scan.ts";
-import { closingOnError, makePrivate } from "./files.ts";
+import { closingOnError, databaseFile, makePrivate } from "./files.ts";
 import { existsSync } from "node:fs";
 import { closeDatabase, forgetDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
 
-export const databaseFile = "raft.db";
+export { databaseFile };
 
 /**
  * A commit syncs whole pages, so small pages suit small entries. Large pages suit a log that holds large payloads itself,
@@ -166,9 +166,18 @@ export function asCorruption<T>(work: () => T): T {
   try {
     return work();
   } catch (cause) {
-    throw cause instanceof SqliteError && cause.code === "SQLITE_CORRUPT"
+    throw cause instanceof SqliteError && ["SQLITE_CORRUPT", "SQLITE_NOTADB"].includes(cause.code)
       ? new CorruptError(cause.message, { cause })
       : cause;
+  }
+}
+
+/** Throws {@link CorruptError} if the file is gone, or if a table other than `entries` is corrupt. */
+export function checkSmallTables(database: SqliteDatabase, path: string): void {
+  if (!existsSync(path)) throw new CorruptError("missing");
+  for (const table of ["sqlite_schema", "meta", "groups"]) {
+    const result = database.prepare(`PRAGMA quick_check(${table})`).get()?.["quick_check"];
+    if (result !== "ok") throw new CorruptError(String(result));
   }
 }
 

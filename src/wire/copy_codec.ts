@@ -19,14 +19,14 @@ export type CopyItem = ValueOf<typeof item>;
 /**
  * - `request`: the sender needs the item.
  * - `copy`: `bytes` are the value, or the payload of the entry.
- * - `corrupt`: the sender's copy is corrupt too.
+ * - `corrupt`: the sender's copy is corrupt too. For an entry, `bytes` may be its corrupt payload.
  * - `behind`: the sender does not have the item yet.
  * - `compacted`: the sender has dropped the item.
  */
 const status = oneOf(["request", "copy", "corrupt", "behind", "compacted"], "unknown status of a copy");
 const entryKind: Codec<EntryKind> = oneOf(["commands", "noop", "membership"], "unknown kind of entry");
 
-/** `entryKind` and `bytes` matter only in a `copy`. */
+/** `entryKind` matters only in the `copy` of an entry. */
 export const copyPayload = fields({ status, item, entryKind, bytes: rest });
 
 export type CopyPayload = ValueOf<typeof copyPayload>;

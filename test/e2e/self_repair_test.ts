@@ -180,7 +180,7 @@ test.skipIf(noEtcdctl !== null)(
 
     await client.put("later", ""); // a compaction keeps the key names of its last revision
     await c.kill();
-    await b.fails("proa cluster compact --erase --space app", 4, "node 3: it does not respond");
+    await b.fails("proa cluster compact --erase --space app", 4, "node 3: no response");
     await c.start("proa node start --existing");
     await c.ok("proa wait ready");
     expect(await b.ok("proa cluster compact --erase --space app")).toContain("erased on nodes 1, 2 and 3");

@@ -364,3 +364,36 @@ test("the command get succeeds on the follower that finds the corruption", () =>
     const result = await space.cluster.proa(["get", "b", "-e", space.cluster.endpoint(2)]);
     expect([result.status, result.stderr, result.stdout.trim() === valueOf("b")]).toEqual([0, "", true]);
   }));
+
+test("a scrub replaces lost folders, and raises the alarm for a database that it cannot repair", () =>
+  withSpace("default", async (space) => {
+    const { cluster } = space;
+    await space.makeLeader(1);
+    await cluster.ok("cluster", "compact", "--erase");
+    await cluster.ok("doctor", "--scrub", "--json").catch(() => undefined); // opens the segments
+    for (const name of ["segments", "snapshots"]) rmSync(join(cluster.data(2), name), { recursive: true });
+    writeFileSync(
+      join(cluster.data(3), "raft.db"),
+      readFileSync(join(cluster.data(3), "raft.db")).fill(0, 4096, 8192),
+      { flag: "r+" },
+    );
+    const { stderr } = await cluster.proa(["doctor", "--scrub"]);
+    expect(stderr).toMatch(/node 2 verified .* [12] repaired, 0 not repaired/);
+    expect(stderr).toMatch(/node 3 verified .* 0 repaired, 1 not repaired/);
+    await until("node 3 raises the alarm", async () => (await alarmsOf(cluster, 1)) === "CORRUPT 3 segment_corrupt");
+    expect((await cluster.proa(["doctor"])).stdout).toContain("node 3 has a corrupt raft.db, and cannot start again");
+    await space.restart(2);
+    expect(await space.get(2, "kv/b?consistency=stale")).toBe(valueOf("b"));
+  }));
+
+test("nodes that all start with the same corrupt entry name its keys", () =>
+  withSpace("default", async (space) => {
+    const { cluster } = space;
+    await cluster.caughtUp();
+    for (const id of cluster.ids) await cluster.kill(id, "SIGTERM");
+    for (const id of cluster.ids) space.corrupt(id, "b");
+    for (const id of cluster.ids) cluster.start(id);
+    await until("a node names the key", () =>
+      cluster.ids.some((id) => /entry cannot be fetched .*keys=b /.test(cluster.log(id))),
+    );
+  }));

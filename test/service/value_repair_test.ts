@@ -214,10 +214,50 @@ test("V8 a removal names the remaining members that are down or cannot be repair
     cluster.kill(down.id);
     const unverified = async (): Promise<unknown> =>
       (await client.admin.removeMember(leaving.id, { plan: true })).unverified;
-    expect(await unverified()).toEqual([{ id: down.id, reason: expect.stringContaining("it does not respond") }]);
+    expect(await unverified()).toEqual([{ id: down.id, reason: expect.stringContaining("no response") }]);
     for (const host of [leader, leaving, ...others]) corrupt(host, "a");
     expect(await unverified()).toContainEqual({
       id: leader.id,
-      reason: "it has corrupt data that it could not repair",
+      reason: "corrupt data is not repaired",
     });
+  }));
+
+test("V7 nodes that restart with different corrupt values in one entry combine their copies", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, client, world } = scene;
+    await client.txn({ then: keys.map((key) => ({ put: key, value: valueOf(key) })) });
+    await client.put("last", "");
+    await world.sleep(500);
+    for (const [at, host] of cluster.nodes.entries()) corrupt(host, keys[at]);
+    for (const id of cluster.ids) cluster.kill(id);
+    for (const id of cluster.ids) cluster.start(id);
+    await cluster.agreedLeader();
+    await cluster.caughtUp();
+    for (const host of cluster.nodes) for (const key of keys) expect(await get(scene, host, key)).toBe(valueOf(key));
+    expect(cluster.nodes.some(hasInstalled)).toBe(false);
+  }));
+
+test("V8 a removal repairs a segment that was deleted under an open descriptor", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { client, follower, other } = scene;
+    await store(scene);
+    await get(scene, follower, "a");
+    const [name] = positionOf(follower, "a");
+    follower.disk.hasCorruptValues = true;
+    follower.disk.folder.truncate(name, null);
+    expect(await get(scene, follower, "a")).toBe(valueOf("a"));
+    expect(await client.admin.removeMember(other.id)).not.toHaveProperty("unverified");
+    expect([hasInstalled(follower), isIntact(follower, "a")]).toEqual([true, true]);
+  }));
+
+test("V8 the removal of a node that is down reports the value of which it has the only intact copy", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, client, leader, follower, other } = scene;
+    await store(scene);
+    cluster.kill(other.id);
+    for (const host of [leader, follower]) for (const key of keys) corrupt(host, key);
+    await get(scene, leader, "a");
+    await scene.world.sleep(2000);
+    const { unverified } = await client.admin.removeMember(other.id, { plan: true, timeoutMs: 1000 });
+    expect(unverified).toContainEqual({ id: leader.id, reason: "corrupt data is not repaired" });
   }));

@@ -5,6 +5,7 @@ import { adminOf, clientOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
 import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { featureLevels } from "../../../src/wire/mod.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 
 export async function compact({ revision, erase, yes }: RequestOf<"cluster compact">, context: Context): Promise<void> {
@@ -27,6 +28,8 @@ export async function compact({ revision, erase, yes }: RequestOf<"cluster compa
 /** A revision that is compacted already is no error here, so that an incomplete erasure can be repeated. */
 async function compactAndErase(revision: number | undefined, context: Context): Promise<void> {
   const admin = adminOf(context);
+  // A cluster that cannot erase must keep its history.
+  await admin.raiseLevel(featureLevels.eviction).catch(failAs("erase"));
   const result = await admin.compact(revision).catch((error: unknown) => {
     if (!(error instanceof ProaError) || error.code !== "COMPACTED" || error.revision === undefined) throw error;
     return { revision: error.revision, compacted_revision: error.revision };
@@ -34,13 +37,15 @@ async function compactAndErase(revision: number | undefined, context: Context): 
   const history = `the history starts at revision ${result.compacted_revision}`;
   const notErased = (reason: string, cause?: ProaError): ProaError =>
     new ProaError("OUTCOME_UNKNOWN", `The erasure is incomplete, although ${history}: ${reason}`, {
-      hint: ["start or repair those nodes, and repeat the command; to see them: ", proa`doctor`],
+      hint: ["repeat the command when all members are healthy: ", proa`doctor`],
       cause,
     });
   const { nodes } = await admin.erase().catch((error: unknown) => {
-    throw error instanceof ProaError ? notErased(error.message, error) : error;
+    throw error instanceof ProaError
+      ? notErased(error.code === "OUTCOME_UNKNOWN" ? "no response arrived in time" : error.message, error)
+      : error;
   });
-  const failures = nodes.flatMap(({ id, state, reason = "it is still erasing" }) =>
+  const failures = nodes.flatMap(({ id, state, reason = "the erasure is still running" }) =>
     state === "done" ? [] : `node ${id}: ${reason}`,
   );
   if (failures.length > 0) throw notErased(failures.join("; "));

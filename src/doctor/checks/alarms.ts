@@ -38,8 +38,9 @@ function limitAdvice(examination: Examination, id: number): Advice {
 function adviceFor({ kind, cause }: Alarm, data: string, level: number): Advice {
   if (cause === "segment_corrupt") {
     const effect =
-      "check the disk. The node repairs itself from any member with an intact copy; without one, overwrite or delete the affected keys " +
-      "and run proa cluster compact in their space, or restore a backup";
+      "check the disk. The node repairs values and entries from any member with an intact copy. If there is none, " +
+      "its log names the keys: overwrite or delete them and run proa cluster compact in their space. If writes fail " +
+      "too, restore a backup. If raft.db is corrupt, replace the host";
     return ["disk", effect, "proa cluster status --watch"];
   }
   switch (kind) {

@@ -61,7 +61,7 @@ function fileFindings({ nodes, here, machine, text }: MachineGroup): readonly Fi
   const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
   const repair = `proa backup save FILE while the node still runs; with other voters, then proa node repair --data ${directory}`;
   return (machine.files?.problems ?? []).map((problem) => {
-    const message = `${text} cannot use a file that it needs: ${problem.message}`;
+    const message = `${text} ${problem.is_value === true ? "cannot read some values" : "cannot use a file that it needs"}: ${problem.message}`;
     return { severity: "warning", check: "files", nodes, here, message, command: problem.hint ?? repair };
   });
 }

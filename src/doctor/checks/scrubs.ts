@@ -15,8 +15,10 @@ export function scrubFindings({ reports }: Examination): readonly Finding[] {
 
 /** The nodes that did not complete a requested scrub. {@link scrubFindings} reports what a complete pass has left. */
 export function unfinishedScrubFindings(nodes: Json<"fileTaskResult">["nodes"]): readonly Finding[] {
-  return nodes.flatMap(({ id, pass, reason = "its scrub is still running" }) =>
-    pass === undefined ? findingOf("warning", id, `was not verified: ${reason}`) : [],
+  return nodes.flatMap(({ id, pass, reason = "the scrub is still running" }) =>
+    pass === undefined
+      ? { ...findingOf("warning", id, `was not verified: ${reason}`), command: "proa cluster status --json" }
+      : [],
   );
 }
 
@@ -25,7 +27,10 @@ function problemsOf({ scrub, time, uptime_ms }: NodeReport): readonly (readonly 
   const { last, repairs } = scrub;
   const problems: (readonly [Finding["severity"], string])[] = [];
   if (last !== null && last.unrepaired > 0)
-    problems.push(["warning", "had corrupt data that its last scrub could not repair"]);
+    problems.push([
+      "warning",
+      "had corrupt data that its last scrub could not repair; fix the other findings, and scrub again",
+    ]);
   const repaired = Math.max(repairs, last?.repaired ?? 0);
   if (repaired > 0)
     problems.push([

@@ -72,12 +72,13 @@ export async function checkRunningDirectory(running: RunningDirectory): Promise<
     }
     await nextTurn();
   }
-  const distinct = new Map([...corruptKeyErrors(node), ...obstacles].map((error) => [error.message, error]));
+  const distinct = new Map(obstacles.map((error) => [error.message, error]));
+  const problems = [...distinct.values()].slice(0, problemsMax).map((error) => ({
+    message: error.message,
+    hint: error instanceof ProaError ? (error.hint ?? null) : null,
+  }));
   return {
-    problems: [...distinct.values()].slice(0, problemsMax).map((error) => ({
-      message: error.message,
-      hint: error instanceof ProaError ? (error.hint ?? null) : null,
-    })),
+    problems: [...corruptKeyProblems(node), ...problems],
     file_systems: new DiskSpace(directory).volumes().map(({ path, available, size, inodes }) => ({
       path,
       available_bytes: available,
@@ -88,18 +89,16 @@ export async function checkRunningDirectory(running: RunningDirectory): Promise<
 }
 
 /** Only the role root may see this report. An alarm is visible to every user, so it names no key. */
-function corruptKeyErrors({ integrity }: Node): readonly ProaError[] {
+function corruptKeyProblems({ integrity }: Node): FileReport["problems"] {
   const versions = integrity.corruptVersions(namedKeysMax + 1);
   return [...Map.groupBy(versions.slice(0, namedKeysMax), ({ space }) => space)].map(([space, inSpace]) => {
     const names = inSpace.map(({ key, revision }) => `${displayKey(key)} (revision ${revision})`).join(", ");
     const more = versions.length > namedKeysMax ? " and more" : "";
-    return new ProaError(
-      "DATA_CORRUPT",
-      `no member that responds has an intact copy of ${names}${more} in space ${space}`,
-      {
-        hint: `start the missing members, or overwrite or delete those keys and run proa cluster compact --space ${space}`,
-      },
-    );
+    return {
+      message: `no member that responds has an intact copy of ${names}${more} in space ${space}`,
+      hint: `start the missing members, or overwrite or delete those keys and run proa cluster compact --space ${space}`,
+      is_value: true,
+    };
   });
 }
 

@@ -3,7 +3,7 @@ import { type Alarm, blocksSpace, type HealthStatus, manualAlarmPrefix, stopsNod
 import type { Logger } from "../../lib/logger.ts";
 import type { Clock, Node, NodeHealth, Room } from "../../store/groups/mod.ts";
 import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, type NodeId } from "../../raft/mod.ts";
-import type { Quarantine } from "../../storage/mod.ts";
+import { databaseFile, type Quarantine } from "../../storage/mod.ts";
 import { Capacity, type Resources } from "./capacity.ts";
 import { CommitFloor } from "./commit_floor.ts";
 import type { GuardedTransport } from "./guarded_transport.ts";
@@ -449,9 +449,11 @@ function rollbackOf(node: NodeId): Alarm {
 /** Compatibility (0.3.0): the doctor of that release fails on an unknown kind of alarm, so this one has only a new cause. */
 function segmentAlarms(node: Node): readonly Alarm[] {
   const group = node.hostedGroups.find((id) => node.corruptionOf(id) !== null);
-  if (group === undefined) return [];
-  const space = node.spaces.byId(group)?.name ?? "default";
-  const message = `node ${node.id} has corrupt data in space ${space}: ${node.corruptionOf(group)}`;
+  if (group === undefined && !node.integrity.isDatabaseCorrupt) return [];
+  const message =
+    group === undefined || node.integrity.isDatabaseCorrupt
+      ? `node ${node.id} has a corrupt ${databaseFile}, and cannot start again`
+      : `node ${node.id} has corrupt data in space ${node.spaces.byId(group)?.name ?? "default"}: ${node.corruptionOf(group)}`;
   return [{ kind: "CORRUPT", node: node.id, message, cause: "segment_corrupt" }];
 }
 

@@ -24,6 +24,7 @@ type NodeResult = TaskResult["nodes"][number];
 
 /** A member that Raft reports as inactive is probably down. */
 const inactiveTimeoutMs = 1000;
+const unrepaired = "corrupt data is not repaired";
 
 export const scrubNodes = operation<FileTask, TaskResult>({
   action: "scrub",
@@ -44,20 +45,21 @@ export async function verifyRemaining(
 ): Promise<NonNullable<Json<"memberChangeResult">["unverified"]>> {
   const deadline = call.context.clock.now() + remainingMs(call) / 3;
   const results = await scrubOn({ ...call, deadline }, remaining, newTaskId(call));
-  return results.flatMap(({ id, state, reason = "its scrub has not finished in time" }) =>
-    state === "done" ? [] : { id, reason },
-  );
+  const corrupt = call.context.node.health
+    .status()
+    .alarms.flatMap(({ kind, node }) => (kind === "CORRUPT" ? node : []));
+  return results.flatMap(({ id, state, reason }) => {
+    // A scrub that has found a value without an intact copy still waits for the members that are down.
+    const delay = corrupt.includes(id) ? unrepaired : "the scrub has not finished in time";
+    return state === "done" ? [] : { id, reason: reason ?? delay };
+  });
 }
 
 function scrubOn(call: Call, ids: readonly NodeId[], id: string): Promise<readonly NodeResult[]> {
   const { node } = call.context;
   return onNodes(call, ids, { route: "POST /v1/scrub", id }, (done) =>
     node.integrity.scrub(id, (pass) =>
-      done(
-        pass.unrepaired === 0
-          ? { state: "done", pass }
-          : { state: "failed", reason: "it has corrupt data that it could not repair", pass },
-      ),
+      done(pass.unrepaired === 0 ? { state: "done", pass } : { state: "failed", reason: unrepaired, pass }),
     ),
   );
 }
@@ -136,7 +138,7 @@ function onNodes(
       return { id, ...(result ?? { state: "running" }) };
     }
     const server = node.servers.find((other) => other.id === id);
-    if (server === undefined) return { id, state: "failed", reason: "its address is not known" };
+    if (server === undefined) return { id, state: "failed", reason: "the address is not known" };
     const isInactive = peers.some((peer) => peer.id === id && !peer.active);
     const timeoutMs = Math.ceil(isInactive ? Math.min(waitMs, inactiveTimeoutMs) : waitMs);
     // The peer responds early, so that a distant or busy node that is still working is not taken for a silent one.
@@ -144,11 +146,7 @@ function onNodes(
     const input = { body: { id: task.id, local: true }, headers };
     const { value, failure, error } = await router.http.call(server, task.route, input, { timeoutMs, space });
     const isOlderBuild = error?.code === "NOT_FOUND" || error?.code === "INVALID_REQUEST";
-    const reason = isOlderBuild
-      ? "it runs an older build"
-      : error === null
-        ? `it does not respond: ${failure}`
-        : error.message;
+    const reason = isOlderBuild ? "the build is too old" : error === null ? `no response: ${failure}` : error.message;
     return value?.nodes.find((result) => result.id === id) ?? { id, state: "failed", reason };
   };
   return Promise.all(ids.toSorted((a, b) => a - b).map(resultOf));

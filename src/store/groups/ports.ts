@@ -2,7 +2,7 @@
 import type { KeyValueStore } from "../mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { ReplicaPorts } from "../../driver/mod.ts";
-import type { ScrubSchedule } from "./integrity/mod.ts";
+import type { ScrubSchedule } from "./scrub_schedule.ts";
 
 export interface NodePorts extends ReplicaPorts {
   /** The clock that a leader records in the log, in milliseconds since 1970. Defaults to `timeOfDay`. */

@@ -8,7 +8,7 @@ import type { IntegrityPorts, Replica } from "./ports.ts";
 
 export type Fetched =
   | (Pick<CopyPayload, "bytes" | "entryKind"> & { readonly from: NodeId })
-  | { readonly from: null; readonly failure: FetchFailure };
+  | { readonly from: null; readonly failure: FetchFailure; readonly corruptCopies: readonly Uint8Array[] };
 
 /**
  * - `compacted`: a member has dropped the item, so the group no longer needs it.
@@ -23,6 +23,7 @@ interface Search {
   readonly done: (fetched: Fetched) => void;
   /** The members that have no intact copy, and will not get one from the log. */
   readonly refusals: Map<NodeId, "corrupt" | "compacted">;
+  readonly corruptCopies: Map<NodeId, Uint8Array>;
   /** The members to ask in this round. */
   remaining: NodeId[];
   asked: NodeId | null;
@@ -50,7 +51,17 @@ export class CopyFetcher {
   /** A value that `done` receives matches its checksum. Its bytes belong to the caller. */
   fetch(replica: Replica, item: CopyItem, done: Search["done"]): void {
     const cancelTimer = (): void => undefined;
-    this.queued.push({ replica, item, done, refusals: new Map(), remaining: [], asked: null, rounds: 0, cancelTimer });
+    this.queued.push({
+      replica,
+      item,
+      done,
+      refusals: new Map(),
+      corruptCopies: new Map(),
+      remaining: [],
+      asked: null,
+      rounds: 0,
+      cancelTimer,
+    });
     this.startQueued();
   }
 
@@ -64,6 +75,7 @@ export class CopyFetcher {
       if (status === "copy" && isIntact) this.end(search, { from, entryKind, bytes: new Uint8Array(bytes) });
       else {
         if (status !== "behind") search.refusals.set(from, status === "compacted" ? status : "corrupt");
+        if (status === "corrupt" && bytes.length > 0) search.corruptCopies.set(from, new Uint8Array(bytes));
         if (search.asked === from) this.askNext(search);
       }
     }
@@ -114,7 +126,8 @@ export class CopyFetcher {
     if (hasCandidates && search.rounds < roundsMax)
       return this.after(search, this.ports.electionTimeoutMs / 4, () => this.startRound(search));
     const isCompacted = [...search.refusals.values()].includes("compacted");
-    this.end(search, { from: null, failure: isCompacted ? "compacted" : hasCandidates ? "unavailable" : "corrupt" });
+    const failure = isCompacted ? "compacted" : hasCandidates ? "unavailable" : "corrupt";
+    this.end(search, { from: null, failure, corruptCopies: [...search.corruptCopies.values()] });
   }
 
   private end(search: Search, fetched: Fetched): void {

@@ -1,6 +1,7 @@
 /** Finds the value or entry that a peer has requested. Never waits for a repair, because that peer may be its source. */
 import { crc32 } from "../../../lib/checksum.ts";
 import type { EntryId } from "../../../raft/mod.ts";
+import type { LogRepairs } from "../../../storage/mod.ts";
 import type { CopyItem, CopyPayload } from "../../../wire/mod.ts";
 import type { Extent, LargeValues } from "../../mod.ts";
 import type { Replica } from "./ports.ts";
@@ -10,11 +11,12 @@ export type Supplied = Omit<CopyPayload, "item">;
 /** `onCorrupt` receives each value of this replica that fails its check. The bytes are valid during the call of `done`. */
 export function supplyCopy(
   replica: Replica,
+  logRepairs: LogRepairs | undefined,
   item: CopyItem,
   onCorrupt: (large: LargeValues, extent: Extent) => void,
   done: (supplied: Supplied) => void,
 ): void {
-  if (item.kind === "entry") return done(entryOf(replica, item));
+  if (item.kind === "entry") return done(entryOf(replica, logRepairs, item));
   const { machine, snapshotter } = replica.group;
   const large = machine.store.files?.large;
   const extents = large?.extentsOf(item) ?? [];
@@ -47,12 +49,13 @@ export function supplyCopy(
   loadNext();
 }
 
-function entryOf({ group }: Replica, { index, term }: EntryId): Supplied {
+function entryOf({ id, group }: Replica, logRepairs: LogRepairs | undefined, { index, term }: EntryId): Supplied {
   const { log } = group.raft.view;
   if (index < log.firstIndex) return without("compacted");
   if (!log.matches({ index, term })) return without("behind");
   const [entry] = log.entries({ from: index, to: index, bytesMax: 1 });
-  return entry === undefined ? without("corrupt") : { status: "copy", entryKind: entry.kind, bytes: entry.payload };
+  if (entry !== undefined) return { status: "copy", entryKind: entry.kind, bytes: entry.payload };
+  return { ...without("corrupt"), bytes: logRepairs?.remainsOf(id, index)?.payload ?? new Uint8Array(0) };
 }
 
 function copyOf(bytes: Uint8Array): Supplied {

@@ -9,13 +9,14 @@
  *
  * A file that is lost or cannot be written also needs a snapshot from the leader.
  */
-import { crc32, entryChecksum } from "../../../lib/checksum.ts";
+import { crc32 } from "../../../lib/checksum.ts";
 import { displayKey } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
-import type { Index, Millis, NodeId } from "../../../raft/mod.ts";
+import type { Millis, NodeId } from "../../../raft/mod.ts";
 import { type CopyItem, featureLevels } from "../../../wire/mod.ts";
 import type { Extent, LargeValues, StoredValue, ValueRepairs } from "../../mod.ts";
-import type { CopyFetcher, Fetched, FetchFailure } from "./copy_fetcher.ts";
+import type { CopyFetcher, Fetched } from "./copy_fetcher.ts";
+import { EntryRepairs } from "./entry_repairs.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
 
 /** The repair of one value, which all of its readers share. */
@@ -35,8 +36,7 @@ const retriedValuesMax = 64;
 export class GroupRepairs implements ValueRepairs {
   /** By position. */
   private readonly values = new Map<string, ValueRepair>();
-  /** The entries that are being fetched, or that wait for a snapshot. */
-  private readonly entries = new Set<Index>();
+  private readonly entries: EntryRepairs;
   private readonly timers = new Set<() => void>();
   private isRetryScheduled = false;
   private retryPosition = 0;
@@ -46,7 +46,14 @@ export class GroupRepairs implements ValueRepairs {
     private readonly ports: IntegrityPorts,
     private readonly fetcher: CopyFetcher,
     private readonly onRepaired: () => void,
-  ) {}
+  ) {
+    this.entries = new EntryRepairs(replica, ports, {
+      fetch: (item, done) => this.fetch(item, done),
+      after: (delayMs, callback) => this.after(delayMs, callback),
+      reportRepair: (message, problem, source) => this.reportRepair(message, problem, source),
+      requestTransfer: (problem) => this.requestTransfer(this.large, problem),
+    });
+  }
 
   repair(...[large, value, { waitsForPeers }, done]: Parameters<ValueRepairs["repair"]>): void {
     const running = this.values.get(keyOf(value));
@@ -73,11 +80,7 @@ export class GroupRepairs implements ValueRepairs {
 
   /** Call it after each turn of the group. */
   afterTurn(): void {
-    const { corrupt } = this.replica.group.raft.view.log;
-    if (corrupt.length + this.entries.size > 0) {
-      for (const index of this.entries) if (!corrupt.includes(index)) this.entries.delete(index);
-      for (const index of corrupt) if (!this.entries.has(index)) this.fetchEntry(index);
-    }
+    this.entries.afterTurn();
     if (this.isRetryScheduled || (this.large?.corrupt.size ?? 0) === 0) return;
     this.isRetryScheduled = true;
     this.after(retryTimeouts * this.ports.electionTimeoutMs, () => this.retryValues());
@@ -101,7 +104,7 @@ export class GroupRepairs implements ValueRepairs {
 
   private fetch(item: CopyItem, done: (fetched: Fetched) => void): void {
     if (this.canFetch) this.fetcher.fetch(this.replica, item, done);
-    else done({ from: null, failure: "corrupt" });
+    else done({ from: null, failure: "corrupt", corruptCopies: [] });
   }
 
   private fetchValue(repair: ValueRepair): void {
@@ -197,56 +200,16 @@ export class GroupRepairs implements ValueRepairs {
     if (large !== undefined) this.ports.wake(this.replica);
   }
 
-  private fetchEntry(index: Index): void {
-    const { replica, ports } = this;
-    const { raft } = replica.group;
-    const { log } = raft.view;
-    const { repairs } = ports.storage;
-    if (repairs === undefined || !log.corrupt.includes(index)) return;
-    this.entries.add(index);
-    const term = log.termAt(index);
-    const isCorrupt = (): boolean => !replica.isStopped && log.corrupt.includes(index) && log.matches({ index, term });
-    const problem = `${repairs.locationOf(replica.id, index)} is missing or corrupt`;
-    this.fetch({ kind: "entry", index, term }, (fetched) => {
-      if (!isCorrupt()) return void this.entries.delete(index);
-      if (fetched.from === null) return this.onEntryUnavailable(index, problem, fetched.failure);
-      const copy = { index, term, kind: fetched.entryKind, payload: fetched.bytes };
-      repairs.restore(replica.id, { ...copy, checksum: entryChecksum(copy) }, (isRestored) => {
-        if (!isCorrupt()) return void this.entries.delete(index);
-        if (!isRestored) return this.onEntryUnavailable(index, problem, "corrupt");
-        mark("repair: entry from a peer");
-        this.entries.delete(index);
-        raft.setEntryCorrupt(index, false);
-        this.reportRepair("entry repaired", problem, fetched.from);
-        ports.wake(replica);
-      });
-    });
-  }
-
-  private onEntryUnavailable(index: Index, problem: string, failure: FetchFailure): void {
-    const { replica, ports, large } = this;
-    const { raft, snapshotter } = replica.group;
-    const { log } = raft.view;
-    if (index <= log.appliedIndex) {
-      snapshotter.force();
-      this.reportRepair("entry dropped", problem, "memory");
-      ports.wake(replica);
-    } else if (index <= log.handedOutIndex || (failure === "unavailable" && index <= log.commitIndex))
-      this.after(ports.electionTimeoutMs, () => this.fetchEntry(index));
-    // An uncommitted entry may exist nowhere else. The leader that holds it must step down.
-    else if (large !== undefined) this.requestTransfer(large, problem);
-  }
-
-  private requestTransfer(large: LargeValues, problem: string): void {
-    if (large !== this.large) return; // a snapshot has replaced that state
+  private requestTransfer(large: LargeValues | undefined, problem: string): void {
+    if (large === undefined || large !== this.large) return; // a snapshot has replaced that state
     mark("repair: snapshot requested");
     large.storage.segments.corruption ??= problem;
     this.ports.wake(this.replica);
   }
 
-  private reportRepair(message: string, problem: string, source: NodeId | "memory"): void {
+  private reportRepair(message: string, problem: string, source: NodeId | string): void {
     const { replica } = this;
-    const from = source === "memory" ? source : `node ${source}`;
+    const from = typeof source === "string" ? source : `node ${source}`;
     this.ports.logger.log("warn", message, { space: spaceNameOf(replica, this.ports), reason: problem, from });
     replica.group.emit({ kind: "corruption-found", facts: { problem } });
     this.onRepaired();

@@ -12,7 +12,8 @@ import { Eraser, type OnErased } from "./eraser.ts";
 import { GroupRepairs } from "./group_repairs.ts";
 import { NamedTasks } from "./named_tasks.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
-import { Scrub, type ScrubPass, type ScrubSchedule } from "./scrub.ts";
+import { Scrub } from "./scrub.ts";
+import type { ScrubPass, ScrubSchedule } from "../scrub_schedule.ts";
 
 /** A version whose value no member has supplied. */
 export interface CorruptVersion {
@@ -74,6 +75,7 @@ export class Integrity {
     if (replica === null) return respond(without("behind"));
     supplyCopy(
       replica,
+      this.ports.storage.repairs,
       payload.item,
       (large, extent) => this.repairs.get(replica)?.onCorruptValue(large, extent),
       respond,
@@ -104,6 +106,10 @@ export class Integrity {
   onUnverifiedRemoval(reason: string): void {
     const hint = "keep the data of the removed member until proa doctor --scrub succeeds";
     this.ports.logger.log("warn", "member removed without verification", { reason, hint });
+  }
+
+  get isDatabaseCorrupt(): boolean {
+    return this.ports.storage.repairs?.isDatabaseCorrupt === true;
   }
 
   status(): NonNullable<Json<"status">["scrub"]> {

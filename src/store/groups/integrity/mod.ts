@@ -9,4 +9,3 @@
  * What cannot be replaced by itself, such as a lost file, is left to a snapshot from the leader (src/raft/repair.ts).
  */
 export { Integrity } from "./integrity.ts";
-export { defaultScrubTimes, type ScrubPass, type ScrubRecord, type ScrubSchedule } from "./scrub.ts";

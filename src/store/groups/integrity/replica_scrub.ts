@@ -26,14 +26,55 @@ const stepEntries = 64;
 const repairTimeouts = 30;
 
 export function* scrubReplica(replica: Replica, ports: IntegrityPorts, context: ScrubContext): BackgroundSteps {
+  const { progress } = context;
+  const { unrepaired } = progress;
   const { group } = replica;
-  // A snapshot from the leader replaces the state. It is verified as it arrives, and is only complete once it is loaded.
+  const needsSnapshot = (): boolean => group.raft.view.needsRepair;
+  yield* scrubFiles(replica, ports, context);
+  if (!needsSnapshot()) return;
+  yield* awaitRepair(
+    ports,
+    () => !needsSnapshot(),
+    () => group.isInstalling,
+  );
+  if (!needsSnapshot()) {
+    // What the first reading could not repair is gone with the old files.
+    progress.unrepaired = unrepaired;
+    progress.segment = 0;
+    context.onRepaired();
+    yield* scrubFiles(replica, ports, context);
+  }
+  if (needsSnapshot() && progress.unrepaired === unrepaired) progress.unrepaired++;
+}
+
+function* scrubFiles(replica: Replica, ports: IntegrityPorts, context: ScrubContext): BackgroundSteps {
+  const { snapshotter } = replica.group;
+  // A snapshot from the leader may replace the state at any time, and is only complete once it is loaded.
   do {
-    while (group.snapshotter.isLoading) yield pollMs;
+    while (snapshotter.isLoading) yield pollMs;
   } while (!(yield* scrubValues(replica, context)));
   yield* scrubLog(replica, ports, context);
   yield* scrubSnapshot(replica, ports, context);
-  if (group.raft.view.needsRepair) context.progress.unrepaired++;
+  yield* findLostSegments(replica, ports, context);
+}
+
+function* findLostSegments(replica: Replica, ports: IntegrityPorts, { progress }: ScrubContext): BackgroundSteps {
+  const { machine, raft } = replica.group;
+  for (const { number } of machine.store.files?.large.storage.segments.all() ?? []) {
+    yield 0;
+    const large = machine.store.files?.large;
+    const segments = large?.storage.segments;
+    const isNeeded = (file: { readonly number: number; readonly lastIndex: Index }): boolean =>
+      file.number === number &&
+      (large?.liveBytes.has(number) === true || file.lastIndex > raft.view.log.compacted.index);
+    if (segments?.isLost(number) !== true || !segments.all().some(isNeeded)) continue;
+    progress.unrepaired++;
+    const problem = `${segments.nameOf(number)} is missing or truncated`;
+    ports.logger.log("error", "segment lost", { space: spaceNameOf(replica, ports), reason: problem });
+    segments.corruption ??= problem;
+    ports.wake(replica);
+    return yield pollMs; // the next turn requests a snapshot
+  }
 }
 
 /** Returns false if the state was replaced meanwhile. Values that move to newer segments are checked as they are copied. */
@@ -86,10 +127,7 @@ function* scrubLog(replica: Replica, ports: IntegrityPorts, context: ScrubContex
   const state = repairs.verifyState(replica.id);
   if (state === "repaired") context.onRepaired();
   if (state === "corrupt") context.progress.unrepaired++;
-  if (state !== "intact")
-    ports.logger.log(state === "repaired" ? "warn" : "error", `log state ${state}`, {
-      space: spaceNameOf(replica, ports),
-    });
+  if (state === "repaired") ports.logger.log("warn", "database repaired", { space: spaceNameOf(replica, ports) });
   const end = log.appliedIndex;
   for (let from = log.firstIndex; from <= Math.min(end, log.stableIndex); from = Math.max(from, log.firstIndex)) {
     const range = { from, to: Math.min(end, log.stableIndex, from + stepEntries - 1), bytesMax: stepBytes };
@@ -150,7 +188,14 @@ function* readSnapshot(
   }
 }
 
-function* awaitRepair({ clock, electionTimeoutMs }: IntegrityPorts, isRepaired: () => boolean): BackgroundSteps {
-  const deadline = clock.now() + repairTimeouts * electionTimeoutMs;
-  while (!isRepaired() && clock.now() < deadline) yield pollMs;
+/** The time limit begins again while `isProgressing` holds. */
+function* awaitRepair(
+  { clock, electionTimeoutMs }: IntegrityPorts,
+  isRepaired: () => boolean,
+  isProgressing = (): boolean => false,
+): BackgroundSteps {
+  for (let startedAt = clock.now(); !isRepaired() && clock.now() - startedAt < repairTimeouts * electionTimeoutMs;) {
+    if (isProgressing()) startedAt = clock.now();
+    yield pollMs;
+  }
 }
