@@ -272,6 +272,17 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     tests: ["test/service/segment_repair_test.ts"],
     mutants: ["a restart forgets a corrupt segment", "a paused replica counts as current"],
   },
+  V7: {
+    tests: ["test/service/value_repair_test.ts"],
+    mutants: [
+      "only one member is asked for a copy",
+      "an entry gives up on a peer that is down",
+      "a value without a copy is not tried again",
+      "a scrub skips a segment",
+      "a fetched value is not stored",
+    ],
+  },
+  V8: { tests: ["test/service/value_repair_test.ts"], mutants: ["a removal verifies no member"] },
   C1: {
     tests: [
       "test/store/sessions_test.ts",

@@ -4,6 +4,7 @@ import { closeSync, openSync, readdirSync, readFileSync, statSync, writeSync } f
 import { join } from "node:path";
 import { connect } from "../../src/connect.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { type LocalHost, pki, withHosts } from "./host.ts";
@@ -139,11 +140,20 @@ test(
     expect(await b.ok(`curl -s ${credentials} https://${b.service}/metrics`)).toContain(
       `proa_scrub_last_complete_timestamp_seconds ${Date.parse(status.scrub.last.ended_at) / 1000}`,
     );
+  }),
+);
 
-    // Every copy of one value
+nightlyTest(
+  "a value that is corrupt on every node is named, and a removal and a replacement warn of it",
+  withHosts(async (...hosts) => {
+    const [a, b, c] = hosts;
+    await startCluster(hosts);
+    for (const key of ["k7", "k8"]) await a.ok(`proa put --space app ${key} '${valueOf("app", key)}'`);
+    await a.ok("proa cluster compact --erase --space app");
+    const token = await a.token();
     for (const host of hosts) {
-      const path = filesOf(host).find((name) => readFileSync(name).includes(markOf("app", "k7")));
       await host.kill();
+      const path = filesOf(host).find((name) => readFileSync(name).includes(markOf("app", "k7")));
       overwrite(path, readFileSync(path).indexOf(markOf("app", "k7")), Buffer.from("!"));
     }
     await Promise.all(hosts.map((host) => host.start("proa node start --existing")));
@@ -151,6 +161,11 @@ test(
     await a.fails("proa get --space app k7", 9, "checksum mismatch");
     expect((await a.run("proa doctor")).stdout).toMatch(/intact copy of k7 \(revision \d+\) in space app/);
     await a.fails("proa cluster remove 3 --dry-run", 0, "nodes 1 and 2 were not verified");
+    await c.wipe();
+    await c.start(
+      `PROA_JOIN_TOKEN=${token} proa node start --join ${b.service} --advertise ${c.at}`,
+      "was replaced, but node",
+    );
   }),
 );
 

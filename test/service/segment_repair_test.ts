@@ -7,13 +7,19 @@ import { until } from "../helpers/until.ts";
 const values = { cacheBytes: 0, limits: { segmentBytes: 4000, payloadBytesMin: 500, valueBytesMin: 100 } };
 const valueOf = (key: string): string => key.padEnd(1000, ".");
 
-/** Stores the keys, drops their log, and truncates their segment on `host`. Returns the name of its segment. */
-async function corrupt({ cluster, client }: Scene, host: VirtualNode, keys = ["a", "b"]): Promise<string> {
+/** Stores the keys, and drops their log on `host`. Returns the name of their first segment. */
+async function store({ cluster, client }: Scene, host: VirtualNode, keys: readonly string[]): Promise<string> {
   for (const key of keys) await client.put(key, valueOf(key));
   await cluster.caughtUp();
   host.node.compactLog(0);
   await cluster.world.sleep(500);
   const [name = ""] = host.disk.folder.list().keys();
+  return name;
+}
+
+/** Like {@link store}, and truncates that segment. */
+async function corrupt(scene: Scene, host: VirtualNode, keys = ["a", "b"]): Promise<string> {
+  const name = await store(scene, host, keys);
   host.disk.hasCorruptValues = true;
   host.disk.folder.truncate(name, 500);
   return name;
@@ -31,9 +37,10 @@ test("V6 a repair completes without another read, whenever the node is restarted
   for (let delayMs = 0; delayMs < 400; delayMs += 20) {
     await inVirtualTime({ values }, async (scene) => {
       const { cluster, follower, world } = scene;
-      const name = await corrupt(scene, follower);
+      const name = await store(scene, follower, ["a", "b"]);
+      follower.disk.failReads("EIO"); // unlike a truncated file, this is not noticed again at the start
       expect(await (await cluster.fetch(follower.id, "/v1/kv/a")).text()).toBe(valueOf("a"));
-      await world.sleep(delayMs);
+      await world.sleep(delayMs + 10);
       cluster.kill(follower.id);
       cluster.start(follower.id);
       await expectRepaired(scene, follower, name);

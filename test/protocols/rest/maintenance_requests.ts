@@ -19,6 +19,23 @@ export async function askMaintenance(api: DescribedApi, { cluster, leader, follo
   expect(await (await api.ask(url, "PATCH /v1/spaces/solo", move)).json()).toMatchObject({ moving: true });
 }
 
+export async function askFileTasks(
+  api: DescribedApi,
+  { cluster, client, leader, follower, other }: Scene,
+): Promise<void> {
+  const { url } = leader;
+  await client.put("large", "v".repeat(40_000));
+  for (const call of ["POST /v1/erase", "POST /v1/scrub"])
+    await askUntil(api, url, call, '"done"', json({ id: "a", local: false }));
+  leader.disk.hang();
+  await askUntil(api, url, "POST /v1/scrub", '"running"', json({ local: true }));
+  for (const call of ["GET /api/status", "GET /v1/nodes"]) await askUntil(api, url, call, '"running":{');
+  leader.disk.release();
+  cluster.kill(other.id);
+  for (const call of ["POST /v1/erase", "POST /v1/scrub"]) await askUntil(api, url, call, '"failed"', json({}));
+  await askUntil(api, url, "POST /v1/members", '"unverified"', json({ remove: follower.id, plan: true }));
+}
+
 export function askDuringAlarm(api: DescribedApi): Promise<void> {
   return inTempDirectory(async (directory) => {
     const [peer, service, etcdPort] = await freePorts(3);

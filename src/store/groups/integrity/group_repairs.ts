@@ -157,7 +157,8 @@ export class GroupRepairs implements ValueRepairs {
     large.storage.segments.restore(value, bytes, (isRestored) => {
       if (this.replica.isStopped) return;
       if (isRestored) {
-        mark(source === "memory" ? "repair: value from memory" : "repair: value from a peer");
+        if (source === "memory") mark("repair: value from memory");
+        else mark("repair: value from a peer");
         this.reportRepair("value repaired", problemOf(repair), source);
       } else this.requestTransfer(large, problemOf(repair));
       this.endValue(repair, bytes);

@@ -5,7 +5,7 @@ import { samples } from "../../../events/samples.ts";
 import { isObject, type Schema } from "../../../helpers/json_schema.ts";
 import { DescribedApi } from "../../../protocols/rest/described_api.ts";
 import { askJoin, askJoinWithoutLeader, joinBody } from "../../../protocols/rest/join_requests.ts";
-import { askDuringAlarm, askMaintenance } from "../../../protocols/rest/maintenance_requests.ts";
+import { askDuringAlarm, askFileTasks, askMaintenance } from "../../../protocols/rest/maintenance_requests.ts";
 import { serverOf } from "../../../../src/sim/world/incarnation.ts";
 import { withSingleNode, type TestNode } from "../../../cluster/single_node.ts";
 import { inVirtualTime, type VirtualCluster, type Scene } from "../../../cluster/virtual_cluster.ts";
@@ -23,6 +23,8 @@ test("a single node gives the documented statuses", () =>
   withSingleNode({ level: 0 }, async (single) => askOne((api = new DescribedApi(await documentOf(single))), single)));
 test("the join routes give the documented statuses", () => withSingleNode((single) => askJoin(api, single)));
 test("maintenance gives the documented statuses", () => inVirtualTime((scene) => askMaintenance(api, scene)));
+test("scrubs and erasures give the documented statuses", () =>
+  inVirtualTime({ nodes: 5 }, (scene) => askFileTasks(api, scene)));
 test("an alarm gives the documented statuses", () => askDuringAlarm(api));
 test("three nodes give the documented statuses", () => inVirtualTime(withJoiner, (scene) => askThree(api, scene)));
 test("a minority gives the documented statuses", () =>
@@ -32,12 +34,15 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   expect(api.problems).toEqual([]);
   // What stands behind the name of a space is described by the same words, and served by the same code.
   // These nodes have no certificates, names, data directories or shared peer ports. The tests of the doctor and of etcd's
-  // members cover those fields. Only a failed backup has a reason.
+  // members cover those fields. Only a failed backup has a reason, and only the replacement of a host verifies members.
   const elsewhere =
-    /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name|stored_service|\$\.files|GET \/v1\/backup 200: \$\.reason/;
+    /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name|stored_service|\$\.files|GET \/v1\/backup 200: \$\.reason|POST \/v1\/join 200: \$\.unverified/;
   // These nodes have no users, and forward every request. The tests of hints cover those facts of an error.
   const errorFacts = /\.error\.(?:attempts|permission)/;
-  expect(api.unseen().filter((missing) => !elsewhere.test(missing) && !errorFacts.test(missing))).toEqual([]);
+  // An erasure has no pass. Its outcome is unknown only if the quorum is lost between its read and its write.
+  const erasure = /POST \/v1\/erase (?:200: \$\.nodes\[\]\.pass|never answered 504)/;
+  const isExempt = (missing: string): boolean => [elsewhere, errorFacts, erasure].some((each) => each.test(missing));
+  expect(api.unseen().filter((missing) => !isExempt(missing))).toEqual([]);
 });
 
 async function documentOf({ url }: TestNode): Promise<Schema> {
@@ -340,6 +345,8 @@ async function askCluster(ask: Ask): Promise<void> {
     "POST /v1/members",
     "POST /v1/level",
     "POST /v1/compact",
+    "POST /v1/erase",
+    "POST /v1/scrub",
     "POST /v1/auth/expiries",
   ]) {
     expect((await ask(call, { body: "no" })).status).toBe(400);
@@ -391,6 +398,7 @@ async function askThree(api: DescribedApi, { cluster, leader, follower, other: t
   const handlers = cluster.handlersOf(third.id);
   await cluster.setHandlers(third.id, null);
   await post("/v1/level", { level: 1 }, 409);
+  await post("/v1/erase", {}, 409);
   await cluster.setHandlers(third.id, handlers);
   await askWhileBehind(api, await cluster.join(4));
   cluster.isolate(4);
