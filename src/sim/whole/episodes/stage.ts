@@ -80,7 +80,7 @@ export class Stage {
   async settle(clients: readonly { readonly isCurrent: boolean }[], hasFailed = () => false): Promise<void> {
     const isSettled = await this.cluster.until(
       () => hasFailed() || clients.every(({ isCurrent }) => isCurrent),
-      3 * deliveryMs,
+      10 * deliveryMs, // with the smallest pages, a crowd that replays its history needs hundreds of round trips
     );
     check(isSettled || !this.isCalm, "U7", () => `a client of the ${this.name} has not caught up, without a fault`);
   }
