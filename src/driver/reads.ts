@@ -172,8 +172,10 @@ export class Reads {
     const { queue, ports } = this;
     const { view } = ports.raft;
     const { appliedIndex, files } = ports.machine;
-    // Without a leader, a replica that cannot apply its next entry may never get a copy or a snapshot.
-    const isStranded = view.leader === null && (view.log.isNextCorrupt || ports.machine.isStuck === true);
+    // The next entry may wait for a peer that is down, or for a snapshot that no leader sends.
+    const waitsForValue = ports.machine.isWaiting === true && (files?.corruption ?? null) !== null;
+    const isStranded =
+      view.role.kind !== "leader" && (waitsForValue || (view.leader === null && view.log.isNextCorrupt));
     if (view.awaitsRepair || isStranded)
       for (const request of queue.takeBeyond(appliedIndex)) request.done(rejectAsNonLeader(view));
     if (this.corrupt.length === 0 || (view.needsRepair && expectsHealthyLeader(view))) return;

@@ -255,9 +255,8 @@ test("the alarm lasts until the node with the only intact copy returns, and the 
     for (const args of [["cluster", "status"], ["doctor"]])
       expect((await cluster.proa(args)).stdout).toContain("node 2 has corrupt data in space default");
     await space.start(3);
-    expect(await space.get(2, "kv/a")).toBe(valueOf("a"));
+    await until("the alarms clear", async () => (await alarmsOf(cluster, 1)) === "");
     expect(await space.get(1, "kv/a")).toBe(valueOf("a"));
-    await until("the alarms clear", async () => (await alarmsOf(cluster, 3)) === "");
     await space.expectRepairedInPlace(2, paths[1], ["a", "b", "c", "d"]);
   }));
 

@@ -57,10 +57,24 @@ export class GroupRepairs implements ValueRepairs {
 
   repair(...[large, value, { waitsForPeers }, done]: Parameters<ValueRepairs["repair"]>): void {
     const running = this.values.get(keyOf(value));
-    if (running !== undefined) return void running.waiters.push({ waitsForPeers, done });
     const { segments } = large.storage;
-    const releaseSegment = segments.hold([value]);
-    const repair = { large, value, waiters: [{ waitsForPeers, done }], isMissing: false, releaseSegment };
+    const repair: ValueRepair = running ?? {
+      large,
+      value,
+      waiters: [],
+      isMissing: false,
+      releaseSegment: segments.hold([value]),
+    };
+    const waiter = { waitsForPeers, done };
+    repair.waiters.push(waiter);
+    // Long reads run one after another, so each must not wait again for the peers that were silent before.
+    if (!waitsForPeers && large.corrupt.size > 0 && large.corrupt.has(large.extentAt(value)))
+      this.after(this.ports.electionTimeoutMs / 4, () => {
+        if (!repair.waiters.includes(waiter)) return;
+        repair.waiters = repair.waiters.filter((other) => other !== waiter);
+        done(null);
+      });
+    if (running !== undefined) return;
     this.values.set(keyOf(value), repair);
     // The read may have failed at a neighbouring value, or have begun before an earlier repair.
     segments.load(value, (bytes) => {
@@ -90,7 +104,7 @@ export class GroupRepairs implements ValueRepairs {
   stop(): void {
     for (const cancel of this.timers) cancel();
     this.timers.clear();
-    for (const repair of this.values.values()) if (repair.waiters.length > 0) this.fail(repair, { isFinal: true });
+    for (const repair of this.values.values()) this.fail(repair, { isFinal: true });
   }
 
   private get large(): LargeValues | undefined {
@@ -171,7 +185,7 @@ export class GroupRepairs implements ValueRepairs {
     this.values.delete(keyOf(value));
     const extent = bytes === null || large.corrupt.size === 0 ? 0 : large.extentAt(value);
     if (extent !== 0 && !repair.isMissing) this.forgetCorrupt(large, extent);
-    for (const { done } of repair.waiters) done(bytes);
+    for (const { done } of repair.waiters.splice(0)) done(bytes);
     repair.releaseSegment();
   }
 
