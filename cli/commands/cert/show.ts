@@ -14,7 +14,6 @@ import { certificateOf } from "../../../src/net/tls/explain.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
 import { certificateDetails, parseCertificate, type CertificateDetails } from "../../../src/net/tls/inspect.ts";
 import { readPemFile, tlsError } from "../../../src/net/tls/pem.ts";
-import { normalSerial } from "../../../src/net/tls/serial_number.ts";
 import { formatInstant } from "../../../src/lib/moment.ts";
 
 interface CertificateInfo {
@@ -109,7 +108,7 @@ function jsonOf({ source, facts, problem }: CertificateInfo): Readonly<Record<st
 }
 
 function textOf({ source, facts, problem }: CertificateInfo): string {
-  const { name, issuer, isCa, alternativeNames, until, usages, serialNumber, fingerprint } = facts;
+  const { name, issuer, isCa, alternativeNames, until, usages, fingerprint } = facts;
   const purpose = isCa
     ? "a certificate authority (CA)"
     : usages === null
@@ -124,7 +123,6 @@ function textOf({ source, facts, problem }: CertificateInfo): string {
     ["signed by", issuer],
     ["expires", formatInstant(until)],
     ["sha256", fingerprint],
-    ["serial", normalSerial(serialNumber)],
     ["problem", problem],
   ] as const;
   return `${source}\n${fieldLines(
