@@ -29,7 +29,10 @@ export async function compact({ revision, erase, yes }: RequestOf<"cluster compa
 async function compactAndErase(revision: number | undefined, context: Context): Promise<void> {
   const admin = adminOf(context);
   // A cluster that cannot erase must keep its history.
-  await admin.raiseLevel(featureLevels.eviction).catch(failAs("erase"));
+  await admin.raiseLevel(featureLevels.eviction).catch((error: unknown) => {
+    if (error instanceof ProaError && error.code === "NO_SPACE") throw error; // only its message names the space
+    return failAs("erase")(error);
+  });
   const result = await admin.compact(revision).catch((error: unknown) => {
     if (!(error instanceof ProaError) || error.code !== "COMPACTED" || error.revision === undefined) throw error;
     return { revision: error.revision, compacted_revision: error.revision };
