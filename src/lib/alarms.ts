@@ -62,3 +62,8 @@ export const manualAlarmPrefix = "alarms/nospace/";
  * disk has forgotten starts.
  */
 export const skippedBoots = 1000;
+
+/** The message of the one alarm with the cause `segment_corrupt` that the node cannot clear by itself. */
+export function corruptDatabaseText(node: number): string {
+  return `node ${node} has a corrupt raft.db, and cannot start again`;
+}

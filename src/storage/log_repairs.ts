@@ -64,13 +64,16 @@ export class LogRepairs {
   /** Replaces a durable entry by its verified copy. `done` receives whether the entry is intact now. */
   restore(group: GroupId, entry: Entry, done: (isRestored: boolean) => void): void {
     const range = this.rangeOf(group, entry.index);
-    if (range === null) {
-      const isRestored = this.log.rewrite(group, entry) && this.rowOf(group, entry.index) !== undefined;
-      this.isDatabaseCorrupt ||= !isRestored;
-      return done(isRestored);
-    }
+    if (range === null) return done(this.storeInRow(group, entry));
     if (range.checksum !== entry.checksum || range.length !== entry.payload.length) return done(false);
     this.segments.of(group).restore(range, entry.payload, done);
+  }
+
+  /** Like {@link restore}, but the entry no longer depends on a segment. */
+  storeInRow(group: GroupId, entry: Entry): boolean {
+    const isStored = this.log.rewrite(group, entry) && this.rowOf(group, entry.index) !== undefined;
+    this.isDatabaseCorrupt ||= !isStored;
+    return isStored;
   }
 
   verifyState(group: GroupId): ReturnType<RepairableLog["verifyState"]> {

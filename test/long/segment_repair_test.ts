@@ -380,7 +380,8 @@ test("a scrub replaces lost folders, and raises the alarm for a database that it
     expect(stderr).toMatch(/node 2 verified .* [12] repaired, 0 not repaired/);
     expect(stderr).toMatch(/node 3 verified .* 0 repaired, 1 not repaired/);
     await until("node 3 raises the alarm", async () => (await alarmsOf(cluster, 1)) === "CORRUPT 3 segment_corrupt");
-    expect((await cluster.proa(["doctor"])).stdout).toContain("node 3 has a corrupt raft.db, and cannot start again");
+    expect((await cluster.proa(["doctor"])).stdout).toContain("corrupt raft.db, and cannot start again; it may exit");
+    expect(await (await cluster.fetch(2, "/metrics")).text()).toMatch(/^proa_repairs_total [12]$/m);
     await space.restart(2);
     expect(await space.get(2, "kv/b?consistency=stale")).toBe(valueOf("b"));
   }));
@@ -395,4 +396,19 @@ test("nodes that all start with the same corrupt entry name its keys", () =>
     await until("a node names the key", () =>
       cluster.ids.some((id) => /entry cannot be fetched .*keys=b /.test(cluster.log(id))),
     );
+  }));
+
+test("a node with a corrupt page of its log does not count as verified", () =>
+  withSpace("default", async (space) => {
+    const { cluster } = space;
+    for (let at = 0; at < 60; at++) await space.put(1, `k${at}`, `<row ${at}>`.padEnd(400));
+    await space.restart(3);
+    await space.makeLeader(1);
+    const path = join(cluster.data(3), "raft.db");
+    const bytes = readFileSync(path);
+    const pageBytes = bytes.readUInt16BE(16);
+    const start = bytes.indexOf("<row 30>") - (bytes.indexOf("<row 30>") % pageBytes);
+    writeFileSync(path, bytes.fill(0, start, start + pageBytes), { flag: "r+" });
+    const { stderr } = await cluster.proa(["cluster", "remove", "2", "--dry-run", "--timeout", "30s"]);
+    expect(stderr).toContain("node 3 was not verified (corrupt data is not repaired)");
   }));

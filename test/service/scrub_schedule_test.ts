@@ -73,3 +73,20 @@ test("scrub.json of format 1 is read, and a foreign or corrupt file is ignored",
     scrubScheduleOf(directory, 7).save(record);
     expect(await Bun.file(path).text()).toBe(sample);
   }));
+
+test("a scrub that has left corrupt data is repeated once that data is gone", () =>
+  inVirtualTime({ nodes: 1, values, scrubs: true }, async ({ client, leader, world }) => {
+    const unrepaired = (): number => leader.node.integrity.status().last.unrepaired;
+    await client.put("k", "v".repeat(100_000));
+    leader.node.compactLog(0);
+    await world.sleep(500);
+    leader.disk.hasCorruptValues = true;
+    leader.disk.folder.corrupt([...leader.disk.folder.list().keys()][0], 50_000);
+    await client.admin.scrub();
+    await world.sleep(5000);
+    expect(unrepaired()).toBe(1);
+    await client.put("k", "");
+    await client.admin.compact();
+    await world.sleep(5000);
+    expect(unrepaired()).toBe(0);
+  }));

@@ -112,3 +112,83 @@ test("a replica without a leader rejects a stale read that waits for a corrupt e
     await world.sleep(1000);
     expect(outcomes).toEqual(["notApplied"]);
   }));
+
+/** Node 1 is the only voter, and node 2 a learner. */
+function withOnlyVoter(body: (scene: Scene, voter: VirtualNode) => Promise<void>): Promise<void> {
+  return inVirtualTime({ values, nodes: 1, joiners: 1 }, async (scene) => {
+    await scene.client.admin.addLearner({ id: 2, replicate: "n2:1", service: scene.cluster.endpoint(2) });
+    await scene.cluster.join(2);
+    await body(scene, scene.leader);
+  });
+}
+
+/** Restarts the voter without its learner, and reads the keys. */
+async function expectOwnCopies({ cluster, client }: Scene, keys: readonly string[]): Promise<void> {
+  for (const id of [1, 2]) cluster.kill(id);
+  cluster.start(1);
+  for (const key of keys) expect((await client.get(key)).text).toBe(valueOf(key));
+  expect(cluster.at(1).node.corruptionOf(0)).toBe(null);
+}
+
+for (const length of [null, 2500]) {
+  const fault = length === null ? "deleted" : "truncated";
+  const keys = Array.from("abcdef");
+
+  test(`V8 a scrub of the only voter ends once it has its own copy of a ${fault} segment`, () =>
+    withOnlyVoter(async (scene, voter) => {
+      const name = await store(scene, voter, keys);
+      voter.disk.hasCorruptValues = true;
+      voter.disk.folder.truncate(name, length);
+      const [{ pass }] = (await scene.client.admin.scrub()).nodes;
+      expect(pass).toMatchObject({ repaired: 1, unrepaired: 0 });
+      await expectOwnCopies(scene, keys);
+    }));
+
+  test(`V6 the only voter starts with a ${fault} segment, and replaces it whenever it is restarted`, async () => {
+    for (let delayMs = 0; delayMs < 800; delayMs += 40)
+      await withOnlyVoter(async (scene, voter) => {
+        const { cluster, world } = scene;
+        const name = await store(scene, voter, keys);
+        cluster.kill(1);
+        voter.disk.hasCorruptValues = true;
+        voter.disk.folder.truncate(name, length);
+        cluster.start(1);
+        await world.sleep(delayMs);
+        cluster.kill(1);
+        cluster.start(1);
+        await world.sleep(3000);
+        await expectOwnCopies(scene, keys);
+      });
+  });
+
+  test(`V7 the only voter fetches the entries of a ${fault} segment that it has yet to apply`, () =>
+    withOnlyVoter(async (scene, voter) => {
+      const { cluster, client, world } = scene;
+      for (const key of keys) await client.put(key, valueOf(key));
+      await client.put("last", ""); // its write records durably that the others are committed
+      await cluster.caughtUp();
+      cluster.kill(1);
+      voter.disk.hasCorruptValues = true;
+      voter.disk.folder.truncate([...voter.disk.folder.list().keys()][0], length);
+      cluster.start(1);
+      expect((await client.get("a")).text).toBe(valueOf("a"));
+      await world.sleep(500);
+      await expectOwnCopies(scene, keys);
+    }));
+}
+
+test("V8 the only voter keeps its alarm and fails its scrub until the learner with a lost segment returns", () =>
+  withOnlyVoter(async (scene, voter) => {
+    const { cluster, client, world } = scene;
+    const name = await store(scene, voter, ["a", "b"]);
+    for (const id of [1, 2]) cluster.kill(id);
+    voter.disk.hasCorruptValues = true;
+    voter.disk.folder.truncate(name, null);
+    cluster.start(1);
+    expect((await client.admin.scrub({ timeoutMs: 60_000 })).nodes[0].state).toBe("failed");
+    expect(voter.node.corruptionOf(0)).toContain(name);
+    cluster.start(2);
+    await until("the segment is replaced", () => voter.node.integrity.status().repairs > 0);
+    await world.sleep(500);
+    await expectOwnCopies(scene, ["a", "b"]);
+  }));

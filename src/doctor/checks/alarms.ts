@@ -1,5 +1,5 @@
 /** Alarms that the nodes have raised. */
-import { type Alarm, causeOfAlarm } from "../../lib/alarms.ts";
+import { type Alarm, causeOfAlarm, corruptDatabaseText } from "../../lib/alarms.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
 import { featureLevels } from "../../wire/level.ts";
 import type { Examination } from "../examination.ts";
@@ -35,12 +35,18 @@ function limitAdvice(examination: Examination, id: number): Advice {
   ];
 }
 
-function adviceFor({ kind, cause }: Alarm, data: string, level: number): Advice {
+function adviceFor({ kind, cause, node, message }: Alarm, data: string, level: number): Advice {
+  if (cause === "segment_corrupt" && message === corruptDatabaseText(node))
+    return [
+      "disk",
+      "it may exit at any write. Check the disk, stop the node and repair it, or replace the host",
+      `proa node repair --data ${data}`,
+    ];
   if (cause === "segment_corrupt") {
     const effect =
       "check the disk. The node repairs values and entries from any member with an intact copy. If there is none, " +
       "its log names the keys: overwrite or delete them and run proa cluster compact in their space. If writes fail " +
-      "too, restore a backup. If raft.db is corrupt, replace the host";
+      "too, restore a backup";
     return ["disk", effect, "proa cluster status --watch"];
   }
   switch (kind) {

@@ -1,9 +1,16 @@
 /** Exchanges health reports with the other nodes and keeps the list of active alarms. */
-import { type Alarm, blocksSpace, type HealthStatus, manualAlarmPrefix, stopsNode } from "../../lib/alarms.ts";
+import {
+  type Alarm,
+  blocksSpace,
+  corruptDatabaseText,
+  type HealthStatus,
+  manualAlarmPrefix,
+  stopsNode,
+} from "../../lib/alarms.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { Clock, Node, NodeHealth, Room } from "../../store/groups/mod.ts";
 import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, type NodeId } from "../../raft/mod.ts";
-import { databaseFile, type Quarantine } from "../../storage/mod.ts";
+import type { Quarantine } from "../../storage/mod.ts";
 import { Capacity, type Resources } from "./capacity.ts";
 import { CommitFloor } from "./commit_floor.ts";
 import type { GuardedTransport } from "./guarded_transport.ts";
@@ -452,7 +459,7 @@ function segmentAlarms(node: Node): readonly Alarm[] {
   if (group === undefined && !node.integrity.isDatabaseCorrupt) return [];
   const message =
     group === undefined || node.integrity.isDatabaseCorrupt
-      ? `node ${node.id} has a corrupt ${databaseFile}, and cannot start again`
+      ? corruptDatabaseText(node.id)
       : `node ${node.id} has corrupt data in space ${node.spaces.byId(group)?.name ?? "default"}: ${node.corruptionOf(group)}`;
   return [{ kind: "CORRUPT", node: node.id, message, cause: "segment_corrupt" }];
 }

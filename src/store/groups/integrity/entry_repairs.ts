@@ -3,7 +3,7 @@ import { entryChecksum } from "../../../lib/checksum.ts";
 import { CorruptError } from "../../../lib/errors.ts";
 import { displayKey } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
-import type { Entry, EntryId, Index, Millis, NodeId } from "../../../raft/mod.ts";
+import { type Entry, type EntryId, type Index, isRepairable, type Millis, type NodeId } from "../../../raft/mod.ts";
 import type { LogRepairs } from "../../../storage/mod.ts";
 import { CommandCursor, type CopyItem, decodeTxn, payloadCursor, readOnce, wrappedCommand } from "../../../wire/mod.ts";
 import type { Fetched, FetchFailure } from "./copy_fetcher.ts";
@@ -54,7 +54,10 @@ export class EntryRepairs {
         return this.onUnavailable(index, problem, fetched.from === null ? fetched.failure : "corrupt");
       repairs.restore(replica.id, entry, (isRestored) => {
         if (!isCorrupt()) return void this.pending.delete(index);
-        if (!isRestored) return this.onUnavailable(index, problem, "unwritable");
+        // The only voter cannot be sent a snapshot, and a snapshot of its own would not cover the entry.
+        const needsRow = !isRestored && index > log.appliedIndex && !isRepairable(raft.view);
+        if (!(needsRow ? repairs.storeInRow(replica.id, entry) : isRestored))
+          return this.onUnavailable(index, problem, "unwritable");
         mark("repair: entry from a peer");
         this.pending.delete(index);
         raft.setEntryCorrupt(index, false);
@@ -86,7 +89,7 @@ export class EntryRepairs {
     const { log } = raft.view;
     if (index <= log.appliedIndex) {
       snapshotter.force();
-      shared.reportRepair("entry dropped", problem, "memory");
+      if (ports.storage.repairs?.isDatabaseCorrupt !== true) shared.reportRepair("entry dropped", problem, "memory");
       return ports.wake(replica);
     }
     // An uncommitted entry may exist nowhere else. The leader that holds it cannot wait, but must step down.

@@ -5,13 +5,11 @@
 import type { GroupId } from "../../../raft/mod.ts";
 import { parseSnapshotName } from "../../../storage/snapshots.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
+import { readerTimeouts, replaceLog, retireSegments } from "./retired_segments.ts";
 import { type BackgroundSteps, pollMs, runSteps, whileHosted } from "./steps.ts";
 
 /** Receives why the erasure has failed, or null. */
 export type OnErased = (problem: string | null) => void;
-
-/** A reader of an old file, such as a slow transfer, is awaited for this many election timeouts. */
-const readerTimeouts = 60;
 
 export class Eraser {
   private groups = new Set<GroupId>();
@@ -35,7 +33,8 @@ export class Eraser {
   private *run(): BackgroundSteps {
     const { ports } = this;
     const problems: string[] = [];
-    for (const replica of [...ports.groups().all].filter(({ id }) => this.groups.has(id))) {
+    const replicas = [...ports.groups().all].filter(({ id }) => this.groups.has(id));
+    for (const replica of replicas) {
       const problem = yield* whileHosted(replica, eraseReplica(replica, ports));
       if (problem !== null) problems.push(`${problem} in space ${spaceNameOf(replica, ports)}`);
     }
@@ -44,7 +43,8 @@ export class Eraser {
       yield* whileHosted(replica, replaceLog(replica, ports));
     ports.storage.repairs?.purge();
     const [problem = null] = problems;
-    if (problem === null) ports.logger.log("info", "deleted data erased");
+    const spaces = replicas.map((replica) => spaceNameOf(replica, ports)).join();
+    if (problem === null) ports.logger.log("info", "deleted data erased", { spaces });
     else ports.logger.log("error", "deleted data not erased", { reason: problem });
     const { waiting } = this;
     this.groups = new Set();
@@ -56,7 +56,7 @@ export class Eraser {
 
 /** Returns what has prevented the erasure, or null. */
 function* eraseReplica(replica: Replica, ports: IntegrityPorts): BackgroundSteps<string | null> {
-  const { machine, snapshotter } = replica.group;
+  const { machine } = replica.group;
   const { store } = machine;
   const timeoutMs = readerTimeouts * ports.electionTimeoutMs;
   // A compacted version stays live while a watcher, a backup or a snapshot reads it, and would be copied like any other.
@@ -71,45 +71,17 @@ function* eraseReplica(replica: Replica, ports: IntegrityPorts): BackgroundSteps
   const liveBytesOf = (segment: number): number => store.files?.large.liveBytes.get(segment) ?? 0;
   segments?.seal();
   const withGarbage = segments?.all().filter(({ number, bytes }) => liveBytesOf(number) < bytes) ?? [];
-  const condemned = new Set(withGarbage.map(({ number }) => number));
-  files?.reclaimer.condemn(condemned);
   const isOld = (name: string): boolean => (parseSnapshotName(name)?.index ?? 0) < appliedIndex;
-  const remainingSegments = (): readonly number[] =>
-    segments?.all().flatMap(({ number }) => (condemned.has(number) ? number : [])) ?? [];
+  const problem = yield* retireSegments(
+    replica,
+    ports,
+    new Set(withGarbage.map(({ number }) => number)),
+    () => !ports.snapshots.listOf(replica.id).some(isOld),
+  );
+  if (problem !== null) return problem;
   const isRemoving = (): boolean => segments?.isDeleting === true || ports.snapshots.isRemoving === true;
-  // The first snapshot frees the segments from the log, and the second from the checkpoint.
-  for (let attempt = 0; attempt < readerTimeouts; attempt++) {
-    if (attempt > 1) yield ports.electionTimeoutMs;
-    if (!(yield* replaceLog(replica, ports))) return "no snapshot could be written";
-    if (remainingSegments().length === 0 && !ports.snapshots.listOf(replica.id).some(isOld)) {
-      for (const deadline = ports.clock.now() + timeoutMs; isRemoving() && ports.clock.now() < deadline;) yield pollMs;
-      return isRemoving() ? "a transfer still reads the old files" : null;
-    }
-    const isCopying = (): boolean =>
-      segments?.settled().some(({ number }) => condemned.has(number) && liveBytesOf(number) > 0) === true;
-    while (files !== null && store.files === files && isCopying() && !files.reclaimer.lacksDiskSpace) {
-      if ([...files.large.corruptSegments()].some((number) => condemned.has(number)))
-        return "a corrupt value cannot be copied";
-      yield pollMs;
-    }
-    if (!snapshotter.hasRoom()) break;
-  }
-  const isDiskFull = files?.reclaimer.lacksDiskSpace === true || !snapshotter.hasRoom();
-  return isDiskFull ? "the disk has no room for the copies" : "the log or a transfer still needs the old files";
-}
-
-/** Takes a snapshot that replaces the applied log. Returns false if it cannot begin. */
-function* replaceLog(replica: Replica, ports: IntegrityPorts): BackgroundSteps<boolean> {
-  const { snapshotter } = replica.group;
-  let deadline = ports.clock.now() + readerTimeouts * ports.electionTimeoutMs;
-  snapshotter.force();
-  ports.wake(replica);
-  while (!snapshotter.isSettled) {
-    if (snapshotter.isTaking) deadline = ports.clock.now() + readerTimeouts * ports.electionTimeoutMs;
-    if (ports.clock.now() > deadline) return false;
-    yield pollMs;
-  }
-  return true;
+  for (const deadline = ports.clock.now() + timeoutMs; isRemoving() && ports.clock.now() < deadline;) yield pollMs;
+  return isRemoving() ? "a transfer still reads the old files" : null;
 }
 
 /** The entries of a shorter log are not worth a snapshot. */

@@ -7,16 +7,17 @@
  *     an applied entry           any member                     a local snapshot replaces the log
  *     an entry still to apply    any member                     a snapshot from the leader replaces the state
  *
- * A file that is lost or cannot be written also needs a snapshot from the leader.
+ * `lost_segments.ts` replaces a file that is lost or cannot be written.
  */
 import { crc32 } from "../../../lib/checksum.ts";
 import { displayKey } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
-import type { Millis, NodeId } from "../../../raft/mod.ts";
+import { isRepairable, type Millis, type NodeId } from "../../../raft/mod.ts";
 import { type CopyItem, featureLevels } from "../../../wire/mod.ts";
 import type { Extent, LargeValues, StoredValue, ValueRepairs } from "../../mod.ts";
 import type { CopyFetcher, Fetched } from "./copy_fetcher.ts";
 import { EntryRepairs } from "./entry_repairs.ts";
+import { LostSegments } from "./lost_segments.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
 
 /** The repair of one value, which all of its readers share. */
@@ -28,25 +29,39 @@ interface ValueRepair {
   readonly releaseSegment: () => void;
 }
 
+/** What the scrub must know of the repairs. */
+export interface RepairListener {
+  onRepaired(): void;
+  /** The replica no longer has corrupt data that it knows of. */
+  onRecovered(): void;
+}
+
 /** How many election timeouts pass before the members are asked again for the values that none had. */
 const retryTimeouts = 10;
 /** How many of those values one retry covers, and the log names. */
 const retriedValuesMax = 64;
 
 export class GroupRepairs implements ValueRepairs {
+  readonly lostSegments: LostSegments;
   /** By position. */
   private readonly values = new Map<string, ValueRepair>();
   private readonly entries: EntryRepairs;
   private readonly timers = new Set<() => void>();
   private isRetryScheduled = false;
   private retryPosition = 0;
+  private hasFetched = false;
+  private wasCorrupt = false;
+  private neededSnapshot = false;
 
   constructor(
     private readonly replica: Replica,
     private readonly ports: IntegrityPorts,
     private readonly fetcher: CopyFetcher,
-    private readonly onRepaired: () => void,
+    private readonly listener: RepairListener,
   ) {
+    this.lostSegments = new LostSegments(replica, ports, (problem) =>
+      this.reportRepair("segment repaired", problem, "copies of its values"),
+    );
     this.entries = new EntryRepairs(replica, ports, {
       fetch: (item, done) => this.fetch(item, done),
       after: (delayMs, callback) => this.after(delayMs, callback),
@@ -94,16 +109,26 @@ export class GroupRepairs implements ValueRepairs {
 
   /** Call it after each turn of the group. */
   afterTurn(): void {
+    const { raft, repair } = this.replica.group;
+    const [isCorrupt, needsSnapshot] = [repair.corruption !== null, raft.view.needsRepair];
+    if (this.neededSnapshot && !needsSnapshot) this.listener.onRepaired();
+    if (this.wasCorrupt && !isCorrupt) this.listener.onRecovered();
+    this.wasCorrupt = isCorrupt;
+    this.neededSnapshot = needsSnapshot;
     this.entries.afterTurn();
     if (this.isRetryScheduled || (this.large?.corrupt.size ?? 0) === 0) return;
     this.isRetryScheduled = true;
-    this.after(retryTimeouts * this.ports.electionTimeoutMs, () => this.retryValues());
+    // A start marks a value of a missing file as corrupt, without having asked any member.
+    const timeouts = this.hasFetched || needsSnapshot ? retryTimeouts : 1;
+    this.hasFetched = true;
+    this.after(timeouts * this.ports.electionTimeoutMs, () => this.retryValues());
   }
 
   /** The replica has stopped. An entry that waits for a value is abandoned with it. */
   stop(): void {
     for (const cancel of this.timers) cancel();
     this.timers.clear();
+    this.lostSegments.stop();
     for (const repair of this.values.values()) this.fail(repair, { isFinal: true });
   }
 
@@ -117,6 +142,7 @@ export class GroupRepairs implements ValueRepairs {
   }
 
   private fetch(item: CopyItem, done: (fetched: Fetched) => void): void {
+    this.hasFetched = true;
     if (this.canFetch) this.fetcher.fetch(this.replica, item, done);
     else done({ from: null, failure: "corrupt", corruptCopies: [] });
   }
@@ -174,7 +200,11 @@ export class GroupRepairs implements ValueRepairs {
         if (source === "memory") mark("repair: value from memory");
         else mark("repair: value from a peer");
         this.reportRepair("value repaired", problemOf(repair), source);
-      } else this.requestTransfer(large, problemOf(repair));
+      } else if (large === this.large) {
+        // Until a snapshot has replaced the value, the alarm stays. The only voter must instead be able to copy it.
+        if (!isRepairable(this.replica.group.raft.view)) this.forgetCorrupt(large, large.extentAt(value));
+        this.lostSegments.replace(value.segment, problemOf(repair));
+      }
       this.endValue(repair, bytes);
     });
   }
@@ -217,7 +247,6 @@ export class GroupRepairs implements ValueRepairs {
 
   private requestTransfer(large: LargeValues | undefined, problem: string): void {
     if (large === undefined || large !== this.large) return; // a snapshot has replaced that state
-    mark("repair: snapshot requested");
     large.storage.segments.corruption ??= problem;
     this.ports.wake(this.replica);
   }
@@ -227,7 +256,7 @@ export class GroupRepairs implements ValueRepairs {
     const from = typeof source === "string" ? source : `node ${source}`;
     this.ports.logger.log("warn", message, { space: spaceNameOf(replica, this.ports), reason: problem, from });
     replica.group.emit({ kind: "corruption-found", facts: { problem } });
-    this.onRepaired();
+    this.listener.onRepaired();
   }
 
   private after(delayMs: Millis, callback: () => void): void {

@@ -29,21 +29,17 @@ export class Integrity {
   private readonly repairs = new Map<HostedGroup, GroupRepairs>();
   private readonly scrubs = new NamedTasks<ScrubPass>();
   private readonly erasures = new NamedTasks<string | null>();
-  private repairCount = 0;
   private isStopped = false;
 
   constructor(private readonly ports: IntegrityPorts & { readonly scrubSchedule?: ScrubSchedule }) {
     this.fetcher = new CopyFetcher(ports);
-    this.scrubber = new Scrub(ports, ports.scrubSchedule ?? null);
+    this.scrubber = new Scrub(ports, ports.scrubSchedule ?? null, (replica) => this.repairs.get(replica)?.lostSegments);
     this.eraser = new Eraser(ports);
   }
 
   /** Call it before the first turn of a group. */
   add(replica: Replica): void {
-    const repairs = new GroupRepairs(replica, this.ports, this.fetcher, () => {
-      this.repairCount++;
-      this.scrubber.onRepaired();
-    });
+    const repairs = new GroupRepairs(replica, this.ports, this.fetcher, this.scrubber);
     this.repairs.set(replica, repairs);
     const storage = replica.group.machine.store.files?.large.storage;
     if (storage !== undefined) storage.repairs = repairs;
@@ -113,11 +109,11 @@ export class Integrity {
   }
 
   status(): NonNullable<Json<"status">["scrub"]> {
-    const { last, running } = this.scrubber;
+    const { last, running, repairCount } = this.scrubber;
     return {
       last: last && passJson(last),
       running: running && passJson(running),
-      repairs: this.repairCount,
+      repairs: repairCount,
       fetched_bytes: this.fetcher.receivedBytes,
     };
   }

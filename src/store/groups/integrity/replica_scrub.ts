@@ -8,6 +8,7 @@ import type { Index, Millis, SnapshotInfo } from "../../../raft/mod.ts";
 import type { VerifiedEntries } from "../../../storage/mod.ts";
 import { snapshotName, type SnapshotReader } from "../../../storage/snapshots.ts";
 import type { Extent, LargeValues } from "../../mod.ts";
+import type { LostSegments } from "./lost_segments.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
 import { type BackgroundSteps, pollMs, resultOf } from "./steps.ts";
 
@@ -17,6 +18,7 @@ export interface ScrubContext {
   /** Counts the bytes of a step, and returns the pause that must follow it. */
   readonly pauseAfter: (bytes: number) => Millis;
   readonly onRepaired: () => void;
+  readonly lostSegments: LostSegments | undefined;
 }
 
 /** What one step reads. It takes about 0.1 ms of the event loop. */
@@ -41,7 +43,6 @@ export function* scrubReplica(replica: Replica, ports: IntegrityPorts, context: 
     // What the first reading could not repair is gone with the old files.
     progress.unrepaired = unrepaired;
     progress.segment = 0;
-    context.onRepaired();
     yield* scrubFiles(replica, ports, context);
   }
   if (needsSnapshot() && progress.unrepaired === unrepaired) progress.unrepaired++;
@@ -55,26 +56,7 @@ function* scrubFiles(replica: Replica, ports: IntegrityPorts, context: ScrubCont
   } while (!(yield* scrubValues(replica, context)));
   yield* scrubLog(replica, ports, context);
   yield* scrubSnapshot(replica, ports, context);
-  yield* findLostSegments(replica, ports, context);
-}
-
-function* findLostSegments(replica: Replica, ports: IntegrityPorts, { progress }: ScrubContext): BackgroundSteps {
-  const { machine, raft } = replica.group;
-  for (const { number } of machine.store.files?.large.storage.segments.all() ?? []) {
-    yield 0;
-    const large = machine.store.files?.large;
-    const segments = large?.storage.segments;
-    const isNeeded = (file: { readonly number: number; readonly lastIndex: Index }): boolean =>
-      file.number === number &&
-      (large?.liveBytes.has(number) === true || file.lastIndex > raft.view.log.compacted.index);
-    if (segments?.isLost(number) !== true || !segments.all().some(isNeeded)) continue;
-    progress.unrepaired++;
-    const problem = `${segments.nameOf(number)} is missing or truncated`;
-    ports.logger.log("error", "segment lost", { space: spaceNameOf(replica, ports), reason: problem });
-    segments.corruption ??= problem;
-    ports.wake(replica);
-    return yield pollMs; // the next turn requests a snapshot
-  }
+  if (context.lostSegments !== undefined && (yield* context.lostSegments.check())) context.progress.unrepaired++;
 }
 
 /** Returns false if the state was replaced meanwhile. Values that move to newer segments are checked as they are copied. */
@@ -126,7 +108,6 @@ function* scrubLog(replica: Replica, ports: IntegrityPorts, context: ScrubContex
   const { log } = raft.view;
   const state = repairs.verifyState(replica.id);
   if (state === "repaired") context.onRepaired();
-  if (state === "corrupt") context.progress.unrepaired++;
   if (state === "repaired") ports.logger.log("warn", "database repaired", { space: spaceNameOf(replica, ports) });
   const end = log.appliedIndex;
   for (let from = log.firstIndex; from <= Math.min(end, log.stableIndex); from = Math.max(from, log.firstIndex)) {

@@ -1,7 +1,8 @@
 /** Decides when a node verifies its files, and how fast. `replica_scrub.ts` does the reading. */
 import type { Millis } from "../../../raft/mod.ts";
 import type { ScrubPass, ScrubRecord, ScrubSchedule } from "../scrub_schedule.ts";
-import type { IntegrityPorts } from "./ports.ts";
+import type { LostSegments } from "./lost_segments.ts";
+import type { IntegrityPorts, Replica } from "./ports.ts";
 import { scrubReplica } from "./replica_scrub.ts";
 import { type BackgroundSteps, runSteps, whileHosted } from "./steps.ts";
 
@@ -25,17 +26,20 @@ type Running = { -readonly [Name in keyof NonNullable<ScrubRecord["running"]>]: 
 export class Scrub {
   last: ScrubPass | null;
   running: Running | null;
+  /** All repairs since the start, also those outside a pass. */
+  repairCount = 0;
   private pace: keyof typeof paces = "scheduled";
   /** The callers of {@link request} that wait for the next pass to begin. */
   private readonly waiting: ((pass: ScrubPass) => void)[] = [];
   private cancel: () => void = () => undefined;
   private savedAt: Millis;
-  /** A restart forgets which values are corrupt, so the node must find them again. */
+  /** Whether what the last pass could not repair must be looked for again. A restart forgets which values are corrupt. */
   private isOverdue: boolean;
 
   constructor(
     private readonly ports: IntegrityPorts,
     private readonly schedule: ScrubSchedule | null,
+    private readonly lostSegmentsOf: (replica: Replica) => LostSegments | undefined,
   ) {
     const { last = null, running = null } = schedule?.record ?? {};
     this.last = last;
@@ -55,7 +59,14 @@ export class Scrub {
   }
 
   onRepaired(): void {
+    this.repairCount++;
     if (this.running !== null) this.running.repaired++;
+  }
+
+  /** Corrupt data was repaired or dropped. Only another pass can show that none remains. */
+  onRecovered(): void {
+    this.isOverdue ||= ((this.running ?? this.last)?.unrepaired ?? 0) > 0;
+    if (this.isOverdue && this.running === null) this.next();
   }
 
   stop(): void {
@@ -117,12 +128,15 @@ export class Scrub {
     for (const replica of replicas) {
       if (replica.id !== running.group) running.segment = 0;
       running.group = replica.id;
-      yield* whileHosted(replica, scrubReplica(replica, ports, { progress: running, pauseAfter, onRepaired }));
+      const context = { progress: running, pauseAfter, onRepaired, lostSegments: this.lostSegmentsOf(replica) };
+      yield* whileHosted(replica, scrubReplica(replica, ports, context));
     }
+    if (ports.storage.repairs?.isDatabaseCorrupt === true) running.unrepaired++;
     const { startedAt, bytes, repaired, unrepaired } = running;
     const pass = { startedAt, endedAt: this.timeOfDay, bytes, repaired, unrepaired };
     this.last = pass;
     this.running = null;
+    this.isOverdue &&= unrepaired > 0;
     this.save();
     ports.logger.log(repaired + unrepaired > 0 ? "warn" : "info", "scrub complete", { bytes, repaired, unrepaired });
     this.cancel = () => undefined; // a generator cannot abandon itself

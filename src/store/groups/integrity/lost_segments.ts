@@ -1,0 +1,94 @@
+/**
+ * Replaces the lost segments of a replica. With another voter, a snapshot from the leader does that. The only voter cannot
+ * be sent a snapshot, so it copies each value to a new segment: from a descriptor that is still open, or from a learner.
+ */
+import { mark } from "../../../lib/simulation.ts";
+import { isRepairable } from "../../../raft/mod.ts";
+import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
+import { retireSegments } from "./retired_segments.ts";
+import { type BackgroundSteps, pollMs, runSteps, whileHosted } from "./steps.ts";
+
+export class LostSegments {
+  /** Abandons the copying. Null while nothing is copied. */
+  private cancel: (() => void) | null = null;
+
+  constructor(
+    private readonly replica: Replica,
+    private readonly ports: IntegrityPorts,
+    private readonly reportRepair: (problem: string) => void,
+  ) {}
+
+  /** Starts the repair of a segment that is lost or cannot be written. */
+  replace(segment: number, problem: string): void {
+    const { replica, ports } = this;
+    const segments = replica.group.machine.store.files?.large.storage.segments;
+    if (segments === undefined) return;
+    if (isRepairable(replica.group.raft.view)) {
+      mark("repair: snapshot requested");
+      segments.corruption ??= problem;
+      return ports.wake(replica);
+    }
+    segments.markLost(segment);
+    segments.seal(); // later writes must not go to that file
+    this.cancel ??= runSteps(ports.clock, this.copyValues());
+  }
+
+  /** For a scrub. Returns whether a segment is still lost. Waits for copies of values, but not for a snapshot. */
+  *check(): BackgroundSteps<boolean> {
+    const { replica, ports } = this;
+    for (const { number } of replica.group.machine.store.files?.large.storage.segments.all() ?? []) {
+      yield 0;
+      if (!this.isLost(number)) continue;
+      const problem = this.problemOf([number]);
+      ports.logger.log("error", "segment lost", { space: spaceNameOf(replica, ports), reason: problem });
+      this.replace(number, problem);
+      do
+        yield pollMs; // the next turn requests the snapshot
+      while (this.cancel !== null);
+      return isRepairable(replica.group.raft.view) || this.all().length > 0;
+    }
+    while (this.cancel !== null) yield pollMs;
+    return false;
+  }
+
+  stop(): void {
+    this.cancel?.();
+    this.cancel = null;
+  }
+
+  /** A segment with a value that no member has stays, with the alarm, until that value is supplied or dropped. */
+  private *copyValues(): BackgroundSteps {
+    const { replica, ports } = this;
+    for (;;) {
+      const blocked = replica.group.machine.store.files?.large.corruptSegments();
+      const lost = this.all().filter((number) => blocked?.has(number) === false);
+      if (lost.length === 0 || isRepairable(replica.group.raft.view)) break;
+      replica.group.machine.store.files?.large.storage.segments.seal();
+      const failure = yield* whileHosted(replica, retireSegments(replica, ports, new Set(lost)));
+      if (failure !== null || replica.isStopped) break;
+      this.reportRepair(this.problemOf(lost));
+    }
+    this.cancel = null;
+  }
+
+  private all(): readonly number[] {
+    const files = this.replica.group.machine.store.files?.large.storage.segments.all() ?? [];
+    return files.flatMap(({ number }) => (this.isLost(number) ? number : []));
+  }
+
+  /** A segment without values and entries is not worth a transfer. The checkpoint may need it until the next snapshot. */
+  private isLost(segment: number): boolean {
+    const { machine, raft } = this.replica.group;
+    const large = machine.store.files?.large;
+    if (large?.storage.segments.isLost(segment) !== true) return false;
+    if (!isRepairable(raft.view)) return true;
+    const lastIndex = large.storage.segments.all().find(({ number }) => number === segment)?.lastIndex ?? 0;
+    return large.liveBytes.has(segment) || lastIndex > raft.view.log.compacted.index;
+  }
+
+  private problemOf(lost: readonly number[]): string {
+    const segments = this.replica.group.machine.store.files?.large.storage.segments;
+    const names = lost.map((number) => segments?.nameOf(number)).join(", ");
+    return `${names} ${lost.length === 1 ? "is" : "are"} missing or truncated`;
+  }
+}

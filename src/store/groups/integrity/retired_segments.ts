@@ -1,0 +1,55 @@
+/** Makes a replica independent of some segments: copies their live values, and takes the snapshots that release them. */
+import type { IntegrityPorts, Replica } from "./ports.ts";
+import { type BackgroundSteps, pollMs } from "./steps.ts";
+
+/** A reader of an old file, such as a slow transfer, is awaited for this many election timeouts. */
+export const readerTimeouts = 60;
+
+/**
+ * The segments must be sealed. Takes snapshots until none of them is in use and `isComplete` holds. Returns what has
+ * prevented that, or null.
+ */
+export function* retireSegments(
+  replica: Replica,
+  ports: IntegrityPorts,
+  condemned: ReadonlySet<number>,
+  isComplete = (): boolean => true,
+): BackgroundSteps<string | null> {
+  const { machine, snapshotter } = replica.group;
+  const { store } = machine;
+  const { files } = store;
+  const segments = files?.large.storage.segments;
+  const hasValues = (segment: number): boolean => store.files?.large.liveBytes.has(segment) === true;
+  const isInUse = (): boolean => segments?.all().some(({ number }) => condemned.has(number)) === true;
+  const isCopying = (): boolean =>
+    segments?.settled().some(({ number }) => condemned.has(number) && hasValues(number)) === true;
+  files?.reclaimer.condemn(condemned);
+  // The first snapshot frees the segments from the log, and the second from the checkpoint.
+  for (let attempt = 0; attempt < readerTimeouts; attempt++) {
+    if (attempt > 1) yield ports.electionTimeoutMs;
+    if (!(yield* replaceLog(replica, ports))) return "no snapshot could be written";
+    if (!isInUse() && isComplete()) return null;
+    while (files !== null && store.files === files && isCopying() && !files.reclaimer.lacksDiskSpace) {
+      if ([...files.large.corruptSegments()].some((number) => condemned.has(number)))
+        return "a corrupt value cannot be copied";
+      yield pollMs;
+    }
+    if (!snapshotter.hasRoom()) break;
+  }
+  const isDiskFull = files?.reclaimer.lacksDiskSpace === true || !snapshotter.hasRoom();
+  return isDiskFull ? "the disk has no room for the copies" : "the log or a transfer still needs the old files";
+}
+
+/** Takes a snapshot that replaces the applied log. Returns false if it cannot begin. */
+export function* replaceLog(replica: Replica, ports: IntegrityPorts): BackgroundSteps<boolean> {
+  const { snapshotter } = replica.group;
+  let deadline = ports.clock.now() + readerTimeouts * ports.electionTimeoutMs;
+  snapshotter.force();
+  ports.wake(replica);
+  while (!snapshotter.isSettled) {
+    if (snapshotter.isTaking) deadline = ports.clock.now() + readerTimeouts * ports.electionTimeoutMs;
+    if (ports.clock.now() > deadline) return false;
+    yield pollMs;
+  }
+  return true;
+}
