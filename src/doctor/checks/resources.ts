@@ -59,7 +59,7 @@ function groupByMachine({ here }: Examination, machines: readonly NodeMachine[])
 
 function fileFindings({ nodes, here, machine, text }: MachineGroup): readonly Finding[] {
   const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
-  const repair = `proa backup save FILE while the node still runs; with other voters, then proa node repair --data ${directory}`;
+  const repair = `proa doctor --scrub; if the problem remains, proa backup save FILE while the node still runs; with other voters, then proa node repair --data ${directory}`;
   return (machine.files?.problems ?? []).map((problem) => {
     const message = `${text} ${problem.is_value === true ? "cannot read some values" : "cannot use a file that it needs"}: ${problem.message}`;
     return { severity: "warning", check: "files", nodes, here, message, command: problem.hint ?? repair };
