@@ -19,12 +19,27 @@ const memoryBudget = "Large requests could exceed the memory limit. The report o
 
 const newLevel = "Stored responses could exceed the memory limit. Their eviction needs feature level 8.";
 
+const selfRepair =
+  "Corrupt values stayed unnoticed, deleted secrets stayed in files, and a lost certificate stayed valid. The remedies added routes, methods and a field.";
+
+/** The advice changes no exit status. */
+const noBackups = "Doctor passed a cluster without backups in silence. It now advises on them.";
+
 /** Some tests read the level or the files of a new cluster with the released sources. Level 8 keeps their layout. */
 const knowLevel = { path: "src/wire/level.ts", find: "segments: 7,", replace: "segments: 7, eviction: 8," };
 
-/** The exceptions for the tests of one file that {@link knowLevel} corrects. */
+/** The exceptions for the tests of one file that the same edits correct. */
+function shared(
+  file: string,
+  corrects: string,
+  edits: Exception["edits"],
+  ...titles: readonly string[]
+): readonly Exception[] {
+  return titles.map((title, at) => ({ file, title, corrects, edits: at === 0 ? edits : [] }));
+}
+
 function forNewLevel(file: string, ...titles: readonly string[]): readonly Exception[] {
-  return titles.map((title, at) => ({ file, title, corrects: newLevel, edits: at === 0 ? [knowLevel] : [] }));
+  return shared(file, newLevel, [knowLevel], ...titles);
 }
 
 export const exceptions: readonly Exception[] = [
@@ -50,10 +65,48 @@ export const exceptions: readonly Exception[] = [
   {
     file: "test/client/signals_test.ts",
     title: "the table has every method of the library",
-    corrects:
-      "A watch could miss a write of its own client. The fix added a private method, and the test lists those too.",
-    edits: [{ find: "view.entryOf", replace: "view.entryOf view.statesOf" }],
+    corrects: `A watch could miss a write of its own client. The fix added a private method, and the test lists those too. ${selfRepair}`,
+    edits: [
+      {
+        find: "view.entryOf",
+        replace:
+          "view.entryOf view.statesOf admin.erase admin.scrub admin.runFileTask admin.certificates admin.addCertificate admin.revokeCertificate",
+      },
+    ],
   },
+  ...shared(
+    "test/e2e/doctor_test.ts",
+    noBackups,
+    [{ find: "list: findings.map(", replace: 'list: findings.filter(({ check }) => check !== "backups").map(' }],
+    "doctor detects problems with certificates, descriptors, disk space, clocks, disk latency and builds",
+    "doctor detects mismatched transports and cluster keys",
+    "doctor detects exposed unauthenticated ports, and needs credentials once auth is enabled",
+  ),
+  ...shared(
+    "test/long/segment_repair_test.ts",
+    "Nodes with different corrupt values refused requests. At level 8, only a lost file needs a snapshot.",
+    [
+      { find: 'id).includes("replica repaired") &&', replace: 'id).includes(" repaired") &&' },
+      {
+        find: "() => !existsSync(path))",
+        replace: '() => !existsSync(path) || !cluster.log(id).includes("replica repaired"))',
+      },
+      { find: 'log(2).includes("replica repaired")', replace: 'log(2).includes(" repaired")' },
+      { find: 'log(1).includes("replica repaired")', replace: 'log(1).includes(" repaired")' },
+      {
+        find: '[space.corrupt(1, "a"), space.corrupt(2, "b")]',
+        replace: '[space.corrupt(1, "c", "truncated"), space.corrupt(2, "b", "truncated")]',
+      },
+      { find: '"kv/a")).toContain("DATA_CORRUPT")', replace: '"kv/c")).toContain("DATA_CORRUPT")' },
+    ],
+    "a follower in default serves a read of a flipped value from a peer, and is repaired under writes",
+    "a leader in default serves a read of a flipped value from a peer, and is repaired under writes",
+    "a leader that cannot send a corrupt entry to a follower hands over, and both catch up",
+    "a leader that meets a corrupt value in a snapshot hands over, and both catch up",
+    "a watch and a transaction that meet a corrupt value complete",
+    "the alarm lasts across a restart until a healthy voter returns, and the corrupt node stays in the quorum",
+    "etcd ranges that meet a corrupt value are served",
+  ),
   {
     file: "test/e2e/lock_entries_test.ts",
     title: "a large range is deleted in one revision around a long queue, without being listed",
@@ -69,7 +122,7 @@ export const exceptions: readonly Exception[] = [
   {
     file: "test/e2e/transcripts_test.ts",
     title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
-    corrects: `${memoryBudget} ${newLevel}`,
+    corrects: `${memoryBudget} ${newLevel} ${selfRepair}`,
     edits: [
       { path: "test/e2e/verbs.txt", find: "feature level 7 already", replace: "feature level 8 already" },
       { path: "test/e2e/verbs.txt", find: '"before":7,"after":7', replace: '"before":8,"after":8' },
@@ -78,18 +131,24 @@ export const exceptions: readonly Exception[] = [
         find: '"limit_bytes":"disk"',
         replace: '"limit_bytes":"work":"used_bytes":"limit_bytes":"waits":"largest":"disk"',
       },
+      { path: "test/e2e/routes.txt", find: '"/v1/compact":{', replace: '"/v1/compact":{\n"/v1/erase":{' },
+      {
+        path: "test/e2e/routes.txt",
+        find: '"/v1/level":{',
+        replace: '"/v1/certificates":{\n"/v1/certificates/revocations":{\n"/v1/scrub":{\n"/v1/level":{',
+      },
     ],
   },
   {
     file: "test/long/protocols/rest/openapi_test.ts",
     title: "real responses match the OpenAPI document and cover everything in it",
-    corrects: `Running commands took a new cluster for their own. The status now has a lineage. ${memoryBudget}`,
+    corrects: `Running commands took a new cluster for their own. The status now has a lineage. ${memoryBudget} ${selfRepair}`,
     edits: [
       {
         path: "test/protocols/rest/described_api.ts",
         find: "await response.clone().json()",
         replace:
-          'JSON.parse(await response.clone().text(), (key, value) => (["lineage", "work"].includes(key) ? undefined : value))',
+          'JSON.parse(await response.clone().text(), (key, value) => (["lineage", "work", "scrub"].includes(key) ? undefined : value))',
       },
     ],
   },
