@@ -9,6 +9,8 @@ export interface Exception {
   readonly title: string;
   /** The wrong result or the hole, as the changelog lists it. */
   readonly corrects: string;
+  /** Set if the unchanged test fails only sometimes, or leaves work running that would fail the next test. */
+  readonly runsOnlyCorrected?: boolean;
   /** The smallest change with which the test passes. `find` occurs exactly once in `path`, by default the test file. */
   readonly edits: readonly { readonly path?: string; readonly find: string; readonly replace: string }[];
 }
@@ -101,12 +103,13 @@ export const exceptions: readonly Exception[] = [
     ],
     "a follower in default serves a read of a flipped value from a peer, and is repaired under writes",
     "a leader in default serves a read of a flipped value from a peer, and is repaired under writes",
+    "a node in default that starts with a flipped log payload is repaired",
     "a leader that cannot send a corrupt entry to a follower hands over, and both catch up",
     "a leader that meets a corrupt value in a snapshot hands over, and both catch up",
     "a watch and a transaction that meet a corrupt value complete",
     "the alarm lasts across a restart until a healthy voter returns, and the corrupt node stays in the quorum",
     "etcd ranges that meet a corrupt value are served",
-  ),
+  ).map((exception) => ({ ...exception, runsOnlyCorrected: exception.title.includes("flipped") })),
   {
     file: "test/e2e/lock_entries_test.ts",
     title: "a large range is deleted in one revision around a long queue, without being listed",

@@ -20,8 +20,9 @@ export interface Verdict {
 /** A file with exceptions runs again with their corrections, because a failed assertion hides the rest of its test. */
 export async function judge(checkout: string, file: string, exceptions: readonly Exception[]): Promise<Verdict> {
   const own = exceptions.filter((exception) => exception.file === file);
-  const titles = own.map(({ title }) => title);
-  const unchanged = await runFile(checkout, file, titles);
+  const omitted = own.flatMap(({ title, runsOnlyCorrected }) => (runsOnlyCorrected === true ? title : []));
+  const titles = own.flatMap(({ title, runsOnlyCorrected }) => (runsOnlyCorrected === true ? [] : title));
+  const unchanged = await runFile(checkout, file, titles, omitted);
   if (own.length === 0 || unchanged.problems.length > 0) return unchanged;
   const { problems, output } = await withCheckout((corrected) => {
     for (const { find, replace, path = file } of own.flatMap(({ edits }) => edits))
@@ -32,8 +33,17 @@ export async function judge(checkout: string, file: string, exceptions: readonly
 }
 
 /** The release's own script supplies the flags and variables that its tests expect. */
-async function runFile(checkout: string, file: string, excepted: readonly string[]): Promise<Verdict> {
-  const child = spawn("node", ["scripts/run.mjs", "test", `./${file}`], {
+async function runFile(
+  checkout: string,
+  file: string,
+  excepted: readonly string[],
+  omitted: readonly string[] = [],
+): Promise<Verdict> {
+  const filter =
+    omitted.length === 0
+      ? []
+      : [`--test-name-pattern=^(?!.*(${omitted.map((title) => RegExp.escape(title)).join("|")})$)`];
+  const child = spawn("node", ["scripts/run.mjs", "test", `./${file}`, ...filter], {
     cwd: checkout,
     env: { ...process.env, NO_COLOR: "1", FORCE_COLOR: undefined, UPDATE: undefined }, // UPDATE rewrites transcripts
     stdio: ["ignore", "ignore", "pipe"],
