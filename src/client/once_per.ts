@@ -104,12 +104,12 @@ export function periodKey(name: string): string {
 
 /** Reads the record and then the time, so a claim can be in the future only if a clock is or was wrong. */
 async function observe(call: Call): Promise<{ readonly record: PeriodRecord; readonly nowMs: number }> {
-  const { client, name, periodMs } = call;
+  const { client, name, periodMs, closing } = call;
   const { clock } = call.platform;
   const { timeoutMs = call.timeoutMs, signal } = call.options;
   const versionsBelow = (below: number): Promise<HistoryPage> =>
     client.history(periodKey(name), { below, limit: versionsPerPage, timeoutMs, signal });
-  for (const deadline = clock.now() + timeoutMs; ; await pause(clock, retryMs, { signal })) {
+  for (const deadline = clock.now() + timeoutMs; ; await pause(clock, retryMs, { signal, closing })) {
     const record = readRecord(name, await client.get(periodKey(name), { timeoutMs, signal }));
     const claimedMs = record.latestMs;
     const nowMs = await call.overHttp({ timeoutMs, signal }, (http) => clusterTime(http, claimedMs - skewMsMax));

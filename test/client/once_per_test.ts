@@ -240,6 +240,21 @@ test("the clock of a node that reaches no other service port is not trusted", ()
     expect([code, message]).toEqual(["NO_QUORUM", "Cannot run job: no majority of voters reported their clocks"]);
   }));
 
+test("closing the client ends a call that waits for the clocks of a majority", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster, follower, other, world } = scene;
+    for (const { id } of [follower, other]) await cluster.setHandlers(id, null);
+    for (const delayMs of [100, 300, 500]) {
+      const client = newHost(scene);
+      const codes = [];
+      client.oncePer("job", hourMs, fail).catch(({ code }) => codes.push(code));
+      await world.sleep(delayMs);
+      await client.close();
+      await world.sleep(1);
+      expect(codes).toEqual(["STOPPING"]);
+    }
+  }));
+
 test("a record from the future is an error that names the fix, but a small setback only skips", () =>
   inVirtualTime(async (scene) => {
     const { client } = scene;
