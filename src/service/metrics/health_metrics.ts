@@ -38,7 +38,7 @@ export const healthMetrics: readonly Metric[] = [
   {
     name: "proa_repairs_total",
     type: "counter",
-    help: "Corrupt values, entries and snapshots that this node has repaired",
+    help: "Corrupt values, entries, snapshots and lost segments that this node has repaired",
     read: ({ status }) => status.scrub?.repairs ?? null,
   },
 ];
