@@ -127,6 +127,25 @@ test("the other watches of a stream continue after a message that was sent in pa
     ]);
   }));
 
+test("large events of another watch do not stall a revision that is being sent in parts", () =>
+  withSmallNode(async ({ client, etcd, service }) => {
+    for (const suffix of "abcde") await Promise.all(keys.map((key) => client.put(key + suffix, value)));
+    const stream = etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    for (const request of [{ ...everyKey, fragment: true }, { key: bytes("later") }])
+      stream.send(createRequest(request));
+    await until(() => service.context.watches.count === 2);
+    await client.deleteRange({ prefix: "k" });
+    const counts = [0, 0];
+    const receive = async (): Promise<void> => {
+      const { watch_id, events } = await stream.next();
+      counts[watch_id] += events.length;
+    };
+    while (counts[0] === 0) await receive();
+    await Promise.all(Array.from({ length: 20 }, () => client.put("later", value)));
+    while (counts[0] + counts[1] < 260) await receive();
+    expect(counts).toEqual([240, 20]);
+  }));
+
 test("a JSON watch without fragments gets a revision beyond the size of a response in one line, and continues", () =>
   withSmallNode(async (node) => {
     const lines = linesOf(await gatewayWatch(node, false));

@@ -35,7 +35,9 @@ export async function sendLargeRevision(large: LargeRevision): Promise<string | 
   });
   if (bytes > messageBytesMax && !recipient.takesFragments) return tooLargeReason(messageBytesMax);
   if (bytes === 0 || recipient.isStopped) return null;
-  await outbox.exclusively(() => (recipient.takesFragments ? sendFragments : sendParts)(large, bytes));
+  await outbox.exclusively(async () => {
+    if (!recipient.isStopped) await (recipient.takesFragments ? sendFragments : sendParts)(large, bytes);
+  });
   return null;
 }
 

@@ -240,9 +240,9 @@ export class RangeWatch implements Subscriber, Recipient {
       memory.shrinkTo(0);
       for (let position: ChangesPosition | null = { revision, skip: 0 }; ;) {
         position = await this.usePage(position, store, use);
-        if (position?.revision !== revision) return;
         await nextTurn(context.service.clock); // the connection counts the output from then on
         memory.shrinkTo(0);
+        if (position?.revision !== revision) return;
         await pause?.();
       }
     };

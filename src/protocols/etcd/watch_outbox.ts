@@ -40,6 +40,8 @@ export class WatchOutbox {
   private queuedBytes = 0;
   private header: { readonly revision: number; readonly bytes: Uint8Array } | null = null;
   private isSending = false;
+  /** Set from the call of {@link exclusively} until its end. */
+  private isClaimed = false;
   /** Set while one large response is being sent: the notifications that must follow it. */
   private delayed: Partial<WatchResponse>[] | null = null;
   /** What is missing of a message that is sent in parts. Bytes. */
@@ -77,6 +79,7 @@ export class WatchOutbox {
 
   get isFull(): boolean {
     const { budget } = this.memory;
+    if (this.isClaimed) return true;
     return this.queuedBytes > (budget.hasSpareRoom ? pageSize(queuedBytesMax) : budget.exemptBytesMax);
   }
 
@@ -128,16 +131,22 @@ export class WatchOutbox {
     this.memory.shrinkTo(0);
   }
 
-  /** Runs `send`, which sends one response over many turns. The stream takes no request and sends nothing else meanwhile. */
-  async exclusively<T>(send: () => Promise<T>): Promise<T> {
+  /**
+   * Runs `send`, which sends one response over many turns. The stream takes no request and sends nothing else meanwhile.
+   * The queue is emptied first and stays empty, because `send` may wait for the memory that it holds.
+   */
+  async exclusively(send: () => Promise<void>): Promise<void> {
+    this.isClaimed = true;
+    while (this.queuedBytes > 0 && !this.isClosed) await this.nextFlush();
     const delayed: Partial<WatchResponse>[] = (this.delayed = []);
     this.sink.pause();
     try {
-      return await send();
+      await send();
     } finally {
       // After an error that ends the stream, the message may be incomplete.
       if (this.restBytes === 0) {
         this.delayed = null;
+        this.isClaimed = false;
         for (const response of delayed) this.sink.send(response);
         this.flush();
         this.sink.resume();
@@ -147,8 +156,11 @@ export class WatchOutbox {
 
   /** Resolves when the client has room for more, or the stream is closed. */
   async whenRead(): Promise<void> {
-    while (this.sink.unreadBytes > pageSize(unreadBytesMax) && !this.isClosed)
-      await new Promise<void>((resolve) => (this.wakeSender = resolve));
+    while (this.sink.unreadBytes > pageSize(unreadBytesMax) && !this.isClosed) await this.nextFlush();
+  }
+
+  private nextFlush(): Promise<void> {
+    return new Promise((resolve) => (this.wakeSender = resolve));
   }
 
   /** Begins a response whose events of `eventBytes` follow with {@link continueMessage}. */
