@@ -238,6 +238,7 @@ export class SqliteStorage implements Storage {
     const verify = (): void => {
       this.database.exec("PRAGMA shrink_memory");
       decodeGroup(group, this.statements.selectGroup.get(group) ?? {});
+      this.statements.lastRowKey.get(...rowKeyRange(group)); // the pages that an append needs, even in an empty log
       if (group === 0) checkSmallTables(this.database, this.path);
     };
     const isWalIntact = group !== 0 || readWal(`${this.path}-wal`).corruptFrame() === null;

@@ -18,6 +18,8 @@ export const sql = {
   /** The first and the last entry in a range of row keys. */
   firstEntry: "SELECT idx FROM entries WHERE place BETWEEN ? AND ? ORDER BY place LIMIT 1",
   lastEntry: "SELECT idx FROM entries WHERE place BETWEEN ? AND ? ORDER BY place DESC LIMIT 1",
+  /** Decodes no row. */
+  lastRowKey: "SELECT place FROM entries WHERE place BETWEEN ? AND ? ORDER BY place DESC LIMIT 1",
   selectEntries: "SELECT idx, term, kind, checksum, payload FROM entries WHERE place BETWEEN ? AND ? ORDER BY place",
   /** The first entry in a range of row keys at which the total payload size exceeds a limit. Reads no payload. */
   selectExceeding: `

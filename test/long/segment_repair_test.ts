@@ -412,3 +412,16 @@ test("a node with a corrupt page of its log does not count as verified", () =>
     const { stderr } = await cluster.proa(["cluster", "remove", "2", "--dry-run", "--timeout", "30s"]);
     expect(stderr).toContain("node 3 was not verified (corrupt data is not repaired)");
   }));
+
+test("a node with an empty log in a corrupt table does not count as verified", () =>
+  withSpace("default", async (space) => {
+    const { cluster } = space;
+    await space.makeLeader(1);
+    await cluster.ok("cluster", "compact", "--erase");
+    const path = join(cluster.data(3), "raft.db");
+    const bytes = readFileSync(path);
+    const rootOfEntries = 4 * bytes.readUInt16BE(16);
+    writeFileSync(path, bytes.fill(0xa5, rootOfEntries, rootOfEntries + 1), { flag: "r+" });
+    const { stderr } = await cluster.proa(["cluster", "remove", "2", "--dry-run", "--timeout", "30s"]);
+    expect(stderr).toContain("node 3 was not verified (corrupt data is not repaired)");
+  }));
