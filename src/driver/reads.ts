@@ -181,7 +181,7 @@ export class Reads {
     if (this.corrupt.length === 0 || (view.needsRepair && expectsHealthyLeader(view))) return;
     const problem = `${files?.corruption ?? "a stored value is corrupt"}, and no healthy node can serve the read`;
     const error = new ProaError("DATA_CORRUPT", `Cannot read on node ${view.id}: ${problem}`, {
-      hint: "start the missing voters, overwrite or delete the key, or restore a backup",
+      hint: "start the missing members, overwrite or delete the key, or restore a backup",
     });
     const hasOtherLeader = view.leader !== null && view.leader !== view.id;
     const rejection = hasOtherLeader ? rejectAsNonLeader(view) : { ...reject(view, "overloaded"), error };

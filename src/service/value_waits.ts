@@ -85,7 +85,7 @@ export class ValueWaits {
     if (load === null || load.error === null || node.view(group).role !== "leader") return null;
     if (node.servers.length > 1 && clock.now() - at < handoverMs) return "later";
     return new ProaError("DATA_CORRUPT", `Cannot run the transaction on node ${node.id}: ${load.error.message}`, {
-      hint: "start the missing voters, overwrite or delete the key, or restore a backup",
+      hint: "start the missing members, overwrite or delete the key, or restore a backup",
     });
   }
 

@@ -121,7 +121,7 @@ test(
         overwrite(path, index, Buffer.from("!"));
 
     const first = await b.run("proa doctor --scrub");
-    expect(first.stderr.match(/verified .*: [1-9]\d+ repaired, 0 not repaired/g)).toHaveLength(3);
+    expect(first.stderr.match(/checked .*: [1-9]\d+ repaired, 0 not repaired/g)).toHaveLength(3);
     expect(first.stdout).toContain("times; check its disk");
     expect(decay.changed).toEqual([]);
     for (const text of ["value repaired", "snapshot repaired", "in raft.db is missing or corrupt"])

@@ -377,10 +377,11 @@ test("a scrub replaces lost folders, and raises the alarm for a database that it
       { flag: "r+" },
     );
     const { stderr } = await cluster.proa(["doctor", "--scrub"]);
-    expect(stderr).toMatch(/node 2 verified .* [12] repaired, 0 not repaired/);
-    expect(stderr).toMatch(/node 3 verified .* 0 repaired, 1 not repaired/);
+    expect(stderr).toMatch(/node 2 checked .* [12] repaired, 0 not repaired/);
+    expect(stderr).toMatch(/node 3 checked .* 0 repaired, 1 not repaired/);
     await until("node 3 raises the alarm", async () => (await alarmsOf(cluster, 1)) === "CORRUPT 3 segment_corrupt");
-    expect((await cluster.proa(["doctor"])).stdout).toContain("corrupt raft.db, and cannot start again; it may exit");
+    const { stdout } = await cluster.proa(["doctor"]);
+    expect(stdout).toMatch(/corrupt raft.db, and cannot start again; it may exit.*proa cluster remove 3/);
     expect(await (await cluster.fetch(2, "/metrics")).text()).toMatch(/^proa_repairs_total [12]$/m);
     await space.restart(2);
     expect(await space.get(2, "kv/b?consistency=stale")).toBe(valueOf("b"));

@@ -45,7 +45,7 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
   for (const { id, pass } of scrubs ?? [])
     if (pass !== undefined)
       output.note(
-        `node ${id} verified ${sizeText(pass.bytes)}: ${pass.repaired} repaired, ${pass.unrepaired} not repaired`,
+        `node ${id} checked ${sizeText(pass.bytes)}: ${pass.repaired} repaired, ${pass.unrepaired} not repaired`,
       );
   const lastScrubs = scrubs === null ? lastScrubsText(view.nodes, Date.now()) : null;
   if (lastScrubs !== null) output.note(lastScrubs);

@@ -44,7 +44,7 @@ export function recoveryHint(data: string, { isRepairable = false } = {}): strin
     : "If a majority of the voters still runs, replace this node by one with a new id and an empty directory";
   return (
     `keep the directory. ${withPeers}. Otherwise, as with a single voter, run proa backup save rescued.snapshot --data ${quoteWord(data)} ` +
-    "and restore that file; see proa help backup restore"
+    "and restore that file; see proa help backup restore. A learner may have more: see proa help node recover"
   );
 }
 

@@ -39,14 +39,15 @@ function adviceFor({ kind, cause, node, message }: Alarm, data: string, level: n
   if (cause === "segment_corrupt" && message === corruptDatabaseText(node))
     return [
       "disk",
-      "it may exit at any write. Check the disk, stop the node and repair it, or replace the host",
-      `proa node repair --data ${data}`,
+      "it may exit at any write. Check the disk, remove the node, and let its host join again with an empty " +
+        "directory. If it is the only voter, save a backup now",
+      `proa cluster remove ${node}`,
     ];
   if (cause === "segment_corrupt") {
     const effect =
-      "check the disk. The node repairs values and entries from any member with an intact copy. If there is none, " +
-      "its log names the keys: overwrite or delete them and run proa cluster compact in their space. If writes fail " +
-      "too, restore a backup";
+      "check the disk, and start any member that is down: the node repairs values and entries from any intact copy. " +
+      "If every copy is corrupt, its log names the keys: overwrite or delete them and run proa cluster compact in " +
+      "their space. If writes fail too, restore a backup";
     return ["disk", effect, "proa cluster status --watch"];
   }
   switch (kind) {
