@@ -17,6 +17,7 @@ import { orNull } from "../../../src/lib/system_errors.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import { readPemFile, splitPem, tlsError } from "../../../src/net/tls/pem.ts";
 import { normalSerial, parseSerial } from "../../../src/net/tls/serial_number.ts";
+import { failOnOldNode } from "./old_node.ts";
 
 type Revocation = Json<"certificateRevocation">;
 
@@ -90,14 +91,4 @@ async function awaitReplacement(serial: string, context: Context): Promise<void>
   const isRevoked = (): boolean => normalSerial(parseCertificate(certificateIn(path), path).serialNumber) === serial;
   for (const deadline = performance.now() + replacementMsMax; isRevoked(); await sleep(50))
     if (performance.now() > deadline) return warn("commands on this host fail until its node runs and has caught up");
-}
-
-/** Compatibility (0.4.0): nodes have no routes for certificates. */
-function failOnOldNode(action: string): (error: unknown) => never {
-  return (error) => {
-    if (!(error instanceof ProaError) || error.reason !== "unknown_route") throw error;
-    throw new ProaError("UPGRADE_NEEDED", `Cannot ${action}: the node runs an older build`, {
-      hint: "upgrade all members first",
-    });
-  };
 }

@@ -10,6 +10,7 @@ import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
 import { Admin } from "../../../src/client/admin.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
+import { failOnOldNode } from "./old_node.ts";
 
 type CaStatus = Json<"caStatus">;
 
@@ -29,14 +30,7 @@ const wayBack =
 
 export async function rotate({ overlap = 0, force, yes }: RequestOf<"cert rotate">, context: Context): Promise<void> {
   const { output, globals } = context;
-  const before = await adminOf(context)
-    .ca()
-    .catch((error: unknown) => {
-      if (!(error instanceof ProaError) || error.reason !== "unknown_route") throw error;
-      throw new ProaError("UPGRADE_NEEDED", "Cannot rotate the CA: the node runs an older build", {
-        hint: "upgrade all members first",
-      });
-    });
+  const before = await adminOf(context).ca().catch(failOnOldNode("rotate the CA"));
   const { transport } = await adminOf(context).status();
   const features = { hasUsers: (await adminOf(context).auth()).enabled, hasClusterKey: transport.key !== null };
   const replace = (before.previous ?? before).fingerprint;
