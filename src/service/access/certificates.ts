@@ -3,6 +3,7 @@ import type { Json } from "../../api/types.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
+import { isoText } from "../../lib/moment.ts";
 import { isMemberName } from "../../net/tls/member_certificate.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import { parseSerial } from "../../net/tls/serial_number.ts";
@@ -206,7 +207,7 @@ function nodeOf({ host }: StoredCertificate, { node }: ServiceContext): number |
 
 function certificateJson(certificate: StoredCertificate, context: ServiceContext): Certificate {
   const { serial, name = null, issuer = null, expiresAt, revokedAt } = certificate;
-  const timeOf = (ms: number | undefined): string | null => (ms === undefined ? null : new Date(ms).toISOString());
+  const timeOf = (ms: number | undefined): string | null => (ms === undefined ? null : isoText(ms));
   const node = nodeOf(certificate, context);
   return { serial, name, issuer, node, expires_at: timeOf(expiresAt), revoked_at: timeOf(revokedAt) };
 }

@@ -5,7 +5,7 @@
 import { requestOf } from "../../api/build_request.ts";
 import type { Json } from "../../api/types.ts";
 import { written } from "../../lib/byte_writer.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { nullIfFailed } from "../../lib/errors.ts";
 import { within } from "../../lib/sleep.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { memberIds } from "../../api/cluster_view.ts";
@@ -105,11 +105,7 @@ export async function eraseIfPossible(call: Call): Promise<void> {
   const { node, group, clock } = call.context;
   if (!node.hosts(group)) return;
   const deadline = clock.now() + remainingMs(call) / 2;
-  await awaitApplied({ ...call, deadline: Math.min(deadline, clock.now() + inactiveTimeoutMs) }).catch(
-    (error: unknown) => {
-      if (!(error instanceof ProaError)) throw error;
-    },
-  );
+  await awaitApplied({ ...call, deadline: Math.min(deadline, clock.now() + inactiveTimeoutMs) }).catch(nullIfFailed);
   await eraseOn({ ...call, deadline }, [node.id], newTaskId(call));
 }
 

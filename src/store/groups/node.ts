@@ -107,7 +107,7 @@ export class Node implements NodeService {
       timeOfDay: () => clock.now(),
       ...ports,
       onChange: (group) => this.notify(group),
-      wake: (hosted) => this.turns.wake(hosted),
+      wake,
       onOpened: (hosted) => {
         this.monitor(hosted);
         this.turns.add(hosted);
@@ -142,10 +142,10 @@ export class Node implements NodeService {
     const quiescent = new QuiescentGroups({ clock, groups, wake, isLost: (peer) => this.heartbeats.isLost(peer) });
     this.balancer = new LeaderBalancer({
       ...{ self: this.id, clock, random: ports.random, groups: this.groups },
-      wake: (hosted) => this.turns.wake(hosted),
+      wake,
       isAlive: (id) => this.heartbeats.isAlive(id),
     });
-    this.reconciler = new SpaceReconciler({ clock, groups: this.groups, wake: (hosted) => this.turns.wake(hosted) });
+    this.reconciler = new SpaceReconciler({ clock, groups: this.groups, wake });
     this.remover = new NodeRemover({
       clock,
       zero: this.groups.zero,
