@@ -12,7 +12,15 @@ import { syncDirectory } from "../lib/atomic_file.ts";
 import { ProaError, unlessFailed } from "../lib/errors.ts";
 import { lockFile, lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
 import { rejectEtcdDirectory } from "./etcd_directory.ts";
-import { createDirectory, wrapFileErrors, namesIn, closingOnError, closingAfter, sizeOf } from "./files.ts";
+import {
+  databaseFile,
+  createDirectory,
+  wrapFileErrors,
+  namesIn,
+  closingOnError,
+  closingAfter,
+  sizeOf,
+} from "./files.ts";
 import {
   decodeIdentity,
   encodeIdentity,
@@ -27,7 +35,7 @@ import {
 import { openSnapshotFiles, snapshotsDirectory } from "./snapshot_files.ts";
 import type { SnapshotStore } from "./snapshots.ts";
 import { openSqliteStorage, type SqliteStorage } from "./sqlite.ts";
-import { type DatabaseLocation, databaseFile, UnchangedDatabase, wrapDatabaseErrors } from "./sqlite_database.ts";
+import { type DatabaseLocation, UnchangedDatabase, wrapDatabaseErrors } from "./sqlite_database.ts";
 import { DiskSpace } from "./disk_space.ts";
 import { finishClose } from "./sqlite_abandon.ts";
 import { sql } from "./sqlite_statements.ts";

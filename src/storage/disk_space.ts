@@ -2,8 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, rmSync, statfsSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { namesIn, sizeOf } from "./files.ts";
-import { databaseFile } from "./sqlite_database.ts";
+import { databaseFile, namesIn, sizeOf } from "./files.ts";
 import { type FileSystemSize, fileSystemSize, inodesOf } from "../lib/file_system_size.ts";
 import { orNull } from "../lib/system_errors.ts";
 import { ProaError } from "../lib/errors.ts";

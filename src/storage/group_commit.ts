@@ -8,7 +8,7 @@ import { closeSync, fdatasync, fdatasyncSync, openSync } from "node:fs";
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
 import { payloadRangeOf } from "./payload_reference.ts";
 import type { SqliteStorage } from "./sqlite.ts";
-import { databaseFile } from "./sqlite_database.ts";
+import { databaseFile } from "./files.ts";
 import type { EntryRange, RepairableLog } from "./repairable_log.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalPreallocator } from "./wal_preallocator.ts";

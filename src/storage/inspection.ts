@@ -18,7 +18,7 @@ import {
 import { decodeNote, readCommitFile, newestCommitted } from "./commit_note.ts";
 import { missingStoreError } from "./data_directory.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
-import { chunksOfFile, openRandomAccessFile, wrapFileErrors, closingAfter } from "./files.ts";
+import { databaseFile, chunksOfFile, openRandomAccessFile, wrapFileErrors, closingAfter } from "./files.ts";
 import { hasIdentity } from "./identity.ts";
 import { OfflineSegments } from "./offline_segments.ts";
 import { payloadRangeOf } from "./payload_reference.ts";
@@ -26,7 +26,7 @@ import { resolveEntry } from "./segmented_log.ts";
 import type { SegmentStore } from "./segments.ts";
 import { decodeDroppedGroups, droppedGroupsKey } from "./dropped_log_cleaner.ts";
 import { decodeEntry, decodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
-import { checkFormat, databaseFile, hasTables, prepareTables, upgradeTables } from "./sqlite_database.ts";
+import { checkFormat, hasTables, prepareTables, upgradeTables } from "./sqlite_database.ts";
 import { readWal } from "./wal_scan.ts";
 import { wrapTemporaryFileErrors } from "../lib/system_errors.ts";
 import { prepareAll, sql } from "./sqlite_statements.ts";

@@ -5,7 +5,7 @@ import { ProaError } from "../lib/errors.ts";
 import { canonicalPath } from "../lib/same_file.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
 import { errorCode, orNull } from "../lib/system_errors.ts";
-import { databaseFile } from "./sqlite_database.ts";
+import { databaseFile } from "./files.ts";
 
 export interface CheckedDirectory {
   readonly directory: string;

@@ -4,10 +4,9 @@ import { dirname, join } from "node:path";
 import { errorCode } from "../lib/system_errors.ts";
 import { lockFile } from "./directory_lock.ts";
 import { syncDirectory } from "../lib/atomic_file.ts";
-import { copyDurably, wrapFileErrors, namesIn, createDirectory, copyOwner } from "./files.ts";
+import { databaseFile, copyDurably, wrapFileErrors, namesIn, createDirectory, copyOwner } from "./files.ts";
 import { identityFile } from "./identity.ts";
 import { isStoreFile } from "./restored_directory.ts";
-import { databaseFile } from "./sqlite_database.ts";
 import { incompleteMarks } from "./incomplete_recovery.ts";
 
 /** Subdirectories of the data directory. Their presence records how far a replacement in place has come. */

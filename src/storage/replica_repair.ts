@@ -7,7 +7,7 @@ import type { GroupId, Term } from "../raft/mod.ts";
 import { commitFile } from "./commit_note.ts";
 import { missingStoreError } from "./data_directory.ts";
 import { type DirectoryLocation, lockFile } from "./directory_lock.ts";
-import { copyDurably, createDirectory, wrapFileErrors, copyOwner, closingAfter } from "./files.ts";
+import { databaseFile, copyDurably, createDirectory, wrapFileErrors, copyOwner, closingAfter } from "./files.ts";
 import { OfflineSegments } from "./offline_segments.ts";
 import { segmentsDirectory } from "./segment_files.ts";
 import { encodeIdentity, type Identity, identityFile } from "./identity.ts";
@@ -21,7 +21,7 @@ import type { SavedSnapshot } from "./saved_snapshot.ts";
 import { openSnapshotFiles, snapshotsDirectory } from "./snapshot_files.ts";
 import { type SnapshotMeta, snapshotName } from "./snapshots.ts";
 import { finishClose } from "./sqlite_abandon.ts";
-import { corruptHint, databaseFile, diskError, formatWithSegments, openDatabase } from "./sqlite_database.ts";
+import { corruptHint, diskError, formatWithSegments, openDatabase } from "./sqlite_database.ts";
 import { prepareAll, type Statements } from "./sqlite_statements.ts";
 import { markIncomplete, markComplete } from "./incomplete_recovery.ts";
 

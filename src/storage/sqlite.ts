@@ -15,7 +15,6 @@ import {
   asCorruption,
   checkSmallTables,
   type DatabaseLocation,
-  databaseFile,
   diskError,
   formatWithSegments,
   isIntact,
@@ -32,7 +31,7 @@ import { assertBootstrap, changesDisk, positionAfter, type Position } from "./wr
 import { closeDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
 import { prepareAll, type Statements } from "./sqlite_statements.ts";
 import { ProaError } from "../lib/errors.ts";
-import { closingOnError } from "./files.ts";
+import { databaseFile, closingOnError } from "./files.ts";
 
 /**
  * How many compacted entries a write deletes: a number per appended entry, plus a constant. The ratio is above 1, so

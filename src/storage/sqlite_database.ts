@@ -9,8 +9,6 @@ import { closingOnError, databaseFile, makePrivate } from "./files.ts";
 import { existsSync } from "node:fs";
 import { closeDatabase, forgetDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
 
-export { databaseFile };
-
 /**
  * A commit syncs whole pages, so small pages suit small entries. Large pages suit a log that holds large payloads itself,
  * as that of `proa/raft` does: they write payloads of 512 KiB 1.5 times as fast.
