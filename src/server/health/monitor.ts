@@ -455,13 +455,17 @@ function rollbackOf(node: NodeId): Alarm {
 
 /** Compatibility (0.3.0): the doctor of that release fails on an unknown kind of alarm, so this one has only a new cause. */
 function segmentAlarms(node: Node): readonly Alarm[] {
+  const alarm = {
+    kind: "CORRUPT",
+    node: node.id,
+    message: corruptDatabaseText(node.id),
+    cause: "segment_corrupt",
+  } as const;
+  if (node.integrity.isDatabaseCorrupt) return [alarm];
   const group = node.hostedGroups.find((id) => node.corruptionOf(id) !== null);
-  if (group === undefined && !node.integrity.isDatabaseCorrupt) return [];
-  const message =
-    group === undefined || node.integrity.isDatabaseCorrupt
-      ? corruptDatabaseText(node.id)
-      : `node ${node.id} has corrupt data in space ${node.spaces.byId(group)?.name ?? "default"}: ${node.corruptionOf(group)}`;
-  return [{ kind: "CORRUPT", node: node.id, message, cause: "segment_corrupt" }];
+  if (group === undefined) return [];
+  const space = node.spaces.byId(group)?.name ?? "default";
+  return [{ ...alarm, message: `node ${node.id} has corrupt data in space ${space}: ${node.corruptionOf(group)}` }];
 }
 
 function manualAlarm({ name }: { readonly name: string }): Alarm {

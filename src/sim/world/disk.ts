@@ -314,12 +314,11 @@ export class SimDisk {
     else this.folder.truncate(name, pick(random, [offset, null]));
   }
 
-  /** Flips a bit in each byte of a range of a segment. Returns false if they are not in the file yet. */
-  corruptRange(name: string, { offset, length }: Omit<SegmentRange, "segment">): boolean {
-    if (this.folder.durableBytesOf(name) < offset + length) return false;
+  /** Flips a bit in each byte of a range of a segment. Does nothing if they are not in the file yet. */
+  corruptRange(name: string, { offset, length }: Omit<SegmentRange, "segment">): void {
+    if (this.folder.durableBytesOf(name) < offset + length) return;
     this.hasCorruptValues = this.hasScatteredRot = true;
     for (let at = offset; at < offset + length; at++) this.folder.corrupt(name, at);
-    return true;
   }
 
   /** Reads of segments fail until a restart, or until the returned function is called. */

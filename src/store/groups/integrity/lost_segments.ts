@@ -4,6 +4,7 @@
  */
 import { mark } from "../../../lib/simulation.ts";
 import { isRepairable } from "../../../raft/mod.ts";
+import type { LargeValues } from "../../mod.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
 import { retireSegments } from "./retired_segments.ts";
 import { type BackgroundSteps, pollMs, runSteps, whileHosted } from "./steps.ts";
@@ -21,7 +22,7 @@ export class LostSegments {
   /** Starts the repair of a segment that is lost or cannot be written. */
   replace(segment: number, problem: string): void {
     const { replica, ports } = this;
-    const segments = replica.group.machine.store.files?.large.storage.segments;
+    const segments = this.large?.storage.segments;
     if (segments === undefined) return;
     if (isRepairable(replica.group.raft.view)) {
       mark("repair: snapshot requested");
@@ -36,7 +37,7 @@ export class LostSegments {
   /** For a scrub. Returns whether a segment is still lost. Waits for copies of values, but not for a snapshot. */
   *check(): BackgroundSteps<boolean> {
     const { replica, ports } = this;
-    for (const { number } of replica.group.machine.store.files?.large.storage.segments.all() ?? []) {
+    for (const { number } of this.large?.storage.segments.all() ?? []) {
       yield 0;
       if (!this.isLost(number)) continue;
       const problem = this.problemOf([number]);
@@ -56,14 +57,19 @@ export class LostSegments {
     this.cancel = null;
   }
 
+  /** A snapshot from the leader replaces it, so it is not kept across a pause. */
+  private get large(): LargeValues | undefined {
+    return this.replica.group.machine.store.files?.large;
+  }
+
   /** A segment with a value that no member has stays, with the alarm, until that value is supplied or dropped. */
   private *copyValues(): BackgroundSteps {
     const { replica, ports } = this;
     for (;;) {
-      const blocked = replica.group.machine.store.files?.large.corruptSegments();
+      const blocked = this.large?.corruptSegments();
       const lost = this.all().filter((number) => blocked?.has(number) === false);
       if (lost.length === 0 || isRepairable(replica.group.raft.view)) break;
-      replica.group.machine.store.files?.large.storage.segments.seal();
+      this.large?.storage.segments.seal();
       const failure = yield* whileHosted(replica, retireSegments(replica, ports, new Set(lost)));
       if (failure !== null || replica.isStopped) break;
       this.reportRepair(this.problemOf(lost));
@@ -72,14 +78,14 @@ export class LostSegments {
   }
 
   private all(): readonly number[] {
-    const files = this.replica.group.machine.store.files?.large.storage.segments.all() ?? [];
+    const files = this.large?.storage.segments.all() ?? [];
     return files.flatMap(({ number }) => (this.isLost(number) ? number : []));
   }
 
   /** A segment without values and entries is not worth a transfer. The checkpoint may need it until the next snapshot. */
   private isLost(segment: number): boolean {
-    const { machine, raft } = this.replica.group;
-    const large = machine.store.files?.large;
+    const { raft } = this.replica.group;
+    const { large } = this;
     if (large?.storage.segments.isLost(segment) !== true) return false;
     if (!isRepairable(raft.view)) return true;
     const lastIndex = large.storage.segments.all().find(({ number }) => number === segment)?.lastIndex ?? 0;
@@ -87,7 +93,7 @@ export class LostSegments {
   }
 
   private problemOf(lost: readonly number[]): string {
-    const segments = this.replica.group.machine.store.files?.large.storage.segments;
+    const segments = this.large?.storage.segments;
     const names = lost.map((number) => segments?.nameOf(number)).join(", ");
     return `${names} ${lost.length === 1 ? "is" : "are"} missing or truncated`;
   }
