@@ -2,9 +2,9 @@
  * Repair of a replica by a snapshot, if its corrupt values or entries cannot be replaced one by one. Indexes, terms and
  * votes are intact, so the replica keeps voting and acknowledging entries.
  *
- * A follower reports the corruption in every heartbeat response until
- * a snapshot has replaced its state. The leader sends that snapshot alongside the log, so that the follower keeps
- * counting towards the quorum. A leader cannot be sent a snapshot, and first hands its leadership over.
+ * A follower reports the corruption in every heartbeat response until a snapshot has replaced its state. The leader sends
+ * that snapshot alongside the log, so that the follower keeps counting towards the quorum. A leader cannot be sent a
+ * snapshot, and first hands its leadership over.
  */
 import { startTransfer } from "./leadership_transfer.ts";
 import { votersOf } from "./membership.ts";

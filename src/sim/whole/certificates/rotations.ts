@@ -1,7 +1,7 @@
 /**
- * The fault "rotations": a cluster with its own CA is set up, replaces its CA once or twice, and adds and removes nodes,
- * and revokes client certificates, while nodes fail and intruders present old credentials. The cluster is separate from that of the other clients of a
- * seed, whose checks do not allow for the connections and tokens that a rotation ends.
+ * The fault "rotations": a cluster with its own CA is set up, replaces its CA once or twice, adds and removes nodes,
+ * and revokes client certificates, while nodes fail and intruders present old credentials. The cluster is separate from
+ * that of the other clients of a seed, whose checks do not allow for the connections and tokens that a rotation ends.
  */
 import type { Rules } from "../../../auth/rules.ts";
 import { asProaError, ProaError } from "../../../lib/errors.ts";
