@@ -24,7 +24,7 @@ function pageInputs(): string {
     if (sources.has(path)) return;
     const text = readFileSync(join(root, path), "utf8");
     sources.set(path, text);
-    for (const [, target = ""] of text.matchAll(/^(?:import|export) (?!type )[^;]*? from "(\.[^"]+)";$/gm))
+    for (const [, target = ""] of text.matchAll(/^(?:(?:import|export) (?!type )[^;]*? from|@import) "(\.[^"]+)";$/gm))
       read(posix.join(posix.dirname(path), target));
   };
   for (const path of ["scripts/build_page.ts", `${folder}/main.tsx`, `${folder}/style.css`]) read(path);

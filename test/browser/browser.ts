@@ -67,3 +67,30 @@ export async function expectAccessible(page: Page): Promise<void> {
   }
   if (found.length > 0) throw new Error(`axe-core reports:\n${found.join("\n")}`);
 }
+
+const windows = {
+  phone: { width: 390, height: 844 },
+  desktop: { width: 1440, height: 900 },
+} as const;
+
+/**
+ * Checks the current view at phone and at desktop width: axe-core must find nothing in either colour scheme, and the page
+ * must not scroll sideways. If `PROA_SCREENSHOTS` names a folder, saves `<name>-<window>-<scheme>.png` there. The
+ * window keeps the desktop's size.
+ */
+export async function expectPresentable(page: Page, name: string): Promise<void> {
+  const folder = process.env["PROA_SCREENSHOTS"];
+  for (const [window, size] of Object.entries(windows)) {
+    await page.setViewportSize(size);
+    await expectAccessible(page);
+    const width = await page.evaluate<number>("document.documentElement.scrollWidth");
+    if (folder !== undefined) {
+      for (const colorScheme of ["dark", "light"] as const) {
+        await page.emulateMedia({ colorScheme });
+        const path = join(folder, `${name}-${window}-${colorScheme}.png`);
+        await page.screenshot({ path, fullPage: true, caret: "initial" }); // hiding the caret would violate the CSP
+      }
+    }
+    if (width > size.width) throw new Error(`${name} is ${width} px wide in a window of ${size.width} px`);
+  }
+}

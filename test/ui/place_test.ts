@@ -1,18 +1,36 @@
 /** The URLs of the dashboard, and the editor's choice of syntax. */
 import { expect, test } from "bun:test";
 import { bytesOfText } from "../../src/ui/page/bytes.ts";
-import { placeOf, queryOf } from "../../src/ui/page/place.ts";
+import { changedPlace, placeOf, queryOf } from "../../src/ui/page/place.ts";
 import { jsonError, syntaxOf } from "../../src/ui/page/value_syntax.ts";
 
 test("a URL preserves every byte of a key", () => {
   const key = String.fromCharCode(...Array.from({ length: 256 }, (_, byte) => byte)) + "&at=1%41";
-  const place = { space: "team-a", key, at: "2026-03-01T14:30:00+01:00" };
+  const place = {
+    view: "keys",
+    space: "team-a",
+    key,
+    at: "2026-03-01T14:30:00+01:00",
+    prefix: key,
+    author: "é&",
+  } as const;
   expect(placeOf(new URL(`http://host/${queryOf(place)}`).search)).toEqual(place);
 });
 
 test("a URL is readable and omits defaults", () => {
-  expect(queryOf({ space: "default", key: "app/db:url", at: null })).toBe("?key=app/db:url");
+  expect(queryOf({ ...placeOf(""), view: "keys", key: "app/db:url" })).toBe("?view=keys&key=app/db:url");
   expect(queryOf(placeOf("?space=&key=&monkey=1"))).toBe("");
+});
+
+test("a URL without a view shows the key or time that it names", () => {
+  const queries = ["?key=a", "?space=b&at=10m", "?space=b", "", "?view=unknown", "?view=access&key=a"];
+  expect(queries.map((query) => placeOf(query).view)).toEqual(["keys", "keys", null, null, null, "access"]);
+});
+
+test("another view keeps only the space", () => {
+  const place = placeOf("?view=keys&space=b&key=a&at=10m");
+  expect(queryOf(changedPlace(place, { view: "changes", prefix: "a" }))).toBe("?view=changes&space=b&prefix=a");
+  expect(changedPlace(place, { view: "keys" })).toEqual(place);
 });
 
 test("a typed URL may contain unescaped characters", () => {

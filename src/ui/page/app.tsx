@@ -1,6 +1,9 @@
-/** The root component: the header and the panels, or a placeholder while no node responds. */
+/** The root component: the header, the navigation and one view, or a placeholder while no node responds. */
 import type { JSX } from "preact";
+import { unreachable } from "../../lib/assert.ts";
+import { AccessView } from "./access_view.tsx";
 import { ActionsPanel } from "./actions.tsx";
+import { ChangesView } from "./changes_view.tsx";
 import { Charts } from "./charts.tsx";
 import type { ClusterView } from "./cluster_view.ts";
 import { FindingsPanel } from "./findings_panel.tsx";
@@ -8,24 +11,26 @@ import { gatewayRejection } from "./gateway.ts";
 import { Header, OutageHint } from "./header.tsx";
 import { HostsPanel } from "./hosts_panel.tsx";
 import { KeysPanel } from "./keys_panel.tsx";
+import { Link } from "./link.tsx";
 import { defaultSpace } from "./location.ts";
 import { LocksPanel } from "./locks_panel.tsx";
 import { NodeTable } from "./node_table.tsx";
+import { type ViewName, viewNames } from "./place.ts";
 import { Ring } from "./ring.tsx";
 import { isSignInNeeded } from "./session.ts";
 import { Rejection, SignIn } from "./sign_in.tsx";
 import { SpaceMembers } from "./space_members.tsx";
 import { MissingSpace, SpacesPanel } from "./spaces_panel.tsx";
-import { demoAccess, disconnectedSince, isDemo, spaceError, view } from "./state.ts";
+import { currentView, demoAccess, disconnectedSince, spaceError, view } from "./state.ts";
 import { Timeline } from "./timeline.tsx";
 
-const titles = { hosts: "Hosts", keys: "Keys", locks: "Locks", cluster: "Raft", events: "Events" } as const;
-
-/** The order of the panels. A demo teaches Raft, and the operator of any other cluster first needs its hosts. */
-const orders = {
-  demo: ["cluster", "events", "charts", "keys", "locks", "spaces", "hosts", "findings"],
-  operator: ["hosts", "findings", "charts", "keys", "locks", "spaces", "cluster", "events"],
-} as const;
+const titles: Readonly<Record<ViewName, string>> = {
+  overview: "Overview",
+  keys: "Keys",
+  changes: "Changes",
+  access: "Access",
+  raft: "Raft",
+};
 
 export function App(): JSX.Element {
   const cluster = view.value;
@@ -34,37 +39,52 @@ export function App(): JSX.Element {
   if (isSignInNeeded.value) return alone(<SignIn />);
   if (spaceError.value !== null) return alone(<MissingSpace />);
   if (cluster === null) return alone(<Opening />);
-  const order = orders[isDemo.value ? "demo" : "operator"];
-  const panels = {
-    hosts: <HostsPanel key="hosts" cluster={cluster} />,
-    findings: <FindingsPanel key="findings" />,
-    charts: <Charts key="charts" />,
-    keys: <KeysPanel key="keys" />,
-    locks: <LocksPanel key="locks" />,
-    spaces: [
-      <SpacesPanel key="spaces" />,
-      cluster.space !== defaultSpace && <SpaceMembers key="members" cluster={cluster} />,
-    ],
-    cluster: <RaftPanel key="cluster" cluster={cluster} />,
-    events: <Timeline key="events" />,
-  };
-  const names: Partial<Record<keyof typeof panels, string>> = titles;
   return (
     <>
       <Header cluster={cluster} />
-      <nav aria-label="Sections">
-        {order
-          .filter((id) => id in names)
-          .map((id) => (
-            // A link would replace the fragment of the URL, which holds the secret of a demo.
-            <button key={id} type="button" onClick={() => document.getElementById(id)?.scrollIntoView()}>
-              {names[id]}
-            </button>
-          ))}
+      <nav aria-label="Views">
+        {viewNames.map((name) => (
+          <Link key={name} to={{ view: name }} isCurrent={name === currentView.value}>
+            {titles[name]}
+          </Link>
+        ))}
       </nav>
-      <main>{order.flatMap((id) => panels[id])}</main>
+      <main data-view={currentView.value}>{contentOf(currentView.value, cluster)}</main>
     </>
   );
+}
+
+/** Only the visible view is mounted, so a view that polls in an effect stops when the user leaves it. */
+function contentOf(name: ViewName, cluster: ClusterView): JSX.Element {
+  switch (name) {
+    case "overview":
+      return (
+        <>
+          <HostsPanel cluster={cluster} />
+          <FindingsPanel />
+          <Charts />
+          <SpacesPanel />
+          {cluster.space !== defaultSpace && <SpaceMembers cluster={cluster} />}
+          <LocksPanel />
+        </>
+      );
+    case "keys":
+      return <KeysPanel />;
+    case "changes":
+      return <ChangesView />;
+    case "access":
+      return <AccessView />;
+    case "raft":
+      return (
+        <>
+          <RaftPanel cluster={cluster} />
+          <Timeline />
+          <Charts />
+        </>
+      );
+    default:
+      return unreachable(name);
+  }
 }
 
 function Opening(): JSX.Element {

@@ -1,15 +1,19 @@
-/** The space, key and time that the page shows. They are in the URL, so that they survive a reload and can be linked to. */
+/** The place that the page shows. It is in the URL, so that it survives a reload and can be linked to. */
 import { computed, signal } from "@preact/signals";
 import { instantOf, type InvalidMoment, parseMoment, timeText } from "../../lib/moment.ts";
 import { runtimeZone } from "../../lib/time_zone.ts";
-import { defaultSpace, type Place, placeOf, queryOf } from "./place.ts";
+import { changedPlace, defaultSpace, type Place, placeOf, queryOf } from "./place.ts";
 
 export { defaultSpace };
 
 const place = signal(placeOf(location.search));
 
+/** Null if the URL names no view. */
+export const viewInUrl = computed(() => place.value.view);
 export const space = computed(() => place.value.space);
 export const selectedKey = computed(() => place.value.key);
+export const selectedPrefix = computed(() => place.value.prefix);
+export const selectedAuthor = computed(() => place.value.author);
 
 const timeInUrl = computed(() => place.value.at);
 
@@ -35,13 +39,17 @@ export function timestampOf(text: string, nowMs: number): string | InvalidMoment
   return moment === null || moment.kind === "invalid" ? moment : timeText(instantOf(moment, nowMs));
 }
 
-/** The browser's Back button undoes the change. */
-export function navigate(change: Partial<Place>): void {
-  const next = { ...place.value, ...change };
+/** The browser's Back button undoes the change, unless it `replaces` the current entry, as each typed letter does. */
+export function navigate(change: Partial<Place>, { replaces = false } = {}): void {
+  const next = changedPlace(place.value, change);
   if (queryOf(next) === queryOf(place.value)) return;
-  // The fragment holds the secret of a demo.
-  history.pushState(null, "", location.origin + location.pathname + queryOf(next) + location.hash);
+  history[replaces ? "replaceState" : "pushState"](null, "", addressOf(change));
   place.value = next;
+}
+
+/** The URL of the place after `change`. It keeps the fragment, which holds the secret of a demo. */
+export function addressOf(change: Partial<Place>): string {
+  return location.origin + location.pathname + queryOf(changedPlace(place.value, change)) + location.hash;
 }
 
 export function enterSpace(name: string): void {

@@ -4,12 +4,23 @@ import { utf8Text } from "../../lib/key_text.ts";
 
 export const defaultSpace = "default";
 
+/** In the order of the navigation. */
+export const viewNames = ["overview", "keys", "changes", "access", "raft"] as const;
+
+export type ViewName = (typeof viewNames)[number];
+
 export interface Place {
+  /** Null for the cluster's first view, which depends on whether the cluster is a demo. */
+  readonly view: ViewName | null;
   readonly space: string;
   /** The selected key, which may hold any bytes. */
   readonly key: Bytes | null;
   /** The time at which the keys are shown; null for the present. */
   readonly at: string | null;
+  /** Limits the view to the keys that begin with these bytes. */
+  readonly prefix: Bytes;
+  /** Limits the changes to those of one user; null for all changes. */
+  readonly author: string | null;
 }
 
 /** Unlike `URLSearchParams`, keeps bytes that are not UTF-8, and `+`, which keys and timestamps contain. */
@@ -25,12 +36,36 @@ export function placeOf(query: string): Place {
     const bytes = bytesOf(name);
     return bytes === null ? null : (utf8Text(toUint8Array(bytes)) ?? displayText(bytes));
   };
-  return { space: text("space") ?? defaultSpace, key: bytesOf("key"), at: text("at") };
+  const key = bytesOf("key");
+  const at = text("at");
+  // The addresses of version 0.4 name a key or a time, but no view.
+  const view = viewNames.find((name) => name === text("view")) ?? (key === null && at === null ? null : "keys");
+  return {
+    view,
+    space: text("space") ?? defaultSpace,
+    key,
+    at,
+    prefix: bytesOf("prefix") ?? "",
+    author: text("author"),
+  };
+}
+
+/** The place after `change`. Another view keeps only the space, because the other fields belong to one view. */
+export function changedPlace(place: Place, change: Partial<Place>): Place {
+  const staysInView = change.view === undefined || change.view === place.view;
+  return { ...(staysInView ? place : placeOf("")), space: place.space, ...change };
 }
 
 /** Empty, or beginning with `?`. */
-export function queryOf({ space, key, at }: Place): string {
-  const values = { space: space === defaultSpace ? null : bytesOfText(space), key, at: at && bytesOfText(at) };
+export function queryOf({ view, space, key, at, prefix, author }: Place): string {
+  const values = {
+    view,
+    space: space === defaultSpace ? null : bytesOfText(space),
+    key,
+    at: at && bytesOfText(at),
+    prefix: prefix === "" ? null : prefix,
+    author: author && bytesOfText(author),
+  };
   const parameters = Object.entries(values).flatMap(([name, value]) =>
     value === null ? [] : `${name}=${percentEncoded(value).replaceAll(/%2F|%3A/g, decodeURIComponent)}`,
   );

@@ -7,7 +7,8 @@ import { type Span, spansOf } from "./history.ts";
 import { loadBetween } from "./load.ts";
 import { isSignInNeeded } from "./session.ts";
 import type { DemoState, Sample, TimelineEvent } from "./shapes.ts";
-import { space } from "./location.ts";
+import { space, viewInUrl } from "./location.ts";
+import type { ViewName } from "./place.ts";
 
 /** The poll interval. A hidden page polls slowly, only to update the status in its title. Milliseconds. */
 const pollIntervalMs = 500;
@@ -45,6 +46,9 @@ export const spaceError = signal<string | null>(null);
 export const demoAccess = signal<"unknown" | "none" | "locked" | "open">("unknown");
 
 export const isDemo = computed(() => demoAccess.value === "open" || demoAccess.value === "locked");
+
+/** The visible view. A demo teaches Raft, and the operator of any other cluster first needs its hosts. */
+export const currentView = computed<ViewName>(() => viewInUrl.value ?? (isDemo.value ? "raft" : "overview"));
 
 /** A node, or a link as two of them. */
 export type Selection = { readonly node: number } | { readonly link: readonly [number, number] } | null;
