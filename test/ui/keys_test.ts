@@ -1,7 +1,7 @@
 /** Line endings of edited values, and listings of users with limited permissions. */
 import { expect, test } from "bun:test";
 import { sourceOf } from "../../src/ui/page/key_levels.ts";
-import { limitedTo, readableRanges } from "../../src/ui/page/key_ranges.ts";
+import { countingOnly, limitedTo, readableRanges } from "../../src/ui/page/key_ranges.ts";
 import { withLineEndings } from "../../src/ui/page/line_endings.ts";
 
 test("an edit preserves the line ending of every unchanged line", () => {
@@ -38,4 +38,16 @@ test("a listing contains each readable key once and no other keys", async () => 
   expect(await list("", null, 4)).toEqual(["a/1,a/2,m,z", false]);
   expect(await list("", null, 2)).toEqual(["a/1,a/2", true]);
   expect(await list("a/2", "y", 9)).toEqual(["a/2,m", false]);
+});
+
+test("a count includes each readable key once and no other keys", async () => {
+  const source = sourceOf(["a/1", "a/2", "b", "z"].map((key) => ({ key, mod_revision: 2 })));
+  const ranges = [
+    { start: "a/", end: "a0" },
+    { start: "a/1", end: "a/1\0" },
+    { start: "x", end: null },
+  ];
+  const counter = countingOnly(ranges, async (range) => (await source({ ...range, limit: 9 })).kvs.length);
+  expect([await counter({ start: "", end: null }), await counter({ start: "a/2", end: "y" })]).toEqual([3, 1]);
+  expect(await countingOnly(ranges, () => Promise.resolve(null))({ start: "", end: null })).toBeNull();
 });

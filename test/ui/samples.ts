@@ -52,5 +52,5 @@ export function sample(statuses: readonly (NodeStatus | null)[], more: Partial<S
     const reason = said === null ? "connection refused" : null;
     return { ...servers[at], status: said && { ...said, servers }, reason, age_ms: 0 };
   });
-  return { at: 1_000_000, space: "default", asked: 1, nodes, ownReads: 0, demo: null, ...more };
+  return { at: 1_000_000, space: "default", asked: 1, nodes, ownReads: { min: 0, max: 0 }, demo: null, ...more };
 }

@@ -4,6 +4,7 @@ import type { JSX } from "preact";
 import { type ApiResponse, base, failureText, runDemoCommand, baseUrlOf, call } from "./api.ts";
 import type { ClusterView, LinkView, NodeView } from "./cluster_view.ts";
 import { recordUserAction } from "./events.ts";
+import { named } from "./hosts.ts";
 import { healAll, leaderActions, linkActions, nodeActions, type Action } from "./action_definitions.ts";
 import { demoAccess, latest, displayedTime, selected } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
@@ -126,7 +127,7 @@ function ActionButtons({ actions }: { readonly actions: readonly Action[] }): JS
       </div>
       <p class="row small consequence" aria-live="polite">
         <CommandLine text={`proa ${shown.command}`} />
-        <span>{runningCommand.value === shown.command ? "Running…" : shown.effect}</span>
+        <span>{runningCommand.value === shown.command ? "Running…" : named(shown.effect)}</span>
       </p>
       <ErrorNotice text={failure.value} />
     </>

@@ -41,7 +41,7 @@ export function App(): JSX.Element {
   if (cluster === null) return alone(<Opening />);
   return (
     <>
-      <Header cluster={cluster} />
+      <Header cluster={cluster} title={titles[currentView.value]} />
       <nav aria-label="Views">
         {viewNames.map((name) => (
           <Link key={name} to={{ view: name }} isCurrent={name === currentView.value}>
@@ -61,8 +61,8 @@ function contentOf(name: ViewName, cluster: ClusterView): JSX.Element {
       return (
         <>
           <HostsPanel cluster={cluster} />
-          <FindingsPanel />
           <Charts />
+          <FindingsPanel />
           <SpacesPanel />
           {cluster.space !== defaultSpace && <SpaceMembers cluster={cluster} />}
           <LocksPanel />

@@ -1,12 +1,22 @@
-/** Charts of puts, gets and latency over the timeline's range. The latency line has gaps where there were no puts. */
+/** Charts of puts, gets and latency. The latency line has gaps where there were no puts. */
+import { computed } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import { type Load, loadBetween } from "./load.ts";
-import { latest, disconnectedSince, displayedTime, sampleAt, samples, spans } from "./state.ts";
+import {
+  currentView,
+  latest,
+  disconnectedSince,
+  displayedTime,
+  retentionMs,
+  sampleAt,
+  samples,
+  spans,
+} from "./state.ts";
 import type { Sample } from "./shapes.ts";
 import { compact, duration, integer } from "./texts.ts";
-import { range } from "./timeline.tsx";
+import { range as timelineRange } from "./timeline.tsx";
 
 /** The window for rates, which spans three polls. Milliseconds. */
 const windowMs = 1500;
@@ -27,6 +37,20 @@ function loadAt(index: number): Load | null {
   loads.set(now, load);
   return load;
 }
+
+/** The spans of the overview's charts. Milliseconds. */
+const spansMs = [15_000, 30_000, 60_000, 120_000, 300_000];
+
+/**
+ * The times that the charts show. Nodes keep no earlier load, so the overview's range grows with the age of the page.
+ * The Raft view's range is that of the timeline.
+ */
+const range = computed(() => {
+  if (currentView.value === "raft") return timelineRange.value;
+  const end = latest.value?.at ?? 0;
+  const ageMs = end - (samples[0]?.at ?? end);
+  return { start: end - (spansMs.find((spanMs) => spanMs >= ageMs) ?? retentionMs), end };
+});
 
 /** The number of redraws while a line crosses its chart. */
 const redrawSteps = 40;
@@ -111,7 +135,10 @@ function Chart({ title, value, unit, series, format, topMin }: ChartProps): JSX.
   }, [end - start, drawnUntil]);
   return (
     <section class="panel chart" aria-label={`${title}: ${value} ${unit}`}>
-      <h2>{title}</h2>
+      <div class="row">
+        <h2 class="grow">{title}</h2>
+        <span class="small dim">last {duration(end - start)}</span>
+      </div>
       <p class="value">
         {value} <span class="small dim">{unit}</span>
       </p>

@@ -2,13 +2,14 @@
 import { computed, effect, signal } from "@preact/signals";
 import { diagnose } from "../../doctor/diagnose.ts";
 import type { Examination } from "../../doctor/examination.ts";
-import { collect } from "../../doctor/collect.ts";
+import { collect, type ReportRoute } from "../../doctor/collect.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import * as api from "./api.ts";
 import { surveyOf, viewOf } from "./cluster_view.ts";
 import { defaultSpace } from "./location.ts";
+import { countReads } from "./own_reads.ts";
 import type { Sample } from "./shapes.ts";
-import { isDemo, isHidden, latest } from "./state.ts";
+import { currentView, isDemo, isHidden, latest } from "./state.ts";
 import { session } from "./session.ts";
 
 export interface Diagnosis {
@@ -18,6 +19,8 @@ export interface Diagnosis {
   readonly findings: readonly Finding[];
   /** The names that members were started with. */
   readonly names: ReadonlyMap<number, string>;
+  /** The name of each node's machine. It is kept while the node is down, so that the node keeps its name. */
+  readonly machineNames: ReadonlyMap<number, string>;
   /** False if a node responds, and yet a report that the user may see is missing. */
   readonly isComplete: boolean;
 }
@@ -31,6 +34,9 @@ const pauseMsMin = 1000;
 /** Measuring a disk writes to it, so a fast disk is measured rarely. Milliseconds. */
 const syncIntervalMs = 10 * 60_000;
 
+/** The reports that a node reads from its store. */
+const storeRoutes = new Set<ReportRoute>(["GET /v1/ca", "GET /v1/join/tokens", "GET /v1/spaces"]);
+
 /** The last measurement of each node's disk. */
 const syncTimes = new Map<number, { readonly ms: number | null; readonly at: number }>();
 
@@ -43,8 +49,9 @@ const condition = computed(() => {
 });
 
 /**
- * Examines the cluster periodically and after each change of its health, while the page is visible. An incomplete
- * examination is repeated sooner, with a backoff because the browser may never reach some nodes.
+ * Examines the cluster periodically and after each change of its health, while the overview is visible. The other
+ * views need one examination, for the user and the names of the hosts. An incomplete examination is repeated sooner,
+ * with a backoff because the browser may never reach some nodes.
  */
 export function watchDiagnosis(): void {
   let endedAt = -Infinity;
@@ -54,6 +61,9 @@ export function watchDiagnosis(): void {
   session.subscribe(() => (diagnosis.value = null));
   effect(() => {
     if (latest.value === null || isHidden.value) return;
+    const known = diagnosis.peek()?.sample.nodes ?? [];
+    const areAllKnown = latest.value.nodes.every(({ id }) => known.some((node) => node.id === id));
+    if (currentView.value !== "overview" && areAllKnown) return;
     const current = condition.value;
     if (performance.now() < endedAt + (current === examined ? pauseMs : pauseMsMin)) return;
     endedAt = Infinity;
@@ -70,7 +80,7 @@ export function watchDiagnosis(): void {
 
 /** Null if the connected node does not respond. */
 async function examine(previous: Diagnosis | null): Promise<Diagnosis | null> {
-  let sample: Sample = { asked: 0, nodes: [], at: 0, space: defaultSpace, demo: null, ownReads: 0 };
+  let sample: Sample = { asked: 0, nodes: [], at: 0, space: defaultSpace, demo: null, ownReads: { min: 0, max: 0 } };
   const wasSlow = previous?.findings.some(({ check }) => check === "fsync") === true;
   const collected = await collect({
     deadline: Infinity,
@@ -81,7 +91,7 @@ async function examine(previous: Diagnosis | null): Promise<Diagnosis | null> {
     async get(id, route, query) {
       const node = sample.nodes.find((other) => other.id === id && id !== sample.asked);
       const at = node === undefined ? api.base.peek() : api.baseUrlOf(node);
-      return at === null ? null : api.getReport(route, query, at);
+      return at === null ? null : countReads(api.getReport(route, query, at), storeRoutes.has(route) ? 1 : 0);
     },
     async syncMsOf(id, measure) {
       if (wasSlow || performance.now() > (syncTimes.get(id)?.at ?? -Infinity) + syncIntervalMs)
@@ -102,5 +112,7 @@ async function examine(previous: Diagnosis | null): Promise<Diagnosis | null> {
   const hasResources = [...machines.values()].every(({ disk, memory }) => disk !== null && memory !== null);
   const isComplete = machines.size === reports.length && (!isRoot || (backup !== undefined && hasResources));
   const names = new Map(members?.servers.flatMap(({ id, name }) => (name === undefined ? [] : [[id, name] as const])));
-  return { sample, examination, findings: diagnose(examination), names, isComplete };
+  const machineNames = new Map(previous?.machineNames);
+  for (const [id, { host }] of machines) if (host !== null) machineNames.set(id, host);
+  return { sample, examination, findings: diagnose(examination), names, machineNames, isComplete };
 }

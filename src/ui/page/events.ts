@@ -6,7 +6,7 @@ import { gatewayRejection, isGateway } from "./gateway.ts";
 import type { TimelineEvent, Topic } from "./shapes.ts";
 import { isSignInNeeded } from "./session.ts";
 import { space } from "./location.ts";
-import { isBusy, isHidden, latest, pollNow, timelineEvents } from "./state.ts";
+import { currentView, followsEvents, isBusy, isHidden, latest, pollNow, timelineEvents } from "./state.ts";
 
 /** Whether the user wants to see every replication step. */
 export const wantsSteps = signal(false);
@@ -78,11 +78,13 @@ let pendingEvents: TimelineEvent[] = [];
 let flushTimer: ReturnType<typeof setTimeout> | undefined;
 const followed = new Set<string>();
 
-/** The path and query of the event stream; null while the page is hidden. */
+/** The path and query of the event stream; null while no visible view needs events. */
 const streamPath = computed(() => {
-  const kinds = wantsSteps.value ? null : defaultKinds.join();
+  if (isHidden.value || !followsEvents.value) return null;
+  // The overview needs events only to date outages.
+  const kinds = currentView.value === "overview" ? rareTopics.join() : wantsSteps.value ? null : defaultKinds.join();
   // All nodes share the origin of `proa ui`, to which a browser opens only six connections, so the page polls instead.
-  return isHidden.value ? null : eventsPath({ last: backlogMax, kinds, follow: !isGateway });
+  return eventsPath({ last: backlogMax, kinds, follow: !isGateway });
 });
 
 /** Subscribes to each node's events as soon as the node is known. */

@@ -5,6 +5,7 @@ import type { Severity } from "../../doctor/finding.ts";
 import { summaryText } from "../../doctor/summary.ts";
 import { CommandLine } from "./command_line.tsx";
 import { type Diagnosis, diagnosis } from "./diagnosis.ts";
+import { named } from "./hosts.ts";
 import { disconnectedSince } from "./state.ts";
 import * as texts from "./texts.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
@@ -42,12 +43,12 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
   return (
     <>
       <ul class="findings">
-        <li>{summaryText(examination.view, findings)}.</li>
+        <li>{named(summaryText(examination.view, findings))}.</li>
         {findings.map(({ severity, check, message, command }, at) => (
           <li key={at} data-check={check}>
             <b class={classes[severity]}>{severity}</b>
             <div>
-              <p>{texts.capitalize(message)}.</p>
+              <p>{named(texts.capitalize(message))}.</p>
               <CommandLine text={command} />
             </div>
           </li>
@@ -61,8 +62,8 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
       )}
       {isRoot && unchecked.length > 0 && (
         <p class="small dim inset">
-          The disk, memory and certificates of {texts.nodes(unchecked)} are not checked: this page cannot reach the
-          client port.
+          The disk, memory and certificates of {named(texts.nodes(unchecked))} are not checked: this page cannot reach
+          the client port.
         </p>
       )}
       <dl class="summary">

@@ -29,7 +29,8 @@ export function useFormFocus<Form extends HTMLElement>(isOpen = true): RefObject
   useLayoutEffect(() => {
     const [element, opener] = [form.current, lastButton];
     if (element === null || !isOpen) return undefined;
-    if (!element.contains(document.activeElement)) (element.querySelector("input") ?? element).focus();
+    if (!element.contains(document.activeElement))
+      (element.querySelector<HTMLElement>("input:not([type=checkbox])") ?? element).focus();
     const panel = element.closest("section");
     return () =>
       void requestAnimationFrame(() => {

@@ -1,29 +1,32 @@
 /** The summary at the top: the cluster's health, its leader, and how many more failures it tolerates. */
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { base, homeUrl, isProxied } from "./api.ts";
+import { homeUrl, isProxied } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { diagnosis } from "./diagnosis.ts";
 import { isGateway } from "./gateway.ts";
+import { hostOf, named } from "./hosts.ts";
+import { Badge } from "./node_table.tsx";
 import type { ClusterView, Level } from "./cluster_view.ts";
 import { setSession, session } from "./session.ts";
 import { shortcutsAreOn, toggleShortcuts } from "./shortcuts.ts";
 import { defaultSpace } from "./location.ts";
 import { SpaceSelector } from "./spaces_panel.tsx";
-import { latest, disconnectedSince, displayedTime, isDemo, knownServices } from "./state.ts";
-import { clock, plural } from "./texts.ts";
+import { currentView, latest, disconnectedSince, displayedTime, isDemo, knownServices } from "./state.ts";
+import { clock, integer, plural } from "./texts.ts";
 
 const levelIcons: Readonly<Record<Level, string>> = { ok: "✓", warn: "!", bad: "✕" };
 
-export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
+/** `title` names the visible view. */
+export function Header({ cluster, title }: { readonly cluster: ClusterView; readonly title: string }): JSX.Element {
   const { health, leader, term, name, version } = cluster;
   const user = diagnosis.value?.examination.user ?? null;
   const isLost = disconnectedSince.value !== null && displayedTime.value === null;
   const { level, verdict, sentence } = health;
   const displayName = cluster.space === defaultSpace ? name : `${name}/${cluster.space}`;
   useEffect(() => {
-    document.title = `${levelIcons[level]} ${displayName}: ${verdict}`;
-  }, [level, displayName, verdict]);
+    document.title = `${levelIcons[level]} ${displayName}: ${verdict} – ${title}`;
+  }, [level, displayName, verdict, title]);
   return (
     <header class={level}>
       <div class="top">
@@ -31,7 +34,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
         <span>proa {version}</span>
         <SpaceSelector />
         <span class="grow" />
-        <label class="switch" title="1 to 9 select a node, P pauses, / finds a key">
+        <label class="switch" title="/ finds a key. In the Raft view, 1 to 9 select a node and P pauses.">
           <input type="checkbox" checked={shortcutsAreOn.value} onChange={toggleShortcuts} /> single-key shortcuts
         </label>
         {session.value !== null && (
@@ -48,18 +51,23 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
         </span>
         <div>
           <h1>{cluster.space === defaultSpace ? verdict : `Space ${cluster.space}: ${verdict}`}</h1>
-          <p>{isLost ? <OutageHint /> : sentence}</p>
+          <p>{isLost ? <OutageHint /> : named(sentence)}</p>
         </div>
       </div>
       <dl class="facts">
         <div>
           <dt>Leader</dt>
-          <dd>{leader === null ? "none" : `Node ${leader}`}</dd>
+          <dd class="host">
+            {leader !== null && <Badge id={leader} state="leader" />}
+            {leader === null ? "none" : hostOf(leader)}
+          </dd>
         </div>
-        <div>
-          <dt>Term</dt>
-          <dd>{term}</dd>
-        </div>
+        {currentView.value === "raft" && (
+          <div>
+            <dt>Term</dt>
+            <dd>{integer(term)}</dd>
+          </div>
+        )}
         <div>
           <dt>
             {cluster.up} of {plural(cluster.voters.length, "voter")} active
@@ -109,5 +117,5 @@ function connectionText(): string {
   if (disconnectedSince.value !== null) return "Not connected";
   const sample = latest.value;
   if (displayedTime.value !== null) return `Paused at ${clock(displayedTime.value, { millis: false })}`;
-  return `Connected to node ${sample?.asked ?? ""}${base.value === "" ? "" : " after failover"}`;
+  return sample === null ? "" : `Connected to ${hostOf(sample.asked)}`;
 }

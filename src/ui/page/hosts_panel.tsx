@@ -1,10 +1,10 @@
 /** The members of the cluster by the names of their hosts, with disk, memory, certificate and alarms. */
 import type { JSX } from "preact";
 import type { MachineReport } from "../../doctor/examination.ts";
-import { isAddress, isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import { type ClusterView, type NodeView, viewOf } from "./cluster_view.ts";
 import { needsAttention } from "../../doctor/finding.ts";
 import { diagnosis } from "./diagnosis.ts";
+import { hostOf, named } from "./hosts.ts";
 import { defaultSpace } from "./location.ts";
 import { AddButton, MemberActions, MemberChange } from "./member_changes.tsx";
 import { Badge } from "./node_table.tsx";
@@ -86,9 +86,9 @@ function Host(props: {
         <td class="who">
           <Badge id={id} state={state} />
           <div>
-            <b>{result?.names.get(id) ?? hostNameOf(service, machine)}</b>
+            <b>{hostOf(id)}</b>
             <p class="small dim">
-              <span>client {service}</span> {peer !== null && <span>peer {peer}</span>}
+              {service !== hostOf(id) && <span>client {service}</span>} {peer !== null && <span>peer {peer}</span>}
             </p>
           </div>
         </td>
@@ -107,17 +107,11 @@ function Host(props: {
       </tr>
       {note !== null && (
         <tr class={`note ${state}`}>
-          <td colSpan={7}>{note}</td>
+          <td colSpan={7}>{named(note)}</td>
         </tr>
       )}
     </>
   );
-}
-
-/** The name that the node advertises, or the name of its machine if it advertises only an address. */
-function hostNameOf(service: string, machine: MachineReport | undefined): string {
-  const advertised = parseHost(service)?.name ?? service;
-  return isAddress(advertised) || isLoopbackName(advertised) ? (machine?.host ?? advertised) : advertised;
 }
 
 function Resources(props: { readonly node: NodeView; readonly machine: MachineReport | undefined }): JSX.Element {

@@ -1,28 +1,25 @@
-/** One key: its value, its lease and its history. A delete is a compare-and-set unless that is switched off. */
-import { isLargeValue } from "../../wire/limits.ts";
-import * as api from "./api.ts";
+/** One key: its value, its lease and its history. The value is in the document only after the user has asked for it. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { type Bytes, hexDump, fromUint8Array, toUint8Array, displayText, valueOf } from "./bytes.ts";
-import { KeyForm, writeErrorText } from "./key_form.tsx";
-import { history, isConditional, loadHistory, mode, readError, writeError } from "./key_selection.ts";
-import { leaseExpiries, refresh, rows } from "./key_state.ts";
+import { type Bytes, hexDump, displayText, valueOf } from "./bytes.ts";
+import { DeleteConfirmation, DeletedVersion } from "./key_deletion.tsx";
+import { KeyForm } from "./key_form.tsx";
+import { KeyHistory, timeOf } from "./key_history.tsx";
+import { history, isConditional, isValueShown, loadHistory, mode, readError, writeError } from "./key_selection.ts";
+import { leaseExpiries, rows } from "./key_state.ts";
 import { pastTime, selectedKey } from "./location.ts";
 import type { Version } from "./shapes.ts";
-import { duration, integer, moment } from "./texts.ts";
+import { duration, integer } from "./texts.ts";
 import { sizeText } from "../../lib/size.ts";
-import { lockApiOf } from "../../client/leases/lock_entries.ts";
 import { utf8Text } from "../../lib/key_text.ts";
 import { ErrorNotice } from "./form.tsx";
 
 /** The maximum number of bytes shown of a value. */
 const shownBytesMax = 16 * 1024;
 
-/** The version at the start of an edit, so that a concurrent change is not silently overwritten. */
-const edited = signal<Version | null>(null);
-/** The deleted version that could not be restored because its lease has ended. */
-const orphaned = signal<Version | null>(null);
+/** The version at the start of an edit or a delete, so that a concurrent change is not silently overwritten. */
+const chosen = signal<Version | null>(null);
 
 export function KeyDetail({ hasLeader }: { readonly hasLeader: boolean }): JSX.Element {
   const key = selectedKey.value;
@@ -38,7 +35,7 @@ export function KeyDetail({ hasLeader }: { readonly hasLeader: boolean }): JSX.E
       </div>
     );
   }
-  if (key === null) return <div class="one dim small">Select a key to see its value and history.</div>;
+  if (key === null) return <div class="one dim small">Select a key to see its details and history.</div>;
   const isPast = pastTime.value !== null;
   const newest = history.value?.key === key ? history.value.versions[0] : undefined;
   return (
@@ -57,7 +54,7 @@ export function KeyDetail({ hasLeader }: { readonly hasLeader: boolean }): JSX.E
       ) : (
         <CurrentVersion name={key} version={newest} hasLeader={hasLeader} />
       )}
-      <History name={key} />
+      <KeyHistory name={key} />
     </div>
   );
 }
@@ -70,7 +67,13 @@ function PastVersion({ version }: { readonly version: Version }): JSX.Element {
 function Details({ version }: { readonly version: Version }): JSX.Element {
   return (
     <>
-      <Value version={version} />
+      <div class="row">
+        <span class="dim grow">{isValueShown.value ? "Value" : "The value is hidden."}</span>
+        <button type="button" onClick={() => (isValueShown.value = !isValueShown.value)}>
+          {isValueShown.value ? "Hide" : "Show"}
+        </button>
+      </div>
+      {isValueShown.value && <Value version={version} />}
       <dl class="meta">
         <dt>Revision</dt>
         <dd>
@@ -95,7 +98,7 @@ function CurrentVersion({
   readonly version: Version;
   readonly hasLeader: boolean;
 }): JSX.Element {
-  const editedVersion = mode.value === "edit" ? edited.value : null;
+  const chosenVersion = mode.value === "view" ? null : chosen.value;
   const guard = (
     <label class="small row">
       <input
@@ -105,69 +108,33 @@ function CurrentVersion({
           isConditional.value = !isConditional.value;
         }}
       />
-      only if still at revision {integer((editedVersion ?? version).mod_revision)}
+      only if still at revision {integer((chosenVersion ?? version).mod_revision)}
     </label>
   );
-  if (editedVersion !== null) return <KeyForm edited={{ key: name, version: editedVersion }} guard={guard} />;
-  if (version.deleted === true) return <DeletedVersion name={name} revision={version.mod_revision} />;
-  const remove = async (): Promise<void> => {
-    const response = await api.deleteKey(name, isConditional.value ? version.mod_revision : undefined);
-    writeError.value = response.ok ? null : writeErrorText(response);
-    await refresh();
+  if (mode.value === "edit" && chosenVersion !== null)
+    return <KeyForm edited={{ key: name, version: chosenVersion }} guard={guard} />;
+  if (version.deleted === true && chosenVersion === null)
+    return <DeletedVersion name={name} revision={version.mod_revision} />;
+  const start = (next: "edit" | "delete") => (): void => {
+    writeError.value = null;
+    chosen.value = version;
+    mode.value = next;
   };
   return (
     <>
-      <Details version={version} />
-      <div class="row">
-        <button
-          type="button"
-          disabled={!hasLeader}
-          onClick={() => {
-            writeError.value = null;
-            edited.value = version;
-            mode.value = "edit";
-          }}
-        >
-          Edit
-        </button>
-        <button type="button" disabled={!hasLeader} onClick={() => void remove()}>
-          Delete
-        </button>
-        {guard}
-      </div>
-      <ErrorNotice text={writeError.value} />
-    </>
-  );
-}
-
-/** Offers to write the previous version again, unless the key has been created since. */
-function DeletedVersion({ name, revision }: { readonly name: Bytes; readonly revision: number }): JSX.Element {
-  const previous = history.value?.versions[1];
-  const isOrphaned = orphaned.value === previous;
-  const restore = async (version: Version): Promise<void> => {
-    const lease = isOrphaned ? 0 : (version.lease ?? 0);
-    const body = valueOf(version);
-    const query = { lease: lease || null, large: isLargeValue(body) || null };
-    const response = await api.putKey(name, { query, body, expected: null });
-    if (!response.ok && response.code === "LEASE_NOT_FOUND") orphaned.value = version;
-    else writeError.value = response.ok ? null : writeErrorText(response);
-    await refresh();
-  };
-  return (
-    <>
-      <p class="dim">Deleted at revision {integer(revision)}.</p>
-      {isOrphaned && <p class="small warning">The key's lease has ended. Without a lease, the key will not expire.</p>}
-      <div class="row">
-        {previous === undefined ? (
-          <span class="dim small">The previous value has been compacted.</span>
-        ) : lockApiOf({ key: toUint8Array(name), lease: previous.lease ?? 0 }) !== null ? (
-          <span class="dim small">The key belonged to a lock, and cannot be restored.</span>
-        ) : (
-          <button type="button" class="main" onClick={() => void restore(previous)}>
-            {isOrphaned ? "Restore without a lease" : "Undo delete"}
+      <Details version={chosenVersion ?? version} />
+      {chosenVersion === null ? (
+        <div class="row">
+          <button type="button" disabled={!hasLeader} onClick={start("edit")}>
+            Edit
           </button>
-        )}
-      </div>
+          <button type="button" disabled={!hasLeader} onClick={start("delete")}>
+            Delete
+          </button>
+        </div>
+      ) : (
+        <DeleteConfirmation name={name} version={chosenVersion} guard={guard} />
+      )}
       <ErrorNotice text={writeError.value} />
     </>
   );
@@ -208,36 +175,6 @@ function Value({ version }: { readonly version: Version }): JSX.Element {
 function leaseText(lease: number): string {
   if (lease === 0) return "none";
   const end = leaseExpiries.value.get(lease);
-  if (end === undefined || end <= Date.now()) return `lease ${lease}`;
-  return `expires in ${duration(Math.max(0, Math.ceil((end - Date.now()) / 1000) * 1000))} unless renewed`;
-}
-
-function History({ name }: { readonly name: Bytes }): JSX.Element | null {
-  const known = history.value;
-  if (known?.key !== name) return null;
-  return (
-    <div>
-      <h3>History</h3>
-      <ol class="history small">
-        {known.versions.map((version) => (
-          <li key={version.mod_revision}>
-            <span class="num">{integer(version.mod_revision)}</span>
-            <span class="dim">{timeOf(version)}</span>
-            <span class={version.deleted === true ? "dim" : "mono"}>
-              {version.deleted === true ? "deleted" : displayText(fromUint8Array(valueOf(version).subarray(0, 200)))}
-            </span>
-          </li>
-        ))}
-      </ol>
-      {known.more && (
-        <button type="button" class="chip" onClick={() => void loadHistory(name, known.versions.at(-1)?.mod_revision)}>
-          Show older
-        </button>
-      )}
-    </div>
-  );
-}
-
-function timeOf({ time }: Version): string {
-  return typeof time === "string" ? moment(Date.parse(time)) : "";
+  if (end === undefined || end <= Date.now()) return String(lease);
+  return `${lease}, expires in ${duration(Math.ceil((end - Date.now()) / 1000) * 1000)} unless renewed`;
 }

@@ -5,7 +5,7 @@ import { isLargeValue } from "../../wire/limits.ts";
 import * as api from "./api.ts";
 import { type Bytes, bytesOfText, fromUint8Array, toUint8Array, valueOf } from "./bytes.ts";
 import { Editor } from "./editor.tsx";
-import { isConditional, loadHistory, mode, selectKey, writeError } from "./key_selection.ts";
+import { isConditional, isValueShown, loadHistory, mode, selectKey, writeError } from "./key_selection.ts";
 import { refresh } from "./key_state.ts";
 import { withLineEndings } from "./line_endings.ts";
 import type { Version } from "./shapes.ts";
@@ -144,6 +144,7 @@ async function put(
       : writeErrorText(response);
   await refresh();
   selectKey(key);
+  isValueShown.value = true; // the user has just entered the value
   await loadHistory(key);
   return null;
 }

@@ -8,8 +8,8 @@ import { pagesOf } from "../../lib/pages.ts";
 
 export type Entry =
   | { readonly kind: "key"; readonly key: Bytes; readonly item: KeyItem }
-  /** `path` ends with the slash. `hasMore`: there may be more keys than were counted. */
-  | { readonly kind: "folder"; readonly path: Bytes; readonly count: number; readonly hasMore: boolean };
+  /** `path` ends with the slash. */
+  | ({ readonly kind: "folder"; readonly path: Bytes } & Tally);
 
 export interface Level {
   readonly entries: readonly Entry[];
@@ -22,6 +22,15 @@ export type Source = (range: { readonly start: Bytes; readonly end: Bytes | null
   readonly kvs: readonly KeyItem[];
   readonly more: boolean;
 }>;
+
+/** Counts the keys from `start` up to, but excluding, `end`. Null if the node cannot count them. */
+export type Counter = (range: { readonly start: Bytes; readonly end: Bytes | null }) => Promise<number | null>;
+
+/** A number of keys. `hasMore`: there may be more keys than were counted. */
+export interface Tally {
+  readonly count: number;
+  readonly hasMore: boolean;
+}
 
 const pageMax = 200;
 
@@ -53,6 +62,20 @@ function add(entries: Entry[], prefix: Bytes, item: KeyItem): void {
   const last = entries.at(-1);
   if (last?.kind === "folder" && last.path === path) entries[entries.length - 1] = { ...last, count: last.count + 1 };
   else entries.push({ kind: "folder", path, count: 1, hasMore: false });
+}
+
+/** The keys of a level and of its folders. */
+export function tallyOf({ entries, more }: Level): Tally {
+  return {
+    count: entries.reduce((sum, entry) => sum + (entry.kind === "key" ? 1 : entry.count), 0),
+    hasMore: more || entries.some((entry) => entry.kind === "folder" && entry.hasMore),
+  };
+}
+
+/** The exact number of keys that begin with `prefix`, or `listed` if that is exact or the node cannot count. */
+export async function completed(listed: Tally, prefix: Bytes, counter: Counter): Promise<Tally> {
+  const count = listed.hasMore ? await counter({ start: prefix, end: prefixEnd(prefix) }) : null;
+  return count === null ? listed : { count, hasMore: false };
 }
 
 /** A source that pages through keys in memory. */

@@ -1,6 +1,6 @@
 /** Limits key listings to the ranges that a user may read, because a node rejects a listing that exceeds them. */
 import { prefixEnd, type Bytes, bytesOfText } from "./bytes.ts";
-import type { Source } from "./key_levels.ts";
+import type { Counter, Source } from "./key_levels.ts";
 import type { KeyItem, Permission, RangeField } from "./shapes.ts";
 
 export interface KeyRange {
@@ -33,17 +33,37 @@ function rangeOf(permission: Permission): KeyRange {
 export function limitedTo(ranges: readonly KeyRange[], source: Source): Source {
   return async (wanted) => {
     const kvs: KeyItem[] = [];
-    let next = wanted.start;
-    for (const range of ranges) {
-      const start = range.start > next ? range.start : next;
-      const end = range.end === null || (wanted.end !== null && wanted.end < range.end) ? wanted.end : range.end;
-      if (end !== null && start >= end) continue;
-      const page = await source({ start, end, limit: wanted.limit });
+    for (const part of partsOf(wanted, ranges)) {
+      const page = await source({ ...part, limit: wanted.limit });
       for (const kv of page.kvs) kvs.push(kv);
       if (page.more || kvs.length > wanted.limit) return { kvs: kvs.slice(0, wanted.limit), more: true };
-      if (end === null) break;
-      next = end;
     }
     return { kvs, more: false };
   };
+}
+
+/** A counter that counts only keys within `ranges`, and each key once. */
+export function countingOnly(ranges: readonly KeyRange[], counter: Counter): Counter {
+  return async (wanted) => {
+    let sum = 0;
+    for (const part of partsOf(wanted, ranges)) {
+      const count = await counter(part);
+      if (count === null) return null;
+      sum += count;
+    }
+    return sum;
+  };
+}
+
+/** The parts of `wanted` that lie within `ranges`, in order and without overlap. */
+function* partsOf(wanted: KeyRange, ranges: readonly KeyRange[]): Generator<KeyRange> {
+  let next = wanted.start;
+  for (const range of ranges) {
+    const start = range.start > next ? range.start : next;
+    const end = range.end === null || (wanted.end !== null && wanted.end < range.end) ? wanted.end : range.end;
+    if (end !== null && start >= end) continue;
+    yield { start, end };
+    if (end === null) return;
+    next = end;
+  }
 }

@@ -4,16 +4,20 @@ import * as api from "./api.ts";
 import type { Bytes } from "./bytes.ts";
 import { fetchLeases, generation } from "./key_state.ts";
 import { navigate, pastTime, selectedKey } from "./location.ts";
+import { countReads } from "./own_reads.ts";
 import type { Version } from "./shapes.ts";
 
 const historyPageSize = 10;
 
-export const mode = signal<"view" | "put" | "edit">("view");
+export const mode = signal<"view" | "put" | "edit" | "delete">("view");
 export const history = signal<{
   readonly key: Bytes;
   readonly versions: readonly Version[];
   readonly more: boolean;
 } | null>(null);
+/** Values are often secrets, so the user must ask for the value of each key, and for its older values. */
+export const isValueShown = signal(false);
+export const areOldValuesShown = signal(false);
 /** Whether edits and deletes fail if the key has changed since it was shown. */
 export const isConditional = signal(true);
 export const writeError = signal<string | null>(null);
@@ -21,7 +25,10 @@ export const writeError = signal<string | null>(null);
 export const readError = signal<string | null>(null);
 
 // Back and Forward change the key too, and an edit must never move to another key.
-selectedKey.subscribe(closeForm);
+selectedKey.subscribe(() => {
+  closeForm();
+  hideValues();
+});
 
 export function selectKey(key: Bytes): void {
   navigate({ key });
@@ -32,6 +39,11 @@ export function selectKey(key: Bytes): void {
 export function resetSelection(): void {
   history.value = null;
   closeForm();
+  hideValues();
+}
+
+function hideValues(): void {
+  isValueShown.value = areOldValuesShown.value = false;
 }
 
 function closeForm(): void {
@@ -59,7 +71,8 @@ export async function loadHistory(key: Bytes, below: number | null = null): Prom
       return;
     }
   }
-  const response = await api.getHistory(key, { limit: historyPageSize, ...(below === null ? { at } : { below }) });
+  const query = { limit: historyPageSize, ...(below === null ? { at } : { below }) };
+  const response = await countReads(api.getHistory(key, query)); // the times are a second query
   if (!isStillSelected()) return;
   readError.value = response.ok ? null : `The value could not be read. ${response.message}`;
   if (!response.ok) return;

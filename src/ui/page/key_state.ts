@@ -1,16 +1,25 @@
-/** The state of the key browser: open folders, changes since the page was opened, and the values of visible rows. */
+/** The state of the key browser: open folders, changes since the page was opened, and the leases of visible rows. */
 import { effect, signal } from "@preact/signals";
 import type { Json } from "../../api/types.ts";
 import * as api from "./api.ts";
-import { prefixEnd, type Bytes, bytesOfText, displayText, valueOf } from "./bytes.ts";
-import { type Entry, type Level, levelBelow, type Source, sourceOf } from "./key_levels.ts";
-import { limitedTo, readableRanges } from "./key_ranges.ts";
+import { prefixEnd, type Bytes } from "./bytes.ts";
+import { counterAt } from "./key_counts.ts";
+import {
+  completed,
+  type Counter,
+  type Entry,
+  levelBelow,
+  type Source,
+  sourceOf,
+  type Tally,
+  tallyOf,
+} from "./key_levels.ts";
+import { countingOnly, limitedTo, readableRanges } from "./key_ranges.ts";
 import type { KeyItem, Permission } from "./shapes.ts";
-import { pastTime, space } from "./location.ts";
+import { pastTime, selectedPrefix, space } from "./location.ts";
+import { countReads } from "./own_reads.ts";
 import { isBusy, latest } from "./state.ts";
-import { sizeText } from "../../lib/size.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
-import { utf8Text } from "../../lib/key_text.ts";
 
 export type Row =
   | { readonly kind: "key"; readonly depth: number; readonly key: Bytes; readonly item: KeyItem }
@@ -19,18 +28,16 @@ export type Row =
       readonly depth: number;
       readonly path: Bytes;
       readonly isOpen: boolean;
-      readonly count: string;
+      readonly tally: Tally;
     }
   | { readonly kind: "more"; readonly depth: number; readonly path: Bytes };
 
 export const rows = signal<readonly Row[]>([]);
 /** The revision of the listing; null before the first response. */
 export const listedRevision = signal<number | null>(null);
-/** Only keys that begin with this. */
-export const prefixFilter = signal<Bytes>("");
+/** The number of keys that begin with the prefix, also in closed folders. */
+export const total = signal<Tally>({ count: 0, hasMore: false });
 export const listError = signal<string | null>(null);
-/** Why the values of the listed keys could not be read. */
-export const previewError = signal<string | null>(null);
 /** The user's permissions; null if access is unrestricted. */
 export const permissions = signal<readonly Permission[] | null>(null);
 /** When the permissions were read, on the clock of `performance.now()`. */
@@ -69,11 +76,6 @@ export function revealKey(key: Bytes | null): void {
   void refresh();
 }
 
-export function findPrefix(text: Bytes): void {
-  prefixFilter.value = text;
-  void refresh();
-}
-
 /** Counts the resets. A response to a request from before a reset is dropped. */
 export let generation = 0;
 
@@ -83,17 +85,16 @@ export function resetKeys(): void {
   newestRefresh++;
   for (const known of [toggled, entryLimits, changes]) known.clear();
   revisionAtStart = null;
-  permissions.value = previewError.value = null;
-  permissionsAt = -Infinity;
+  permissions.value = null;
+  permissionsAt = leasesAt = -Infinity;
   rows.value = [];
   listedRevision.value = null;
   listError.value = null;
-  previews.value = new Map();
   leaseExpiries.value = new Map();
 }
 
 /** The highest key count that any node reports for the space. */
-export function keyCount(): number {
+function keyCount(): number {
   return Math.max(0, ...(latest.value?.nodes.map(({ status }) => status?.key_count ?? 0) ?? []));
 }
 
@@ -127,7 +128,7 @@ let newestRefresh = 0;
 
 export async function refresh(): Promise<void> {
   const number = ++newestRefresh;
-  const prefix = prefixFilter.value;
+  const prefix = selectedPrefix.value;
   const at = pastTime.value;
   let revision = 0;
   const source = await readableKeys(
@@ -141,15 +142,24 @@ export async function refresh(): Promise<void> {
     const isComplete = first !== null && !first.more;
     const isOpenByDefault = isComplete && first.kvs.length <= expandedKeysMax;
     const found: Row[] = [];
-    await addLevel(found, {
+    const granted = permissions.value;
+    const counter =
+      granted === null ? counterAt(at) : countingOnly(readableRanges(granted, space.value), counterAt(at));
+    const listed = await addLevel(found, {
       path: prefix,
       depth: 0,
       source: isComplete ? sourceOf(first.kvs) : source,
+      counter,
       isOpenByDefault,
     });
+    // The status of a node counts all keys at no cost.
+    const isWholeSpace = prefix === "" && at === null && granted === null;
+    const tally =
+      listed.hasMore && isWholeSpace ? { count: keyCount(), hasMore: false } : await completed(listed, prefix, counter);
     if (number !== newestRefresh) return;
     if (revision > 0 && at === null) recordChanges(found, revision); // 0: the user may read nothing under this prefix
     rows.value = found;
+    total.value = tally;
     listedRevision.value = revision;
     listError.value = null;
   } catch (error) {
@@ -157,13 +167,16 @@ export async function refresh(): Promise<void> {
   }
 }
 
+/** The queries that a node needs to find the revision of a time. */
+const timeLookupReads = 2;
+
 /** Lists the keys that the user may read. The source throws if a request fails. */
 export async function readableKeys(
   options: Parameters<typeof api.listKeys>[1],
   onPage?: (page: Json<"page">) => void,
 ): Promise<Source> {
   const unlimited: Source = async (range) => {
-    const response = await api.listKeys(range, options);
+    const response = await countReads(api.listKeys(range, options), options?.at ? timeLookupReads : 0);
     if (!response.ok) throw new Error(api.failureText(response));
     onPage?.(response.value);
     return response.value;
@@ -176,7 +189,7 @@ export async function readableKeys(
 async function currentPermissions(): Promise<readonly Permission[] | null> {
   if (performance.now() < permissionsAt + slowRefreshMs) return permissions.peek();
   const requested = generation;
-  const response = await api.getPermissions();
+  const response = await countReads(api.getPermissions(), permissions.peek() === null ? 0 : 1); // the read of a role
   if (requested !== generation) return response.ok ? response.value : null;
   permissionsAt = performance.now();
   if (response.ok) permissions.value = response.value;
@@ -192,19 +205,24 @@ interface LevelOptions {
   readonly path: Bytes;
   readonly depth: number;
   readonly source: Source;
+  readonly counter: Counter;
   readonly isOpenByDefault: boolean;
 }
 
-async function addLevel(found: Row[], { path, depth, source, isOpenByDefault }: LevelOptions): Promise<void> {
-  const level: Level = await levelBelow(source, path, entryLimits.get(path) ?? levelEntries);
-  for (const entry of level.entries) {
+/** Appends the rows of a level and of its open folders. Returns the number of keys that the level is known to hold. */
+async function addLevel(found: Row[], options: LevelOptions): Promise<Tally> {
+  const { path, depth, source, counter, isOpenByDefault } = options;
+  const level = await levelBelow(source, path, entryLimits.get(path) ?? levelEntries);
+  const entries: Entry[] = [];
+  for (const listed of level.entries) {
+    const entry = listed.kind === "key" ? listed : { ...listed, ...(await completed(listed, listed.path, counter)) };
+    entries.push(entry);
     const row = rowOf(entry, depth, isOpenByDefault);
     found.push(row);
-    if (row.kind === "folder" && row.isOpen) {
-      await addLevel(found, { path: row.path, depth: depth + 1, source, isOpenByDefault });
-    }
+    if (row.kind === "folder" && row.isOpen) await addLevel(found, { ...options, path: row.path, depth: depth + 1 });
   }
   if (level.more) found.push({ kind: "more", depth, path });
+  return tallyOf({ entries, more: level.more });
 }
 
 function rowOf(entry: Entry, depth: number, isOpenByDefault: boolean): Row {
@@ -212,13 +230,7 @@ function rowOf(entry: Entry, depth: number, isOpenByDefault: boolean): Row {
   const { path, count, hasMore } = entry;
   // Locks have a panel of their own.
   const isOpen = toggled.has(path) !== ((isOpenByDefault && path !== "/proa/") || linkedKey.startsWith(path));
-  return {
-    kind: "folder",
-    depth,
-    path,
-    isOpen,
-    count: `${count}${hasMore ? "+" : ""} key${count === 1 ? "" : "s"}`,
-  };
+  return { kind: "folder", depth, path, isOpen, tally: { count, hasMore } };
 }
 
 function recordChanges(found: readonly Row[], revision: number): void {
@@ -231,63 +243,35 @@ function recordChanges(found: readonly Row[], revision: number): void {
   }
 }
 
-/** The first characters of each key's value, with its revision. */
-export const previews = signal<ReadonlyMap<Bytes, { readonly revision: number; readonly text: string }>>(new Map());
 /** When leases end, on the clock of the browser. */
 export const leaseExpiries = signal<ReadonlyMap<number, number>>(new Map());
 
-const previewLength = 200;
-const previewsMax = 2000;
 let isFetching = false;
 /** The rows that came into view during a fetch. */
 let queued: readonly Row[] | null = null;
 let leasesAt = -Infinity;
 
-/** Fetches the missing values and leases of the visible rows. */
-export async function fetchPreviews(visibleRows: readonly Row[]): Promise<void> {
+/** Fetches the leases of the visible rows. */
+export async function fetchLeasesOf(visibleRows: readonly Row[]): Promise<void> {
   queued = isFetching ? visibleRows : null;
   if (isFetching) return;
-  const keys = visibleRows.flatMap((row) => (row.kind === "key" ? [row] : []));
-  const missing = keys.filter(({ key, item }) => previews.value.get(key)?.revision !== item.mod_revision).slice(0, 50);
-  const leases = keys.map(({ item }) => item.lease).filter((id) => id !== 0);
-  const leased = pastTime.value === null && performance.now() > leasesAt + refreshIntervalMs && leases.length > 0;
-  if (missing.length === 0 && !leased) return;
+  const leases = visibleRows.flatMap((row) => (row.kind === "key" && row.item.lease !== 0 ? row.item.lease : []));
+  if (pastTime.value !== null || performance.now() <= leasesAt + refreshIntervalMs || leases.length === 0) return;
   isFetching = true;
-  await Promise.all([missing.length === 0 ? null : fetchValues(missing), leased ? fetchLeases(leases) : null]);
+  await fetchLeases(leases);
   isFetching = false;
-  if (queued !== null) await fetchPreviews(queued);
-}
-
-async function fetchValues(missing: readonly (Row & { readonly kind: "key" })[]): Promise<void> {
-  const requested = generation;
-  const [keys, at] = [missing.map(({ key }) => key), pastTime.value];
-  const response = await api.getValues(keys, at);
-  previewError.value = response.ok ? null : api.failureText(response);
-  if (!response.ok || requested !== generation) return;
-  const known = new Map(previews.value.size > previewsMax ? [] : previews.value);
-  response.value.forEach((result, index) => {
-    const row = missing[index];
-    if (row !== undefined)
-      known.set(row.key, { revision: row.item.mod_revision, text: result === undefined ? "" : preview(result) });
-  });
-  previews.value = known;
-}
-
-function preview(item: KeyItem): string {
-  const value = valueOf(item);
-  const text = utf8Text(value);
-  return text === null ? `${sizeText(value.length)}, binary` : displayText(bytesOfText(text.slice(0, previewLength)));
+  if (queued !== null) await fetchLeasesOf(queued);
 }
 
 /** One page usually holds all leases of a space. The other wanted leases are read singly, again once they should end. */
 export async function fetchLeases(wanted: readonly number[]): Promise<void> {
   const requested = generation;
-  const response = await api.call("GET /v1/leases", { query: { limit: 2000 } });
+  const response = await countReads(api.call("GET /v1/leases", { query: { limit: 2000 } }));
   const page = response.ok ? response.value : { leases: [], more: false };
   const ends = new Map(page.leases.map(({ id, remaining_ms: left }) => [id, Date.now() + left]));
   for (const id of page.more ? wanted : []) {
     if (ends.has(id) || (leaseExpiries.peek().get(id) ?? 0) > Date.now()) continue;
-    const lease = await api.call("GET /v1/leases/{id}", { name: id, query: { limit: 1 } });
+    const lease = await countReads(api.call("GET /v1/leases/{id}", { name: id, query: { limit: 1 } }));
     if (lease.ok) ends.set(id, Date.now() + lease.value.remaining_ms);
   }
   leasesAt = performance.now();

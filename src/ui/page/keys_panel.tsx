@@ -2,23 +2,30 @@
 import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import { type Bytes, bytesOfText, displayText } from "./bytes.ts";
+import { utf8Text } from "../../lib/key_text.ts";
+import { type Bytes, bytesOfText, displayText, toUint8Array } from "./bytes.ts";
+import { named } from "./hosts.ts";
 import { KeyDetail } from "./key_detail.tsx";
 import { KeyForm } from "./key_form.tsx";
+import type { Tally } from "./key_levels.ts";
 import { resetSelection, selectKey, startPut } from "./key_selection.ts";
 import * as keys from "./key_state.ts";
-import { pastTime, selectedKey, space } from "./location.ts";
+import { Link } from "./link.tsx";
+import { navigate, pastTime, selectedKey, selectedPrefix, space } from "./location.ts";
 import { PastNotice, TimeField } from "./time_field.tsx";
 import { latest, staleness, view } from "./state.ts";
 import { duration, integer, plural, spaceFlag } from "./texts.ts";
 
 const rowHeight = 28;
-const boxHeight = 448;
 /** The number of extra rows rendered above and below the visible ones. */
 const overscanRows = 8;
 
 /** The current second since 1970. Rows that show an age or a remaining TTL are redrawn when it changes. */
 const currentSecond = computed(() => Math.floor((latest.value?.at ?? 0) / 1000));
+
+/** The tree is never higher than the window. */
+const windowHeight = signal(innerHeight);
+addEventListener("resize", () => (windowHeight.value = innerHeight));
 
 const scrollOffset = signal(0);
 /** The row that arrow keys move from. */
@@ -27,44 +34,40 @@ const activeRow = signal(0);
 export function KeysPanel(): JSX.Element {
   useEffect(keys.watchKeys, []);
   useLayoutEffect(() => {
-    keys.revealKey(selectedKey.value);
     return () => {
       keys.resetKeys();
       resetSelection();
-      scrollOffset.value = 0;
     };
   }, [space.value, pastTime.value]);
+  const prefix = selectedPrefix.value;
+  useLayoutEffect(() => keys.revealKey(selectedKey.value), [space.value, pastTime.value, prefix]);
+  // In a narrow window, the detail is below the tree.
   useEffect(() => {
-    if (selectedKey.value !== null) document.getElementById("keys")?.scrollIntoView();
-  }, []);
-  const count = Math.max(keys.keyCount(), keys.rows.value.filter(({ kind }) => kind === "key").length);
+    if (selectedKey.value !== null) document.querySelector(".kv")?.scrollIntoView();
+  }, [selectedKey.value]);
   const revision = keys.listedRevision.value;
   const isLimited = keys.permissions.value !== null;
   const isPast = pastTime.value !== null;
-  const isUnfiltered = !isPast && keys.prefixFilter.value === "" && selectedKey.value === null;
-  const isEmpty = revision !== null && count === 0 && keys.rows.value.length === 0 && isUnfiltered;
-  const summary = isLimited
-    ? "that you may read"
-    : `${isPast ? "" : plural(count, "key")} at revision ${integer(revision)}`;
-  const error = keys.listError.value ?? keys.previewError.value;
+  const isUnfiltered = !isPast && !isLimited && prefix === "" && selectedKey.value === null;
+  const isEmpty = revision !== null && keys.rows.value.length === 0 && isUnfiltered;
+  const summary = `${tallyText(keys.total.value)} ${isLimited ? "that you may read" : `at revision ${integer(revision)}`}`;
+  const error = keys.listError.value;
   return (
     <section id="keys" class="panel" aria-label="Keys">
       <div class="head">
         <h2>Keys</h2>
-        <span class="dim">{revision === null ? "" : isEmpty ? "none yet" : summary}</span>
+        <span class="dim total">{revision === null ? "" : isEmpty ? "none yet" : summary}</span>
         <span class="grow" />
+        {prefix !== "" && <Link to={{ view: "changes", prefix }}>Changes of these keys</Link>}
         <input
           id="find"
           type="search"
-          defaultValue={displayText(keys.prefixFilter.peek())}
+          value={utf8Text(toUint8Array(prefix)) ?? displayText(prefix)}
           placeholder="Find by prefix"
           aria-label="Find keys by prefix"
           autocomplete="off"
           spellcheck={false}
-          onInput={(event) => {
-            scrollOffset.value = 0;
-            keys.findPrefix(bytesOfText(event.currentTarget.value));
-          }}
+          onInput={(event) => navigate({ prefix: bytesOfText(event.currentTarget.value) }, { replaces: true })}
         />
         <TimeField />
         <button type="button" disabled={isPast} onClick={startPut}>
@@ -72,7 +75,9 @@ export function KeysPanel(): JSX.Element {
         </button>
       </div>
       <PastNotice />
-      {staleness.value !== null && <p class="small warning inset">Keys and values may be stale: {staleness.value}.</p>}
+      {staleness.value !== null && (
+        <p class="small warning inset">Keys and values may be stale: {named(staleness.value)}.</p>
+      )}
       {(staleness.value === null || isPast) && error !== null && (
         <p class="small error inset" role="alert">
           {error}
@@ -88,7 +93,7 @@ export function KeysPanel(): JSX.Element {
         </div>
       ) : (
         <div class="kv">
-          <Tree />
+          <Tree key={`${space.value} ${pastTime.value} ${prefix}`} />
           <KeyDetail hasLeader={view.value?.leader !== null} />
         </div>
       )}
@@ -100,8 +105,14 @@ function Tree(): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const rows = keys.rows.value;
   const first = Math.max(0, Math.floor(scrollOffset.value / rowHeight) - overscanRows);
-  const visibleRows = rows.slice(first, first + Math.ceil(boxHeight / rowHeight) + 2 * overscanRows);
-  useEffect(() => void keys.fetchPreviews(visibleRows), [rows, first]);
+  const visibleRows = rows.slice(first, first + Math.ceil(windowHeight.value / rowHeight) + 2 * overscanRows);
+  useEffect(() => void keys.fetchLeasesOf(visibleRows), [rows, first]);
+  useLayoutEffect(() => void (scrollOffset.value = activeRow.value = 0), []);
+  // A link may name a key that is far down the list.
+  useEffect(() => {
+    const index = rows.findIndex((row) => row.kind === "key" && row.key === selectedKey.value);
+    if (index !== -1) move(index);
+  }, [selectedKey.value, rows.length > 0]);
   const move = (to: number): void => {
     const index = Math.min(rows.length - 1, Math.max(0, to));
     activeRow.value = index;
@@ -130,21 +141,20 @@ function Tree(): JSX.Element {
     event.preventDefault();
   };
   return (
-    <div class="tree">
+    <div class="tree" style={{ "--revision-width": `${integer(keys.listedRevision.value).length}ch` }}>
       <div class="columns" aria-hidden="true">
         <span>Key</span>
-        <span>Value</span>
-        <span class="num">Revision</span>
         <span class="lease">Lease or change</span>
+        <span class="num">Revision</span>
       </div>
+      {rows.length === 0 && keys.listedRevision.value !== null && <p class="dim small nothing">No matching keys.</p>}
       <div
         class="rows"
         ref={box}
         role="tree"
         tabIndex={0}
         aria-label="Keys"
-        aria-activedescendant={`key-row-${activeRow.value}`}
-        style={{ maxHeight: `${boxHeight}px` }}
+        aria-activedescendant={visibleRows[activeRow.value - first] && `key-row-${activeRow.value}`}
         onScroll={({ currentTarget }) => {
           scrollOffset.value = currentTarget.scrollTop;
         }}
@@ -157,7 +167,6 @@ function Tree(): JSX.Element {
             ))}
           </div>
         </div>
-        {rows.length === 0 && keys.listedRevision.value !== null && <p class="dim small nothing">No matching keys.</p>}
       </div>
     </div>
   );
@@ -205,11 +214,11 @@ function RowLine({
   }
   if (row.kind === "folder") {
     return (
-      <div {...shared} class={at} aria-expanded={row.isOpen}>
-        <b class="mono" style={indent}>
-          {row.isOpen ? "▾" : "▸"} {lastPart(row.path)}
+      <div {...shared} class={`${at} folder`} aria-expanded={row.isOpen}>
+        <b class="mono" style={indent} title={displayText(row.path)}>
+          {row.isOpen ? "▾" : "▸"} {labelOf(row.path, row.depth)}
         </b>
-        <span class="dim small">{row.count}</span>
+        <span class="dim small">{tallyText(row.tally)}</span>
       </div>
     );
   }
@@ -218,7 +227,6 @@ function RowLine({
   const now = isTimed ? currentSecond.value * 1000 : 0;
   // The page knows only when it noticed the change, so it shows no time. The history of the key has that.
   const isNew = change !== undefined && now - change.at < 60_000;
-  const preview = keys.previews.value.get(row.key);
   return (
     <div
       {...shared}
@@ -227,18 +235,21 @@ function RowLine({
       data-key={displayText(row.key)}
     >
       <span class="mono name" style={indent} title={displayText(row.key)}>
-        {lastPart(row.key)}
+        {labelOf(row.key, row.depth)}
       </span>
-      <span class="mono dim">{preview?.revision === row.item.mod_revision ? preview.text : "…"}</span>
-      <span class="num revision">{integer(row.item.mod_revision)}</span>
       <span class="lease small">{isNew ? <b>changed</b> : leaseText(row.item.lease, now)}</span>
+      <span class="num revision">{integer(row.item.mod_revision)}</span>
     </div>
   );
 }
 
-/** The last segment of a key or folder, including a trailing slash. */
-function lastPart(key: Bytes): string {
-  const part = key.slice(key.slice(0, -1).lastIndexOf("/") + 1);
+function tallyText({ count, hasMore }: Tally): string {
+  return hasMore ? `${integer(count)}+ keys` : plural(count, "key");
+}
+
+/** The last segment of a key or folder, including a trailing slash. The top level has no parent row, so it is in full. */
+function labelOf(key: Bytes, depth: number): string {
+  const part = depth === 0 ? key : key.slice(key.slice(0, -1).lastIndexOf("/") + 1);
   return displayText(part);
 }
 

@@ -4,9 +4,9 @@ import type { NodeReply, Sample } from "./shapes.ts";
 export interface Load {
   /** Revisions per second; null if unknown. */
   readonly puts: number | null;
-  /** Keys and ranges read per second. */
+  /** Keys and ranges read per second, without those of the page. */
   readonly gets: number | null;
-  /** The median and, in `slow`, the 99th percentile of commit latency in milliseconds; null without commits. */
+  /** The median and, in `slow`, the 99th percentile of commit latency in milliseconds; null without puts. */
   readonly median: number | null;
   readonly slow: number | null;
 }
@@ -25,23 +25,21 @@ export function loadBetween(before: Sample, now: Sample): Load {
     )
     .sort((a, b) => b.to - a.to);
   const leader = pairs.find(({ to }) => to.role === "leader");
-  const commits = leader === undefined ? [] : difference(leader.from.load?.commits, leader.to.load?.commits);
+  // Entries such as lease renewals have a commit latency too, but create no revision.
+  const hasPuts = leader !== undefined && leader.to.revision !== leader.from.revision;
+  const commits = hasPuts ? difference(leader.from.load?.commits, leader.to.load?.commits) : [];
   return {
     puts: furthest === undefined ? null : perSecond(furthest.to - furthest.from, furthest.ms),
-    gets:
-      pairs.length === 0
-        ? null
-        : Math.max(0, getsOf(pairs) - perSecond(now.ownReads - before.ownReads, now.at - before.at)),
+    gets: pairs.length === 0 ? null : getsOf(pairs, now.ownReads.max - before.ownReads.min),
     median: percentile(commits, 0.5),
     slow: percentile(commits, 0.99),
   };
 }
 
-function getsOf(pairs: readonly Pair[]): number {
-  return pairs.reduce(
-    (sum, { from, to, ms }) => sum + perSecond((to.load?.reads ?? 0) - (from.load?.reads ?? 0), ms),
-    0,
-  );
+/** Subtracts counts instead of rates, because the clocks of the nodes and of the browser would leave a remainder. */
+function getsOf(pairs: readonly Pair[], ownReadsMax: number): number {
+  const reads = pairs.reduce((sum, { from, to }) => sum + (to.load?.reads ?? 0) - (from.load?.reads ?? 0), 0);
+  return perSecond(reads - ownReadsMax, Math.max(...pairs.map(({ ms }) => ms)));
 }
 
 type Status = NonNullable<NodeReply["status"]>;

@@ -1,7 +1,7 @@
 /** The locks of the space, with their holders and waiters. */
 import { effect, signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useEffect } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 import {
   describeEntry,
   type LockEntry,
@@ -11,7 +11,8 @@ import {
 } from "../../client/leases/lock_entries.ts";
 import { prefixEnd } from "./bytes.ts";
 import { CommandLine } from "./command_line.tsx";
-import { permissions, readableKeys } from "./key_state.ts";
+import { named } from "./hosts.ts";
+import { permissions, readableKeys, resetKeys } from "./key_state.ts";
 import { space } from "./location.ts";
 import { isBusy, isHidden, latest, staleness } from "./state.ts";
 import * as texts from "./texts.ts";
@@ -33,7 +34,7 @@ const listing = signal<Listing | null>(null);
 const failure = signal<string | null>(null);
 
 export function LocksPanel(): JSX.Element {
-  useEffect(watchLocks, []);
+  useLayoutEffect(watchLocks, []);
   const current = listing.value?.space === space.value ? listing.value : null;
   const locks = current?.locks ?? [];
   const count = locks.length === 0 ? "none held" : `${texts.integer(locks.length)} held`;
@@ -47,7 +48,7 @@ export function LocksPanel(): JSX.Element {
         <span class="grow" />
         <CommandLine text={`proa locks${texts.spaceFlag(space.value)}`} />
       </div>
-      {staleness.value !== null && <p class="small warning inset">Locks may be stale: {staleness.value}.</p>}
+      {staleness.value !== null && <p class="small warning inset">Locks may be stale: {named(staleness.value)}.</p>}
       {staleness.value === null && failure.value !== null && <p class="small error inset">{failure.value}</p>}
       {current?.more === true && <p class="small warning inset">There are more locks than this panel lists.</p>}
       {locks.length > 0 && (
@@ -106,6 +107,7 @@ function watchLocks(): () => void {
   return () => {
     stop();
     listing.value = null; // another user may sign in
+    resetKeys();
   };
 }
 

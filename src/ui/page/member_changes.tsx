@@ -1,16 +1,18 @@
 /** Membership changes. The leader previews each change in a dry run. A cluster with its own CA grows by join tokens. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
+import { useEffect } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import * as api from "./api.ts";
 import type { ClusterView, NodeView } from "./cluster_view.ts";
 import { CommandLine } from "./command_line.tsx";
 import { diagnosis } from "./diagnosis.ts";
+import { hostOf } from "./hosts.ts";
 import { session } from "./session.ts";
 import { knownServices } from "./state.ts";
-import { list, moment } from "./texts.ts";
-import { fieldOf, submitTo, useFormFocus } from "./form.tsx";
+import { duration, list, moment } from "./texts.ts";
+import { ErrorNotice, fieldOf, submitTo, useFormFocus } from "./form.tsx";
 
 interface Plan {
   readonly change: Json<"memberChange">;
@@ -37,10 +39,6 @@ export function AddButton({ cluster }: { readonly cluster: ClusterView }): JSX.E
   const toggle = (): void => {
     isAdding.value = !isAdding.value;
     plan.value = joinToken.value = null;
-    if (isAdding.value && isManaged())
-      void api
-        .call("POST /v1/join/tokens", { body: { ttl_ms: joinTokenTtlMs } })
-        .then((response) => (joinToken.value = response));
   };
   return (
     <button
@@ -61,6 +59,7 @@ export function MemberActions({ node: { id, isVoter } }: { readonly node: NodeVi
         <button
           type="button"
           class="chip"
+          aria-label={`Promote ${hostOf(id)}`}
           disabled={isBusy.value}
           onClick={() => void previewChange({ promote: id }, `promote ${id}`)}
         >
@@ -70,6 +69,7 @@ export function MemberActions({ node: { id, isVoter } }: { readonly node: NodeVi
       <button
         type="button"
         class="chip"
+        aria-label={`Remove ${hostOf(id)}`}
         disabled={isBusy.value}
         onClick={() => void previewChange({ remove: id }, `remove ${id}`)}
       >
@@ -82,10 +82,18 @@ export function MemberActions({ node: { id, isVoter } }: { readonly node: NodeVi
 /** The form, the preview or the next step of the change that is in progress. */
 export function MemberChange({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const taken = cluster.nodes.flatMap(({ id, status }) => [id, ...(status?.members.retired ?? [])]);
+  useEffect(() => () => void (plan.value = null), []); // a preview would be outdated when the user returns
+  const token = joinToken.value;
   return (
     <>
       {isAdding.value &&
-        (isManaged() || joinToken.value !== null ? <JoinCommand cluster={cluster} /> : <AddForm taken={taken} />)}
+        (token?.ok === true ? (
+          <JoinCommand cluster={cluster} joinToken={token.value} />
+        ) : isManaged() ? (
+          <TokenOffer />
+        ) : (
+          <AddForm taken={taken} />
+        ))}
       {plan.value !== null && <PlanNotice key={plan.value.command} plan={plan.value} />}
       {nextStep.value !== null && (
         <p class="row small inset">
@@ -101,12 +109,39 @@ function isManaged(): boolean {
   return diagnosis.value?.examination.isManaged === true;
 }
 
-function JoinCommand({ cluster: { nodes, leader } }: { readonly cluster: ClusterView }): JSX.Element {
-  const response = joinToken.value;
-  const ref = useFormFocus<HTMLDivElement>(response?.ok === true);
-  if (response === null) return <p class="plan small dim">Creating a join token…</p>;
-  if (!response.ok) return <p class="plan small error">{api.failureText(response)}</p>;
-  const { token, id, expires_at: expiresAt } = response.value;
+/** Explains what a join token permits before the user creates one. */
+function TokenOffer(): JSX.Element {
+  const ref = useFormFocus<HTMLDivElement>(); // not on the button, which a repeated Enter would press
+  const create = async (): Promise<void> => {
+    const user = session.value;
+    isBusy.value = true;
+    const response = await api.call("POST /v1/join/tokens", { body: { ttl_ms: joinTokenTtlMs } });
+    isBusy.value = false;
+    if (user === session.value) joinToken.value = response;
+  };
+  return (
+    <div ref={ref} tabIndex={-1} class="plan" role="group" aria-label="New join token">
+      <p>
+        A new host needs a join token. For {duration(joinTokenTtlMs)}, any host with the token can join, and so gains
+        full access to the cluster.
+      </p>
+      <div class="row">
+        <button type="button" class="main" disabled={isBusy.value} onClick={() => void create()}>
+          Create a join token
+        </button>
+        <button type="button" onClick={() => (isAdding.value = false)}>
+          Cancel
+        </button>
+      </div>
+      <ErrorNotice text={joinToken.value?.ok === false ? api.failureText(joinToken.value) : null} />
+    </div>
+  );
+}
+
+function JoinCommand(props: { readonly cluster: ClusterView; readonly joinToken: Json<"newJoinToken"> }): JSX.Element {
+  const ref = useFormFocus<HTMLDivElement>();
+  const { nodes, leader } = props.cluster;
+  const { token, id, expires_at: expiresAt } = props.joinToken;
   const endpoint = (nodes.find((node) => node.id === leader) ?? nodes[0])?.service ?? "HOST";
   return (
     <div ref={ref} tabIndex={-1} class="plan">
@@ -116,8 +151,8 @@ function JoinCommand({ cluster: { nodes, leader } }: { readonly cluster: Cluster
       />
       <p class="row small dim">
         <span>
-          Until {moment(Date.parse(expiresAt ?? ""))}, any host with this token can join and read all data. Revoke it
-          earlier with
+          Until {moment(Date.parse(expiresAt ?? ""))}, any host with this token can join and gain full access. Revoke
+          the token earlier with
         </span>
         <CommandLine text={`proa token revoke ${id}`} />
       </p>
@@ -125,7 +160,7 @@ function JoinCommand({ cluster: { nodes, leader } }: { readonly cluster: Cluster
   );
 }
 
-const send = (body: Json<"memberChange">) => api.call("POST /v1/members", { body }, { timeoutMs: 10_000 });
+const send = (body: Json<"memberChange">) => api.call("POST /v1/members", { body }, { timeoutMs: 10_000, reads: 1 });
 
 async function previewChange(change: Json<"memberChange">, words: string): Promise<void> {
   isBusy.value = true;
@@ -155,18 +190,29 @@ async function applyChange({ change }: Plan): Promise<void> {
 }
 
 function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
-  const { outcome, command } = shown;
-  const ref = useFormFocus<HTMLDivElement>(); // not on Apply, which a repeated Enter would press
+  const { change, outcome, command } = shown;
+  const ref = useFormFocus<HTMLDivElement>(); // not on the button, which a repeated Enter would press
   return (
     <div ref={ref} tabIndex={-1} class="plan" role="status" aria-label="Planned change">
+      {"remove" in change && outcome.ok && (
+        <p>
+          <b>Remove {hostOf(change.remove)} from the cluster?</b> The removal is permanent: the id {change.remove} is
+          never reused, and the host can return only as a new node with an empty data directory.
+        </p>
+      )}
       <p class="row small">
         <CommandLine text={command} />
         {outcome.ok ? <span>{effectText(outcome.value)}</span> : <span class="error">{api.failureText(outcome)}</span>}
       </p>
       <div class="row">
         {outcome.ok && (
-          <button type="button" class="main" disabled={isBusy.value} onClick={() => void applyChange(shown)}>
-            {isBusy.value ? "Applying…" : "Apply"}
+          <button
+            type="button"
+            class={"remove" in change ? "danger" : "main"}
+            disabled={isBusy.value}
+            onClick={() => void applyChange(shown)}
+          >
+            {isBusy.value ? "Applying…" : actionText(change)}
           </button>
         )}
         <button
@@ -182,12 +228,19 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
   );
 }
 
+function actionText(change: Json<"memberChange">): string {
+  if ("remove" in change) return `Remove ${hostOf(change.remove)} permanently`;
+  if ("promote" in change) return `Promote ${hostOf(change.promote)} to voter`;
+  return "Add the node";
+}
+
 function effectText({ before, after }: Json<"memberChangeResult">): string {
+  const hosts = (ids: readonly number[]): string => list(ids.map(hostOf));
   const quorum = (voters: readonly number[]): string =>
     `${Math.floor(voters.length / 2) + 1} of ${voters.length} voters form a quorum`;
   if (before.voters.join() === after.voters.join())
-    return `Learners will be ${list(after.learners)}. Voters stay ${list(after.voters)}.`;
-  return `Voters will be ${list(after.voters)} instead of ${list(before.voters)}: ${quorum(after.voters)}.`;
+    return `Learners will be ${hosts(after.learners)}. Voters stay ${hosts(after.voters)}.`;
+  return `Voters will be ${hosts(after.voters)}: ${quorum(after.voters)}.`;
 }
 
 function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element {

@@ -1,14 +1,18 @@
 /** A row for each node: its numbers, and its log on a scale that all rows share, so that the commit line runs through them. */
 import type { JSX } from "preact";
 import type { ClusterView, NodeView } from "./cluster_view.ts";
+import { hostOf, named } from "./hosts.ts";
 import { LogBar, type LogWindow, logWindow } from "./log_bar.tsx";
 import { selected } from "./state.ts";
 import { duration, integer } from "./texts.ts";
 
+/** From this index on, the numbers of a node no longer fit beside its log, so its row becomes a card. */
+const cardsIndexMin = 1_000_000;
+
 export function NodeTable({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const window = logWindow(cluster);
   return (
-    <div class={cluster.nodes.length > 5 ? "nodes crowd" : "nodes"}>
+    <div class={`nodes ${cluster.nodes.length > 5 ? "crowd" : ""} ${window.last >= cardsIndexMin ? "cards" : ""}`}>
       <table>
         <thead>
           <tr>
@@ -18,9 +22,7 @@ export function NodeTable({ cluster }: { readonly cluster: ClusterView }): JSX.E
             <th class="num" title="Round-trip time of the leader's heartbeats">
               RTT
             </th>
-            <th>
-              Log, {integer(window.first)} to {integer(window.last)}
-            </th>
+            <th>Log</th>
             <th class="num">Commit</th>
             <th class="num">Applied</th>
             <th class="num">Match</th>
@@ -33,7 +35,7 @@ export function NodeTable({ cluster }: { readonly cluster: ClusterView }): JSX.E
           ))}
         </tbody>
       </table>
-      <Legend />
+      <Legend window={window} />
     </div>
   );
 }
@@ -60,7 +62,9 @@ function Row({ node, window }: { readonly node: NodeView; readonly window: LogWi
           >
             <Badge id={id} state={state} />
             <span class="sr">Node {id}, </span>
-            <span class={`role ${state}`}>{label}</span>
+            <span>
+              <span class={`role ${state}`}>{label}</span> <span class="small dim host">{hostOf(id)}</span>
+            </span>
           </button>
         </td>
         <Cell label="term" value={integer(status?.term)} />
@@ -76,7 +80,7 @@ function Row({ node, window }: { readonly node: NodeView; readonly window: LogWi
       </tr>
       {note !== null && (
         <tr class={`note ${state}`}>
-          <td colSpan={9}>{note}</td>
+          <td colSpan={9}>{named(note)}</td>
         </tr>
       )}
     </>
@@ -105,9 +109,12 @@ export function Badge({ id, state }: { readonly id: number | string; readonly st
   );
 }
 
-function Legend(): JSX.Element {
+function Legend({ window }: { readonly window: LogWindow }): JSX.Element {
   return (
     <p class="legend">
+      <span>
+        Entries {integer(window.first)} to {integer(window.last)}
+      </span>
       <span>
         <i class="snapshot" /> snapshot
       </span>

@@ -25,8 +25,8 @@ export interface Sample {
   /** The node that was polled. */
   readonly asked: number;
   readonly nodes: readonly NodeReply[];
-  /** Keys and ranges that the page itself had read. */
-  readonly ownReads: number;
+  /** The bounds of the number of reads that the page itself had caused when the nodes reported their counters. */
+  readonly ownReads: { readonly min: number; readonly max: number };
   /** Null if the page cannot run demo commands. */
   readonly demo: DemoState | null;
 }

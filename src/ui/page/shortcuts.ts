@@ -1,9 +1,10 @@
 /**
- * Single-key shortcuts: 1 to 9 select a node, P pauses, / finds a key. They can be disabled, for speech input or
- * against accidental key presses.
+ * Single-key shortcuts: / finds a key, and in the Raft view 1 to 9 select a node and P pauses. They can be disabled, for
+ * speech input or against accidental key presses.
  */
 import { signal } from "@preact/signals";
-import { selected, togglePause, view } from "./state.ts";
+import { navigate } from "./location.ts";
+import { currentView, selected, togglePause, view } from "./state.ts";
 
 const storageKey = "proa.shortcuts";
 
@@ -22,15 +23,18 @@ export function listenToKeys(): void {
   document.addEventListener("keydown", (event) => {
     const { target, key, ctrlKey, metaKey, altKey } = event;
     const isTyping =
-      target instanceof Element && target.matches("input:not([type=checkbox]):not([type=range]),select,.editor");
+      target instanceof Element &&
+      target.matches("input:not([type=checkbox]):not([type=range]),textarea,select,.editor");
     if (!shortcutsAreOn.value || isTyping || ctrlKey || metaKey || altKey) return;
+    if (key === "/") {
+      event.preventDefault();
+      navigate({ view: "keys" });
+      queueMicrotask(() => document.getElementById("find")?.focus()); // after the view has been rendered
+    }
+    if (currentView.value !== "raft") return;
     const node = view.value?.nodes.find(({ id }) => String(id) === key);
     if (node !== undefined) selected.value = { node: node.id };
     else if (key.toLowerCase() === "p") togglePause();
-    else if (key === "/") {
-      document.getElementById("find")?.focus();
-      event.preventDefault();
-    }
   });
 }
 

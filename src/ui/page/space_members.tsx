@@ -2,6 +2,7 @@
 import type { JSX } from "preact";
 import type { ClusterView } from "./cluster_view.ts";
 import { CommandLine } from "./command_line.tsx";
+import { hostOf } from "./hosts.ts";
 import { Badge } from "./node_table.tsx";
 
 export function SpaceMembers({
@@ -18,11 +19,11 @@ export function SpaceMembers({
         </span>
       </div>
       <ul class="members">
-        {nodes.map(({ id, state, isVoter, service }) => (
+        {nodes.map(({ id, state, isVoter }) => (
           <li key={id}>
             <Badge id={id} state={state} />
             <span>{isVoter ? "voter" : "learner"}</span>
-            <span class="mono dim">{service}</span>
+            <b>{hostOf(id)}</b>
           </li>
         ))}
       </ul>

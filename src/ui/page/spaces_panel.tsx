@@ -3,6 +3,7 @@ import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { Space } from "./shapes.ts";
 import { CommandLine } from "./command_line.tsx";
+import { hostOf } from "./hosts.ts";
 import { defaultSpace, enterSpace, space } from "./location.ts";
 import { Cell } from "./node_table.tsx";
 import { spaces, withoutStatus } from "./spaces.ts";
@@ -103,7 +104,7 @@ function Row({ entry }: { readonly entry: Space }): JSX.Element {
           {name}
         </button>
       </td>
-      <Cell label="leader" value={leader === null ? "–" : `Node ${leader}`} />
+      <Cell label="leader" value={leader === null ? "–" : hostOf(leader)} />
       <Cell label="keys" value={integer(keys)} />
       <Cell label="size" value={size === null ? "–" : sizeText(size)} />
       <Cell

@@ -8,6 +8,7 @@ import { loadBetween } from "./load.ts";
 import { isSignInNeeded } from "./session.ts";
 import type { DemoState, Sample, TimelineEvent } from "./shapes.ts";
 import { space, viewInUrl } from "./location.ts";
+import { ownReads } from "./own_reads.ts";
 import type { ViewName } from "./place.ts";
 
 /** The poll interval. A hidden page polls slowly, only to update the status in its title. Milliseconds. */
@@ -50,6 +51,9 @@ export const isDemo = computed(() => demoAccess.value === "open" || demoAccess.v
 /** The visible view. A demo teaches Raft, and the operator of any other cluster first needs its hosts. */
 export const currentView = computed<ViewName>(() => viewInUrl.value ?? (isDemo.value ? "raft" : "overview"));
 
+/** Whether the visible view follows the events of the nodes. */
+export const followsEvents = computed(() => currentView.value === "raft" || currentView.value === "overview");
+
 /** A node, or a link as two of them. */
 export type Selection = { readonly node: number } | { readonly link: readonly [number, number] } | null;
 export const selected = signal<Selection>(null);
@@ -90,6 +94,7 @@ export function sampleAt(at: number): Sample | undefined {
 
 /** Since when the other nodes had not heard from node `id` at the time `at`; null if no event tells. */
 function silentSince(id: number, at: number): number | null {
+  if (!followsEvents.value) return null; // the node may have returned and failed again
   const isOutage = ({ kind, node, from, to }: Span): boolean => kind === "down" && node === id && from <= at && at < to;
   return spans.value.find(isOutage)?.from ?? null;
 }
@@ -104,6 +109,8 @@ export async function watchCluster(): Promise<never> {
     if (!document.hidden) pollNow();
   });
   space.subscribe(() => pollNow());
+  // Only the Raft view can pause, and no other view could resume.
+  currentView.subscribe(() => (displayedTime.value = pausedEnd.value = null));
   gatewayRejection.subscribe((reason) => {
     if (reason === null) pollNow();
   });
@@ -133,6 +140,7 @@ export function isBusy(): boolean {
 async function poll(): Promise<void> {
   if (isSignInNeeded.value || (gatewayRejection.value !== null && isHidden.value)) return;
   const { value: asked } = space;
+  const { min } = ownReads();
   const [response, demo] = await Promise.all([api.getNodes(), pollDemo()]);
   if (asked !== space.value) return poll();
   spaceError.value = !response.ok && response.code === "NO_SPACE" ? response.message : null;
@@ -151,7 +159,7 @@ async function poll(): Promise<void> {
     return;
   }
   disconnectedSince.value = gatewayRejection.value = null;
-  const sample = { at: Date.now(), space: asked, ...response.value, demo, ownReads: api.ownReads };
+  const sample = { at: Date.now(), space: asked, ...response.value, demo, ownReads: { min, max: ownReads().max } };
   if (latest.value !== null && latest.value.space !== asked) clearSamples();
   samples.push(sample);
   while ((samples[0]?.at ?? sample.at) < sample.at - retentionMs) samples.shift();

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { momentForms } from "../../lib/moment.ts";
 import { featureLevels } from "../../wire/level.ts";
 import { diagnosis } from "./diagnosis.ts";
+import { hostOf } from "./hosts.ts";
 import { navigate, pastTime, pastTimeError, timestampOf } from "./location.ts";
 import { latest } from "./state.ts";
 import { dateTime } from "./texts.ts";
@@ -47,7 +48,7 @@ export function PastNotice(): JSX.Element | null {
     <p class="row past">
       <span>
         {isTooOld
-          ? `Node ${sample?.asked} runs version ${status?.version}, which cannot read by time.`
+          ? `${hostOf(sample?.asked ?? 0)} runs version ${status?.version}, which cannot read by time.`
           : (pastTimeError.value ?? `Read-only: the keys as they were at ${shownTime()}.`)}
       </span>
       <button type="button" class="chip" onClick={() => navigate({ at: null })}>

@@ -3,6 +3,7 @@ import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { wantsSteps } from "./events.ts";
+import { hostOf, named } from "./hosts.ts";
 import { Badge } from "./node_table.tsx";
 import {
   seekTo,
@@ -89,7 +90,7 @@ function Lanes(): JSX.Element {
       <div class={nodes.length > 5 ? "lanes many" : "lanes"}>
         {nodes.map(({ id }) => (
           <div key={id} class="lane">
-            <b>{id}</b>
+            <b title={hostOf(id)}>{id}</b>
             {shown
               .filter(({ node }) => node === id)
               .map((span) => (
@@ -199,8 +200,8 @@ function Entry({ event, mark }: { readonly event: TimelineEvent; readonly mark: 
       </time>
       <Badge id={node ?? "!"} state={node === null ? "you" : isLeaderEvent ? "leader" : "follower"} />
       <span>
-        <span class="sr">{node === null ? "" : `Node ${node} `}</span>
-        {text}
+        {node !== null && <span class="subject">{named(`Node ${node}`)} </span>}
+        {node === null ? text : named(text)}
       </span>
     </li>
   );
