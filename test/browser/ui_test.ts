@@ -1,9 +1,13 @@
 /** The dashboard in a real browser, on a demo of real processes. */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
+import { hostname } from "node:os";
 import type { Page } from "playwright-core";
-import { connect } from "../../src/mod.ts";
-import { browserIsMissing, expectAccessible, withPage } from "./browser.ts";
+import { browserIsMissing, expectAccessible, expectPresentable, withPage } from "./browser.ts";
+import { button, focusFollowsForms, openView, showValue } from "./controls.ts";
+import { keysAreEdited, largeFolderIsCounted, valuesAreHidden } from "./keys_steps.ts";
+import { longNumbersFit } from "./long_numbers.ts";
+import { idleClusterShowsNoLoad, overviewNamesHosts, viewsHaveAddresses } from "./overview_steps.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { until } from "../helpers/until.ts";
@@ -18,15 +22,18 @@ test.skipIf(browserIsMissing !== null)(name, async () => {
     const { url } = await demo.json("ui --print");
     await withPage(String(url), async (page) => {
       await page.getByRole("heading", { name: "Healthy" }).waitFor();
+      await viewsHaveAddresses(page);
+      await idleClusterShowsNoLoad(page);
+      await openView(page, "Keys");
       await focusFollowsForms(page, [["Put a key", "key", "Cancel"]]); // the form of an empty store is already shown
-      await putsAppear(page, demo);
-      await focusFollowsForms(page, [
-        ["Edit", "Value", "Cancel"],
-        ["Put a key", "key", "Cancel"],
-        ["Add a node", "id", "Add a node"],
-        ["Remove", "Planned change", "Cancel"],
-      ]);
-      await lateLeaseShowsItsTime(page, new URL(String(url)).origin);
+      await valuesAreHidden(page, demo);
+      await keysAreEdited(page, demo);
+      await largeFolderIsCounted(page);
+      await demo.proa("space create team-a --voters 1,2 --quota 1MiB");
+      await demo.proa("kv put --space team-a from/shell other");
+      await longNumbersFit(page);
+      await page.goto(String(url).replace("#", "?view=overview#"));
+      await overviewNamesHosts(page, demo);
       await spacesAreEntered(page, demo);
       await linksAreCutAndHealed(page, demo);
       await leadersFollowEachOther(page, demo);
@@ -41,7 +48,7 @@ test.skipIf(browserIsMissing !== null)(
     const onLaptop = "env XDG_CONFIG_HOME=$HOME/laptop proa";
     const renew = (): Promise<string> => host.ok(`proa context export | ${onLaptop} context import - --replace`);
     await renew();
-    await host.ok("head -c 102400 /dev/zero | proa put large -");
+    await host.ok("head -c 102400 /dev/zero | proa put large - && proa put brief 1 --ttl 2s");
     const ui = spawn("sh", ["-c", `exec ${onLaptop} ui --port 0 --print`], host.options);
     let terminal = "";
     ui.stderr.on("data", (text) => (terminal += String(text)));
@@ -55,8 +62,20 @@ test.skipIf(browserIsMissing !== null)(
       for (const part of ["cache", "segments"]) await page.getByText(`${part} 100 KiB`).waitFor();
       await host.ok(`proa put /proa/lock/job/1 '{"host":"h","pid":42}'`);
       await page.locator('[data-lock="job"]').waitFor();
+      const tokens = await host.ok("proa token ls --json");
       await page.getByRole("button", { name: "Add a node" }).click();
+      await page.locator(".plan:focus", { hasText: "gains full access" }).waitFor();
+      await expectAccessible(page);
+      expect(await host.ok("proa token ls --json")).toBe(tokens);
+      await button(page, "Create a join token").click();
       await page.locator(".plan:focus", { hasText: "PROA_JOIN_TOKEN=" }).waitFor();
+      await openView(page, "Raft");
+      await page.getByRole("log").getByText(`is elected leader of term 1 with 1 of 1 votes (${hostname()})`).waitFor();
+      await openView(page, "Keys");
+      await page.locator('[data-key="large"]').click();
+      await page.locator(".history li", { hasText: "created by root" }).waitFor();
+      await page.goto(new URL("?key=brief", page.url()).href);
+      await page.locator(".history li", { hasText: "deleted when its lease expired" }).waitFor();
       await page.getByLabel("At", { exact: true }).fill("1s");
       await page.keyboard.press("Enter");
       await page.getByRole("button", { name: "Show the current keys" }).waitFor();
@@ -116,77 +135,31 @@ test("a node with --no-ui serves no page", async () => {
   }
 });
 
-/** Those of others as they come, and all of them as text. */
-async function putsAppear(page: Page, demo: LocalDemo): Promise<void> {
-  await demo.proa("kv put from/shell 1");
-  await page.locator('[data-key="from/shell"]').click();
-  await page.locator("pre", { hasText: "1" }).waitFor();
-
-  const markup = "<img src=x onerror=document.title='run'>";
-  await page.getByRole("button", { name: "Put a key" }).click();
-  await page.getByLabel("Key", { exact: true }).fill(markup);
-  await page.getByRole("textbox", { name: "Value" }).fill("<b>bold</b>");
-  await page.getByRole("button", { name: "Put", exact: true }).click();
-  await page.locator("pre", { hasText: "<b>bold</b>" }).waitFor();
-  expect(await page.locator("h3", { hasText: markup }).count()).toBe(1);
-  expect(await page.locator("img, pre b").count()).toBe(0);
-  expect(await page.title()).not.toBe("run");
-
-  // An edit of what has changed meanwhile is refused.
-  await page.locator('[data-key="from/shell"]').click();
-  await page.getByRole("button", { name: "Edit" }).click();
-  await page.getByRole("textbox", { name: "Value" }).fill("mine");
-  await demo.proa("kv put from/shell theirs");
-  await page.getByRole("button", { name: "Save" }).click();
-  await page.getByText("Nothing was changed").waitFor();
-  await expectAccessible(page);
-  expect((await demo.proa("kv get from/shell")).stdout).toBe("theirs");
-  await page.getByRole("button", { name: "Cancel" }).click();
-}
-
-/** The button `opener` moves the focus to `field`, and gets it back after a click on `closer`. */
-async function focusFollowsForms(page: Page, forms: readonly (readonly [string, string, string])[]): Promise<void> {
-  const button = (name: string) => page.getByRole("button", { name, exact: true }).first();
-  for (const [opener, field, closer] of forms) {
-    await button(opener).press("Enter");
-    await page.locator(`[name="${field}"]:focus, [aria-label="${field}"]:focus`).waitFor();
-    await expectAccessible(page);
-    await button(closer).press("Enter");
-    await button(opener).and(page.locator(":focus")).waitFor();
-  }
-}
-
-/** The first page of leases does not hold the lease of the key. */
-async function lateLeaseShowsItsTime(page: Page, endpoint: string): Promise<void> {
-  using client = connect({ endpoints: [endpoint], timeoutMs: 30_000 });
-  await Promise.all(Array.from({ length: 2000 }, (_, at) => client.put(`filler/${at}`, "", { ttlMs: 3_600_000 })));
-  await client.put("late", "", { ttlMs: 3_600_000 });
-  await page.reload(); // a key that changes on an open page is marked instead
-  await page.locator('[data-key="late"]', { hasText: / left/ }).waitFor();
-  await client.deleteRange({ prefix: "filler/" });
-}
-
 /** The whole page is about the space in its address, whose keys are changed there. */
 async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
-  await demo.proa("space create team-a --voters 1,2 --quota 1MiB");
-  await demo.proa("kv put --space team-a from/shell other");
   const row = page.locator('[data-space="team-a"]');
   await row.getByText("1 MiB, 0 % used").waitFor();
   await row.getByRole("button").click();
-  await page.locator('[data-row="3"]').waitFor({ state: "detached" });
+  await page.getByRole("heading", { name: "Members of team-a" }).waitFor();
   await page.reload();
-  expect(new URL(page.url()).search).toBe("?space=team-a");
+  expect(new URL(page.url()).search).toBe("?view=overview&space=team-a");
   await page.getByText("2 of 2 voters active").waitFor();
   await page.getByRole("heading", { name: "Space team-a: Healthy" }).waitFor();
-  expect(await page.locator("tr[data-row]").count()).toBe(2);
   const hosts = page.getByRole("region", { name: "Hosts" });
   await hosts.getByText("a quorum is 2").waitFor();
   expect(await hosts.locator(".head").textContent()).toContain("Space default: 3 voters");
   expect(await hosts.locator("th").allTextContents()).toContain("Role in default");
-  await page.getByRole("log").getByText("is elected leader").first().waitFor();
-  await page.locator('[data-key="from/shell"]').click();
-  await page.locator("pre", { hasText: "other" }).waitFor();
   await expectAccessible(page);
+  await openView(page, "Raft");
+  await page
+    .getByRole("log")
+    .getByText(/^Node \d is elected leader/)
+    .first()
+    .waitFor();
+  expect(await page.locator("tr[data-row]").count()).toBe(2);
+  await openView(page, "Keys");
+  await page.locator('[data-key="from/shell"]').click();
+  await showValue(page, "other");
   await page.getByRole("button", { name: "Edit" }).click();
   await page.getByRole("textbox", { name: "Value" }).fill("changed");
   await page.getByRole("button", { name: "Save" }).click();
@@ -196,14 +169,14 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   await page.getByLabel("Space", { exact: true }).selectOption("default");
   await page.locator("[data-key]", { hasText: "img" }).waitFor();
 
-  const address = page.url();
-  await page.goto(address.replace("#", `?space=${encodeURIComponent("<img src=x>")}#`));
+  const { origin, hash } = new URL(page.url());
+  await page.goto(`${origin}/?space=${encodeURIComponent("<img src=x>")}${hash}`);
   await page.getByRole("alert").getByText('Cannot find the space "<img src=x>"').waitFor();
   expect(await page.locator("img").count()).toBe(0);
   await expectAccessible(page);
   await page.getByRole("button", { name: "Show default" }).click();
   await page.locator('[data-row="3"]').waitFor();
-  expect(page.url()).toBe(address);
+  expect(page.url()).toBe(`${origin}/${hash}`);
 }
 
 async function linksAreCutAndHealed(page: Page, demo: LocalDemo): Promise<void> {
@@ -215,7 +188,7 @@ async function linksAreCutAndHealed(page: Page, demo: LocalDemo): Promise<void> 
   await page.locator(`[data-command="demo partition --add ${a}-${b}"]`).click();
   const there = { state: "attached" } as const; // a level line has no height, so it counts as hidden
   await page.locator(`${link}[data-kind=cut]`).waitFor(there);
-  await expectAccessible(page);
+  await expectPresentable(page, "raft");
   const { faults } = await demo.status();
   expect(faults.map(({ from, to, cut }) => [from, to, cut])).toEqual([
     [a, b, true],
@@ -236,7 +209,11 @@ async function leadersFollowEachOther(page: Page, demo: LocalDemo): Promise<void
   await page.locator(`tr.leader[data-row="${leader}"]`).waitFor();
   process.kill(nodes.find(({ id }) => id === leader)?.pid ?? Number.NaN, "SIGKILL");
   await page.locator(`tr.leader:not([data-row="${leader}"])`).waitFor();
-  expect(await page.locator('[data-space="default"]').innerText()).not.toContain(`Node ${leader}`);
+  await openView(page, "Overview");
+  const lost = nodes.find(({ id }) => id === leader)?.service ?? "";
+  await page.getByRole("banner").getByText(`${lost} is stopped`).waitFor();
+  expect(await page.locator('[data-space="default"]').innerText()).not.toContain(lost);
+  await page.goBack();
   // A page that is opened later shows the same past.
   const address = new URL(page.url());
   address.host = nodes.find(({ id }) => id !== leader)?.service ?? "";

@@ -6,6 +6,7 @@ import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { browserIsMissing, type Page, withPage } from "../browser/browser.ts";
+import { openView, showValue } from "../browser/controls.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
 import { withNginx } from "../e2e/nginx.ts";
 
@@ -38,6 +39,7 @@ test.skipIf(reason !== null)(
               await limitsUser(page, url);
               await cluster.kill(1);
               await page.getByText("Keys and values may be stale: no node responds").waitFor();
+              await openView(page, "Overview");
               await page.getByRole("region", { name: "Puts: –" }).waitFor();
             }),
         );
@@ -62,8 +64,10 @@ async function listsEarlierElections(page: Page, client: Client): Promise<void> 
         .replace(/last=\d+/, "last=1"),
     }),
   );
+  await openView(page, "Raft");
   await page.reload();
   await page.getByRole("log").getByText("elected").first().waitFor();
+  await openView(page, "Keys");
 }
 
 async function keepsBytes(page: Page, client: Client): Promise<void> {
@@ -87,18 +91,23 @@ async function keepsBytes(page: Page, client: Client): Promise<void> {
 /** The key is the only one in the store, first with a large value, and last with a TTL. */
 async function undoesDeletes(page: Page, client: Client): Promise<void> {
   const large = await client.put("app/file", "x".repeat(1_100_000), { large: true });
-  await page.getByText(`only if still at revision ${large.revision}`).waitFor();
-  await click(page, "Delete");
+  await deleteAt(page, large.revision);
   await click(page, "Undo delete");
-  await page.getByText(`only if still at revision ${large.revision + 2}`).waitFor();
+  await page.getByText(`${large.revision + 2}, version 1`).waitFor();
   for (const options of [{}, { ttlMs: 600_000 }]) {
     const { revision } = await client.put("app/file", Uint8Array.of(255, 13), options);
-    await page.getByText(`only if still at revision ${revision}`).waitFor();
-    await click(page, "Delete");
+    await deleteAt(page, revision);
     await click(page, "Undo delete");
     if ("ttlMs" in options) await click(page, "Restore without a lease");
     await until("the key is back", async () => (await client.get("app/file"))?.value.join() === "255,13");
   }
+}
+
+async function deleteAt(page: Page, revision: number): Promise<void> {
+  await page.getByText(`${revision}, version`).waitFor();
+  await click(page, "Delete");
+  await page.getByText(`only if still at revision ${revision}`).waitFor();
+  await click(page, "Delete the key");
 }
 
 async function leavesReleasedLock(page: Page, client: Client): Promise<void> {
@@ -113,7 +122,7 @@ async function followsHiddenKey(page: Page, client: Client): Promise<void> {
   await page.getByRole("treeitem", { name: "app/" }).first().click();
   await page.locator('[data-key="app/file"]').waitFor({ state: "detached" });
   await client.put("app/file", "newer");
-  await page.locator("pre", { hasText: "newer" }).waitFor();
+  await page.locator("pre", { hasText: "newer" }).waitFor(); // an edit has revealed the value
 }
 
 /** Ends on the URL of app/file. */
@@ -121,7 +130,7 @@ async function linksToKeys(page: Page, client: Client): Promise<void> {
   const key = Uint8Array.of(255, 0, 38, 43);
   await client.put(key, '{"port": 1}');
   await page.locator("[data-key]", { hasText: "&+" }).click();
-  expect(new URL(page.url()).search).toBe("?key=%FF%00%26%2B");
+  expect(new URL(page.url()).search).toBe("?view=keys&key=%FF%00%26%2B");
   await page.reload();
   await click(page, "Edit");
   const editor = page.getByRole("textbox", { name: "Value" });
@@ -134,9 +143,9 @@ async function linksToKeys(page: Page, client: Client): Promise<void> {
   await page.locator("pre", { hasText: '{"port": 1}p/1' }).waitFor();
   await click(page, "Edit");
   await page.goBack();
-  await page.locator("pre", { hasText: "newer" }).waitFor();
+  await showValue(page, "newer");
   await page.goForward();
-  await page.locator("pre", { hasText: "port" }).waitFor();
+  await showValue(page, "port");
   await page.goBack();
 }
 
@@ -156,10 +165,10 @@ async function showsThePast(page: Page, client: Client, url: string): Promise<vo
     await page.keyboard.press("Enter");
   };
   await enter(time);
-  expect(new URL(page.url()).search).toBe(`?key=app/file&at=${time}`);
+  expect(new URL(page.url()).search).toBe(`?view=keys&key=app/file&at=${time}`);
   await page.reload();
-  await page.locator('[data-key="app/file"]', { hasText: "newer" }).waitFor();
-  await page.locator("pre", { hasText: "newer" }).waitFor();
+  await page.locator('[data-key="app/file"]').waitFor();
+  await showValue(page, "newer");
   expect(await page.locator('[data-key="later"]').count()).toBe(0);
   expect(await page.getByRole("button", { name: /Edit|Delete|Put a key/, disabled: false }).count()).toBe(0);
   await enter("2999-01-01");
@@ -167,7 +176,7 @@ async function showsThePast(page: Page, client: Client, url: string): Promise<vo
   await enter("10m");
   expect(page.url()).toMatch(/&at=\d{4}-.*Z$/);
   await click(page, "Show the current keys");
-  await page.locator("pre", { hasText: "newest" }).waitFor();
+  await showValue(page, "newest");
   await client.put("app/file", "newer");
 }
 
@@ -190,8 +199,9 @@ async function limitsUser(page: Page, url: string): Promise<void> {
   await page.getByLabel("Name").fill("ada");
   await page.getByLabel("Password").fill("pw");
   await click(page, "Sign in");
-  await page.locator('[data-key="app/file"]', { hasText: "newer" }).waitFor();
-  await page.locator("pre", { hasText: "newer" }).waitFor();
+  await page.locator('[data-key="app/file"]').waitFor();
+  await showValue(page, "newer");
   expect(await page.locator("[data-key]").count()).toBe(1);
+  await page.getByText("1 key that you may read").waitFor();
   expect(await page.getByRole("alert").allInnerTexts()).toEqual([]);
 }

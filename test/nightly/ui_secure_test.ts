@@ -10,6 +10,7 @@ import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 import { browserIsMissing, expectAccessible, type Page, type Route, withPage } from "../browser/browser.ts";
+import { button, openView, showValue } from "../browser/controls.ts";
 import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { Terminal, withDemo } from "../e2e/local_demo.ts";
 
@@ -34,7 +35,7 @@ test.skipIf(reason !== null)(
       await withUi(a, "PROA_PASSWORD=pw proa ui --port 0 --print --user ada", async (url) => {
         await limitsUser(page, url);
         await a.kill();
-        await page.getByText("Connected to node 2").waitFor();
+        await page.getByText(`Connected to ${b.service}`).waitFor();
         await page.locator('[data-check="quorum"]', { hasText: "No quorum" }).waitFor();
         await page.locator('[data-host="1"]', { hasText: "unreachable" }).waitFor();
       });
@@ -81,7 +82,9 @@ async function showsHostsAndLocks(page: Page, host: LocalHost): Promise<void> {
   await page.getByText("Certificate of root").waitFor();
   await page.getByText("Last backup").waitFor();
   await page.locator('[data-check="backups"]', { hasText: "are not encrypted" }).waitFor();
+  await openView(page, "Raft");
   await page.getByRole("log").getByText("elected").first().waitFor();
+  await openView(page, "Overview");
   await host.ok(`proa put /proa/lock/job/7 '{"host":"<b>h</b>","pid":42}' && proa put /proa/lock/job/1 next`);
   await page.locator('[data-lock="job"]', { hasText: /<b>h<\/b> \(pid 42\).*next/ }).waitFor();
 }
@@ -99,6 +102,7 @@ async function repeatsIncompleteExamination(page: Page): Promise<void> {
 
 async function addsNode(page: Page, host: LocalHost): Promise<void> {
   await page.getByRole("button", { name: "Add a node" }).click();
+  await button(page, "Create a join token").click();
   const command = await page.locator("#hosts code", { hasText: "PROA_JOIN_TOKEN=" }).innerText();
   await host.start(`${command} --advertise ${host.at}`, "is a voter");
   await page.locator('[data-host="2"]', { hasText: "follower" }).waitFor();
@@ -116,11 +120,12 @@ async function limitsUser(page: Page, url: string): Promise<void> {
   await page.goto(`${origin}/?key=app/a${hash}`);
   await notSignedIn.waitFor({ state: "detached" });
   await sentBeforeSignIn.continue();
-  await page.getByText("needs the role root, which ada lacks").waitFor();
-  await page.locator("pre", { hasText: "1" }).waitFor();
-  await page.getByText("none held that you may read").waitFor();
+  await showValue(page, "1");
   await page.locator('[data-key="app/a"]').waitFor();
   expect(await page.locator("[data-key]").count()).toBe(1);
+  await openView(page, "Overview");
+  await page.getByText("needs the role root, which ada lacks").waitFor();
+  await page.getByText("none held that you may read").waitFor();
   expect(await page.getByRole("button", { name: /Add a node|Remove/ }).count()).toBe(0);
 }
 

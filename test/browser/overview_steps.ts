@@ -1,0 +1,68 @@
+/** The steps that test the navigation and the overview on a running demo. */
+import { expect } from "bun:test";
+import { connect } from "../../src/mod.ts";
+import type { LocalDemo } from "../e2e/local_demo.ts";
+import { expectPresentable, type Page } from "./browser.ts";
+import { button, focusFollowsForms, openView, requestsDuring } from "./controls.ts";
+
+/** Begins on a demo's address without a view, and ends on the overview. */
+export async function viewsHaveAddresses(page: Page): Promise<void> {
+  const { origin, hash } = new URL(page.url());
+  await page.getByText("Select a node or link to inject faults").waitFor();
+  const links = page.getByRole("navigation").getByRole("link");
+  expect(await links.evaluateAll((all) => all.map((link) => link.getAttribute("href")))).toEqual(
+    ["overview", "keys", "changes", "access", "raft"].map((view) => `${origin}/?view=${view}${hash}`),
+  );
+  await openView(page, "Overview");
+  expect(page.url()).toBe(`${origin}/?view=overview${hash}`);
+  await page.keyboard.press("/");
+  await page.locator("#find:focus").waitFor();
+  await page.goBack();
+  await page.getByRole("region", { name: "Hosts" }).waitFor();
+}
+
+/** The cluster is idle apart from the renewals of a lease, and from the reads that the overview makes when it opens. */
+export async function idleClusterShowsNoLoad(page: Page): Promise<void> {
+  using client = connect({ endpoints: [new URL(page.url()).origin], timeoutMs: 30_000 });
+  const { id } = await client.lease.grant({ ttlMs: 3_600_000 });
+  await page.reload();
+  const shown = new Set<string | null>();
+  const requests = await requestsDuring(page, async () => {
+    while (!(await page.getByText("checked at").isVisible()) || shown.size === 0) await renewUntilPoll();
+    for (let polls = 0; polls < 2; polls++) await renewUntilPoll();
+  });
+  expect([...shown].sort()).toEqual(["Gets: 0 per second", "Median put latency: – no puts", "Puts: 0 per second"]);
+  expect(requests.filter((path) => /committed|\/history|\/leases/.test(path))).toEqual([]);
+
+  async function renewUntilPoll(): Promise<void> {
+    await Promise.all([client.lease.renew(id), page.waitForResponse("**/v1/nodes")]);
+    const labels = await page.locator(".chart").evaluateAll((all) => all.map(({ ariaLabel }) => ariaLabel));
+    if (!labels.some((label) => label?.includes("no data"))) for (const label of labels) shown.add(label);
+  }
+}
+
+/** The nodes of a demo share a machine, so their addresses name them. */
+export async function overviewNamesHosts(page: Page, demo: LocalDemo): Promise<void> {
+  const { nodes, leader } = await demo.status();
+  const hostOf = (wanted: number | null): string => nodes.find(({ id }) => id === wanted)?.service ?? "";
+  await page
+    .getByRole("banner")
+    .getByText(`${hostOf(leader)} is the leader`)
+    .waitFor();
+  await page.getByText(`Connected to ${new URL(page.url()).host}`).waitFor();
+  await page.locator('[data-space="default"]', { hasText: hostOf(leader) }).waitFor();
+  expect(await page.locator("body").innerText()).not.toMatch(/\bnodes? \d/i);
+  expect(await page.getByRole("log").count()).toBe(0);
+
+  await focusFollowsForms(page, [["Add a node", "id", "Add a node"]]);
+  await button(page, `Remove ${hostOf(3)}`).press("Enter");
+  await page
+    .locator(".plan:focus", { hasText: `Remove ${hostOf(3)} from the cluster? The removal is permanent` })
+    .waitFor();
+  await button(page, `Remove ${hostOf(3)} permanently`).waitFor();
+  await expectPresentable(page, "overview");
+  await button(page, "Cancel").press("Enter");
+  await button(page, `Remove ${hostOf(3)}`)
+    .and(page.locator(":focus"))
+    .waitFor();
+}
