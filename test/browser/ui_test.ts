@@ -70,7 +70,10 @@ test.skipIf(browserIsMissing !== null)(
       await button(page, "Create a join token").click();
       await page.locator(".plan:focus", { hasText: "PROA_JOIN_TOKEN=" }).waitFor();
       await openView(page, "Raft");
-      await page.getByRole("log").getByText(`is elected leader of term 1 with 1 of 1 votes (${hostname()})`).waitFor();
+      await page
+        .getByRole("log")
+        .getByText(`${hostname()}: is elected leader of term 1 with 1 of 1 votes (${hostname()})`)
+        .waitFor();
       await openView(page, "Keys");
       await page.locator('[data-key="large"]').click();
       await page.locator(".history li", { hasText: "created by root" }).waitFor();
@@ -153,7 +156,7 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   await openView(page, "Raft");
   await page
     .getByRole("log")
-    .getByText(/^Node \d is elected leader/)
+    .getByText(/^Node \d: is elected leader/)
     .first()
     .waitFor();
   expect(await page.locator("tr[data-row]").count()).toBe(2);

@@ -61,8 +61,8 @@ function contentOf(name: ViewName, cluster: ClusterView): JSX.Element {
       return (
         <>
           <HostsPanel cluster={cluster} />
-          <Charts />
           <FindingsPanel />
+          <Charts />
           <SpacesPanel />
           {cluster.space !== defaultSpace && <SpaceMembers cluster={cluster} />}
           <LocksPanel />

@@ -44,6 +44,7 @@ export function navigate(change: Partial<Place>, { replaces = false } = {}): voi
   const next = changedPlace(place.value, change);
   if (queryOf(next) === queryOf(place.value)) return;
   history[replaces ? "replaceState" : "pushState"](null, "", addressOf(change));
+  if (next.view !== place.value.view) scrollTo(0, 0);
   place.value = next;
 }
 

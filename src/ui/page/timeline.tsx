@@ -200,7 +200,7 @@ function Entry({ event, mark }: { readonly event: TimelineEvent; readonly mark: 
       </time>
       <Badge id={node ?? "!"} state={node === null ? "you" : isLeaderEvent ? "leader" : "follower"} />
       <span>
-        {node !== null && <span class="subject">{named(`Node ${node}`)} </span>}
+        {node !== null && <span class="subject">{named(`Node ${node}`)}: </span>}
         {node === null ? text : named(text)}
       </span>
     </li>
