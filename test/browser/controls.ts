@@ -1,6 +1,6 @@
 /** The controls of the dashboard that the tests of all views use. */
 import type { Locator } from "playwright-core";
-import { expectAccessible, type Page } from "./browser.ts";
+import type { Page } from "./browser.ts";
 
 export function button(page: Page, name: string | RegExp): Locator {
   return page.getByRole("button", { name, exact: true }).first();
@@ -27,7 +27,6 @@ export async function focusFollowsForms(
   for (const [opener, field, closer] of forms) {
     await button(page, opener).press("Enter");
     await page.locator(`[name="${field}"]:focus, [aria-label="${field}"]:focus`).waitFor();
-    await expectAccessible(page);
     await button(page, closer).press("Enter");
     await button(page, opener).and(page.locator(":focus")).waitFor();
   }

@@ -55,6 +55,7 @@ export async function overviewNamesHosts(page: Page, demo: LocalDemo): Promise<v
   expect(await page.getByRole("log").count()).toBe(0);
 
   await focusFollowsForms(page, [["Add a node", "id", "Add a node"]]);
+  await button(page, "Add a node").click(); // the form stays open for axe
   await button(page, `Remove ${hostOf(3)}`).press("Enter");
   await page
     .locator(".plan:focus", { hasText: `Remove ${hostOf(3)} from the cluster? The removal is permanent` })

@@ -26,6 +26,7 @@ test.skipIf(browserIsMissing !== null)(name, async () => {
       await idleClusterShowsNoLoad(page);
       await openView(page, "Keys");
       await focusFollowsForms(page, [["Put a key", "key", "Cancel"]]); // the form of an empty store is already shown
+      await expectAccessible(page);
       await valuesAreHidden(page, demo);
       await keysAreEdited(page, demo);
       await largeFolderIsCounted(page);
