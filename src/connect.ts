@@ -20,6 +20,7 @@ export type {
   LeaseOptions,
   LeaseOptions as Hanging,
   HistoryOptions,
+  RangeHistoryOptions,
   RangeOptions,
   ReadOptions,
   SizeOptions,
@@ -34,6 +35,7 @@ export type { Json as ApiJson } from "./api/types.ts";
 export type { Client } from "./client/client.ts";
 export { KeyValue, type Bytes, type KeyStamps } from "./client/keys/key_value.ts";
 export type { Consistency } from "./client/operation.ts";
+export type { HistoryRevision, RangeHistoryPage } from "./client/keys/history.ts";
 export type { HistoryPage, KeyVersion, RangePage } from "./client/keys/operations.ts";
 export type {
   ClientLeases,

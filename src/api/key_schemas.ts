@@ -20,6 +20,7 @@ export const page = z.object({
   revision: number,
   at_revision: number.optional().describe("with at: the revision that was read; pass it as revision for the next page"),
   at_time: z.string().optional().describe("with at: the second that was read, in RFC 3339"),
+  count: number.optional().describe("with count: the number of keys in the whole range"),
   applied: number,
   kvs: z.array(keyValue),
   more: z.boolean(),
@@ -27,6 +28,8 @@ export const page = z.object({
 });
 
 const time = text.optional().describe("the second of the write, in RFC 3339; absent if unknown");
+const authorText = "the user who wrote it, or lease:expiry if a lease expired";
+const author = text.nullable().describe(`${authorText}; null without users, or before feature level 8`);
 
 export const history = z.object({
   revision: number,
@@ -35,8 +38,8 @@ export const history = z.object({
   ...bytes("key"),
   versions: z.array(
     z.union([
-      z.object({ ...versionFields, ...bytes("value"), time }),
-      z.object({ mod_revision: number, deleted: z.literal(true), time }),
+      z.object({ ...versionFields, ...bytes("value"), time, author }),
+      z.object({ mod_revision: number, deleted: z.literal(true), time, author }),
     ]),
   ),
   more: z.boolean(),
@@ -113,21 +116,28 @@ export const leasesPage = z.object({
 
 const version = z.object({ ...bytes("value"), ...versionFields });
 
+const putEvent = { type: z.literal("put"), ...bytes("key"), ...version.shape, previous: version.optional() };
+const deleteEvent = { type: z.literal("delete"), ...bytes("key"), mod_revision: number, previous: version.optional() };
+
+export const rangeHistory = z.object({
+  revision: number,
+  compacted_revision: number,
+  applied: number,
+  revisions: z.array(
+    z.object({ revision: number, time, author, events: z.array(z.union([z.object(putEvent), z.object(deleteEvent)])) }),
+  ),
+  more: z.boolean().describe("whether older changes may exist; the page can be empty nevertheless"),
+  below: number.optional().describe("the cursor for older changes, with skip"),
+  skip: number.optional().describe("present if the page ends inside a revision"),
+});
+
+const watchAuthor = { author: text.optional().describe(`${authorText}; absent if none, and in the initial state`) };
+
 /** The data of an event of `/v1/watch`. */
 export const watchedRevision = z.object({
   revision: number,
   events: z
-    .array(
-      z.union([
-        z.object({ type: z.literal("put"), ...bytes("key"), ...version.shape, previous: version.optional() }),
-        z.object({
-          type: z.literal("delete"),
-          ...bytes("key"),
-          mod_revision: number,
-          previous: version.optional(),
-        }),
-      ]),
-    )
+    .array(z.union([z.object({ ...putEvent, ...watchAuthor }), z.object({ ...deleteEvent, ...watchAuthor })]))
     .optional()
     .describe("none in an event named progress"),
   initial: z.literal(true).optional().describe("these keys are the initial state at this revision"),

@@ -130,8 +130,16 @@ function parametersIn(location: "query" | "header", parameters: Readonly<Record<
 }
 
 function contentOf(first: Content, second: Content = "none"): Json {
+  if (isSchemaName(first) && isSchemaName(second) && first !== second) {
+    const anyOf = [second, first].map((name) => jsonSchema(schemas[name]));
+    return { content: { "application/json": { schema: { anyOf } } } };
+  }
   const content = { ...mediaTypesOf(first), ...mediaTypesOf(second) };
   return Object.keys(content).length === 0 ? {} : { content };
+}
+
+function isSchemaName(content: Content): content is keyof typeof schemas {
+  return typeof content === "string" && content in schemas;
 }
 
 function mediaTypesOf(content: Content): Json {

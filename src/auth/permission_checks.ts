@@ -97,10 +97,12 @@ export function missingForQuery(query: Query, rights: Rights): MissingPermission
   switch (query.kind) {
     case "get":
     case "history":
+    case "authoredHistory":
       return rights.mayReadKey(query.key) ? null : { kind: "key", access: "read", key: query.key.slice() };
     case "range":
     case "count":
     case "changes":
+    case "rangeHistory":
       return rights.mayRead(query) ? null : { kind: "range", access: "read", range: copyRange(query) };
     case "lease": // its keys are looked at in the answer
     case "leases":

@@ -21,6 +21,15 @@ export type Shape = Readonly<Record<string, FieldType>>;
 
 const call = { timeoutMs: "number", signal: "signal" } as const;
 const read = { ...call, consistency: ["linearizable", "lease", "stale"] } as const;
+const history = {
+  ...read,
+  below: "number",
+  limit: "number",
+  after: "number",
+  since: "checked",
+  at: "checked",
+  author: "string",
+} as const;
 
 /** The options of each kind of call. */
 export const shapes = {
@@ -40,7 +49,8 @@ export const shapes = {
   delete: { ...call, ifRevision: "number" },
   get: { ...read, revision: "number", at: "checked" },
   range: { ...read, revision: "number", at: "checked", limit: "number", keysOnly: "boolean" },
-  history: { ...read, below: "number", limit: "number", times: "boolean" },
+  history: { ...history, times: "boolean" },
+  rangeHistory: { ...history, skip: "number", values: "boolean" },
   watch: {
     ...call,
     from: "number",

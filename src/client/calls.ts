@@ -128,8 +128,24 @@ export interface HistoryOptions extends CallOptions {
   readonly below?: number | undefined;
   /** The maximum number of versions in a page. Default: as many as fit in an 8 MiB response. */
   readonly limit?: number | undefined;
-  /** Adds `timeMs` to each version. */
+  /** Adds `timeMs` and `author` to each version. Each of the filters below does so too. */
   readonly times?: boolean | undefined;
+  /** Only versions that this user wrote. `lease:expiry` selects the deletes of expired leases. */
+  readonly author?: string | undefined;
+  /** Only versions newer than this revision. */
+  readonly after?: number | undefined;
+  /** Omits the versions that were written before this time: a `Date`, a timestamp, or a duration ago such as `10m`. */
+  readonly since?: Date | string | undefined;
+  /** Only versions up to this time. */
+  readonly at?: Date | string | undefined;
+}
+
+/** The options for the history of a range, whose `limit` counts revisions. */
+export interface RangeHistoryOptions extends Omit<HistoryOptions, "times"> {
+  /** From the previous page's `next`. */
+  readonly skip?: number | undefined;
+  /** Includes the values, and the previous versions. */
+  readonly values?: boolean | undefined;
 }
 
 /** What to watch: one key, or a range. */

@@ -12,6 +12,7 @@ import type {
   DeleteResult,
   LeaseOptions,
   HistoryOptions,
+  RangeHistoryOptions,
   RangeOptions,
   ReadOptions,
   SizeOptions,
@@ -27,14 +28,14 @@ import {
   deleteOperation,
   deleteRangeOperation,
   getOperation,
-  historyOperation,
   putOperation,
   rangeOperation,
   type HistoryPage,
   type RangePage,
 } from "./keys/operations.ts";
 import { rangeOf, rangeToDelete, rangeToWatch, type Selection } from "./keys/selection.ts";
-import { historyPageOf, momentOf } from "./keys/times.ts";
+import { type RangeHistoryPage, readHistory } from "./keys/history.ts";
+import { momentOf } from "./keys/times.ts";
 import { txnOperation, type Txn, type TxnOutcome } from "./keys/txn.ts";
 import { ClientLeases } from "./leases/leases.ts";
 import { acquireLock, type Lock, lockKeyPrefix, type LockOptions, tryLock } from "./leases/lock.ts";
@@ -76,7 +77,7 @@ import { type Update, View } from "./views/view.ts";
 import { Admin, runOverHttp } from "./admin.ts";
 import { ClusterChoice } from "./cluster_choice.ts";
 import { HttpClient, type HttpClientOptions } from "./http/client.ts";
-import { keyHistory, revisionAt } from "./http/kv_requests.ts";
+import { revisionAt } from "./http/kv_requests.ts";
 import { type Platform, randomHex } from "../runtime/platform.ts";
 import { HistoryPin } from "./history_pin.ts";
 import { pageSize } from "../lib/simulation.ts";
@@ -221,15 +222,13 @@ export class Client {
   }
 
   /** Reads one page of a key's retained versions, newest first. */
-  async history(key: Bytes, options: HistoryOptions = {}): Promise<HistoryPage> {
-    checkFields(options, shapes.history, "history options");
-    const { consistency = "linearizable", limit } = options;
-    const query = { key: bytesOf(key), below: checkedRevision(options.below), limit: checkedLimit(limit) };
-    const operation = historyOperation(query, consistency);
-    if (options.times !== true) return this.run(operation, options);
-    return this.overHttp(options, async (http) =>
-      historyPageOf(query.key, await keyHistory(http, { ...query, consistency })),
-    );
+  history(key: Bytes, options?: HistoryOptions): Promise<HistoryPage>;
+  /** Reads one page of the changes of a range, newest first and by revision, with their times and authors. */
+  history(selection: WatchSelection, options?: RangeHistoryOptions): Promise<RangeHistoryPage>;
+  history(selected: Bytes | WatchSelection, options = {}): Promise<HistoryPage | RangeHistoryPage> {
+    const { platform } = this.httpOptions;
+    const ports = { run: this.run.bind(this), overHttp: this.overHttp.bind(this), wallTime: () => platform.wallTime() };
+    return readHistory(ports, selected, options);
   }
 
   /** Reads one page of a range, with keys in byte order. */

@@ -128,7 +128,7 @@ export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
       now: ports.now,
       metrics: this.metrics,
       format: machine.format,
-      beforeWrite: (stamp) => machine.beforeWrite?.(stamp),
+      beforeWrite: (request) => machine.beforeWrite?.(request),
     });
     this.reads = new Reads(options.limits, {
       raft: this.raft,

@@ -20,6 +20,8 @@ export interface WriteRequest {
   /** A value for the payload header; 0 by default. Requests with different stamps never share an entry. */
   readonly stamp?: number;
   readonly check?: WriteCheck | null;
+  /** For the machine, which may record it before the commands. Absent if they change nothing that has an author. */
+  readonly author?: string | undefined;
 }
 
 /**

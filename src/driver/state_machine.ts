@@ -3,7 +3,7 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Waiting } from "../lib/waiting.ts";
 import type { Entry, Index, Millis } from "../raft/mod.ts";
 import type { SnapshotReader } from "../storage/snapshots.ts";
-import type { Propose } from "./requests.ts";
+import type { Propose, WriteRequest } from "./requests.ts";
 
 export interface ReplicatedMachine extends MachineHooks {
   readonly format: PayloadFormat;
@@ -78,8 +78,8 @@ export interface MachineHooks {
   onTurnStart?(groupCount: number): void;
   /** Called in every turn of the group, before commands are proposed. */
   tick?(now: Millis): void;
-  /** Called on a leader before commands with this stamp are queued. Commands that it proposes precede them. */
-  beforeWrite?(stamp: number): void;
+  /** Called on a leader before the commands of a request are queued. Commands that it proposes precede them. */
+  beforeWrite?(request: WriteRequest): void;
   /** Called once for the entries that are queued behind an entry that waits for the disk. */
   prefetch?(entries: readonly Entry[]): void;
   onLeadershipChange?(isLeader: boolean, now: Millis): void;

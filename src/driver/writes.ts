@@ -39,7 +39,7 @@ export class Writes {
       readonly now: () => Millis;
       readonly metrics: GroupMetrics;
       readonly format: PayloadFormat;
-      readonly beforeWrite: (stamp: number) => void;
+      readonly beforeWrite: (request: WriteRequest) => void;
     },
   ) {
     this.admission = new WriteAdmission(limits);
@@ -102,7 +102,7 @@ export class Writes {
   }
 
   private enqueue(request: WriteRequest, part: BatchPart): void {
-    this.ports.beforeWrite(request.stamp ?? 0);
+    this.ports.beforeWrite(request);
     this.batcher.add(request, part);
   }
 

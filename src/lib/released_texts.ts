@@ -19,6 +19,11 @@ export function releasedReason(message: string): (typeof reasonsOfMessages)[numb
   return reasonsOfMessages.find(([text]) => text.test(message))?.[1];
 }
 
+/** Compatibility (0.4.0): whether a node has rejected a query or a parameter that it does not know. */
+export function isUnknownToNode({ message }: Error): boolean {
+  return /^Cannot read (?:query \d+ of the request: unknown kind|the request: unknown query parameter) /.test(message);
+}
+
 /**
  * Puts the caller's whole waiting time in place of the time for which a node held one attempt; null omits the time.
  * Compatibility (0.3.0): released clients rewrite this phrase too, so current nodes must keep it.

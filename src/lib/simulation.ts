@@ -25,6 +25,7 @@ export const markNames = [
   "etcd: renewal repeated",
   "etcd: revision sent in parts",
   "etcd: transaction evaluated again",
+  "history: changes found by key",
   "lease: expiry proposed again",
   "lease: renewal overtakes its expiry",
   "lease: restored from a snapshot",

@@ -6,9 +6,12 @@ import { mark } from "../lib/simulation.ts";
 import { type Clock, mayScan, type NodeService, type WriteOutcome, type WriteCheck } from "../store/groups/mod.ts";
 import {
   areSingleKeyCommands,
+  authorOfUser,
   checkEntrySize,
   type CommandCursor,
+  decodeLease,
   decodeRules,
+  noAuthor,
   payloadHeaderBytesMax,
   scanCostMax,
   someCommand,
@@ -80,10 +83,11 @@ export class Proposer {
     const commands = guarded?.commands ?? body;
     const revokes = group === groupZero && !areSingleKeyCommands(body) && mayRevoke(body, rules);
     const revokesCertificate = revokes && someCommand(body, isCertificateRevocation);
+    const author = authorOf(request, rules);
     const end = guarded?.begin();
     node.write(
       group,
-      { commands, count, owned: inFrame === true && commands === body, stamp: rules.stamp, check },
+      { commands, count, owned: inFrame === true && commands === body, stamp: rules.stamp, check, author },
       (outcome) => {
         end?.();
         if (revokesCertificate || (revokes && access.rules.enabled)) this.acknowledgeRevocation(outcome, done);
@@ -100,6 +104,20 @@ export class Proposer {
     const copy = { ...outcome, results: new Uint8Array(outcome.results) };
     clock.at(clock.now() + revocationDelayMs, () => done(copy));
   }
+}
+
+/** Undefined for commands that change no key, so that the renewals of many users add no authors to the log. */
+function authorOf({ body, caller }: ServiceRequest, rules: Rules): string | undefined {
+  if (!someCommand(body, mayChangeKeys)) return undefined;
+  const user = rules.enabled ? (caller?.user ?? null) : null;
+  return user === null ? noAuthor : authorOfUser(user);
+}
+
+function mayChangeKeys(command: CommandCursor): boolean {
+  if (command.kind === "lease") return decodeLease(command.body()).kind === "revoke";
+  return (
+    command.kind === "put" || command.kind === "delete" || command.kind === "deleteRange" || command.kind === "txn"
+  );
 }
 
 function mayRevoke(commands: Uint8Array, before: Rules): boolean {

@@ -14,6 +14,7 @@ import {
   type CommandResult,
   createdSpace,
   decodeAsUser,
+  decodeAuthor,
   decodeCompact,
   decodeEvict,
   decodeLease,
@@ -70,8 +71,8 @@ export interface CommandContext {
 }
 
 /**
- * Applies the command at the cursor `command` and sets every field of `result`. A single-key command is applied
- * immediately. For any other command this returns the work, and the cursor must not move until the work is done.
+ * Applies the command at the cursor `command` and sets every field of `result`. A single-key command or an author
+ * is applied immediately. For any other command this returns the work, and the cursor must not move until the work is done.
  */
 export function applyCommand(
   state: StoreState,
@@ -79,8 +80,9 @@ export function applyCommand(
   result: MutableResult,
   context: CommandContext,
 ): Work | null {
-  if (!isKeyCommand(command)) return applyCompoundCommand(state, command, result, context);
-  applyToKey(state.keys, command, result);
+  if (command.kind === "author") applyAuthor(state, command, result);
+  else if (isKeyCommand(command)) applyToKey(state.keys, command, result);
+  else return applyCompoundCommand(state, command, result, context);
   context.budget.spend(commandCost + copyCost(command.keyLength + command.restLength));
   return null;
 }
@@ -95,6 +97,16 @@ export function applyToKey(keys: KeySpace, command: CommandCursor, result: Mutab
   putOrDelete(keys, command, result);
   keys.leases.endEmptied(Infinity); // the key's previous lease may now be empty
   result.revision = keys.revision;
+}
+
+/** Applies the command `author`. */
+export function applyAuthor(state: StoreState, command: CommandCursor, result: MutableResult): void {
+  raiseLevel(state, featureLevels.authors);
+  state.keys.versions.setAuthor(decodeAuthor(command.body()));
+  result.status = "ok";
+  result.revision = state.keys.revision;
+  result.modRevision = result.changed = 0;
+  result.body = undefined;
 }
 
 function* applyCompoundCommand(
@@ -112,6 +124,7 @@ function* applyCompoundCommand(
   switch (command.kind) {
     case "put":
     case "delete":
+    case "author":
       assert(false, "command about one key applied in slices");
     case "deleteRange": {
       const revision = keys.revision + 1;

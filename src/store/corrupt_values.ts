@@ -1,6 +1,7 @@
 /** Checks all values on disk, and removes the corrupt ones from a state that is being rescued. The disk must respond at once. */
 import { crc32 } from "../lib/checksum.ts";
 import { release } from "../lib/release.ts";
+import { noAuthor } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { Row } from "./memory/mod.ts";
 
@@ -46,6 +47,7 @@ export function findCorruptValues({ versions: { rows, large }, table, history }:
 export function deleteCorruptKeys(keys: KeySpace, corrupt: readonly CorruptValue[]): number {
   const current = corrupt.filter(({ replacedAt }) => replacedAt === null);
   if (current.length > 0) keys.revision++;
+  keys.versions.setAuthor(noAuthor);
   for (const { key } of current) keys.delete(keys.find(key), keys.revision);
   return corrupt.reduce((revision, { replacedAt }) => Math.max(revision, replacedAt ?? keys.revision), 0);
 }

@@ -5,7 +5,7 @@
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Index } from "../raft/mod.ts";
 import { type CommandCursor, isLeaderCommand, writeResult } from "../wire/mod.ts";
-import { type MutableResult, applyCommand, applyToKey } from "./commands.ts";
+import { type MutableResult, applyAuthor, applyCommand, applyToKey } from "./commands.ts";
 import { prefetchFor } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { commandCost, type WorkBudget, type Work } from "./work.ts";
@@ -16,16 +16,18 @@ const resultsBytesMax = 64 * 1024 * 1024;
 
 /** Applies single-key commands. This is the fast path: most entries contain no other commands. */
 export function applyToKeys(
-  { keys }: StoreState,
+  state: StoreState,
   commands: CommandCursor,
   { result, results }: { readonly result: MutableResult; readonly results: ByteWriter | null },
   budget: WorkBudget,
 ): void {
+  const { keys } = state;
   const prefetch = prefetchFor(commands.commands, keys);
   let count = 0;
   for (; commands.next(); count++) {
     prefetch?.step();
-    applyToKey(keys, commands, result);
+    if (commands.kind === "author") applyAuthor(state, commands, result);
+    else applyToKey(keys, commands, result);
     if (results !== null) writeResult(results, result);
   }
   budget.spend(count * commandCost);
@@ -33,13 +35,16 @@ export function applyToKeys(
 
 /** Rejects commands that were authorized under outdated access rules. They must be authorized again. */
 export function rejectAllAsOutdated(
-  { keys }: StoreState,
+  state: StoreState,
   commands: CommandCursor,
   { result, results }: { readonly result: MutableResult; readonly results: ByteWriter | null },
 ): void {
-  if (results === null) return;
-  rejectAsOutdated(keys.revision, result);
-  while (commands.next()) writeResult(results, result);
+  while (commands.next()) {
+    // An author also holds for later entries.
+    if (commands.kind === "author") applyAuthor(state, commands, result);
+    else rejectAsOutdated(state.keys.revision, result);
+    if (results !== null) writeResult(results, result);
+  }
 }
 
 function rejectAsOutdated(revision: number, result: MutableResult): void {

@@ -6,7 +6,8 @@ import { assert } from "../lib/assert.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { isSingleKey } from "../lib/key_order.ts";
 import { Scratch } from "../lib/scratch.ts";
-import { type CommandCursor, type KeyRange, type StoredState, keyText } from "../wire/mod.ts";
+import { type CommandCursor, type KeyRange, type StoredState, keyText, noAuthor, noBytes } from "../wire/mod.ts";
+import { CompactedKeys } from "./compacted_keys.ts";
 import { History } from "./history.ts";
 import { type HistoryView, type KeyView, type PinnedRows, type RetainedChanges, Views } from "./views/mod.ts";
 import {
@@ -81,6 +82,12 @@ export class KeySpace {
 
   get viewUsage(): Views["usage"] {
     return this.views.usage;
+  }
+
+  /** A new leader may write before it knows the feature level. Such writes must not inherit an old time or author. */
+  onNewLeader(): void {
+    this.times.record(this.revision + 1, null);
+    this.versions.setAuthor(noAuthor);
   }
 
   /** How many keys exist. */
@@ -332,30 +339,35 @@ export class KeySpace {
 
   /** See `ReadableKeys.changesIn`. `revision` must be above the compacted one. */
   changesIn(range: KeyRange, revision: number, stepsMax: number, budget: WorkBudget): Row[] | null {
-    let steps = 0;
     const { rows } = this.versions;
+    const found = this.newestIn(range, revision, stepsMax, budget);
+    if (found === null) return null;
+    for (let at = 0; at < found.length && found.length <= stepsMax; at++) {
+      const previous = rows.previous(found[at] ?? noRow);
+      if (rows.modRevision(previous) >= revision) found.push(previous);
+    }
+    budget.spend(found.length);
+    return found.length > stepsMax ? null : found;
+  }
+
+  /** See `ReadableKeys.newestIn`. `revision` must be above the compacted one. */
+  newestIn(range: KeyRange, revision: number, keysMax: number, budget: WorkBudget): Row[] | null {
     const found: Row[] = [];
     const visit = (key: KeyNumber): boolean => {
-      for (
-        let row = this.table.newest(key);
-        row !== noRow && rows.modRevision(row) >= revision;
-        row = rows.previous(row)
-      ) {
-        if (++steps > stepsMax) return false;
-        found.push(row);
-      }
+      const row = this.table.newest(key);
+      if (this.versions.rows.modRevision(row) >= revision) found.push(row);
       return true;
     };
     if (isSingleKey(range)) visit(this.table.find(range.start));
     else {
       const bounds = this.bounds(range);
       const sets = revision > this.deletedRevision ? [this.order] : [this.order, this.deletedKeys];
-      steps = sets.reduce((sum, keys) => sum + keys.count(bounds), 0);
-      if (steps > stepsMax) return null;
+      const count = sets.reduce((sum, keys) => sum + keys.count(bounds), 0);
+      if (count > keysMax) return null;
+      budget.spend(count);
       for (const keys of sets) keys.scan(bounds, visit);
     }
-    budget.spend(steps);
-    return steps > stepsMax ? null : found;
+    return found;
   }
 
   private at(key: KeyNumber, revision: number): Row {
@@ -411,9 +423,10 @@ export class KeySpace {
   }
 
   /** Adds a tombstone as the newest version of a key that is not live in the image. */
-  restoreTombstone(bytes: Uint8Array, revision: number): Row {
+  restoreTombstone(bytes: Uint8Array, revision: number, author: string): Row {
     const key = this.table.add(bytes);
-    const tombstone = this.versions.putTombstone(this.withChecksum(key), noRow, revision);
+    const metadata = { createRevision: 0, modRevision: revision, version: 0, lease: 0, author };
+    const tombstone = this.versions.restored(this.withChecksum(key), metadata, noBytes);
     this.deletedRevision = Math.max(this.deletedRevision, revision);
     this.table.setNewest(key, tombstone);
     this.deletedKeys.add(key);
@@ -447,28 +460,11 @@ export class KeySpace {
     const hash = new StateHash();
     for (const key of table.all()) {
       const checksum = crc32(table.bytes(key));
-      for (let row = table.newest(key); row !== noRow; row = rows.previous(row))
-        hash.add(recordHash(checksum, versions.show(row), versions.absentChecksum(row) ?? crc32(versions.value(row))));
+      for (let row = table.newest(key); row !== noRow; row = rows.previous(row)) {
+        const valueChecksum = versions.absentChecksum(row) ?? crc32(versions.value(row));
+        hash.add(recordHash(checksum ^ crc32(versions.authorOf(row).bytes), versions.show(row), valueChecksum));
+      }
     }
     return hash.with([this.revision, this.history.compactedRevision]);
-  }
-}
-
-/**
- * The keys that the compacted revision changed, in order. etcd lets a watch start at that revision. Its puts can still be
- * read, and each other key in this list was deleted.
- */
-class CompactedKeys {
-  /** Empty if the compaction did not retain the keys. Each compaction fills a new instance. */
-  readonly keys: string[] = [];
-  private checksum = 0;
-
-  add(key: Uint8Array): void {
-    this.keys.push(keyText(key));
-    this.checksum = crc32(key, this.checksum);
-  }
-
-  hashNumbers(): readonly number[] {
-    return this.keys.length === 0 ? [] : [this.keys.length, this.checksum];
   }
 }

@@ -85,6 +85,10 @@ export class PriorKeys implements ReadableKeys {
     return rows?.filter((row) => this.versions.rows.modRevision(row) <= this.revision) ?? null;
   }
 
+  newestIn(range: KeyRange, revision: number, keysMax: number, budget: WorkBudget): Row[] | null {
+    return this.keys.newestIn(range, revision, keysMax, budget);
+  }
+
   countAt(revision: number, range: KeyRange, changesMax: number, budget: WorkBudget): number | null {
     return this.keys.countAt(revision, range, changesMax, budget);
   }

@@ -62,6 +62,8 @@ export class PriorStore {
       case "count":
         return keys.hasRevision(query.revision ?? keys.revision);
       case "history":
+      case "authoredHistory":
+      case "rangeHistory":
       case "revisionAt":
       case "times":
         return keys.isUncompacted;

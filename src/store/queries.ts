@@ -1,11 +1,13 @@
 /** Serves gets and key history queries, at the current revision or an older one. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { successor } from "../lib/key_order.ts";
-import type { CountQuery, EncodableState, GetQuery, HistoryQuery } from "../wire/mod.ts";
+import type { CountQuery, EncodableState, GetQuery, HistoryFilter, HistoryQuery } from "../wire/mod.ts";
 import {
   countedKeysMax,
   historyItemBytes,
+  noAuthor,
   rangeResponseBytesMax,
+  writeAuthoredHistoryResponse,
   writeCountResponse,
   writeGetResponse,
   writeHistoryResponse,
@@ -27,27 +29,41 @@ export function serveGet(keys: ReadableKeys, query: GetQuery, responses: ByteWri
 /** Room for the fields of a history response that precede its versions. */
 const historyHeadBytesMax = 64;
 
-/** Stops at the query's limit or the response size limit, but always includes the first item. */
-export function serveHistory(keys: ReadableKeys, query: HistoryQuery, responses: ByteWriter): void {
+/**
+ * Stops at the query's limit or the response size limit, but always includes the first item. With a `filter`, the
+ * response has the authors.
+ */
+export function serveHistory(
+  keys: ReadableKeys,
+  query: Omit<HistoryQuery, "kind">,
+  responses: ByteWriter,
+  filter: Pick<HistoryFilter, "after" | "author"> | null = null,
+): void {
+  const { after = 0, author: wanted = noAuthor } = filter ?? {};
   const { below, limit } = query;
   const { compactedRevision } = keys.history;
   const { versions } = keys;
   const newest = keys.newest(query.key);
   const pageVersions: EncodableState[] = [];
+  const authors: string[] = [];
   let bytes = 0;
   let more = false;
   let row = below === null ? newest : versions.at(newest, below - 1);
-  for (; row !== noRow; row = versions.rows.previous(row)) {
+  for (; row !== noRow && versions.rows.modRevision(row) > after; row = versions.rows.previous(row)) {
+    const author = versions.authorOf(row);
+    if (wanted !== noAuthor && author.name !== wanted) continue;
     const state = versions.state(row);
     if (state.version === 0 && state.modRevision <= compactedRevision) break; // invisible at any readable revision
-    const itemBytes = historyItemBytes(versions.rows.length(row));
+    const itemBytes = historyItemBytes(versions.rows.length(row)) + (filter === null ? 0 : 2 + author.bytes.length);
     more = pageVersions.length === limit || (pageVersions.length > 0 && bytes + itemBytes > rangeResponseBytesMax);
     if (more) break;
     pageVersions.push(state);
+    authors.push(author.name);
     bytes += itemBytes;
   }
   responses.reserve(historyHeadBytesMax + bytes); // growing by steps would allocate up to three times the page
-  writeHistoryResponse(responses, { revision: keys.revision, compactedRevision, more, versions: pageVersions });
+  const response = { revision: keys.revision, compactedRevision, more, versions: pageVersions, authors };
+  (filter === null ? writeHistoryResponse : writeAuthoredHistoryResponse)(responses, response);
 }
 
 /** Counts the keys of a range, or of its first part. Returns whether more remain to be counted. */

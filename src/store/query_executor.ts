@@ -2,6 +2,7 @@
 import { assert, unreachable } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import {
+  type HistoryFilter,
   type Query,
   QueryCursor,
   type RangeQuery,
@@ -16,6 +17,7 @@ import type { KeySpace } from "./key_space.ts";
 import { serveLease, serveLeases, type LeaseClock } from "./lease_queries.ts";
 import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
 import { serveCount, serveGet, serveHistory, isReadable } from "./queries.ts";
+import { serveRangeHistory } from "./range_history.ts";
 import { RangePage } from "./range_page.ts";
 import type { ReadableKeys } from "./readable_keys.ts";
 import type { PriorStore } from "./prior_store.ts";
@@ -147,6 +149,18 @@ export class QueryExecutor {
       case "history":
         serveHistory(keys, query, responses);
         break;
+      case "authoredHistory":
+        serveHistory(keys, query, responses, { ...query.filter, after: newestOmitted(state, query.filter) });
+        break;
+      case "rangeHistory": {
+        const decodedBytesMax = options.room?.pageBytesMax ?? Infinity;
+        serveRangeHistory(keys, query, responses, {
+          after: newestOmitted(state, query.filter),
+          budget,
+          decodedBytesMax,
+        });
+        break;
+      }
       case "settings":
         writeSettingsResponse(responses, { revision: keys.revision, settings: (before?.summary ?? state).settings });
         break;
@@ -202,6 +216,11 @@ export class QueryExecutor {
     if (isComplete ? page.hasMore : query.revision !== null) onPage?.(revision); // the listing continues there
     return isComplete ? "answered" : "unfinished";
   }
+}
+
+/** The newest revision that is too old for `filter`. A revision without a time may be recent, so it is listed. */
+function newestOmitted({ keys }: StoreState, { after, afterSecond }: HistoryFilter): number {
+  return Math.max(after, afterSecond === 0 ? 0 : Math.min(keys.revision, keys.times.writtenBy(afterSecond)));
 }
 
 /** Whether the query reads a single record. Such a query never waits for another slice. */

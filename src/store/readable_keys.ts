@@ -41,6 +41,11 @@ export interface ReadableKeys {
   scanAt(revision: number, range: KeyRange, visit: KeyVisitor): void;
   /** The changes of `range` from `revision` on, in any order. Null if finding them by key takes over `stepsMax` steps. */
   changesIn(range: KeyRange, revision: number, stepsMax: number, budget: WorkBudget): Row[] | null;
+  /**
+   * The newest version or tombstone of each key of `range` that changed from `revision` on, in any order. It may be
+   * newer than {@link revision}. Null if the range has more than `keysMax` keys.
+   */
+  newestIn(range: KeyRange, revision: number, keysMax: number, budget: WorkBudget): Row[] | null;
   /** Counts without a scan, from at most `changesMax` changes since `revision`. Null if the range must be scanned. */
   countAt(revision: number, range: KeyRange, changesMax: number, budget: WorkBudget): number | null;
 }

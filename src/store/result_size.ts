@@ -26,13 +26,13 @@ export function responseBytesOf(keys: KeySpace | null, queries: Uint8Array): num
 export function queryBytesOf(keys: KeySpace | null, query: Query): number {
   if (query.kind === "get")
     return keys === null ? assumed.valueOfMany : keys.versions.rows.length(keys.find(query.key));
-  if (query.kind === "changes") return changesResponseBytesMax;
+  if (query.kind === "changes" || query.kind === "rangeHistory") return changesResponseBytesMax;
   if (query.kind === "leases") return listedBytes * Math.min(query.limit, keys?.leases.size ?? assumed.listed);
   if (query.kind === "lease")
     return (
       listedBytes * Math.min(query.limit, keys === null ? assumed.listed : (keys.leases.get(query.id)?.keys.size ?? 0))
     );
-  if (query.kind !== "range" && query.kind !== "history") return 0;
+  if (query.kind !== "range" && query.kind !== "history" && query.kind !== "authoredHistory") return 0;
   if (keys !== null && query.kind === "range") return Math.min(rangeResponseBytesMax, rangeBytesOf(keys, query));
   if (keys !== null) return 0; // a history is not worth a second pass; the reader asks for twice what it lacked
   const itemBytes = query.kind === "range" && query.keysOnly ? assumed.key : assumed.value;

@@ -48,7 +48,10 @@ export class StateHash {
   }
 }
 
-/** The hash of a key with its state. The key and the value are given by their CRC-32. */
+/**
+ * The hash of a key with its state. The key and the value are given by their CRC-32. The checksum of the version's author
+ * is XORed into that of the key.
+ */
 export function recordHash(keyChecksum: number, state: Omit<KeyState, "value">, valueChecksum: number): RecordHash {
   const { createRevision, modRevision, version, lease } = state;
   const hashed = { createRevision, modRevision, version, lease, hashHigh: 0, hashLow: 0 };

@@ -14,6 +14,7 @@ import type { Entry, Index } from "../raft/mod.ts";
 import {
   type CommandCursor,
   areSingleKeyCommands,
+  featureLevels,
   payloadCursor,
   payloadStamp,
   type RecordChange,
@@ -39,7 +40,6 @@ import { revisionBefore } from "./skipped_revisions.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 import { commandCost, WorkBudget } from "./work.ts";
-import { featureLevels } from "../wire/mod.ts";
 import { mark } from "../lib/simulation.ts";
 import { responseBytesOf } from "./result_size.ts";
 
@@ -214,8 +214,7 @@ export class Store implements KeyValueStore {
         break;
       }
       case "noop":
-        // A new leader may write before it knows the feature level. Such writes must not inherit an old time.
-        this.state.keys.times.record(this.state.keys.revision + 1, null);
+        this.state.keys.onNewLeader();
         break;
       case "membership":
         break; // only advances the applied index

@@ -4,15 +4,15 @@
  *
  *     changes            u8 flags, u53 revision, u32 skip, u16 startLength, start, u16 endLength, end
  *     response           as in response_codec; body: u53 next revision, u32 next skip, u32 count, changes
- *     change             u8 flags (1: previous, 2: aliases), u16 keyLength, key, version, [previous version],
- *                        [two aliases]
+ *     change             u8 flags (1: previous, 2: aliases, 4: author), u16 keyLength, key, version,
+ *                        [previous version], [two aliases], [u16 authorLength, author]
  *     version            u53 createRevision, u53 modRevision, u53 version, u53 lease, u32 valueLength, value
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { codec, expectEnd } from "../lib/codec.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import type { KeyRange } from "./common_fields.ts";
+import { type KeyRange, shortText } from "./common_fields.ts";
 import { leaseAlias } from "./lease_alias_codec.ts";
 import {
   type EncodableState,
@@ -39,6 +39,8 @@ export interface ChangesQuery extends KeyRange {
   readonly previous: boolean;
   /** Adds lease aliases and allows a start at the compacted revision. Known from the feature level `etcd` on. */
   readonly extended?: boolean;
+  /** Adds the authors. Only builds that know the feature level `authors` accept it. */
+  readonly authors?: boolean;
 }
 
 /** One key that was put or deleted. */
@@ -50,6 +52,8 @@ export interface Change<State = KeyState> {
   readonly previous: State | null;
   /** The lease aliases of `state` and `previous`, if the query is extended and either version has one. */
   readonly aliases?: readonly [bigint, bigint];
+  /** Absent or empty if the revision has no author, or if the query did not ask for it. */
+  readonly author?: string;
 }
 
 export interface ChangesResponse<State = KeyState> {
@@ -71,8 +75,10 @@ export const decodedChangeBytes = 512;
 const flagPrevious = 1;
 const flagPuts = 2;
 const flagDeletes = 4;
+const flagAuthors = 0x20;
 const flagExtended = 0x40;
 const flagAliases = 2;
+const flagAuthor = 4;
 const statusOk = 0;
 const statusCompacted = 2;
 
@@ -83,6 +89,7 @@ function writeChangesBody(writer: ByteWriter, query: ChangesQuery): void {
   const { from, only, previous, start, end } = query;
   writer.u8(
     (query.extended === true ? flagExtended : 0) |
+      (query.authors === true ? flagAuthors : 0) |
       (previous ? flagPrevious : 0) |
       (only === "put" ? flagPuts : only === "delete" ? flagDeletes : 0),
   );
@@ -96,7 +103,7 @@ function writeChangesBody(writer: ByteWriter, query: ChangesQuery): void {
 
 function readChangesBody(reader: ByteReader): ChangesQuery {
   const flags = reader.u8();
-  if ((flags & ~flagExtended) >> 1 > 2) throw new CorruptError(`unknown flags ${flags} for changes`);
+  if ((flags & ~(flagExtended | flagAuthors)) >> 1 > 2) throw new CorruptError(`unknown flags ${flags} for changes`);
   const from = { revision: reader.u53(), skip: reader.u32() };
   const start = reader.bytes(reader.u16());
   const end = reader.bytes(reader.u16());
@@ -106,6 +113,7 @@ function readChangesBody(reader: ByteReader): ChangesQuery {
     kind: "changes",
     from,
     ...extended,
+    ...((flags & flagAuthors) !== 0 && { authors: true }),
     only: kindFilterOf(flags),
     previous,
     start,
@@ -118,8 +126,36 @@ function kindFilterOf(flags: number): ChangesQuery["only"] {
 }
 
 /** The approximate encoded size of a change. Bytes. */
-export function changeBytes({ key, state, previous }: Change<EncodableState>): number {
-  return 40 + key.length + valueLengthOf(state) + (previous === null ? 0 : 36 + valueLengthOf(previous));
+export function changeBytes({ key, state, previous, author = "" }: Change<EncodableState>): number {
+  const previousBytes = previous === null ? 0 : 36 + valueLengthOf(previous);
+  return 40 + key.length + valueLengthOf(state) + previousBytes + author.length;
+}
+
+/** One change. Its key and values are read as views. */
+export const changeItem = codec<Change>(writeChange, readChange);
+
+function writeChange(writer: ByteWriter, { key, state, previous, aliases, author = "" }: Change<EncodableState>): void {
+  writer.u8(
+    (previous === null ? 0 : flagPrevious) |
+      (aliases === undefined ? 0 : flagAliases) |
+      (author === "" ? 0 : flagAuthor),
+  );
+  writer.u16(key.length);
+  writer.bytes(key);
+  writeKeyVersion(writer, state);
+  if (previous !== null) writeKeyVersion(writer, previous);
+  if (aliases !== undefined) for (const alias of aliases) leaseAlias.write(writer, alias);
+  if (author !== "") shortText.write(writer, author);
+}
+
+function readChange(body: ByteReader): Change {
+  const flags = body.u8();
+  if (flags > (flagPrevious | flagAliases | flagAuthor)) throw new CorruptError(`unknown flags ${flags} in a change`);
+  const key = body.bytes(body.u16());
+  const state = keyVersion.read(body);
+  let change: Change = { key, state, previous: (flags & flagPrevious) === 0 ? null : keyVersion.read(body) };
+  if ((flags & flagAliases) !== 0) change = { ...change, aliases: [leaseAlias.read(body), leaseAlias.read(body)] };
+  return (flags & flagAuthor) === 0 ? change : { ...change, author: shortText.read(body) };
 }
 
 export function writeChangesResponse(writer: ByteWriter, response: ChangesResponse<EncodableState>): void {
@@ -130,14 +166,7 @@ export function writeChangesResponse(writer: ByteWriter, response: ChangesRespon
   writer.u53(response.next.revision);
   writer.u32(response.next.skip);
   writer.u32(response.changes.length);
-  for (const { key, state, previous, aliases } of response.changes) {
-    writer.u8((previous === null ? 0 : flagPrevious) | (aliases === undefined ? 0 : flagAliases));
-    writer.u16(key.length);
-    writer.bytes(key);
-    writeKeyVersion(writer, state);
-    if (previous !== null) writeKeyVersion(writer, previous);
-    if (aliases !== undefined) for (const alias of aliases) leaseAlias.write(writer, alias);
-  }
+  for (const change of response.changes) writeChange(writer, change);
   writer.patchU32(start, writer.length - start - 4);
 }
 
@@ -158,16 +187,7 @@ export function readChangesResponse(response: Uint8Array): ChangesResponse {
   const body = responseBody(response);
   const { revision, next, count } = summaryOf(body);
   const changes: Change[] = [];
-  for (let i = 0; i < count; i++) {
-    const flags = body.u8();
-    if (flags > (flagPrevious | flagAliases)) throw new CorruptError(`unknown flags ${flags} in a change`);
-    const key = body.bytes(body.u16());
-    const state = keyVersion.read(body);
-    const change = { key, state, previous: (flags & flagPrevious) === 0 ? null : keyVersion.read(body) };
-    changes.push(
-      (flags & flagAliases) === 0 ? change : { ...change, aliases: [leaseAlias.read(body), leaseAlias.read(body)] },
-    );
-  }
+  for (let i = 0; i < count; i++) changes.push(readChange(body));
   expectEnd(body);
   return { revision, next, changes };
 }

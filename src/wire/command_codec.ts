@@ -39,6 +39,7 @@ export interface DeleteCommand {
 
 const kindPut = commandTable.put.number;
 const kindDelete = commandTable.delete.number;
+const kindAuthor = commandTable.author.number;
 
 /** Kind, flags and length of the body. */
 const headerBytes = 6;
@@ -124,11 +125,15 @@ function writeHeader(writer: ByteWriter, header: { kind: number; flags: number; 
   writer.u32(header.bodyLength);
 }
 
-/** Whether there are at most `countMax` commands, and each puts or deletes a single key. Reads only the headers. */
+/**
+ * Whether there are at most `countMax` commands, and each puts or deletes a single key. In an entry, the commands that
+ * name their authors count as such too. Reads only the headers.
+ */
 export function areSingleKeyCommands(commands: Uint8Array, countMax = Infinity): boolean {
   for (let at = 0, count = 1; at < commands.length; count++) {
     if (count > countMax) return false;
-    if ((commands[at] ?? 0) > kindDelete || ((commands[at + 1] ?? 0) & flagRange) !== 0) return false;
+    const kind = commands[at] ?? 0;
+    if ((kind > kindDelete && kind !== kindAuthor) || ((commands[at + 1] ?? 0) & flagRange) !== 0) return false;
     at += headerBytes + u32At(commands, at + 2);
   }
   return true;

@@ -5,7 +5,7 @@
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { checked, type Codec, decode, fields, marker, sized, u53 } from "../lib/codec.ts";
 import { timeText } from "../lib/moment.ts";
-import type { CommandDescription } from "./common_fields.ts";
+import { type CommandDescription, shortText } from "./common_fields.ts";
 import { describeLease, leaseCommand, validateTtl } from "./lease_codec.ts";
 import { featureLevels, supportedLevel } from "./level.ts";
 import {
@@ -164,6 +164,15 @@ export const commandTable = {
     body: u53,
     describe: (number) => ({ fields: { up_to: number }, text: `evict responses up to number ${number}` }),
   }),
+  /** Names the author of the revisions after it, until the end of the term. The empty name means none. */
+  author: define({
+    number: 24,
+    level: featureLevels.authors,
+    sender: "leader",
+    action: "record an author",
+    body: shortText,
+    describe: (name) => ({ fields: { author: name || null }, text: `author ${name ? JSON.stringify(name) : "none"}` }),
+  }),
 } as const satisfies Record<string, CommandDefinition | HandWritten>;
 
 export type CommandKind = keyof typeof commandTable;
@@ -178,6 +187,7 @@ export const writeSpaceChange = writerOf(commandTable.space);
 export const writeRecordChanges = writerOf(commandTable.records);
 export const writeTime = writerOf(commandTable.time);
 export const writeEvict = writerOf(commandTable.evict);
+export const writeAuthor = writerOf(commandTable.author);
 
 export const decodeCompact = decoderOf(commandTable.compact);
 export const decodeLease = decoderOf(commandTable.lease);
@@ -186,6 +196,7 @@ export const decodeSpaceChange = decoderOf(commandTable.space);
 export const decodeRecordChanges = decoderOf(commandTable.records);
 export const decodeTime = decoderOf(commandTable.time);
 export const decodeEvict = decoderOf(commandTable.evict);
+export const decodeAuthor = decoderOf(commandTable.author);
 
 /** A writer does not know the cluster's level, so it leaves that check to the node. */
 const writerLimits: CommandLimits = { ...commandHardLimits, level: supportedLevel };

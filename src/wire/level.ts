@@ -35,6 +35,8 @@ export const featureLevels = {
   spares: 8,
   /** The messages with which a replica fetches one corrupt value or entry from its peers. */
   copies: 8,
+  /** The authors of revisions, and the queries that list them. */
+  authors: 8,
 } as const;
 
 /** The level of this build. */
@@ -49,7 +51,7 @@ const descriptions = [
   "encrypted backups, daily and weekly retention, and CA rotation",
   "times in the history, and the setting history_age",
   "values on disk, for data larger than memory",
-  "stored responses that fit the memory of every member, revoked certificates, spares, and the repair of single values",
+  "stored responses that fit the memory of every member, revoked certificates, spares, the repair of single values, and authors in the history",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */

@@ -6,6 +6,7 @@ export * from "./frame.ts";
 export * from "./frame_reader.ts";
 export * from "./command_codec.ts";
 export * from "./command_table.ts";
+export * from "./history_codec.ts";
 export * from "./key_text.ts";
 export * from "../lib/etcd_lease_id.ts";
 export * from "./lease_alias_codec.ts";

@@ -25,6 +25,7 @@ import {
 import { CorruptError } from "../lib/errors.ts";
 import { changesBody } from "./changes_codec.ts";
 import { type KeyRange, noBytes, optionalU53, shortBytes } from "./common_fields.ts";
+import { historyFilter, rangeHistoryFields } from "./history_codec.ts";
 import { leasesPageMax } from "./lease_query_codec.ts";
 import {
   type BatchCheck,
@@ -39,6 +40,8 @@ import { timesPerQueryMax } from "./time_codec.ts";
 
 export type Query = ValueOf<(typeof queryTable)[keyof typeof queryTable]["body"]>;
 export type HistoryQuery = Extract<Query, { kind: "history" }>;
+export type RangeHistoryQuery = Extract<Query, { kind: "rangeHistory" }>;
+export type HistoryFilter = RangeHistoryQuery["filter"];
 export type LeaseQuery = Extract<Query, { kind: "lease" }>;
 export type LeasesQuery = Extract<Query, { kind: "leases" }>;
 export type CountQuery = Extract<Query, { kind: "count" }>;
@@ -160,6 +163,24 @@ const queryTable = {
   revisionAt: define({ number: 25, body: fields({ kind: constant("revisionAt"), second: u53, horizon: u53 }) }),
   /** The seconds in which revisions were written. */
   times: define({ number: 26, body: fields({ kind: constant("times"), revisions: repeated(u53, timesPerQueryMax) }) }),
+  /** Like `history`, with a filter, and with the author of each version. */
+  authoredHistory: define({
+    number: 27,
+    body: fields({
+      kind: constant("authoredHistory"),
+      below: optionalU53,
+      limit: itemLimit,
+      filter: historyFilter,
+      key: rest,
+    }),
+    validate: ({ key }) => validateKeyLength("read the history", key.length),
+  }),
+  /** The changes of a range with their authors, the newest first. The limit counts revisions. */
+  rangeHistory: define({
+    number: 28,
+    body: fields({ kind: constant("rangeHistory"), limit: itemLimit, ...rangeHistoryFields }),
+    validate: (range) => validateRange("read the history", range),
+  }),
 };
 
 const byNumber: QueryDefinition<Query>[] = [];
@@ -183,6 +204,8 @@ function writerOf<T>(definition: QueryDefinition<T>): (writer: ByteWriter, query
 
 export const writeRange = writerOf<RangeRequest>(queryTable.range);
 export const writeHistory = writerOf(queryTable.history);
+export const writeAuthoredHistory = writerOf(queryTable.authoredHistory);
+export const writeRangeHistory = writerOf(queryTable.rangeHistory);
 export const writeLeaseQuery = writerOf(queryTable.lease);
 export const writeLeasesQuery = writerOf(queryTable.leases);
 export const writeChanges = writerOf(queryTable.changes);

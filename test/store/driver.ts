@@ -26,6 +26,7 @@ import {
   readRangeResponse,
   readResult,
   readTxnResult,
+  writeAuthor,
   writeCompact,
   writeDelete,
   writeDeleteRange,
@@ -56,6 +57,7 @@ export type TestCommand =
   | { readonly kind: "lease"; readonly command: LeaseCommand }
   | { readonly kind: "evict"; readonly upTo: number }
   | { readonly kind: "time"; readonly second: number }
+  | { readonly kind: "author"; readonly name: string }
   | TestTxn
   | TestOnce;
 
@@ -140,6 +142,9 @@ export function writeCommand(writer: ByteWriter, command: TestCommand): void {
       return;
     case "evict":
       writeEvict(writer, command.upTo);
+      return;
+    case "author":
+      writeAuthor(writer, command.name);
       return;
     case "time":
       writeTime(writer, command.second);

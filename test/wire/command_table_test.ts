@@ -122,6 +122,7 @@ const samples: Record<wire.CommandKind, readonly (readonly [(writer: ByteWriter)
   ],
   time: [[(w) => wire.writeTime(w, 1_800_000_000), "160000000008000000006b49d200"]],
   evict: [[(w) => wire.writeEvict(w, 5), "1700000000080000000000000005"]],
+  author: [[(w) => wire.writeAuthor(w, "ada"), "1800000000050003616461"]],
 };
 
 /** The first sample of each kind that a payload can hold. */
@@ -199,7 +200,7 @@ test("only the leader's own commands are exempt from the access policy", () => {
       wire.isLeaderCommand(kind, written(write).subarray(6)) ? `${kind} ${at}` : [],
     ),
   );
-  expect(exempt).toEqual(["compact 0", "compact 1", "lease 3", "lease 4", "level 0", "time 0", "evict 0"]);
+  expect(exempt).toEqual(["compact 0", "compact 1", "lease 3", "lease 4", "level 0", "time 0", "evict 0", "author 0"]);
 });
 
 test("proa log describes every command", () => {
@@ -221,6 +222,7 @@ test("proa log describes every command", () => {
     "records (7 B)",
     "time 2027-01-15T08:00:00Z",
     "evict responses up to number 5",
+    'author "ada"',
   ]);
 });
 

@@ -8,6 +8,7 @@ import type { Json, QueryInput, ResponseBody, RouteInput } from "../../api/types
 import { proa, ProaError } from "../../lib/errors.ts";
 import { displayKey, percentDecode } from "../../lib/key_text.ts";
 import { type Moment, momentText } from "../../lib/moment.ts";
+import { isUnknownToNode } from "../../lib/released_texts.ts";
 import type { Consistency } from "../operation.ts";
 import type { HttpClient } from "./client.ts";
 import { jsonBody, malformedResponse } from "./response_fields.ts";
@@ -81,7 +82,32 @@ export function keyHistory(
   client: HttpClient,
   query: QueryInput<"GET /v1/history"> & { readonly key: Uint8Array },
 ): Promise<Json<"history">> {
-  return callKeyRoute(client, "GET /v1/history", { query }, `read the history of ${displayKey(query.key)}`);
+  return historyPage(client, query, `read the history of ${displayKey(query.key)}`);
+}
+
+/** One page of the changes of a range. */
+export async function rangeHistory(
+  client: HttpClient,
+  query: QueryInput<"GET /v1/history"> & { readonly start: Uint8Array },
+): Promise<Json<"rangeHistory">> {
+  return (await historyPage(client, query, "read the history")) as unknown as Json<"rangeHistory">;
+}
+
+async function historyPage(
+  client: HttpClient,
+  query: QueryInput<"GET /v1/history">,
+  action: string,
+): Promise<Json<"history">> {
+  try {
+    return await callKeyRoute(client, "GET /v1/history", { query }, action);
+  } catch (error) {
+    if (!(error instanceof ProaError) || !isUnknownToNode(error)) throw error;
+    const reason = "the node runs proa 0.4.0 or older, which lists only all versions of one key";
+    throw new ProaError("UPGRADE_NEEDED", `Cannot read the history: ${reason}`, {
+      hint: ["upgrade every node, then run: ", proa`cluster upgrade`],
+      cause: error,
+    });
+  }
 }
 
 /**

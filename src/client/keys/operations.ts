@@ -161,6 +161,8 @@ export interface KeyVersion {
   readonly item: KeyValue | null;
   /** With the option `times`: the second of the write, in milliseconds since 1970; null if it is unknown. */
   readonly timeMs?: number | null;
+  /** With the option `times`: the user who wrote it, or `lease:expiry`; null if it has no author. */
+  readonly author?: string | null;
 }
 
 /** One page of the versions of a key. */

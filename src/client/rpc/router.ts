@@ -44,6 +44,8 @@ export interface Route {
   readonly endpoint: string;
   readonly connection: RpcConnection;
   readonly history: History;
+  /** The newest feature level that the node's build supports. */
+  readonly knownLevel: number;
 }
 
 /** A request that waits for a route. */
@@ -312,7 +314,8 @@ export class EndpointRouter {
     const report = this.parseProbe(endpoint, outcome);
     if (!("reason" in report)) {
       failures.delete(endpoint);
-      this.candidates.push({ endpoint, connection, history: historyOf(report), report, elapsedMs });
+      const knownLevel = report.level?.known ?? 0;
+      this.candidates.push({ endpoint, connection, history: historyOf(report), knownLevel, report, elapsedMs });
       // An endpoint of another cluster may be the first to respond, and the leader may respond before a majority does.
       const isLeader = ({ report: { role, cluster_id } }: Candidate): boolean =>
         role === "leader" && this.options.clusters.isSettled(cluster_id);

@@ -6,16 +6,20 @@ import type { Json } from "../../api/types.ts";
 type Version = KeyStamps & { readonly value: Uint8Array };
 
 /** A put includes the key's new state. A delete includes only its revision. */
-export function eventJson(event: {
-  readonly key: Uint8Array;
-  readonly modRevision: number;
-  readonly now: Version | null;
-  readonly previous: Version | null;
-}): Readonly<Record<string, unknown>> {
-  const { key, modRevision, now, previous } = event;
-  const before = previous === null ? {} : { previous: versionJson(previous) };
-  if (now === null) return { type: "delete", ...jsonBytes("key", key), mod_revision: modRevision, ...before };
-  return { type: "put", ...jsonBytes("key", key), ...versionJson(now), ...before };
+export function eventJson(
+  event: {
+    readonly key: Uint8Array;
+    readonly modRevision: number;
+    readonly now: Version | null;
+    readonly previous: Version | null;
+    readonly author?: string | undefined;
+  },
+  options: { readonly keysOnly?: boolean } = {},
+): Readonly<Record<string, unknown>> {
+  const { key, modRevision, now, previous, author } = event;
+  const rest = { ...(previous !== null && { previous: versionJson(previous) }), ...(author && { author }) };
+  if (now === null) return { type: "delete", ...jsonBytes("key", key), mod_revision: modRevision, ...rest };
+  return { type: "put", ...jsonBytes("key", key), ...versionJson(now, options), ...rest };
 }
 
 /** The fields of a version in every response and output that shows one. */

@@ -7,7 +7,10 @@ import {
   type ChangesPosition,
   type ChangesQuery,
   type ChangesResponse,
+  featureLevels,
   keyText,
+  throwIfInvalid,
+  validateRange,
   writeChanges,
 } from "../../wire/mod.ts";
 import { outcomeError } from "../outcomes.ts";
@@ -61,11 +64,12 @@ export class SharedPolls {
     const { signal } = watch;
     throwIfAborted(signal, "watch");
     throwIfAborted(this.closing, "watch");
+    throwIfInvalid(validateRange("watch", watch));
     const { selection, from, timeoutMs } = request;
     const found = this.polls.get(selection)?.get(from.revision);
     const isEqual = found?.request.from.skip === from.skip && found.request.timeoutMs === timeoutMs;
     if (isEqual) found.members++;
-    const poll = isEqual ? found : this.start(request, written(writeChanges, { ...watch, from }));
+    const poll = isEqual ? found : this.start(request, watch);
     return new Promise((resolve, reject) => {
       const stopListening = onAbort(signal, () => {
         if (--poll.members === 0) poll.remove();
@@ -75,7 +79,7 @@ export class SharedPolls {
     });
   }
 
-  private start(request: PollRequest, body: Uint8Array): Poll {
+  private start(request: PollRequest, { start, end, previous, only }: Selection): Poll {
     const { router, closing, polls } = this;
     const { selection, from, timeoutMs, travelMs } = request;
     let settle: { resolve(result: PollResult): void; reject(error: unknown): void };
@@ -97,7 +101,9 @@ export class SharedPolls {
       get isWaiting() {
         return poll.members > 0 && !closing.aborted;
       },
-      onRoute({ endpoint, connection, history }) {
+      onRoute({ endpoint, connection, history, knownLevel }) {
+        const authors = knownLevel >= featureLevels.authors;
+        const body = written(writeChanges, { start, end, previous, only, from, authors });
         const header = { kind: "watch", consistency: "stale", hops: 0, group: 0, timeoutMs, count: 1 } as const;
         const onOutcome = (outcome: RpcOutcome): void => {
           remove();

@@ -20,7 +20,7 @@ import { pause } from "../../lib/sleep.ts";
 import { selectionKeyOf, type SharedPolls } from "./shared_polls.ts";
 
 /** One key that was changed. */
-export type WatchEvent =
+export type WatchEvent = (
   | { readonly kind: "put"; readonly key: Uint8Array; readonly now: KeyValue; readonly previous: KeyValue | null }
   | {
       readonly kind: "delete";
@@ -28,7 +28,11 @@ export type WatchEvent =
       readonly now: null;
       /** The key's previous version. Null without the `previous` option, or if that version is compacted. */
       readonly previous: KeyValue | null;
-    };
+    }
+) & {
+  /** In a watch: the user who wrote it, or `lease:expiry`. Absent if it has none, and in the initial state. */
+  readonly author?: string;
+};
 
 /** The matching changes of one revision. */
 export interface WatchedRevision {
@@ -175,9 +179,12 @@ function decodeChanges(body: Uint8Array): ChangesResponse {
 }
 
 /** Each watch gets its own copy of the bytes. */
-function eventOf({ key, state, previous }: Change): WatchEvent {
+function eventOf({ key, state, previous, author }: Change): WatchEvent {
   const keyCopy = key.slice();
   const before = previous === null ? null : new KeyValue(keyCopy, previous.value.slice(), previous);
-  if (state.version === 0) return { kind: "delete", key: keyCopy, now: null, previous: before };
-  return { kind: "put", key: keyCopy, now: new KeyValue(keyCopy, state.value.slice(), state), previous: before };
+  const event: WatchEvent =
+    state.version === 0
+      ? { kind: "delete", key: keyCopy, now: null, previous: before }
+      : { kind: "put", key: keyCopy, now: new KeyValue(keyCopy, state.value.slice(), state), previous: before };
+  return author === undefined ? event : { ...event, author };
 }

@@ -6,7 +6,7 @@ import { type Call, awaitApplied, reauthorize, submitHere } from "../call.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { groupZero } from "../group.ts";
 import { requestOf } from "../../api/build_request.ts";
-import { listVersions } from "./keys.ts";
+import { listVersions } from "./history.ts";
 
 /** Discards the versions before a revision. Rejects with FUTURE_REVISION or COMPACTED. */
 export const compactHistory = operation<number, { readonly revision: number; readonly compacted_revision: number }>({

@@ -1,32 +1,33 @@
 /** The operations on keys. */
 import { assert } from "../../lib/assert.ts";
 import { written } from "../../lib/byte_writer.ts";
+import { pagesOf } from "../../lib/pages.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import type { Index } from "../../raft/mod.ts";
 import {
   type CommandResult,
+  type CountQuery,
   type GetQuery,
-  type HistoryResponse,
-  type HistoryQuery,
   type KeyRange,
   type KeyState,
   leaseError,
   type EncodedRange,
   type RangeQuery,
   readGetResponse,
-  readHistoryResponse,
+  readCountResponse,
   readEncodedRange,
   type Txn,
+  writeCount,
   writeDeleteRange,
   writeGetAt,
-  writeHistory,
   writeRange,
   writeTxn,
 } from "../../wire/mod.ts";
 import { type Call, query } from "../call.ts";
 import { submitCommand } from "./command.ts";
 
-type Read<Q> = Omit<Q, "kind"> & { readonly consistency: Consistency };
+/** A query, and the consistency with which it runs. */
+export type Read<Q> = Omit<Q, "kind"> & { readonly consistency: Consistency };
 
 /** A copy of the state of a key, with the revision of the store that served it; null if the key does not exist. */
 export function readKey(
@@ -57,14 +58,19 @@ export function listKeys(call: Call, range: Read<RangeQuery>): Promise<Page<Enco
   );
 }
 
-/** Reads one page of the versions of a key, newest first. */
-export function listVersions(call: Call, history: Read<HistoryQuery>): Promise<Page<HistoryResponse>> {
-  return query(
-    call,
-    history.consistency,
-    (writer) => writeHistory(writer, history),
-    (response, applied) => ({ ...readHistoryResponse(response.copy()), applied }),
+/** The number of keys in a range. A large range at an old revision is counted in several parts. */
+export async function countKeys(call: Call, range: Read<CountQuery>): Promise<number> {
+  const parts = pagesOf(range, ({ start, revision }) =>
+    query(
+      call,
+      range.consistency,
+      (writer) => writeCount(writer, { start, end: range.end, revision }),
+      (response) => ({ ...readCountResponse(response.copy()), items: [] }),
+    ),
   );
+  let count = 0;
+  for await (const part of parts) count += part.count;
+  return count;
 }
 
 export function deleteKeys(call: Call, range: KeyRange): Promise<CommandResult> {

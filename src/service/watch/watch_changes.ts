@@ -1,10 +1,11 @@
 /** The watch operation of all protocols: validates, authorizes and routes one long poll for changes. */
 import type { ProaError } from "../../lib/errors.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
-import { validateQuery, validationError } from "../../wire/mod.ts";
+import { featureLevels, validateQuery, validationError } from "../../wire/mod.ts";
 import { holdMessage, mustConfirmChanges } from "../access/startup_gate.ts";
 import { deny } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
+import { groupZero } from "../group.ts";
 import { failed, type OnOutcome, type WatchPoll } from "../request.ts";
 
 /** Calls `done` once, with the next changes or with none at the timeout. Returns a function that cancels the poll. */
@@ -41,7 +42,7 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
             : confirm(outcome);
         cancel = node.hosts(group)
           ? spaces.contextOf({ name: space, id: group }).watches.poll(poll, onPolled)
-          : router.poll(group, poll, onPolled);
+          : router.poll(group, forHosts(context, poll), onPolled);
       },
     );
   const invalid = validateQuery(query);
@@ -51,4 +52,10 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
     isCancelled = true;
     cancel?.();
   };
+}
+
+/** Compatibility (0.4.0): a host cannot decode a query for authors. Below the feature level, no revision has one. */
+function forHosts({ node }: ServiceContext, poll: WatchPoll): WatchPoll {
+  if (node.view(groupZero).level >= featureLevels.authors) return poll;
+  return { ...poll, query: { ...poll.query, authors: false } };
 }

@@ -7,7 +7,7 @@ import {
   clockSkewSecondsMax,
   decodeTime,
   payloadCursor,
-  readHistoryResponse,
+  readAuthoredHistoryResponse,
   readRevisionAtResponse,
   type RevisionAt,
   writeRevisionAtQuery,
@@ -136,5 +136,5 @@ function revisionAt(store: Store, second: number): RevisionAt {
 
 function compactedRevisionOf(store: Store): number {
   const query = encodeQuery({ kind: "history", key: "\0", below: null, limit: 1 });
-  return readHistoryResponse(new ByteReader(readStore(store, query))).compactedRevision;
+  return readAuthoredHistoryResponse(new ByteReader(readStore(store, query))).compactedRevision;
 }

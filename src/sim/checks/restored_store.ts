@@ -14,6 +14,7 @@ export function checkRestoredStore(store: Store, reference: Reference): void {
   const samples = [changes[0], changes.findLast(({ version }) => version === null)].filter((one) => one !== undefined);
   const queries: readonly ReadQuery[] = [
     { kind: "range", ...span, revision },
+    { kind: "rangeHistory", ...span, below: revision + 1, after: 0, author: "", limit: 8 },
     ...samples.flatMap((change): ReadQuery[] => [
       { kind: "range", ...span, revision: change.revision - 1 },
       { kind: "history", key: change.key, below: null, limit: 3 },

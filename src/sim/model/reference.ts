@@ -9,6 +9,7 @@ import {
   type LeaseCommand,
   type RequestId,
   decodeAsUser,
+  decodeAuthor,
   decodeCompact,
   decodeEvict,
   decodeLease,
@@ -18,6 +19,8 @@ import {
   decodeWithRights,
   defaultSettings,
   defaultSpace,
+  expiryAuthor,
+  noAuthor,
   payloadCursor,
   payloadStamp,
   requestIdText,
@@ -36,7 +39,7 @@ import { check } from "../run/violation.ts";
 import { show } from "../checks/matches.ts";
 import type { ReadQuery, ReadResponse } from "../workload/queries.ts";
 import { isDeepStrictEqual } from "node:util";
-import { expectedResponse } from "./reference_history.ts";
+import { expectedResponse, expectedRevisions } from "./reference_history.ts";
 
 interface ExecutedCommand {
   readonly command: Command;
@@ -58,6 +61,11 @@ export class Reference {
   private readonly executed: ExecutedCommand[][] = [[]];
   private requests = new ReferenceRequests();
   private readonly indexOfValue = new Map<ValueId, Index>();
+  private readonly authorOfValue = new Map<ValueId, string>();
+  /** The author that the current leader has named last. */
+  private author = noAuthor;
+  /** Whether the current leader has named an author, and therefore knows the feature level. */
+  private hasNamedAuthor = false;
   private readonly written = new Set<ValueId>();
   private readonly rejected = new Set<ValueId>();
   /** When the first node began to apply the next entry. */
@@ -135,6 +143,10 @@ export class Reference {
     this.entry = { index, startedAt: this.nextStartedAt ?? now, endedAt: now };
     this.nextStartedAt = null;
     this.executed[index] = [];
+    if (kind === "noop") {
+      this.author = noAuthor;
+      this.hasNamedAuthor = false;
+    }
     if (kind === "commands") {
       for (const cursor = payloadCursor(payload); cursor.next();)
         if (!this.store.policy.isOutdated(payloadStamp(payload)) || isLeaderCommand(cursor))
@@ -167,6 +179,10 @@ export class Reference {
         return this.step((store) => store.changePolicy(decodeRules(cursor.body())));
       case "space":
         return this.spaces.change(decodeSpaceChange(cursor.body()), index);
+      case "author":
+        this.author = decodeAuthor(cursor.body());
+        this.hasNamedAuthor = true;
+        return;
       case "evict":
         return this.requests.evictUpTo(decodeEvict(cursor.body()), index);
       case "compact":
@@ -199,6 +215,8 @@ export class Reference {
     const rateMax = faults.has("leaps") ? Infinity : faults.has("drift") ? 1 + driftMax : 1;
     const isDue = elapsedMs >= lease.ttlMs / rateMax - 0.001;
     check(isDue, "lease", () => `lease ${id} of ${lease.ttlMs} ms ended after ${elapsedMs} ms`);
+    const isNamed = this.author === expiryAuthor || !this.hasNamedAuthor;
+    check(isNamed, "I15", () => `the expiry of lease ${id} has the author "${this.author}"`);
     this.onExpired(lease);
     this.step((store) => store.endLease(id, "expiry"));
   }
@@ -233,6 +251,7 @@ export class Reference {
   private step(change: (store: ReferenceStore) => unknown): void {
     const next = this.store.copy();
     next.entry = this.entry;
+    next.author = this.author;
     change(next);
     if (next.hasChangedSince(this.store)) this.states.push(next);
   }
@@ -266,12 +285,23 @@ export class Reference {
     check(found, "C3", () => `a client got ${show(reported)} from entry ${actual.index}, which did ${show(done)}`);
   }
 
+  /** Checks that the log attributes the applied `commands` to `author` (I15). */
+  checkAuthor(commands: readonly Command[], author: string): void {
+    for (const value of commands.flatMap(valuesOf)) {
+      const actual = this.authorOfValue.get(value);
+      check(actual === author, "I15", () => `${show(commands)} of "${author}" has the author "${actual}"`);
+    }
+  }
+
   /** Checks a read's response: exactly what `query` selects at `index`. */
   checkRead(query: ReadQuery, index: Index, actual: ReadResponse): void {
     const state = this.stateAt(this.positionOf(index));
     // A node may still have compacted changes, for the watchers of a large revision.
     const isRetained = query.kind === "changes" && !("error" in actual);
-    const expected = expectedResponse(query, state, isRetained);
+    const expected =
+      query.kind === "rangeHistory"
+        ? expectedRevisions(state, query, actual.next ?? { revision: 0, skip: 0 })
+        : expectedResponse(query, state, isRetained);
     check(
       isDeepStrictEqual(actual, expected),
       "C5",
@@ -285,13 +315,14 @@ export class Reference {
       check(before === undefined, "C3", () => `${show(command)} appears in entries ${before} and ${index}`);
       check(!this.rejected.has(value), "C2", () => `${show(command)} was refused and is applied at ${index}`);
       this.indexOfValue.set(value, index);
+      this.authorOfValue.set(value, this.author);
     }
   }
 }
 
 /** Commands that a leader generates itself apply regardless of the access rules. */
 function isLeaderCommand(cursor: CommandCursor): boolean {
-  if (cursor.kind !== "lease") return ["compact", "evict", "level", "time"].includes(cursor.kind);
+  if (cursor.kind !== "lease") return ["author", "compact", "evict", "level", "time"].includes(cursor.kind);
   return ["expire", "checkpoint"].includes(decodeLease(cursor.body()).kind);
 }
 

@@ -1,5 +1,5 @@
 /** Computes the expected responses to queries from the complete list of changes. */
-import type { WatchQuery, ReadQuery, ReadResponse, KeyChange } from "../workload/queries.ts";
+import type { RangeHistoryQuery, WatchQuery, ReadQuery, ReadResponse, KeyChange } from "../workload/queries.ts";
 import type { FoundKey } from "../workload/versions.ts";
 import { type KeySpan, spanOf, isIn } from "../workload/operations.ts";
 
@@ -18,7 +18,11 @@ export interface HistoricalView {
   find(span: KeySpan, revision: number): readonly FoundKey[];
 }
 
-export function expectedResponse(query: ReadQuery, view: HistoricalView, isRetained = false): ReadResponse {
+export function expectedResponse(
+  query: Exclude<ReadQuery, RangeHistoryQuery>,
+  view: HistoricalView,
+  isRetained = false,
+): ReadResponse {
   const { revision, compactedRevision } = view;
   if (query.kind === "changes") return expectedChanges(view, query, isRetained);
   if (query.kind === "history") {
@@ -52,6 +56,34 @@ export function versionsOf(view: HistoricalView, key: string, below = Infinity):
   return readable.filter((change) => change.revision < below);
 }
 
+/** The retained changes of a range by revision, newest first. */
+export function revisionsOf(
+  view: HistoricalView,
+  query: KeySpan & Pick<RangeHistoryQuery, "below" | "after" | "author">,
+): readonly (readonly Change[])[] {
+  const { below, after, author } = query;
+  const changes = view
+    .changesAfter(Math.max(after, view.compactedRevision))
+    .filter((change) => isIn(change.key, query) && change.revision < below && ["", change.author].includes(author));
+  const revisions = [...new Set(changes.map(({ revision }) => revision))].reverse();
+  return revisions.map((revision) => changes.filter((change) => change.revision === revision));
+}
+
+/** The node chooses `end`, the position at which its page ends. It must be past the start of the page. */
+export function expectedRevisions(
+  view: HistoricalView,
+  query: RangeHistoryQuery,
+  end: WatchQuery["from"],
+): ReadResponse {
+  const { revision, compactedRevision } = view;
+  const scanned = view.changesAfter(end.revision - 1).slice(0, end.skip);
+  const page = revisionsOf(view, query).slice(0, query.limit).flat();
+  const changes = page.filter((change) => change.revision > end.revision || scanned.includes(change));
+  const hasAdvanced = end.revision === 0 || end.skip > 0 || end.revision < query.below - 1;
+  const next = hasAdvanced ? end : { revision: 0, skip: 0 };
+  return { revision, compactedRevision, next, changes: changes.map((change) => reported(change, true)) };
+}
+
 function expectedChanges(view: HistoricalView, query: WatchQuery, isRetained: boolean): ReadResponse {
   const { revision, compactedRevision } = view;
   const { from } = query;
@@ -69,6 +101,6 @@ export function isWatched({ key, version }: Change, span: KeySpan, only?: "put" 
   return isIn(key, span) && only !== (version === null ? "put" : "delete");
 }
 
-function reported({ key, revision, version, previous }: Change, hasPrevious: boolean): KeyChange {
-  return { key, revision, version, previous: hasPrevious ? previous : null };
+function reported({ key, revision, version, previous, author }: Change, hasPrevious: boolean): KeyChange {
+  return { key, revision, version, previous: hasPrevious ? previous : null, author };
 }

@@ -33,6 +33,8 @@ export interface Lease {
 export class ReferenceStore {
   /** The entry that is applied, and when the first node began to apply it. */
   entry = { index: 0, startedAt: 0 };
+  /** The author that the log has named for the command that is applied; empty for none. */
+  author = "";
   revision = 1;
   /** The oldest readable revision. */
   compactedRevision = 1;
@@ -210,8 +212,9 @@ export class ReferenceStore {
     return 1;
   }
 
-  private add({ key, version, revision, cause }: Omit<Change, "previous" | "earlier">): void {
-    this.lastChange = { key, version, revision, cause, previous: this.keys.get(key) ?? null, earlier: this.lastChange };
+  private add({ key, version, revision, cause }: Omit<Change, "previous" | "earlier" | "author">): void {
+    const previous = this.keys.get(key) ?? null;
+    this.lastChange = { key, version, revision, cause, previous, author: this.author, earlier: this.lastChange };
     this.keys = withEntry(this.keys, key, version);
     this.revision = revision;
   }

@@ -3,14 +3,14 @@
  * a watch does. They also cause the history to be compacted while they read.
  */
 import type { Random } from "../../lib/random.ts";
-import { featureLevels } from "../../wire/mod.ts";
+import { expiryAuthor, featureLevels, noAuthor } from "../../wire/mod.ts";
 import { happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
 import type { WatchQuery, ReadQuery } from "./queries.ts";
 import { startWallClocks } from "./wall_clocks.ts";
 import { drawRange } from "./request_generator.ts";
-import { Requester } from "./requests.ts";
+import { authorOfClient, Requester } from "./requests.ts";
 
 /** The first client number of history readers, above those of all other clients. */
 const firstNumber = 101;
@@ -102,7 +102,7 @@ class HistoryReader {
   private drawQuery(): ReadQuery {
     const { random } = this;
     const key = pick(random, this.cluster.plan.keys);
-    const kind = pick(random, ["get", "range", "history", "changes"] as const);
+    const kind = pick(random, ["get", "range", "history", "rangeHistory", "changes"] as const);
     switch (kind) {
       case "get":
         return { kind, key, revision: this.drawRevision() };
@@ -112,6 +112,15 @@ class HistoryReader {
         const below = happens(random, 0.5) ? null : this.drawRevision();
         return { kind, key, below, limit: happens(random, 0.5) ? null : random.integer(1, 4) };
       }
+      case "rangeHistory":
+        return {
+          kind,
+          ...drawRange(random, this.cluster.plan),
+          below: this.drawRevision() + 1,
+          after: happens(random, 0.7) ? 0 : this.drawRevision(),
+          author: pick(random, [noAuthor, noAuthor, expiryAuthor, authorOfClient(random.integer(1, 3))]),
+          limit: random.integer(1, 8),
+        };
       case "changes": // in the middle of a revision
         return { ...this.watch, from: { revision: this.drawRevision(), skip: random.integer(0, 2) } };
     }

@@ -10,7 +10,17 @@ import * as wire from "../../wire/mod.ts";
 export type ReadQuery =
   | (Query & { readonly revision?: number })
   | { readonly kind: "history"; readonly key: string; readonly below: number | null; readonly limit: number | null }
+  | RangeHistoryQuery
   | WatchQuery;
+
+/** The changes of a range between two revisions, both exclusive. An empty author selects all. */
+export interface RangeHistoryQuery extends KeySpan {
+  readonly kind: "rangeHistory";
+  readonly below: number;
+  readonly after: number;
+  readonly author: string;
+  readonly limit: number;
+}
 
 /** The changes of a range, from a position on. */
 export interface WatchQuery extends KeySpan {
@@ -28,6 +38,8 @@ export interface KeyChange {
   readonly version: KeyVersion | null;
   /** The previous version; null if the key did not exist, or if the query did not ask for it. */
   readonly previous: KeyVersion | null;
+  /** Empty for none. */
+  readonly author: string;
 }
 
 /** A response has the fields of its kind of query. */
@@ -46,10 +58,18 @@ export interface ReadResponse {
 /** Reused, because runs make millions of requests. */
 const writer = new ByteWriter(256);
 
+const noFilter = { after: 0, afterSecond: 0, author: wire.noAuthor };
+
 export function encodeQuery(query: ReadQuery): Uint8Array {
-  if (query.kind === "changes") wire.writeChanges(writer, { ...query, ...rangeBytes(query) });
-  else if (query.kind === "history") wire.writeHistory(writer, { ...query, key: wire.keyBytes(query.key) });
-  else if (query.kind === "range")
+  if (query.kind === "changes") wire.writeChanges(writer, { ...query, ...rangeBytes(query), authors: true });
+  else if (query.kind === "history")
+    wire.writeAuthoredHistory(writer, { ...query, filter: noFilter, key: wire.keyBytes(query.key) });
+  else if (query.kind === "rangeHistory") {
+    const { below, after, author, limit } = query;
+    const from = { revision: below - 1, skip: 0 };
+    const filter = { ...noFilter, after, author };
+    wire.writeRangeHistory(writer, { ...rangeBytes(query), from, filter, limit, values: true });
+  } else if (query.kind === "range")
     wire.writeRange(writer, { ...query, ...rangeBytes(query), limit: null, keysOnly: false });
   else if (query.revision === undefined) wire.writeGet(writer, wire.keyBytes(query.key));
   else wire.writeGetAt(writer, { key: wire.keyBytes(query.key), revision: query.revision });
@@ -91,19 +111,30 @@ function decodeResult(query: ReadQuery, response: Uint8Array): ReadResponse {
       };
     }
     case "history": {
-      const { revision, compactedRevision, more, versions } = wire.readHistoryResponse(reader);
-      return { revision, compactedRevision, more, changes: versions.map((state) => changeOf(query.key, state, null)) };
+      const { revision, compactedRevision, more, versions, authors } = wire.readAuthoredHistoryResponse(reader);
+      const key = wire.keyBytes(query.key);
+      const changes = versions.map((state, at) => changeOf({ key, state, previous: null, author: authors[at] ?? "" }));
+      return { revision, compactedRevision, more, changes };
+    }
+    case "rangeHistory": {
+      const { revision, compactedRevision, next, changes } = wire.readRangeHistoryResponse(reader);
+      return { revision, compactedRevision, next, changes: changes.map(changeOf) };
     }
     case "changes": {
-      const { revision, next, changes: received } = wire.readChangesResponse(response);
-      const changes = received.map(({ key, state, previous }) => changeOf(wire.keyText(key), state, previous));
-      return { revision, next, changes };
+      const { revision, next, changes } = wire.readChangesResponse(response);
+      return { revision, next, changes: changes.map(changeOf) };
     }
   }
 }
 
-function changeOf(key: string, state: wire.KeyState, previous: wire.KeyState | null): KeyChange {
+function changeOf({ key, state, previous, author = wire.noAuthor }: wire.Change): KeyChange {
   const isDeleted = state.version === 0 && state.value.length === 0 && state.createRevision === 0 && state.lease === 0;
   const version = isDeleted ? null : versionOf(state);
-  return { key, revision: state.modRevision, version, previous: previous && versionOf(previous) };
+  return {
+    key: wire.keyText(key),
+    revision: state.modRevision,
+    version,
+    previous: previous && versionOf(previous),
+    author,
+  };
 }

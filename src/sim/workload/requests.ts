@@ -1,6 +1,6 @@
 /** The requests of a client to single machines. Each ends exactly once for the client, which ignores late responses. */
 import type { Node, ReadOutcome, Rejection, WriteOutcome, Consistency } from "../../store/groups/mod.ts";
-import { areOutdated } from "../../wire/mod.ts";
+import { areOutdated, featureLevels, noAuthor } from "../../wire/mod.ts";
 import type { Host } from "../world/host.ts";
 import { decodeResponses } from "./responses.ts";
 import { encodeQuery, decodeRead, type ReadQuery, type ReadResponse } from "./queries.ts";
@@ -26,7 +26,7 @@ interface ClientRequest {
 /** Handlers for the outcome of a write. They are called even after the client has given up. */
 interface ClientWrite extends ClientRequest {
   readonly request: { readonly commands: Uint8Array; readonly count: number };
-  readonly onApplied: (outcome: WriteOutcome & { readonly kind: "applied" }) => void;
+  readonly onApplied: (outcome: WriteOutcome & { readonly kind: "applied" }, author: string) => void;
   /** This attempt did not take effect. */
   readonly onRejected: () => void;
 }
@@ -40,6 +40,11 @@ const notHosted: Rejection = { kind: "notApplied", reason: "noLeader", leader: n
 const done: RequestOutcome = { kind: "done" };
 const lost: RequestOutcome = { kind: "lost" };
 
+/** Every third client has no user. */
+export function authorOfClient(client: number): string {
+  return client % 3 === 0 ? noAuthor : `c${client}`;
+}
+
 export class Requester {
   /** `client` is the number of the client, which uses the group `watched`. */
   constructor(
@@ -50,13 +55,14 @@ export class Requester {
 
   /** Sends commands without a request id, and records them and their results in the history. */
   write(commands: readonly Command[], call: ClientRequest, onApplied?: (record: WriteRecord) => void): void {
-    const { history } = this.watched;
+    const { history, reference } = this.watched;
     const record = history.beginWrite(commands);
     this.writeEncoded(commands, {
       ...call,
       request: { commands: encodeCommands(commands), count: commands.length },
-      onApplied({ index, results }) {
+      onApplied({ index, results }, author) {
         history.endWrite(record, { index, responses: decodeResponses(commands, results) });
+        reference.checkAuthor(commands, author);
         onApplied?.(record);
       },
       onRejected: () => history.rejectWrite(record),
@@ -66,10 +72,11 @@ export class Requester {
   /** The trace shows `subject`. */
   writeEncoded(subject: object, call: ClientWrite): void {
     const { group } = this.watched;
+    let author = noAuthor;
     const classify = (outcome: WriteOutcome): RequestOutcome => {
       if (outcome.kind === "unknown") return lost;
       if (outcome.kind === "applied" && !areOutdated(outcome.results)) {
-        call.onApplied(outcome);
+        call.onApplied(outcome, author);
         return done;
       }
       call.onRejected(); // if the rules changed first, a service port would authorize the write again
@@ -77,7 +84,10 @@ export class Requester {
     };
     const wasSent = this.send(subject, call, (node, end) => {
       if (!node.hasReplica(group)) return end(() => classify(notHosted));
-      node.write(group, { ...call.request, stamp: node.rules(group).stamp }, (outcome) => end(() => classify(outcome)));
+      if (node.view(0).level >= featureLevels.authors) author = authorOfClient(this.client);
+      node.write(group, { ...call.request, stamp: node.rules(group).stamp, author }, (outcome) =>
+        end(() => classify(outcome)),
+      );
     });
     if (!wasSent) call.onRejected();
   }

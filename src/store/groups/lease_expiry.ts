@@ -14,7 +14,7 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { DeadlineHeap, type HeapItem } from "../../lib/deadline_heap.ts";
 import type { LeaseClock, LeaseListener, LeaseTime, KeyValueStore } from "../mod.ts";
 import type { Millis } from "../../raft/mod.ts";
-import { type LeaseCheckpoint, writeLease } from "../../wire/mod.ts";
+import { expiryAuthor, type LeaseCheckpoint, writeLease } from "../../wire/mod.ts";
 import type { Propose } from "../../driver/mod.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
 
@@ -123,12 +123,13 @@ export class LeaseExpiryManager implements LeaseListener, LeaseClock {
       writeLease(writer, { kind: "expire", id, renewal });
       count++;
     }
+    const author = count > 0 && { author: expiryAuthor };
     if (checkpoints.length > 0) {
       writeLease(writer, { kind: "checkpoint", leases: checkpoints });
       count++;
     }
     this.proposing = true;
-    this.propose({ commands: writer.take(), count }, () => {
+    this.propose({ commands: writer.take(), count, ...author }, () => {
       this.proposing = false;
       this.reschedule(dueTimers, now);
     });

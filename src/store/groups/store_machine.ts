@@ -1,4 +1,4 @@
-/** Adapts the key-value store to the driver, and adds the leader's own work: lease expiry, compaction, eviction and times. */
+/** Adapts the key-value store to the driver, and adds the leader's own work: lease expiry, compaction, eviction, times and authors. */
 import {
   type CursorRange,
   type LongRead,
@@ -22,6 +22,7 @@ import type {
   QueryResult,
   ReadRoom,
   InPlaceRestore,
+  WriteRequest,
 } from "../../driver/mod.ts";
 import {
   compactionIn,
@@ -33,6 +34,7 @@ import {
   writePayloadHeader,
   featureLevels,
 } from "../../wire/mod.ts";
+import { AuthorRecorder } from "./author_recorder.ts";
 import { LeaseExpiryManager } from "./lease_expiry.ts";
 import type { NodeLimits } from "./options.ts";
 import { TimeRecorder } from "./time_recorder.ts";
@@ -93,6 +95,7 @@ export class StoreMachine implements ReplicatedMachine {
   isStuck = false;
   policyFloor: PolicyFloor = { revision: 0 };
   private readonly timeRecorder: TimeRecorder;
+  private readonly authorRecorder: AuthorRecorder;
   private readonly onPage: (revision: number) => void;
   private readonly onChanges: (revision: number) => void;
   private readonly now: () => Millis;
@@ -122,6 +125,7 @@ export class StoreMachine implements ReplicatedMachine {
     const hasLevel = (level: number): boolean => Math.max(store.level, context.clusterLevel()) >= level;
     this.evictor = new ResponseEvictor(store, { propose, isAgreed: () => hasLevel(featureLevels.eviction) });
     this.timeRecorder = new TimeRecorder(store, { ...context, isAgreed: () => hasLevel(featureLevels.time) });
+    this.authorRecorder = new AuthorRecorder({ ...context, isAgreed: () => hasLevel(featureLevels.authors) });
     this.leases = new LeaseExpiryManager(store, { propose, now: context.now });
     this.onPage = (revision) => {
       this.compactor.holds.renew(revision, context.now());
@@ -278,13 +282,15 @@ export class StoreMachine implements ReplicatedMachine {
     this.retention.tick(now);
   }
 
-  beforeWrite(stamp: number): void {
-    this.timeRecorder.beforeWrite(stamp);
+  beforeWrite(request: WriteRequest): void {
+    this.timeRecorder.beforeWrite(request.stamp ?? 0);
+    this.authorRecorder.beforeWrite(request);
   }
 
   onLeadershipChange(isLeader: boolean, now: Millis): void {
     this.leases.onLeadershipChange(isLeader);
     this.timeRecorder.onLeadershipChange(isLeader);
+    this.authorRecorder.reset();
     if (isLeader) this.compactor.onLeadershipWon(now);
   }
 
@@ -292,7 +298,7 @@ export class StoreMachine implements ReplicatedMachine {
     const { store } = this;
     // One time without a write, after an upgrade: otherwise the state before the next write could not be read by time.
     if (store.times.newestSecond === null && store.revision > 1 && !store.isApplying)
-      this.beforeWrite(store.rules.stamp);
+      this.timeRecorder.beforeWrite(store.rules.stamp);
     this.compactor.run(now);
     this.evictor.run();
   }

@@ -16,17 +16,18 @@ import type { ImageSource } from "../../driver/mod.ts";
 import type { StoreState } from "../store_state.ts";
 import { StoreImage } from "./image.ts";
 import {
-  changeHeadBytes,
   imageHeader,
   imageHeaderBytes,
   isCheckpoint,
+  layoutOf,
   newVersionMetadata,
+  readChangeHead,
   readReference,
   readVersionMetadata,
   referenceBytes,
   sectionHeadBytes,
   settingBytes,
-  versionMetadataBytes,
+  writeAuthorLength,
   writeVersionMetadata,
 } from "./image_codec.ts";
 import { ImageStream } from "./image_stream.ts";
@@ -119,15 +120,23 @@ function* expand(file: FileCursor, writer: ByteWriter): Generator<undefined, voi
     writer.bytes(head);
     return new ByteReader(head.subarray(1)).u53();
   };
-  imageHeader.write(writer, { ...imageHeader.read(new ByteReader(file.bytes(imageHeaderBytes))), isCheckpoint: false });
+  const header = imageHeader.read(new ByteReader(file.bytes(imageHeaderBytes)));
+  const layout = layoutOf(header);
+  imageHeader.write(writer, { ...header, isCheckpoint: false });
   writer.bytes(file.bytes(settingBytes * copySectionHead()));
   const metadata = newVersionMetadata();
-  for (const headBytes of [0, changeHeadBytes]) {
+  const copyChangeHead = (): number => {
+    const head = file.bytes(layout.changeHeadBytes);
+    writer.bytes(head);
+    return readChangeHead(new ByteReader(head), layout).authorLength;
+  };
+  for (const hasHead of [false, true]) {
     for (let left = copySectionHead(); left > 0; left--) {
-      if (headBytes > 0) writer.bytes(file.bytes(headBytes));
-      const rest = readVersionMetadata(new ByteReader(file.bytes(versionMetadataBytes)), metadata, true);
+      const deleteAuthorBytes = hasHead ? copyChangeHead() : 0;
+      const rest = readVersionMetadata(new ByteReader(file.bytes(layout.metadataBytes)), metadata, layout);
       writeVersionMetadata(writer, metadata, metadata.keyLength, metadata.valueLength);
-      writer.bytes(file.bytes(metadata.isReference ? metadata.keyLength : rest));
+      writeAuthorLength(writer, layout, metadata.authorLength);
+      writer.bytes(file.bytes(deleteAuthorBytes + rest - (metadata.isReference ? referenceBytes : 0)));
       if (metadata.isReference) {
         const reference = readReference(new ByteReader(file.bytes(referenceBytes)), metadata.valueLength);
         const { segment, offset, length, checksum } = reference;

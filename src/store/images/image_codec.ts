@@ -6,10 +6,10 @@
  *     image        {@link imageHeader}, sections, end
  *     section      u8 tag, u53 number of items, items
  *     1 settings   u8 number, u53 value, in the order of their numbers; history_age only if it is set
- *     2 keys       the live keys, in byte order: stamp, key, value
+ *     2 keys       the live keys, in byte order: stamp, author, key, value
  *     3 changes    since the compacted revision, from the newest to the oldest, each with the version that it replaced:
- *                  u8 flags (1: a delete, 2: it replaced nothing), u53 revision, stamp of the replaced version, key,
- *                  its value
+ *                  u8 flags (1: a delete, 2: it replaced nothing), u53 revision, [u16 authorLength of a delete],
+ *                  stamp of the replaced version, author of a delete, author of the replaced version, key, its value
  *     4 answers    to requests with an id, in the order in which they were saved:
  *                  u8 sessionLength, u32 responseLength, u53 born, u53 seq, u53 forgotten, session, answer
  *     5 leases     in grant order: u53 id, u53 ttlMs, u53 remainingMs, u53 renewal, u53 granted,
@@ -21,13 +21,17 @@
  *    10 aliases    of leases: see {@link storedAlias}
  *    11 compacted  the keys that the compacted revision changed: u32 length, key
  *    12 times      oldest first: u53 revision, u53 second (0: unknown). Only from format 19 on
- *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease
+ *    13 author     of the next revision: u32 length, name. This section and the lengths in brackets exist only from
+ *                  format 20 on. Older formats have no authors
+ *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease,
+ *                  [u16 authorLength]
  *     end          u8 255, u53 number of items in all sections, u64 state hash, u32 CRC-32 of everything before it
  *
  * A checkpoint has another magic number. If the top bit of a valueLength is set there, the value is replaced by
  *
  *     reference    u32 segment, u32 offset, u32 CRC-32 of the value
  */
+import { assert } from "../../lib/assert.ts";
 import { type ByteReader, u32At } from "../../lib/byte_reader.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { checked, codec, fields, mapped, u8, u32, u53, type ValueOf } from "../../lib/codec.ts";
@@ -39,6 +43,8 @@ import {
   featureLevels,
   type StoredState,
   leaseAlias,
+  noAuthor,
+  noBytes,
   writeValue,
 } from "../../wire/mod.ts";
 import type { KeyLocation, ValueReference } from "../memory/mod.ts";
@@ -51,8 +57,9 @@ export interface ResponseHead extends Omit<SessionItem, "session" | "answer"> {
   readonly responseLength: number;
 }
 
-/** The metadata of a version. The key and value follow it. */
+/** The metadata of a version. The author, the key and the value follow it. */
 export interface VersionMetadata extends Omit<KeyState, "value"> {
+  readonly authorLength: number;
   readonly keyLength: number;
   readonly valueLength: number;
   readonly isReference: boolean;
@@ -63,6 +70,16 @@ export interface ChangeHead {
   readonly isDelete: boolean;
   readonly replacedNothing: boolean;
   readonly revision: number;
+  /** Only a delete names its author. A put has it in the version that it wrote. */
+  readonly authorLength: number;
+}
+
+/** What the encoding of versions and changes depends on. */
+export interface VersionLayout {
+  readonly hasAuthors: boolean;
+  readonly isCheckpoint: boolean;
+  readonly metadataBytes: number;
+  readonly changeHeadBytes: number;
 }
 
 export const endSection = 255;
@@ -70,9 +87,7 @@ export const endSection = 255;
 export const imageHeaderBytes = 4 + 4 + 6 * 8;
 export const sectionHeadBytes = 1 + 8;
 export const settingBytes = 1 + 8;
-export const versionMetadataBytes = 2 + 4 + 4 * 8;
 export const referenceBytes = 3 * 4;
-export const changeHeadBytes = 1 + 8;
 export const responseHeadBytes = 1 + 4 + 3 * 8;
 export const leaseBytes = 5 * 8 + 1;
 export const aliasBytes = 3 * 8 + 1;
@@ -95,6 +110,7 @@ const formats = [
   { level: featureLevels.spaces, format: 17 },
   { level: featureLevels.records, format: 18 },
   { level: featureLevels.time, format: 19 },
+  { level: featureLevels.authors, format: 20 },
 ] as const;
 
 /** The oldest format that supports the cluster's agreed feature level. */
@@ -105,6 +121,17 @@ export function formatOf(agreedLevel: number): number {
 /** The feature level that introduced this format, which must be known. */
 export function levelOfFormat(format: number): number {
   return formats.find((known) => known.format === format)?.level ?? 0;
+}
+
+export function layoutOf(header: Pick<ImageHeader, "format" | "isCheckpoint">): VersionLayout {
+  const hasAuthors = levelOfFormat(header.format) >= featureLevels.authors;
+  const authorBytes = hasAuthors ? 2 : 0;
+  return {
+    hasAuthors,
+    isCheckpoint: header.isCheckpoint,
+    metadataBytes: 2 + 4 + 4 * 8 + authorBytes,
+    changeHeadBytes: 1 + 8 + authorBytes,
+  };
 }
 
 function unknownFormat(format: number): string | null {
@@ -139,14 +166,25 @@ export function isCheckpoint(head: Uint8Array): boolean {
   return head.length >= 4 && u32At(head, 0) === checkpointMagic;
 }
 
-/** Appends a version: its stamp, its key, and its value or else `reference`. */
+/** A version that is being written. A checkpoint has a `reference` instead of a large value. */
+export interface WrittenVersion {
+  readonly state: StoredState;
+  readonly author: Uint8Array;
+  readonly reference: ValueReference | null;
+}
+
+/** Appends a version. `deleteAuthor` belongs to the change that replaced it. */
 export function writeVersion(
   writer: ByteWriter,
+  layout: VersionLayout,
   key: KeyLocation,
-  state: StoredState,
-  reference: ValueReference | null,
+  { state, author, reference }: WrittenVersion,
+  deleteAuthor: Uint8Array = noBytes,
 ): void {
   writeVersionMetadata(writer, state, key.end - key.start, state.length + (reference === null ? 0 : flagReference));
+  writeAuthorLength(writer, layout, author.length);
+  if (deleteAuthor.length > 0) writer.bytes(deleteAuthor);
+  if (author.length > 0) writer.copy(author, 0, author.length);
   writer.copy(key.bytes, key.start, key.end);
   if (reference === null) return writeValue(writer, state);
   writer.u32(reference.segment);
@@ -154,6 +192,7 @@ export function writeVersion(
   writer.u32(reference.checksum);
 }
 
+/** Appends a stamp, up to the length of its author. */
 export function writeVersionMetadata(
   writer: ByteWriter,
   state: Omit<KeyState, "value">,
@@ -168,59 +207,96 @@ export function writeVersionMetadata(
   writer.u53(state.lease);
 }
 
+export function writeAuthorLength(writer: ByteWriter, { hasAuthors }: VersionLayout, length: number): void {
+  assert(hasAuthors || length === 0, "an author is written in a format without authors");
+  if (hasAuthors) writer.u16(length);
+}
+
 /** A mutable stamp, reused for each version. */
 export type MutableVersionMetadata = { -readonly [Name in keyof VersionMetadata]: VersionMetadata[Name] };
 
+const zeroMetadata = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
+
 export function newVersionMetadata(): MutableVersionMetadata {
-  return { keyLength: 0, valueLength: 0, isReference: false, createRevision: 0, modRevision: 0, version: 0, lease: 0 };
+  return { keyLength: 0, valueLength: 0, authorLength: 0, isReference: false, ...zeroMetadata };
 }
 
 /**
- * Fills in `metadata` and returns the number of key and value bytes that follow. Throws {@link CorruptError} if the key
- * length is invalid.
+ * Fills in `metadata` and returns the number of author, key and value bytes that follow. Throws {@link CorruptError} if
+ * the key length is invalid.
  */
-export function readVersionMetadata(reader: ByteReader, metadata: MutableVersionMetadata, mayRefer: boolean): number {
+export function readVersionMetadata(
+  reader: ByteReader,
+  metadata: MutableVersionMetadata,
+  layout: VersionLayout,
+): number {
   metadata.keyLength = reader.u16();
   if (metadata.keyLength === 0 || metadata.keyLength > keyBytesMax)
     throw new CorruptError(`a key of ${metadata.keyLength} bytes`);
   const length = reader.u32();
   metadata.isReference = length >= flagReference;
-  if (metadata.isReference && !mayRefer) throw new CorruptError(`a value of ${length} bytes`);
+  if (metadata.isReference && !layout.isCheckpoint) throw new CorruptError(`a value of ${length} bytes`);
   metadata.valueLength = metadata.isReference ? length - flagReference : length;
   metadata.createRevision = reader.u53();
   metadata.modRevision = reader.u53();
   metadata.version = reader.u53();
   metadata.lease = reader.u53();
-  return metadata.keyLength + (metadata.isReference ? referenceBytes : metadata.valueLength);
+  metadata.authorLength = layout.hasAuthors ? reader.u16() : 0;
+  return metadata.authorLength + metadata.keyLength + (metadata.isReference ? referenceBytes : metadata.valueLength);
 }
 
 export function readReference(reader: ByteReader, length: number): ValueReference {
   return { segment: reader.u32(), offset: reader.u32(), checksum: reader.u32(), length };
 }
 
-const zeroMetadata = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
-const emptyState: StoredState = { ...zeroMetadata, slab: { bytes: new Uint8Array(0) }, offset: 0, length: 0 };
+/** Decodes the names of authors. Most versions have the author of the version before them, which is not decoded again. */
+export class AuthorDecoder {
+  private bytes = noBytes;
+  private name = noAuthor;
 
-/** Appends a change and the version it replaced. */
+  read(reader: ByteReader, length: number): string {
+    if (length === 0) return noAuthor;
+    const bytes = reader.bytes(length);
+    let same = 0;
+    while (same < length && bytes[same] === this.bytes[same]) same++;
+    if (same === length && same === this.bytes.length) return this.name;
+    this.bytes = new Uint8Array(bytes);
+    return (this.name = utf8.decode(bytes));
+  }
+}
+
+const utf8 = new TextDecoder();
+
+const noVersion: WrittenVersion = {
+  state: { ...zeroMetadata, slab: { bytes: noBytes }, offset: 0, length: 0 },
+  author: noBytes,
+  reference: null,
+};
+
+/** Appends a change and the version it replaced. `deleteAuthor` is null for a put. */
 export function writeChange(
   writer: ByteWriter,
+  layout: VersionLayout,
   key: KeyLocation,
-  change: { readonly revision: number; readonly isDelete: boolean; readonly replaced: StoredState | null },
-  reference: ValueReference | null,
+  change: { readonly revision: number; readonly deleteAuthor: Uint8Array | null },
+  replaced: WrittenVersion | null,
 ): void {
-  writer.u8((change.isDelete ? flagDelete : 0) | (change.replaced === null ? flagReplacedNothing : 0));
-  writer.u53(change.revision);
-  writeVersion(writer, key, change.replaced ?? emptyState, reference);
+  const { revision, deleteAuthor } = change;
+  writer.u8((deleteAuthor === null ? 0 : flagDelete) | (replaced === null ? flagReplacedNothing : 0));
+  writer.u53(revision);
+  writeAuthorLength(writer, layout, deleteAuthor?.length ?? 0);
+  writeVersion(writer, layout, key, replaced ?? noVersion, deleteAuthor ?? noBytes);
 }
 
 /** Throws {@link CorruptError}. */
-export function readChangeHead(reader: ByteReader): ChangeHead {
+export function readChangeHead(reader: ByteReader, { hasAuthors }: VersionLayout): ChangeHead {
   const flags = reader.u8();
   if (flags > (flagDelete | flagReplacedNothing)) throw new CorruptError(`a change has invalid flags ${flags}`);
   return {
     isDelete: (flags & flagDelete) !== 0,
     replacedNothing: (flags & flagReplacedNothing) !== 0,
     revision: reader.u53(),
+    authorLength: hasAuthors ? reader.u16() : 0,
   };
 }
 

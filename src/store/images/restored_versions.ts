@@ -22,6 +22,8 @@ export interface VersionSink {
 export interface RestoredChange {
   readonly revision: number;
   readonly isDelete: boolean;
+  /** The author of a delete. */
+  readonly author: string;
 }
 
 export class RestoredVersions implements VersionSink {
@@ -106,14 +108,14 @@ export class RestoredVersions implements VersionSink {
   }
 
   /** The version that `change` wrote. For a key's newest change, this is the live version or a new tombstone. */
-  private versionWrittenBy(key: Uint8Array, { revision, isDelete }: RestoredChange): Row {
+  private versionWrittenBy(key: Uint8Array, { revision, isDelete, author }: RestoredChange): Row {
     const { table } = this.keys;
     const number = table.find(key);
     const known = this.oldest[number] ?? 0;
     if (known !== 0) return known - 1;
     const newest = table.newest(number);
     if (newest !== noRow || !isDelete) return newest;
-    const tombstone = this.keys.restoreTombstone(key, revision);
+    const tombstone = this.keys.restoreTombstone(key, revision, author);
     this.tombstones.push(tombstone);
     return tombstone;
   }

@@ -13,6 +13,7 @@ import {
   featureLevels,
   keyBytes,
   keyText,
+  noAuthor,
   storedSettings,
   supportedLevel,
   writeSettings,
@@ -23,9 +24,11 @@ import { Spaces } from "../spaces.ts";
 import type { StoreState } from "../store_state.ts";
 import {
   aliasBytes,
+  AuthorDecoder,
   type ChangeHead,
-  changeHeadBytes,
+  formatOf,
   type ImageHeader,
+  layoutOf,
   leaseBytes,
   levelOfFormat,
   newVersionMetadata,
@@ -39,11 +42,11 @@ import {
   settingBytes,
   storedAlias,
   type VersionMetadata,
-  versionMetadataBytes,
   writeChange,
   writeLeaseState,
   writeResponseHead,
   writeVersion,
+  type WrittenVersion,
 } from "./image_codec.ts";
 import type { VersionSink } from "./restored_versions.ts";
 
@@ -121,6 +124,11 @@ const sections: readonly Section[] = [
     restore: ({ state }) => sizedItems((key) => state.keys.compactedKeys.add(key)),
   },
   { level: featureLevels.time, capture: captureTimes, restore: restoreTimes },
+  {
+    level: featureLevels.authors,
+    capture: ({ keys }) => listOf([keys.versions.author.bytes], writeSized),
+    restore: ({ state }) => sizedItems((name) => state.keys.versions.setAuthor(new TextDecoder().decode(name))),
+  },
 ];
 
 /** The sections of an image in this format, in encoding order. */
@@ -145,20 +153,26 @@ function restoreSettings({ state, count }: Destination): ItemDecoder {
   );
 }
 
-function captureKeys({ keys }: StoreState, referrer: Referrer | null): SectionWriter {
+function captureKeys({ keys, level }: StoreState, referrer: Referrer | null): SectionWriter {
+  const layout = layoutOf({ format: formatOf(level), isCheckpoint: referrer !== null });
   const { table, versions } = keys;
   const view = keys.view();
   const write = (writer: ByteWriter, isFull: () => boolean): boolean =>
     view.visit((row) => {
       const key = table.location(versions.rows.key(row));
-      writeVersion(writer, key, versions.show(row, "copy"), referenceOf(versions, row, referrer));
+      writeVersion(writer, layout, key, writtenVersion(versions, row, referrer));
       return !isFull();
     });
   return { count: view.keyCount, write, close: () => view.close() };
 }
 
-function referenceOf({ rows }: Versions, row: Row, referrer: Referrer | null): ValueReference | null {
-  return referrer === null || rows.extent(row) === 0 ? null : referrer(rows.extent(row));
+function writtenVersion(versions: Versions, row: Row, referrer: Referrer | null): WrittenVersion {
+  const extent = versions.rows.extent(row);
+  return {
+    state: versions.show(row, "copy"),
+    author: versions.authorOf(row).bytes,
+    reference: referrer === null || extent === 0 ? null : referrer(extent),
+  };
 }
 
 function readValue(reader: ByteReader, { isReference, valueLength }: VersionMetadata): Uint8Array | ValueReference {
@@ -166,11 +180,14 @@ function readValue(reader: ByteReader, { isReference, valueLength }: VersionMeta
 }
 
 function restoreKeys({ state: { keys }, versions, header }: Destination): ItemDecoder {
-  const metadata = newVersionMetadata();
+  const layout = layoutOf(header);
+  const authors = new AuthorDecoder();
+  const metadata = { ...newVersionMetadata(), author: noAuthor };
   return {
-    headBytes: versionMetadataBytes,
-    decodeHead: (reader) => readVersionMetadata(reader, metadata, header.isCheckpoint),
+    headBytes: layout.metadataBytes,
+    decodeHead: (reader) => readVersionMetadata(reader, metadata, layout),
     decodeBody: (reader) => {
+      metadata.author = authors.read(reader, metadata.authorLength);
       const bytes = reader.bytes(metadata.keyLength);
       if (metadata.modRevision > keys.revision) throw new CorruptError("a key is newer than the snapshot");
       if (metadata.version === 0) throw new CorruptError("the snapshot holds a nonexistent key");
@@ -180,7 +197,8 @@ function restoreKeys({ state: { keys }, versions, header }: Destination): ItemDe
   };
 }
 
-function captureChanges({ keys }: StoreState, referrer: Referrer | null): SectionWriter {
+function captureChanges({ keys, level }: StoreState, referrer: Referrer | null): SectionWriter {
+  const layout = layoutOf({ format: formatOf(level), isCheckpoint: referrer !== null });
   const { table, versions } = keys;
   const view = keys.historyView();
   const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
@@ -188,13 +206,13 @@ function captureChanges({ keys }: StoreState, referrer: Referrer | null): Sectio
       view.visitNewest((change, replaced) => {
         writeChange(
           writer,
+          layout,
           table.location(versions.rows.key(change)),
           {
             revision: versions.rows.modRevision(change),
-            isDelete: versions.isTombstone(change),
-            replaced: replaced === noRow ? null : versions.show(replaced, "copy"),
+            deleteAuthor: versions.isTombstone(change) ? versions.authorOf(change).bytes : null,
           },
-          referenceOf(versions, replaced, referrer),
+          replaced === noRow ? null : writtenVersion(versions, replaced, referrer),
         );
       });
     }
@@ -203,20 +221,26 @@ function captureChanges({ keys }: StoreState, referrer: Referrer | null): Sectio
   return { count: view.length, write, close: () => view.close() };
 }
 
-function restoreChanges({ versions, header: { compactedRevision, isCheckpoint } }: Destination): ItemDecoder {
-  const metadata = newVersionMetadata();
-  let change: ChangeHead = { isDelete: false, replacedNothing: true, revision: 0 };
+function restoreChanges({ versions, header }: Destination): ItemDecoder {
+  const { compactedRevision } = header;
+  const layout = layoutOf(header);
+  const authors = new AuthorDecoder();
+  const metadata = { ...newVersionMetadata(), author: noAuthor };
+  let change: ChangeHead = { isDelete: false, replacedNothing: true, revision: 0, authorLength: 0 };
   return {
-    headBytes: changeHeadBytes + versionMetadataBytes,
+    headBytes: layout.changeHeadBytes + layout.metadataBytes,
     decodeHead: (reader) => {
-      change = readChangeHead(reader);
-      return readVersionMetadata(reader, metadata, isCheckpoint);
+      change = readChangeHead(reader, layout);
+      return change.authorLength + readVersionMetadata(reader, metadata, layout);
     },
     decodeBody: (reader) => {
       if (change.revision <= compactedRevision) throw new CorruptError("the snapshot holds a compacted change");
+      const { revision, isDelete } = change;
+      const author = authors.read(reader, change.authorLength);
+      metadata.author = authors.read(reader, metadata.authorLength);
       const key = reader.bytes(metadata.keyLength);
       const value = readValue(reader, metadata);
-      versions.addOlder(key, change, change.replacedNothing ? null : { metadata, value });
+      versions.addOlder(key, { revision, isDelete, author }, change.replacedNothing ? null : { metadata, value });
     },
     end: () => versions.finish(compactedRevision),
   };

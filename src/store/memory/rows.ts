@@ -64,10 +64,12 @@ const offsetAt = 13;
 const lengthAt = 14;
 const extentAt = 15;
 
-/** Two views of the same memory. */
+/** `floats` and `words` are two views of the same memory. */
 class Block {
   readonly floats: Float64Array;
   readonly words: Int32Array;
+  /** The author of each row. Null until a row has one, so that a cluster without users does not pay for them. */
+  authors: Int32Array | null = null;
 
   constructor(rows: number) {
     const memory = new ArrayBuffer(rows << (floatBits + 3));
@@ -107,7 +109,9 @@ export class Rows {
     }
     this.capacity *= 2;
     const grown = new Block(this.capacity);
-    grown.words.set(this.blockOf(noRow).words);
+    const { words, authors } = this.blockOf(noRow);
+    grown.words.set(words);
+    if (authors !== null) (grown.authors = new Int32Array(this.capacity)).set(authors);
     this.blocks[0] = grown;
   }
 
@@ -195,6 +199,17 @@ export class Rows {
 
   lease(row: Row): number {
     return this.float(row, leaseAt);
+  }
+
+  /** The number of the row's author: see {@link Authors}. */
+  author(row: Row): number {
+    return this.blockOf(row).authors?.[row & rowMask] ?? 0;
+  }
+
+  setAuthor(row: Row, author: number): void {
+    const block = this.blockOf(row);
+    if (author !== 0) block.authors ??= new Int32Array(block.words.length >> wordBits);
+    if (block.authors !== null) block.authors[row & rowMask] = author;
   }
 
   setPrevious(row: Row, previous: Row): void {

@@ -4,7 +4,8 @@
  */
 import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/checksum.ts";
-import type { EncodableState, KeyState, StateInSlab, StoredState } from "../../wire/mod.ts";
+import { type EncodableState, type KeyState, noAuthor, type StateInSlab, type StoredState } from "../../wire/mod.ts";
+import { type Author, Authors } from "./authors.ts";
 import { LargeValues, type ReadKind, type ValueStorage } from "./large_values.ts";
 import type { PrefetchBatch } from "./prefetch_batch.ts";
 import { type KeyNumber, type Row, type RowData, Rows, noRow } from "./rows.ts";
@@ -33,7 +34,7 @@ const versionOverheadBytes = 84;
 const noValue = new Uint8Array(0);
 
 /** The metadata of a version. */
-export type VersionMetadata = Omit<KeyState, "value">;
+export type VersionMetadata = Omit<KeyState, "value"> & { readonly author?: string };
 
 const zeroMetadata: VersionMetadata = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
 
@@ -44,6 +45,8 @@ export class Versions {
   private skipped = 0;
   readonly rows = new Rows();
   private readonly slabs = new ValueSlabs(this.rows);
+  readonly authors = new Authors();
+  private current = this.authors.named(noAuthor);
   /** Reused for each version. */
   private readonly data: RowData = {
     key: 0,
@@ -73,6 +76,23 @@ export class Versions {
   constructor(storage: ValueStorage | null = null) {
     this.large = storage === null ? null : new LargeValues(this.rows, this.slabs, storage);
     this.largeBytesMin = storage?.segments.limits.valueBytesMin ?? 2 ** 30;
+    this.authors.retain(this.current.number);
+  }
+
+  /** The author of the versions that puts and deletes create. Part of the replicated state. */
+  get author(): Author {
+    return this.current;
+  }
+
+  setAuthor(name: string): void {
+    const replaced = this.current;
+    this.current = this.authors.named(name);
+    this.authors.retain(this.current.number);
+    this.authors.release(replaced.number);
+  }
+
+  authorOf(row: Row): Author {
+    return this.authors.get(this.rows.author(row));
   }
 
   /** Creates the version that follows `previous`. After a tombstone or `noRow`, this is version 1. */
@@ -84,7 +104,7 @@ export class Versions {
     data.modRevision = revision;
     data.lease = lease;
     data.previous = previous;
-    return this.add(key, value);
+    return this.add(key, value, this.current);
   }
 
   /** Creates the tombstone for a delete. */
@@ -95,13 +115,13 @@ export class Versions {
     data.version = 0;
     data.lease = 0;
     data.previous = previous;
-    return this.add(key, noValue);
+    return this.add(key, noValue, this.current);
   }
 
   /** Creates a version from an image, with no link to a previous version. */
   restored(
     key: ChecksummedKey,
-    { createRevision, modRevision, version, lease }: VersionMetadata,
+    { createRevision, modRevision, version, lease, author: name = noAuthor }: VersionMetadata,
     value: Uint8Array | ValueReference,
   ): Row {
     const { data } = this;
@@ -110,7 +130,8 @@ export class Versions {
     data.version = version;
     data.lease = lease;
     data.previous = noRow;
-    return value instanceof Uint8Array ? this.add(key, value) : this.addStored(key, value);
+    const author = this.authors.named(name);
+    return value instanceof Uint8Array ? this.add(key, value, author) : this.addStored(key, value, author);
   }
 
   /** The memory allocated for values. */
@@ -145,6 +166,12 @@ export class Versions {
       const row = rows[i] ?? noRow;
       seen[i] = slabs.prefetch(this.rows.slab(row), this.rows.offset(row), seen[i] ?? 0);
     }
+  }
+
+  /** Reads no value. */
+  metadata(row: Row): Omit<KeyState, "value"> {
+    const { createRevision, modRevision, version, lease } = this.read(row);
+    return { createRevision, modRevision, version, lease };
   }
 
   /** The state of `row`, valid until the next command. */
@@ -207,6 +234,7 @@ export class Versions {
   drop(row: Row): void {
     const data = this.read(row);
     if (data.extent === 0 || this.large?.drop(data.extent, data.length) === true) this.slabs.release(data);
+    this.authors.release(this.rows.author(row));
     this.rows.free(row);
   }
 
@@ -216,12 +244,12 @@ export class Versions {
   }
 
   /** Stores the version prepared in `data`, adding its key, value and hash. */
-  private add({ number, checksum }: ChecksummedKey, value: Uint8Array): Row {
+  private add({ number, checksum }: ChecksummedKey, value: Uint8Array, author: Author): Row {
     const { rows, data } = this;
-    const row = rows.allocate();
+    const row = this.allocate(author);
     data.key = number;
     const valueChecksum = value.length === 0 ? 0 : crc32(value);
-    setRecordHash(data, checksum, valueChecksum);
+    setRecordHash(data, checksum ^ author.checksum, valueChecksum);
     this.slabs.put(row, value, data);
     data.extent = value.length < this.largeBytesMin ? 0 : (this.large?.add(row, value, valueChecksum) ?? 0);
     rows.write(row, data);
@@ -229,16 +257,23 @@ export class Versions {
   }
 
   /** Like {@link add}, for a value that stays on disk. */
-  private addStored({ number, checksum }: ChecksummedKey, reference: ValueReference): Row {
+  private addStored({ number, checksum }: ChecksummedKey, reference: ValueReference, author: Author): Row {
     const { rows, data, large } = this;
     assert(large !== null, "a checkpoint was loaded without its segments");
-    const row = rows.allocate();
+    const row = this.allocate(author);
     data.key = number;
-    setRecordHash(data, checksum, reference.checksum);
+    setRecordHash(data, checksum ^ author.checksum, reference.checksum);
     data.slab = data.offset = 0;
     data.length = reference.length;
     data.extent = large.addStored(row, reference);
     rows.write(row, data);
+    return row;
+  }
+
+  private allocate({ number }: Author): Row {
+    const row = this.rows.allocate();
+    this.rows.setAuthor(row, number);
+    this.authors.retain(number);
     return row;
   }
 

@@ -65,7 +65,9 @@ test("a key with a TTL is deleted on expiry, and a watch reports the delete", ()
     let text = "";
     while (!text.includes('"delete"')) text += (await reader?.read())?.value ?? "";
     await reader?.cancel();
-    expect(text).toContain('{"revision":3,"events":[{"type":"delete","key":"k","mod_revision":3}]}');
+    expect(text).toContain(
+      '{"revision":3,"events":[{"type":"delete","key":"k","mod_revision":3,"author":"lease:expiry"}]}',
+    );
     expect(node.status(0).key_count).toBe(0);
     expect(await fields(fetch(`${url}/v1/leases`))).toMatchObject({ count: 0, leases: [] });
   }));

@@ -1,6 +1,6 @@
-/** The query parameter `at`, which selects a revision by its time. */
+/** The query parameters that name a time. `at` selects a revision by its time. */
 import { invalidRequest } from "../../../lib/errors.ts";
-import { momentForms, parseMoment } from "../../../lib/moment.ts";
+import { type Moment, momentForms, parseMoment } from "../../../lib/moment.ts";
 import { utcZone } from "../../../lib/time_zone.ts";
 import { resolveMoment } from "../../../service/keys/times.ts";
 import type { Exchange } from "../request/exchange.ts";
@@ -13,12 +13,20 @@ export async function resolveAt(
   replaces: "revision" | "below",
 ): Promise<{ readonly revision: number; readonly timeMs: number }> {
   if (replaces in query) throw invalidRequest("read the request", `at and ${replaces} are mutually exclusive`);
-  const { at: text = "", consistency = "linearizable" } = query;
+  const { at = "", consistency = "linearizable" } = query;
+  return await resolveMoment(exchange, momentOfParameter(exchange, "at", at), consistency);
+}
+
+/** Parses the parameter `name`. Throws INVALID_REQUEST. */
+export function momentOfParameter(exchange: Exchange, name: string, text: string): Moment {
   const options = { zone: () => utcZone, nowMs: exchange.context.platform.wallTime() } as const;
   // A + is a space in a query, but people also leave it unescaped in a zone offset.
   const spaced = text.replace(/(?<!:\d\d(?:[.,]\d+)?\+?)\+|\+(?!\d\d(?::?\d\d)?$)/g, " ");
   const moment = parseMoment(spaced, options);
   if (moment === null || moment.kind === "invalid")
-    throw invalidRequest("read the request", `the query parameter at is ${JSON.stringify(text)}, not ${momentForms}`);
-  return await resolveMoment(exchange, moment, consistency);
+    throw invalidRequest(
+      "read the request",
+      `the query parameter ${name} is ${JSON.stringify(text)}, not ${momentForms}`,
+    );
+  return moment;
 }

@@ -1,35 +1,51 @@
-/** `GET /v1/history`: the versions of a key that can be read (docs/reference/http.md). */
-import { jsonBytes } from "../../../lib/key_text.ts";
+/** `GET /v1/history`: the versions of a key, or the changes of a range, that can be read (docs/reference/http.md). */
+import type { Json, Query } from "../../../api/types.ts";
+import { eventJson } from "../../../client/watch/event_json.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
+import { jsonBytes } from "../../../lib/key_text.ts";
 import { timeText } from "../../../lib/moment.ts";
+import { listRevisions, listVersions, secondBefore } from "../../../service/keys/history.ts";
 import { timesOf } from "../../../service/keys/times.ts";
-import { listVersions, type Page } from "../../../service/keys/keys.ts";
 import { LazyList, objectBytes } from "../../../service/slices.ts";
-import type { HistoryResponse, KeyState } from "../../../wire/mod.ts";
-import { resolveAt } from "./at_parameter.ts";
+import { type Change, type HistoryFilter, type KeyRange, type KeyState, noAuthor } from "../../../wire/mod.ts";
+import type { Exchange } from "../request/exchange.ts";
 import { routeHandlers } from "../request/handlers.ts";
-import type { Json } from "../../../api/types.ts";
 import { largeJsonResponse } from "../request/responses.ts";
+import { momentOfParameter, resolveAt } from "./at_parameter.ts";
+import { rangeOf } from "./kv_routes.ts";
+
+type HistoryQuery = Query<"GET /v1/history">;
+
+/** A page whose list `Name` is converted while it is encoded. */
+type Lazy<Page, Name extends keyof Page> = Omit<Page, Name> & { readonly [Field in Name]: LazyList<unknown> };
+
+const action = "read the history";
 
 export const historyHandlers = routeHandlers({
   async "GET /v1/history"(exchange, { query }) {
-    const { key, limit = null, consistency = "linearizable" } = query;
-    if (key === undefined) throw invalidRequest("read the history", "no key is given", "?key=K in the query");
-    const below =
-      query.at === undefined ? (query.below ?? null) : (await resolveAt(exchange, query, "below")).revision + 1;
-    const page = await listVersions(exchange, { key, below, limit, consistency });
-    exchange.memory.add(objectBytes * page.versions.length);
-    const revisions = page.versions.map(({ modRevision }) => modRevision);
-    return largeJsonResponse(exchange, historyPage(key, page, await timesOf(exchange, revisions, consistency)));
+    const { key } = query;
+    if (key !== undefined) return largeJsonResponse(exchange, await keyPage(exchange, key, query));
+    const range = rangeOf(query, action);
+    if (range === null) throw invalidRequest(action, "no key is given", "?key=K or ?prefix=P in the query");
+    return largeJsonResponse(exchange, await rangePage(exchange, range, query));
   },
 });
 
-function historyPage(
+async function keyPage(
+  exchange: Exchange,
   key: Uint8Array,
-  page: Page<HistoryResponse>,
-  times: readonly (number | null)[],
-): Omit<Json<"history">, "versions"> & { readonly versions: LazyList<Json<"history">["versions"][number]> } {
-  const { revision, compactedRevision, applied, more, versions } = page;
+  query: HistoryQuery,
+): Promise<Lazy<Json<"history">, "versions">> {
+  const other = ["prefix", "start", "end", "skip", "values"].find((name) => name in query);
+  if (other !== undefined) throw invalidRequest(action, `key and ${other} are mutually exclusive`);
+  const listing = await listingOf(exchange, query);
+  const { revision, compactedRevision, applied, more, versions, authors } = await listVersions(exchange, {
+    ...listing,
+    key,
+  });
+  exchange.memory.add(objectBytes * versions.length);
+  const revisions = versions.map(({ modRevision }) => modRevision);
+  const times = await timesOf(exchange, revisions, listing.consistency);
   const oldest = versions.at(-1);
   return {
     revision,
@@ -37,17 +53,67 @@ function historyPage(
     applied,
     ...jsonBytes("key", key),
     versions: new LazyList(
-      versions.values().map((state, position) => {
-        const timeMs = times[position] ?? null;
-        return { ...versionJson(state), ...(timeMs !== null && { time: timeText(timeMs) }) };
-      }),
+      versions.values().map((state, at) => ({ ...versionJson(state), ...originJson(times[at], authors[at]) })),
     ),
     more,
     ...(more && oldest !== undefined && { below: oldest.modRevision }),
   };
 }
 
-function versionJson(state: KeyState): Json<"history">["versions"][number] {
+async function rangePage(
+  exchange: Exchange,
+  range: KeyRange,
+  query: HistoryQuery,
+): Promise<Lazy<Json<"rangeHistory">, "revisions">> {
+  const { skip = 0, values = false } = query;
+  if (skip > 0 && query.below === undefined)
+    throw invalidRequest(action, "skip needs below", "pass both fields of the previous page");
+  const { below, ...listing } = await listingOf(exchange, query);
+  const from = { revision: below === null ? Number.MAX_SAFE_INTEGER : below - 1, skip };
+  const page = await listRevisions(exchange, { ...listing, ...range, from, values });
+  const { revisions, next } = page;
+  exchange.memory.add(objectBytes * revisions.reduce((count, { changes }) => count + changes.length, 0));
+  const numbers = revisions.map(({ revision }) => revision);
+  const times = await timesOf(exchange, numbers, listing.consistency);
+  const eventOf = ({ key, state, previous }: Change) =>
+    eventJson(
+      { key, modRevision: state.modRevision, now: state.version === 0 ? null : state, previous },
+      { keysOnly: !values },
+    );
+  return {
+    revision: page.revision,
+    compacted_revision: page.compactedRevision,
+    applied: page.applied,
+    revisions: new LazyList(
+      revisions.values().map(({ revision, author, changes }, at) => ({
+        revision,
+        ...originJson(times[at], author),
+        events: changes.map(eventOf),
+      })),
+    ),
+    more: next !== null,
+    ...(next !== null && { below: next.revision + 1 }),
+    ...(next !== null && next.skip > 0 && { skip: next.skip }),
+  };
+}
+
+/** The parameters that a key and a range have in common. */
+async function listingOf(exchange: Exchange, query: HistoryQuery) {
+  const { limit = null, consistency = "linearizable", after = 0, author = noAuthor, since } = query;
+  if (query.author === "") throw invalidRequest(action, "the author is empty", "omit it to list all authors");
+  const afterSecond =
+    since === undefined ? 0 : await secondBefore(exchange, momentOfParameter(exchange, "since", since), consistency);
+  const below =
+    query.at === undefined ? (query.below ?? null) : (await resolveAt(exchange, query, "below")).revision + 1;
+  const filter: HistoryFilter = { after, afterSecond, author };
+  return { limit, consistency, below, filter };
+}
+
+function originJson(timeMs: number | null = null, author = noAuthor): { time?: string; author: string | null } {
+  return { ...(timeMs !== null && { time: timeText(timeMs) }), author: author === noAuthor ? null : author };
+}
+
+function versionJson(state: KeyState): object {
   if (state.version === 0) return { mod_revision: state.modRevision, deleted: true };
   return {
     mod_revision: state.modRevision,

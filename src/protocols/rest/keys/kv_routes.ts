@@ -4,7 +4,7 @@ import { timeText } from "../../../lib/moment.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { writeKey } from "../../../service/keys/conditional_write.ts";
-import { deleteKeys, listKeys, readKey } from "../../../service/keys/keys.ts";
+import { countKeys, deleteKeys, listKeys, readKey } from "../../../service/keys/keys.ts";
 import {
   type CommandResult,
   type KeyRange,
@@ -120,7 +120,9 @@ async function listRange(exchange: Exchange, query: Query<"GET /v1/kv">): Promis
   const at = query.at === undefined ? null : await resolveAt(exchange, query, "revision");
   const revision = at?.revision ?? query.revision ?? null;
   const page = await listKeys(exchange, { ...range, limit, keysOnly, revision, consistency });
-  const json = rangePage(page, { applied: page.applied, keysOnly });
+  const counted = { ...range, revision: revision ?? page.revision, consistency };
+  const count = query.count === true && { count: await countKeys(exchange, counted) };
+  const json = { ...count, ...rangePage(page, { applied: page.applied, keysOnly }) };
   return largeJsonResponse(
     exchange,
     at === null ? json : { at_revision: at.revision, at_time: timeText(at.timeMs), ...json },
@@ -151,12 +153,13 @@ const conditionHint = ["see the key's current value and revision: ", proa`kv get
 /** Whether the query names one key. Throws INVALID_REQUEST if it also has a parameter of a range. */
 function hasKey<Q extends { readonly key?: Uint8Array }>(query: Q): query is Q & { readonly key: Uint8Array } {
   if (query.key === undefined) return false;
-  const other = ["prefix", "start", "end", "limit", "keys_only"].find((name) => name in query);
+  const other = ["prefix", "start", "end", "limit", "keys_only", "count"].find((name) => name in query);
   if (other !== undefined) throw invalidRequest("read the request", `key and ${other} are mutually exclusive`);
   return true;
 }
 
-function rangeOf({ prefix, start, end }: Query<"DELETE /v1/kv">, action: string): KeyRange | null {
+/** The range that the query names, or null. Throws INVALID_REQUEST. */
+export function rangeOf({ prefix, start, end }: Query<"DELETE /v1/kv">, action: string): KeyRange | null {
   if (prefix !== undefined) {
     if ((start ?? end) !== undefined) throw invalidRequest(action, "prefix cannot be combined with start and end");
     return { start: prefix, end: prefixEnd(prefix) };

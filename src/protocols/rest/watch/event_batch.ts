@@ -114,6 +114,6 @@ function dataOf({ revision, more }: RevisionEvent, events: unknown): Readonly<Re
   return { revision, events, ...(more && { more }) };
 }
 
-function jsonOf({ key, state, previous }: Change): Readonly<Record<string, unknown>> {
-  return eventJson({ key, modRevision: state.modRevision, now: state.version === 0 ? null : state, previous });
+function jsonOf({ key, state, previous, author }: Change): Readonly<Record<string, unknown>> {
+  return eventJson({ key, modRevision: state.modRevision, now: state.version === 0 ? null : state, previous, author });
 }

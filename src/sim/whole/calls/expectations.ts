@@ -1,5 +1,7 @@
 /** What the reference expects of reads and commands, before a protocol gives the result its form. */
-import { type Change, versionsOf, unreadable } from "../../model/reference_history.ts";
+import { type Change, revisionsOf, versionsOf, unreadable } from "../../model/reference_history.ts";
+import { expiryAuthor } from "../../../wire/mod.ts";
+import { matches } from "../../checks/matches.ts";
 import { covers, type ReferencePolicy } from "../../model/reference_policy.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
@@ -61,6 +63,51 @@ export function expectHistory(
     needs: (user) => user.may("read", { key }),
     isStale: options.consistency === "stale",
     expect: (store) => formOf(pageOf(versionsOf(store, key, options.below), options.limit), store),
+  };
+}
+
+/** The options of a listing of a range. */
+export function drawRangeHistory(draw: Draws) {
+  const authors = [expiryAuthor, "root", draw.session.identity.user ?? "root"];
+  return {
+    consistency: draw.consistency(),
+    limit: draw.limit(),
+    below: draw.chance(0.3) ? draw.revision() : undefined,
+    after: draw.chance(0.2) ? draw.revision() : undefined,
+    author: draw.chance(0.3) ? draw.of(authors) : undefined,
+  };
+}
+
+/** A page of a range's history, whatever its protocol. */
+interface ListedPage {
+  readonly revision: number;
+  readonly compactedRevision: number;
+  readonly hasMore: boolean;
+  readonly revisions: readonly { revision: number; author: string | null; events: readonly unknown[] }[];
+}
+
+/** A page may end anywhere. It is read in several steps, and a compaction between them removes its oldest changes. */
+export function expectRangeHistory(
+  span: KeySpan,
+  { consistency, limit = Infinity, below = Infinity, after = 0, author = "" }: ReturnType<typeof drawRangeHistory>,
+  eventOf: (change: Change) => unknown,
+): Expectation {
+  return {
+    needs: (user) => user.may("read", span),
+    isStale: consistency === "stale",
+    expect(store) {
+      const all = revisionsOf(store, { ...span, below, after, author }).flat();
+      const { revision, compactedRevision } = store;
+      return (page: ListedPage) => {
+        if (page.revision !== revision || page.revisions.length > limit) return false;
+        const listed = page.revisions.flatMap((entry) => entry.events.map((event) => ({ ...entry, event })));
+        const isWhole = !page.hasMore && page.compactedRevision === compactedRevision;
+        const expected = all
+          .slice(0, isWhole ? Infinity : listed.length)
+          .map((change) => ({ revision: change.revision, author: change.author || null, event: eventOf(change) }));
+        return page.compactedRevision >= compactedRevision && matches(expected, listed);
+      };
+    },
   };
 }
 

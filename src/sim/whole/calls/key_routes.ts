@@ -1,5 +1,6 @@
 /** The calls for the rows of the route table that concern keys and leases. The watchers use the remaining row. */
 import type { keyRoutes } from "../../../api/key_routes.ts";
+import type { Json } from "../../../api/types.ts";
 import { jsonBytes, percentEncode } from "../../../lib/key_text.ts";
 import { errorFromJson } from "../../../lib/errors.ts";
 import { keyBytes } from "../../../wire/mod.ts";
@@ -12,10 +13,12 @@ import { mayRun } from "../checks/access.ts";
 import { type Call, mapResponse } from "../checks/calls.ts";
 import type { CallDraw, Draws } from "./draws.ts";
 import {
+  drawRangeHistory,
   type Expectation,
   expectCommand,
   expectHistory,
   expectLease,
+  expectRangeHistory,
   expectRead,
   pageOf,
   remainingOf,
@@ -32,9 +35,18 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
   "GET /v1/kv"(draw) {
     if (draw.chance(0.3)) return getKey(draw, "query");
     const [range, moment, limit, keysOnly] = [draw.range(), draw.moment(), draw.limit(), draw.chance(0.2)];
+    const count = draw.chance(0.2);
+    const query = { ...keyParameters(range), ...moment, limit, keys_only: keysOnly, count };
+    const expectation = expectRead(draw, range, moment, (found, header) => ({
+      ...header,
+      ...pageJson(found, limit, keysOnly),
+      count: count ? found.length : undefined,
+    }));
     return {
-      ...routeCall(draw, "GET /v1/kv", { query: { ...keyParameters(range), ...moment, limit, keys_only: keysOnly } }),
-      ...expectRead(draw, range, moment, (found, header) => ({ ...header, ...pageJson(found, limit, keysOnly) })),
+      ...routeCall(draw, "GET /v1/kv", { query }),
+      ...expectation,
+      // The keys are counted by a second read at the revision of the page.
+      ...(count && { tolerates: ["TIME_UNKNOWN", "COMPACTED", "FUTURE_REVISION"] }),
     };
   },
   "DELETE /v1/kv"(draw) {
@@ -132,6 +144,7 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
     };
   },
   "GET /v1/history"(draw) {
+    if (draw.chance(0.5)) return listChanges(draw);
     const [key, limit, { consistency, revision: below, at }] = [draw.key(), draw.limit(), draw.moment()];
     const { times } = draw.session.cluster.ledger.of(draw.session.space);
     const call = routeCall(draw, "GET /v1/history", { query: { key, limit, consistency, below, at } });
@@ -155,6 +168,7 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
       ...expectHistory(key, { consistency, below, limit }, ({ page, last }, { revision, compactedRevision }) => {
         const versions = page.map((change) => ({
           ...(versionJson(change.version) ?? { mod_revision: change.revision, deleted: true }),
+          author: change.author || null,
           time: (time?: string) =>
             time === undefined || !times.isChecked || Date.parse(time) / 1000 === times.secondOf(change.revision),
         }));
@@ -169,6 +183,25 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
     };
   },
 };
+
+function listChanges(draw: Draws): Call {
+  const range = draw.range();
+  const options = drawRangeHistory(draw);
+  const call = routeCall(draw, "GET /v1/history", { query: { ...keyParameters(range), ...options, values: true } });
+  return {
+    ...mapResponse(call, (page: Json<"rangeHistory">) => ({
+      ...page,
+      compactedRevision: page.compacted_revision,
+      hasMore: page.more,
+    })),
+    ...expectRangeHistory(range, options, ({ key, version, previous }) => ({
+      type: version === null ? "delete" : "put",
+      ...keyFields({ key }),
+      ...versionJson(version),
+      previous: versionJson(previous),
+    })),
+  };
+}
 
 type KeyPlace = "path" | "query";
 

@@ -18,7 +18,9 @@ import type { CallDraw, Draws, Keys, Put } from "./draws.ts";
 import {
   type Expectation,
   expectCommand,
+  drawRangeHistory,
   expectHistory,
+  expectRangeHistory,
   expectLease,
   expectRead,
   pageOf,
@@ -171,13 +173,33 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     };
   },
   history(draw) {
+    if (draw.chance(0.4)) {
+      const range = draw.range();
+      const listing = drawRangeHistory(draw);
+      return {
+        input: { range, listing },
+        async send(client, limits) {
+          const page = await client.history(watchSelectionOf(range), { ...limits, ...listing, values: true });
+          return { ...page, hasMore: page.next !== null };
+        },
+        ...expectRangeHistory(range, listing, ({ key, version, previous }) => ({
+          key: keyBytes(key),
+          now: itemOf({ key, version }),
+          previous: itemOf({ key, version: previous }),
+        })),
+      };
+    }
     const [key, below] = [draw.key(), draw.chance(0.4) ? draw.revision() : undefined];
     const options = { below, limit: draw.limit(), consistency: draw.consistency(), times: draw.chance(0.3) };
     return {
       input: { key, options },
       send: (client, limits) => client.history(keyBytes(key), { ...limits, ...options }),
       ...expectHistory(key, options, ({ page, last }, { revision, compactedRevision }) => {
-        const versions = page.map((change) => ({ revision: change.revision, item: itemOf(change) }));
+        const versions = page.map((change) => ({
+          revision: change.revision,
+          item: itemOf(change),
+          author: options.times ? change.author || null : undefined,
+        }));
         return { revision, compactedRevision, versions, below: last?.revision ?? null };
       }),
     };

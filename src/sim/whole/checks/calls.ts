@@ -3,7 +3,7 @@
  * pending. One of them must give the client's response, and must lead to the next state if the call changes anything.
  */
 import { type ErrorCode, ProaError } from "../../../lib/errors.ts";
-import { defaultSpace } from "../../../wire/mod.ts";
+import { defaultSpace, noAuthor } from "../../../wire/mod.ts";
 import type { Reference } from "../../model/reference.ts";
 import type { ReferenceStore } from "../../model/reference_store.ts";
 import { check } from "../../run/violation.ts";
@@ -144,6 +144,14 @@ export class CallChecker {
   /** Whether a policy that was in force during the call permits it. */
   isAllowed(record: CallRecord, requirement = record.call.needs): boolean {
     return this.verdictsOf(record, record.floors.policy, requirement).some((verdict) => verdict);
+  }
+
+  /** Whether `author` is the user of the call, or none under a policy without users or below the feature level (I15). */
+  isAuthor({ identity, floors }: CallRecord, author: string): boolean {
+    const { ledger, plan } = this.world;
+    const policies = ledger.policiesFrom(floors.policy);
+    if (author === noAuthor) return plan.faults.has("levels") || policies.some(({ enabledAt }) => enabledAt === null);
+    return author === identity.user && policies.some(({ enabledAt }) => enabledAt !== null);
   }
 
   /** A node does not go back while it runs, and a new member serves nothing from before it was added. */

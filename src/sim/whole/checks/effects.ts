@@ -1,4 +1,7 @@
-/** Checks that each change of the clients' keys, the policy or the settings has its own permitted call (U2 to U4). */
+/**
+ * Checks that each change of the clients' keys, the policy or the settings has its own permitted call, whose user is
+ * its author (U2 to U4, I15).
+ */
 import type { Reference } from "../../model/reference.ts";
 import { ViolationError, check } from "../../run/violation.ts";
 import { type CallChecker, type CallRecord, nameOf, runAt } from "./calls.ts";
@@ -16,11 +19,13 @@ export function checkEffects(checker: CallChecker, reference: Reference): void {
   const isPermitted = (record: CallRecord, position: number): boolean =>
     checker.isAllowed(record) &&
     checker.isAllowed(record, (user) => changesAt(position).every((change) => user.may("write", change)));
+  const isAuthor = (record: CallRecord, position: number): boolean =>
+    changesAt(position).every(({ author }) => checker.isAuthor(record, author));
 
   // Equal calls can explain the same changes, so this is a bipartite matching.
   const assign = (position: number, visited: Set<CallRecord>): boolean => {
     const take = (record: CallRecord): boolean => {
-      if (visited.has(record) || !isPermitted(record, position)) return false;
+      if (visited.has(record) || !isPermitted(record, position) || !isAuthor(record, position)) return false;
       const taken = assigned.get(record);
       if (taken !== undefined && !assign(taken, visited.add(record))) return false;
       assigned.set(record, position);
@@ -41,6 +46,7 @@ export function checkEffects(checker: CallChecker, reference: Reference): void {
     const where = `entry ${after.entry.index}`;
     check(record !== undefined, "U1", () => `no call explains a change in ${where}, at revision ${after.revision}`);
     checkEffect(record, isPermitted(record, position));
+    check(isAuthor(record, position), "I15", () => `${nameOf(record)} has the author "${after.author}" in ${where}`);
     throw new ViolationError("U2", `${nameOf(record)} took effect twice, or not as reported, in ${where}`);
   }
   for (const record of records) if (record.call.hasEffect?.() === true) checkEffect(record, checker.isAllowed(record));

@@ -14,7 +14,7 @@ export interface WatchFilter {
 }
 
 /** The form in which a protocol delivers a change. */
-export type EventOf = (change: Pick<Change, "key" | "version" | "previous" | "revision">) => unknown;
+export type EventOf = (change: Pick<Change, "key" | "version" | "previous" | "revision" | "author">) => unknown;
 
 interface WatchClient {
   readonly name: string;
@@ -106,7 +106,9 @@ export class WatchCheck {
   onInitial(revision: number, events: readonly unknown[]): void {
     const { span, only } = this.filter;
     const found = only === "delete" ? [] : this.reference.store.find(span, revision);
-    const expected = found.map((one) => this.eventOf({ ...one, previous: null, revision: one.version.modRevision }));
+    const expected = found.map((one) =>
+      this.eventOf({ ...one, previous: null, author: "", revision: one.version.modRevision }),
+    );
     check(
       revision + 1 >= this.from && matches(expected, events),
       "U5",

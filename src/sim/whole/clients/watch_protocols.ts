@@ -22,11 +22,13 @@ export type WatcherKind = (typeof watcherKinds)[number];
 export const deliveryMs = 500;
 
 const eventForms: Readonly<Record<WatcherKind, EventOf>> = {
-  library: ({ key, version, previous }) => ({
+  library: ({ key, version, previous, author }) => ({
+    author: author || undefined,
     ...{ kind: version === null ? "delete" : "put", key: keyBytes(key) },
     ...{ now: itemOf({ key, version }), previous: itemOf({ key, version: previous }) },
   }),
-  rest: ({ key, version, previous, revision }) => ({
+  rest: ({ key, version, previous, revision, author }) => ({
+    author: author || undefined,
     ...{ type: version === null ? "delete" : "put", ...keyFields({ key }), mod_revision: revision },
     ...{ ...versionJson(version), previous: versionJson(previous) },
   }),

@@ -1,0 +1,135 @@
+/** The history of a key or a range, with the time and the author of each revision. */
+import { ProaError, proa } from "../../lib/errors.ts";
+import { instantOf, type Moment } from "../../lib/moment.ts";
+import { isUnknownToNode } from "../../lib/released_texts.ts";
+import { pause } from "../../lib/sleep.ts";
+import type { Consistency } from "../../store/groups/mod.ts";
+import {
+  type AuthoredHistoryResponse,
+  type Change,
+  changeBytes,
+  changesResponseBytesMax,
+  type ChangesPosition,
+  featureLevels,
+  type HistoryFilter,
+  type HistoryQuery,
+  noAuthor,
+  type RangeHistoryQuery,
+  readAuthoredHistoryResponse,
+  readHistoryResponse,
+  readRangeHistoryResponse,
+  secondOf,
+  writeAuthoredHistory,
+  writeHistory,
+  writeRangeHistory,
+} from "../../wire/mod.ts";
+import { type Call, query, remainingMs } from "../call.ts";
+import { groupZero } from "../group.ts";
+import type { Page, Read } from "./keys.ts";
+import { leaderClockAheadMs } from "./leader_clock.ts";
+
+/** The changes of one revision, or a part of them. */
+export interface ListedRevision {
+  readonly revision: number;
+  readonly author: string;
+  readonly changes: Change[];
+}
+
+export interface RevisionsPage {
+  readonly revision: number;
+  readonly compactedRevision: number;
+  /** The newest first. */
+  readonly revisions: readonly ListedRevision[];
+  /** Null on the last page. */
+  readonly next: ChangesPosition | null;
+}
+
+const noFilter: HistoryFilter = { after: 0, afterSecond: 0, author: noAuthor };
+
+/** The last second before `moment`, for the filter of a listing. A duration counts from the cluster's clock. */
+export async function secondBefore(call: Call, moment: Moment, consistency: Consistency): Promise<number> {
+  const arrivalMs = call.context.platform.wallTime();
+  return secondOf(instantOf(moment, arrivalMs + (await leaderClockAheadMs(call, consistency)))) - 1;
+}
+
+/** Reads one page of the versions of a key, newest first. */
+export async function listVersions(
+  call: Call,
+  { consistency, filter = noFilter, ...page }: Read<HistoryQuery> & { readonly filter?: HistoryFilter },
+): Promise<Page<AuthoredHistoryResponse>> {
+  const history = { ...page, filter };
+  try {
+    return await query(
+      call,
+      consistency,
+      (writer) => writeAuthoredHistory(writer, history),
+      (response, applied) => ({ ...readAuthoredHistoryResponse(response.copy()), applied }),
+    );
+  } catch (error) {
+    if (!isFromOlderNode(call, error)) throw error;
+    if (filter.after > 0 || filter.afterSecond > 0 || filter.author !== noAuthor) throw upgradeError(error);
+    return query(
+      call,
+      consistency,
+      (writer) => writeHistory(writer, history),
+      (response, applied) => ({ ...readHistoryResponse(response.copy()), authors: [], applied }),
+    );
+  }
+}
+
+/**
+ * Reads one page of the changes of a range. Each query scans a bounded part of the history, and other requests run
+ * between them. If half of the timeout passes first, the page is short, or even empty, and has a next position.
+ */
+export async function listRevisions(call: Call, listing: Read<RangeHistoryQuery>): Promise<Page<RevisionsPage>> {
+  const { clock } = call.context;
+  const stopAt = clock.now() + remainingMs(call) / 2;
+  const revisions: ListedRevision[] = [];
+  let { from } = listing;
+  let storeRevision: number | null = null;
+  for (let bytes = 0; ;) {
+    const limit = listing.limit === null ? null : listing.limit - revisions.length;
+    const { changes, next, isPaused, revision, ...part } = await readPart(call, { ...listing, from, limit });
+    storeRevision ??= revision;
+    for (const change of changes) {
+      const { modRevision } = change.state;
+      const last = revisions.at(-1);
+      if (last?.revision === modRevision) last.changes.push(change);
+      else revisions.push({ revision: modRevision, author: change.author ?? noAuthor, changes: [change] });
+      bytes += changeBytes(change);
+    }
+    const isInsideRevision = revisions.at(-1)?.revision === next.revision;
+    const isFull = revisions.length === listing.limit || bytes >= changesResponseBytesMax / 4 || isInsideRevision;
+    if (!isPaused || isFull || clock.now() >= stopAt)
+      return { ...part, revision: storeRevision, revisions, next: next.revision === 0 ? null : next };
+    from = next;
+    await pause(clock, 0);
+  }
+}
+
+async function readPart(call: Call, listing: Read<RangeHistoryQuery>) {
+  try {
+    return await query(
+      call,
+      listing.consistency,
+      (writer) => writeRangeHistory(writer, listing),
+      (response, applied) => ({ ...readRangeHistoryResponse(response.copy()), applied }),
+    );
+  } catch (error) {
+    throw isFromOlderNode(call, error) ? upgradeError(error) : error;
+  }
+}
+
+/** Compatibility (0.4.0): below the feature level, a query may be forwarded to a node that cannot decode it. */
+function isFromOlderNode({ context }: Call, error: unknown): boolean {
+  const isUnreadable = error instanceof ProaError && isUnknownToNode(error);
+  return isUnreadable && context.node.view(groupZero).level < featureLevels.authors;
+}
+
+function upgradeError(cause: unknown): ProaError {
+  const reason = "the node that has the data runs proa 0.4.0 or older, which lists only all versions of one key";
+  return new ProaError("UPGRADE_NEEDED", `Cannot read the history: ${reason}`, {
+    hint: ["upgrade every node, then run: ", proa`cluster upgrade`],
+    cause,
+  });
+}

@@ -1,0 +1,100 @@
+/**
+ * The authors of revisions, and the queries that list the history with them, newest first. All of them require the
+ * feature level `authors`, unless the node that is asked serves them itself.
+ */
+import type { ByteReader } from "../lib/byte_reader.ts";
+import type { ByteWriter } from "../lib/byte_writer.ts";
+import { bool, fields, list, orNull, readToEnd, u32, u53 } from "../lib/codec.ts";
+import { type Change, changeItem, type ChangesPosition } from "./changes_codec.ts";
+import { noBytes, shortBytes, shortText } from "./common_fields.ts";
+import {
+  type EncodableState,
+  type HistoryResponse,
+  type KeyState,
+  keyVersion,
+  readResponseEnvelope,
+  writeResponse,
+} from "./response_codec.ts";
+
+/** The author of a revision that was written without a user, or before the feature level. */
+export const noAuthor = "";
+/** The author of a revision that deletes the keys of an expired lease. The name of a new user cannot have a colon. */
+export const expiryAuthor = "lease:expiry";
+
+/** The author of a user's writes. A user that was imported from etcd can have any name. */
+export function authorOfUser(name: string): string {
+  return name === expiryAuthor ? `user:${name}` : name;
+}
+
+/** The revisions that a listing includes. The value 0 or {@link noAuthor} does not restrict it. */
+export const historyFilter = fields({
+  /** Only newer revisions. */
+  after: u53,
+  /** Omits the revisions that are known to have been written by the end of this second. */
+  afterSecond: u53,
+  author: shortText,
+});
+
+/** The position of a listing that runs backwards: the newest revision left, and how many of its changes were scanned. */
+const position = fields({ revision: u53, skip: u32 });
+
+export const rangeHistoryFields = {
+  from: position,
+  filter: historyFilter,
+  /** Whether the changes have their values, and the versions that they replaced. */
+  values: bool,
+  start: shortBytes,
+  end: orNull(shortBytes, noBytes),
+};
+
+/** A page of the changes of a range. */
+export interface RangeHistoryResponse<State = KeyState> {
+  /** The revision of the responding store. */
+  readonly revision: number;
+  /** The changes up to this revision are compacted. */
+  readonly compactedRevision: number;
+  /** Where the listing continues; revision 0 at its end. */
+  readonly next: ChangesPosition;
+  /** Whether the page ends because it has scanned enough changes, although it has room for more. */
+  readonly isPaused: boolean;
+  /** From the newest revision to the oldest, and within a revision in the order in which they were applied. */
+  readonly changes: readonly Change<State>[];
+}
+const rangeHistoryBody = fields({
+  compactedRevision: u53,
+  next: position,
+  isPaused: bool,
+  changes: list(u32, changeItem),
+});
+
+/** The versions of a key, and the author of each. */
+export type AuthoredHistoryResponse = HistoryResponse & { readonly authors: readonly string[] };
+const authoredHistoryBody = fields({
+  compactedRevision: u53,
+  more: bool,
+  versions: list(u32, keyVersion),
+  authors: list(u32, shortText),
+});
+
+export function writeRangeHistoryResponse(writer: ByteWriter, response: RangeHistoryResponse<EncodableState>): void {
+  writeResponse<Omit<typeof response, "revision">>(writer, response.revision, rangeHistoryBody, response);
+}
+
+/** Keys and values are views. Throws {@link CorruptError}. */
+export function readRangeHistoryResponse(reader: ByteReader): RangeHistoryResponse {
+  const { revision, body } = readResponseEnvelope(reader);
+  return { revision, ...readToEnd(rangeHistoryBody, body) };
+}
+
+export function writeAuthoredHistoryResponse(
+  writer: ByteWriter,
+  response: Omit<AuthoredHistoryResponse, "versions"> & { readonly versions: readonly EncodableState[] },
+): void {
+  writeResponse<Omit<typeof response, "revision">>(writer, response.revision, authoredHistoryBody, response);
+}
+
+/** Values are views. Throws {@link CorruptError}. */
+export function readAuthoredHistoryResponse(reader: ByteReader): AuthoredHistoryResponse {
+  const { revision, body } = readResponseEnvelope(reader);
+  return { revision, ...readToEnd(authoredHistoryBody, body) };
+}
