@@ -1,4 +1,4 @@
-/** Prints differences between values, for `kv diff` and the dry runs of `kv revert` and `kv import`. */
+/** Prints differences between values, for `kv diff`, `kv history` and the dry runs of `kv revert` and `kv import`. */
 import { structuredPatch } from "diff";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { jsonLine, out, type Output } from "../../output/output.ts";
@@ -33,14 +33,10 @@ export async function printChanges(
   const listed: object[] = [];
   for await (const change of changes) {
     const { key, before, after } = change;
-    const type = before === null ? "added" : after === null ? "deleted" : "changed";
+    const type = typeOf(change);
     counts[type]++;
-    if (output.mode === "table") {
-      const lines = (keysOnly ? [] : valueLines(change)).map(
-        (line) => `    ${output.paint(line.startsWith("+") ? "green" : line.startsWith("-") ? "red" : "dim", line)}\n`,
-      );
-      out(`${output.paint("bold", `${signs[type]} ${escapeBytes(key)}`)}\n${lines.join("")}`);
-    } else {
+    if (output.mode === "table") out(changeText(change, { output, keysOnly }));
+    else {
       const values = keysOnly
         ? {}
         : { ...(before && jsonBytes("before", before.value)), ...(after && jsonBytes("after", after.value)) };
@@ -52,9 +48,26 @@ export async function printChanges(
   return counts.added + counts.changed + counts.deleted;
 }
 
+/** A line for the key, and the lines of its values that differ. */
+export function changeText(
+  change: Change,
+  { output, keysOnly }: { readonly output: Output; readonly keysOnly: boolean },
+): string {
+  const lines = (keysOnly ? [] : valueLines(change)).map(
+    (line) => `    ${output.paint(line.startsWith("+") ? "green" : line.startsWith("-") ? "red" : "dim", line)}\n`,
+  );
+  return `${output.paint("bold", `${signs[typeOf(change)]} ${escapeBytes(change.key)}`)}\n${lines.join("")}`;
+}
+
+function typeOf({ before, after }: Change): keyof typeof signs {
+  return before === null ? "added" : after === null ? "deleted" : "changed";
+}
+
 function valueLines({ before, after }: Change): readonly string[] {
   if (before?.lease !== undefined && after?.lease !== undefined && Buffer.compare(before.value, after.value) === 0)
-    return [`-(lease: ${before.lease || "none"})`, `+(lease: ${after.lease || "none"})`];
+    return before.lease === after.lease
+      ? ["(the same value)"]
+      : [`-(lease: ${before.lease || "none"})`, `+(lease: ${after.lease || "none"})`];
   const [older, newer] = [before && utf8Text(before.value), after && utf8Text(after.value)];
   if (older !== null && newer !== null && (older + newer).includes("\n")) {
     const patch = structuredPatch("", "", older, newer, "", "", { context: 2, maxEditLength: editsMax });

@@ -225,14 +225,22 @@ const history = command({
   path: ["kv", "history"],
   negativeAnswers: ["NOT_FOUND"],
   inSpace: true,
-  summary: "Show the versions of a key",
+  summary: "Show who changed a key or a prefix, and when",
   description:
-    "Prints the revision, put or del, and the value of each retained version, newest first. A terminal and " +
-    "--json also show the second of each write, if it is known. Cluster settings " +
-    "control how much history is retained (proa cluster set). Exits with 5 if there is none.",
-  args: { key: required(text, "the key") },
+    "For a key, prints the revision, put or del, and the value of each retained version, newest first. A terminal " +
+    "and --json also show the second and the author of each write, if they are known. With --prefix or --diff, " +
+    "prints each revision with its time, its author, its keys and the command that undoes it. In a pipe, --prefix " +
+    "prints a line for each change: the revision, the time, the author, put or del, the key and that command, " +
+    "separated by tabs. Cluster settings control how much history is retained (proa cluster set). Exits with 5 if " +
+    "there is none.",
+  args: { key: optional(text, "the key; omit it with --prefix") },
   options: {
-    limit: option("number", integer(1, 0xffff_ffff), "at most this many versions; prints a note if there are more"),
+    prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
+    since: option("time", revisionOrMoment, "only from this time on, such as 1h or '2026-03-01 14:30'; or a revision"),
+    until: option("time", revisionOrMoment, "only up to this time or revision"),
+    author: option("user", text, "only the changes of this user; lease:expiry selects expired leases"),
+    diff: flag("show how the values changed"),
+    limit: option("number", integer(1, 0xffff_ffff), "at most this many revisions; prints a note if there are more"),
     below: option("revision", integer(1), "only versions older than this revision"),
     consistency,
     keyEncoding,
@@ -240,7 +248,10 @@ const history = command({
   examples: [
     { command: "proa kv history greeting", description: "all retained versions" },
     { command: "proa kv history greeting --limit 1", description: "the latest put or delete" },
-    { command: "proa kv history greeting --json", description: "with values, versions, revisions and times" },
+    { command: "proa kv history greeting --json", description: "with values, versions, times and authors" },
+    { command: "proa kv history --prefix app/ --limit 20", description: "the last 20 changes under app/" },
+    { command: "proa kv history --prefix app/ --since 1h --diff", description: "what changed in the last hour" },
+    { command: "proa kv history --prefix '' --author ada", description: "everything that one user changed" },
   ],
 });
 

@@ -1,33 +1,73 @@
-/** Implements `proa kv history`: prints the versions of a key, newest first. */
+/** Implements `proa kv history`: selects the revisions, and prints the versions of a key, newest first. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
-import { escapeBytes } from "../../output/escape.ts";
+import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import { localTimeText } from "../../output/local_time.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
+import { keyOrPrefix } from "../../parser/key_prefix.ts";
+import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
+import { kvCommand } from "./hints.ts";
+import { type HistoryFilters, type HistoryRequest, printRevisions } from "./history_revisions.ts";
+import { chosenRevision } from "./revision_at.ts";
+import type { Json } from "../../../src/api/types.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyHistory } from "../../../src/client/http/kv_requests.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { type Hint, proa, ProaError } from "../../../src/lib/errors.ts";
+import { momentText } from "../../../src/lib/moment.ts";
 import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
 
-export async function history(request: RequestOf<"kv history">, context: Context): Promise<void> {
-  const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "history" });
-  const { consistency } = request;
-  const pages = pagesOf({ start: request.below, limit: request.limit }, async ({ start: below, limit }) => {
-    const page = await keyHistory(clientOf(context), { key, consistency, below, limit });
+type Version = Json<"history">["versions"][number];
+
+export async function history(typed: RequestOf<"kv history">, context: Context): Promise<void> {
+  const request = keyOrPrefix(typed, "history");
+  const { key, prefix, keyEncoding: encoding } = request;
+  if (key === undefined && prefix === undefined) {
+    const hint = ["to list the latest changes of all keys: ", kvCommand("history", { prefix: "" }, ["--limit", 20])];
+    throw usageError("kv history", "give a key or --prefix", hint);
+  }
+  if (request.author === "") throw usageError("kv history", "--author is empty");
+  const keyBytes = key === undefined ? null : parseKey({ text: key, encoding, verb: "history" });
+  const filters = await filtersOf(request, context);
+  if (keyBytes !== null && !request.diff) return printVersions(keyBytes, request, filters, context);
+  const { count, compactedRevision } = await printRevisions(request, filters, context);
+  if (count === 0) throw emptyError(request, compactedRevision);
+}
+
+async function filtersOf(request: HistoryRequest, context: Context): Promise<HistoryFilters> {
+  const { consistency, author, since, until } = request;
+  const end = typeof until === "object" ? { rev: undefined, at: until } : { rev: until };
+  const readAt = ([, value = ""]: readonly (string | number)[]) => kvCommand("history", request, ["--until", value]);
+  const { revision: newest } = await chosenRevision(
+    { ...end, consistency },
+    { subcommand: "history", readAt },
+    context,
+  );
+  if (typeof since === "number" && since > (newest ?? Infinity))
+    throw usageError("kv history", "--until is older than --since");
+  return {
+    consistency,
+    author,
+    after: typeof since === "number" && since > 1 ? since - 1 : null,
+    since: typeof since === "object" ? momentText(since) : null,
+    below: newest === undefined ? request.below : Math.min(newest + 1, request.below ?? Number.MAX_SAFE_INTEGER),
+  };
+}
+
+async function printVersions(
+  key: Uint8Array,
+  request: HistoryRequest,
+  filters: HistoryFilters,
+  context: Context,
+): Promise<void> {
+  const pages = pagesOf({ start: filters.below, limit: request.limit }, async ({ start: below, limit }) => {
+    const page = await keyHistory(clientOf(context), { ...filters, key, below, limit });
     return { ...page, items: page.versions, next: page.below ?? null };
   });
   const { items: versions, revision, compacted_revision, more, below } = await joinPages(pages);
-  if (versions.length === 0) {
-    throw new ProaError("NOT_FOUND", `Cannot show the history: ${escapeBytes(key)} has no retained versions`, {
-      hint: [
-        `the history starts at revision ${compacted_revision}; to see the retention settings: `,
-        proa`cluster set`,
-      ],
-    });
-  }
+  if (versions.length === 0) throw emptyError(request, compacted_revision);
   if (context.output.mode === "jsonl") return out(versions.map((version) => jsonLine(version)).join(""));
   context.output.result({ ...jsonBytes("key", key), revision, compacted_revision, versions, more, below }, () =>
     stdoutIsTerminal() ? historyTable(versions) : versions.map(historyLine).join(""),
@@ -35,19 +75,35 @@ export async function history(request: RequestOf<"kv history">, context: Context
   if (more) context.output.note(`older versions follow: continue with --below ${below}`);
 }
 
-/** Times are local, in a form that `--at` accepts. */
-function historyTable(versions: readonly Readonly<Record<string, unknown>>[]): string {
-  const rows = versions.map((version) => {
-    const { time } = version;
-    const [revision = "", operation = "", ...value] = historyLine(version).slice(0, -1).split("\t");
-    return [revision, typeof time === "string" ? localTimeText(Date.parse(time)) : "-", operation, ...value];
-  });
-  return table(["REVISION", "TIME", "OP", "VALUE"], rows);
+function emptyError(request: HistoryRequest, compactedRevision: number): ProaError {
+  const { key, prefix = "", keyEncoding: encoding, author, since, until } = request;
+  const isFiltered = (author ?? since ?? until) !== undefined;
+  const subject =
+    key === undefined
+      ? `the prefix ${JSON.stringify(prefix)} has no retained changes`
+      : `${escapeBytes(parseKey({ text: key, encoding, verb: "history" }))} has no retained ${request.diff ? "changes" : "versions"}`;
+  let hint: Hint = [
+    `the history starts at revision ${compactedRevision}; to see the retention settings: `,
+    proa`cluster set`,
+  ];
+  if (isFiltered) hint = ["to see the latest changes: ", kvCommand("history", request, ["--limit", 20])];
+  if (key?.endsWith("/") === true)
+    hint = ["for all keys under this prefix: ", kvCommand("history", { prefix: key, keyEncoding: encoding })];
+  return new ProaError("NOT_FOUND", `Cannot show the history: ${subject}${isFiltered ? " that match" : ""}`, { hint });
 }
 
-function historyLine(version: Readonly<Record<string, unknown>>): string {
-  const { mod_revision, deleted } = version;
-  if (deleted === true) return `${String(mod_revision)}\tdel\n`;
-  const value = escapeBytes(bytesOfJson("value", version) ?? new Uint8Array());
-  return `${String(mod_revision)}\tput\t${value}\n`;
+/** Times are local, in a form that `--at` accepts. */
+function historyTable(versions: readonly Version[]): string {
+  const rows = versions.map((version) => {
+    const { time, author } = version;
+    const [revision = "", operation = "", ...value] = historyLine(version).slice(0, -1).split("\t");
+    const origin = [time === undefined ? "-" : localTimeText(Date.parse(time)), author ? escapeText(author) : "(none)"];
+    return [revision, ...origin, operation, ...value];
+  });
+  return table(["REVISION", "TIME", "AUTHOR", "OP", "VALUE"], rows);
+}
+
+function historyLine(version: Version): string {
+  if ("deleted" in version) return `${version.mod_revision}\tdel\n`;
+  return `${version.mod_revision}\tput\t${escapeBytes(bytesOfJson("value", version) ?? new Uint8Array())}\n`;
 }

@@ -35,7 +35,7 @@ export interface HandledEvent {
 
 /** The variables that are set for the command. They are never inherited. */
 const unsetVariables = Object.fromEntries(
-  ["EVENT", "REVISION", "KEY", "VALUE", "KEY_FILE", "VALUE_FILE"].map((name) => [`PROA_${name}`, undefined]),
+  ["EVENT", "REVISION", "AUTHOR", "KEY", "VALUE", "KEY_FILE", "VALUE_FILE"].map((name) => [`PROA_${name}`, undefined]),
 );
 
 /** How long a command may take to exit after --timeout expires, in milliseconds. */
@@ -136,6 +136,7 @@ export class EventHandler {
       const variables: Record<string, string | undefined> = { ...unsetVariables };
       variables["PROA_EVENT"] = event.kind;
       variables["PROA_REVISION"] = String(revision);
+      variables["PROA_AUTHOR"] = event.author;
       for (const [name, bytes] of Object.entries({ PROA_KEY: event.key, PROA_VALUE: event.now?.value })) {
         if (bytes === undefined) continue;
         variables[`${name}_FILE`] = file(name, bytes);

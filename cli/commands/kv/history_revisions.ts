@@ -1,0 +1,172 @@
+/** Prints the history by revision, for `proa kv history --prefix` and `--diff`. */
+import { clientOf } from "../../client/client.ts";
+import { connectedText } from "../../client/suggested_commands.ts";
+import type { Context } from "../../context.ts";
+import { escapeBytes, escapeText } from "../../output/escape.ts";
+import { localTimeText } from "../../output/local_time.ts";
+import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
+import type { WithPrefix } from "../../parser/key_prefix.ts";
+import type { RequestOf } from "../index.ts";
+import { type Change, changeText } from "./changes.ts";
+import { kvCommand } from "./hints.ts";
+import { keyOrRange } from "./range.ts";
+import type { Json, QueryInput } from "../../../src/api/types.ts";
+import { rangeHistory, revisionAt } from "../../../src/client/http/kv_requests.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { successor } from "../../../src/lib/key_order.ts";
+import { bytesOfJson } from "../../../src/lib/key_text.ts";
+import { assert } from "../../../src/lib/assert.ts";
+
+export type HistoryRequest = WithPrefix<RequestOf<"kv history">>;
+
+/** The parameters that the options for time and author translate to. */
+export type HistoryFilters = Pick<
+  QueryInput<"GET /v1/history">,
+  "consistency" | "author" | "after" | "since" | "below"
+>;
+
+type Page = Json<"rangeHistory">;
+type Revision = Page["revisions"][number];
+type Event = Revision["events"][number];
+
+/** The state of a listing, after its last page. */
+interface Listing {
+  revision: number;
+  compactedRevision: number;
+  /** Where `--below` continues a listing that the limit has ended; null if nothing older exists. */
+  below: number | null;
+}
+
+/** Returns the number of revisions, and prints nothing if there are none. */
+export async function printRevisions(
+  request: HistoryRequest,
+  filters: HistoryFilters,
+  context: Context,
+): Promise<{ readonly count: number; readonly compactedRevision: number }> {
+  const { output } = context;
+  const listing: Listing = { revision: 0, compactedRevision: 0, below: null };
+  const isGrouped = request.diff || stdoutIsTerminal();
+  const collected: object[] = [];
+  let count = 0;
+  for await (const revisions of revisionsOf(request, filters, listing, context)) {
+    const texts = revisions.map((entry) => {
+      const span = ["--rev", entry.revision - 1, "--until", entry.revision];
+      const undo = connectedText(kvCommand("revert", request, span), context);
+      const separator = count++ === 0 ? "" : "\n";
+      if (output.mode === "jsonl") return jsonLine({ ...entry, undo });
+      if (output.mode === "table")
+        return isGrouped ? separator + groupText(entry, undo, request.diff, context) : changeLines(entry, undo);
+      collected.push({ ...entry, undo });
+      return "";
+    });
+    out(texts.join(""));
+  }
+  const { revision, compactedRevision, below } = listing;
+  if (count === 0) return { count, compactedRevision };
+  const end = { more: below !== null, below: below ?? undefined };
+  if (output.mode === "json")
+    out(jsonLine({ revision, compacted_revision: compactedRevision, revisions: collected, ...end }));
+  else if (below !== null) output.note(`older changes may follow: continue with --below ${below}`);
+  else if (await reachesCompacted(request, compactedRevision, context))
+    output.note(`the changes up to revision ${compactedRevision} are compacted`);
+  return { count, compactedRevision };
+}
+
+/** Yields whole revisions, page by page, and fills in `listing`. */
+async function* revisionsOf(
+  request: HistoryRequest,
+  filters: HistoryFilters,
+  listing: Listing,
+  context: Context,
+): AsyncGenerator<readonly Revision[]> {
+  const selected = keyOrRange({ ...request, start: undefined, end: undefined }, "history");
+  assert(selected !== null, "a history was listed without a key or a prefix");
+  const range = "key" in selected ? { start: selected.key, end: successor(selected.key) } : selected;
+  let cursor: Pick<Page, "below" | "skip"> = {};
+  /** A revision that continues on the next page. */
+  let open: (Omit<Revision, "events"> & { readonly events: Event[] }) | null = null;
+  for (let left = request.limit ?? Infinity; ;) {
+    const query = { ...filters, ...range, ...cursor, values: request.diff, limit: left === Infinity ? null : left };
+    const page = await rangeHistory(clientOf(context), query);
+    listing.revision ||= page.revision;
+    listing.compactedRevision = page.compacted_revision;
+    let revisions: Revision[] = [...page.revisions];
+    if (open !== null) {
+      if (open.revision <= page.compacted_revision) throw compactedError(open.revision);
+      if (revisions[0]?.revision === open.revision)
+        for (const event of revisions.shift()?.events ?? []) open.events.push(event);
+      revisions.unshift(open);
+    }
+    const last = revisions.at(-1);
+    if (last === undefined || page.below !== last.revision + 1) open = null;
+    else if (last !== open) open = { ...last, events: [...last.events] };
+    if (open !== null) revisions.pop();
+    const isCut = revisions.length + (open === null ? 0 : 1) > left;
+    revisions = revisions.slice(0, left);
+    left -= revisions.length;
+    yield revisions;
+    if (left === 0 && (page.more || isCut)) listing.below = revisions.at(-1)?.revision ?? null;
+    if (left === 0 || !page.more) return;
+    cursor = { below: page.below, skip: page.skip };
+  }
+}
+
+function compactedError(revision: number): ProaError {
+  return new ProaError("COMPACTED", `Cannot show the history: revision ${revision} was compacted while it was read`);
+}
+
+/** Whether the listing would have included older changes if they were retained. */
+async function reachesCompacted(
+  request: HistoryRequest,
+  compactedRevision: number,
+  context: Context,
+): Promise<boolean> {
+  const { since = 1, consistency } = request;
+  if (compactedRevision === 1 || context.output.mode !== "table") return false;
+  if (typeof since === "number") return since <= compactedRevision;
+  return revisionAt(clientOf(context), { moment: since, consistency }).then(
+    () => false,
+    (error: unknown) => {
+      if (error instanceof ProaError) return error.code === "TIME_UNKNOWN";
+      throw error;
+    },
+  );
+}
+
+/** Times are local, in a form that `--at` accepts. */
+function groupText(
+  { revision, time, author, events }: Revision,
+  undo: string,
+  withValues: boolean,
+  { output }: Context,
+): string {
+  const when = time === undefined ? "time unknown" : localTimeText(Date.parse(time));
+  const head = `revision ${revision}  ${when}  ${author === null ? "(no author)" : escapeText(author)}`;
+  const changes = events.map((event) => changeText(changeOf(event), { output, keysOnly: !withValues }));
+  return `${output.paint("yellow", head)}\n${changes.join("")}${output.paint("dim", `undo: ${undo}`)}\n`;
+}
+
+/** Without values, `before` only shows whether the key existed. */
+function changeOf(event: Event): Change {
+  const versionOf = (json: { readonly lease: number }) => ({
+    value: bytesOfJson("value", json) ?? new Uint8Array(0),
+    lease: json.lease,
+  });
+  const isAdded = event.type === "put" && event.version === 1;
+  return {
+    key: keyOf(event),
+    before: isAdded ? null : versionOf(event.previous ?? { lease: 0 }),
+    after: event.type === "put" ? versionOf(event) : null,
+  };
+}
+
+function changeLines({ revision, time = "-", author, events }: Revision, undo: string): string {
+  const origin = `${revision}\t${time}\t${author === null ? "-" : escapeText(author)}`;
+  return events
+    .map((event) => `${origin}\t${event.type === "put" ? "put" : "del"}\t${escapeBytes(keyOf(event))}\t${undo}\n`)
+    .join("");
+}
+
+function keyOf(event: Event): Uint8Array {
+  return bytesOfJson("key", event) ?? new Uint8Array(0);
+}
