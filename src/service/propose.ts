@@ -109,7 +109,7 @@ export class Proposer {
 /** Undefined for commands that change no key, so that the renewals of many users add no authors to the log. */
 function authorOf({ body, caller }: ServiceRequest, rules: Rules): string | undefined {
   if (!someCommand(body, mayChangeKeys)) return undefined;
-  const user = rules.enabled ? (caller?.user ?? null) : null;
+  const user = rules.enabled ? (caller?.verifiedUser ?? null) : null;
   return user === null ? noAuthor : authorOfUser(user);
 }
 

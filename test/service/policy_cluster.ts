@@ -17,6 +17,7 @@ export type Encode = (writer: ByteWriter) => void;
 /** A request in flight. `end` is the status of each command, the value that was read, or an error code. */
 export interface Submitted {
   end: string | null;
+  readonly caller: Caller;
 }
 
 export const put =
@@ -106,7 +107,7 @@ export class PolicyCluster extends TestCluster {
     const pipeline = this.pipelines.get(node) ?? pipelineOf(this, id).pipeline;
     this.pipelines.set(node, pipeline);
     const caller = new Caller("10.0.0.1", { authorization: null, commonName: user });
-    const submitted: Submitted = { end: null };
+    const submitted: Submitted = { end: null, caller };
     pipeline.submit({ ...request, hops: 0, timeoutMs: 5000, caller }, (outcome) => {
       if (outcome.kind === "failed") submitted.end = outcome.error.code;
       else if (request.kind === "write") submitted.end = statusesOf(request.body, outcome.body);

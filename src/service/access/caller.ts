@@ -57,7 +57,9 @@ export type Identity =
 const anonymousIdentity: Identity = { kind: "nobody", error: null };
 
 export class Caller {
-  identity: Identity = anonymousIdentity;
+  private current = anonymousIdentity;
+  /** The user that the credentials have proved. It outlasts their expiry, because an authorized write may still wait. */
+  verifiedUser: string | null = null;
   /** The cached permissions for one space. They are valid while the policy is unchanged. */
   cachedRights: { readonly rules: Rules; readonly space: string; readonly rights: Rights } | null = null;
   /**
@@ -76,6 +78,15 @@ export class Caller {
     const credentials = credentialsOf(client, headers.get("authorization"));
     // A forwarded request carries the node's certificate, which does not identify the client.
     return new Caller(client.address, headers.has("x-proa-hops") ? { ...credentials, commonName: null } : credentials);
+  }
+
+  get identity(): Identity {
+    return this.current;
+  }
+
+  set identity(identity: Identity) {
+    this.current = identity;
+    if (identity.kind === "user") this.verifiedUser = identity.name;
   }
 
   /** Whether another node forwarded the request. */
