@@ -1,5 +1,5 @@
 /** Bugs in what old revisions, histories of keys and watches show, and in what compaction leaves of them. */
-import { mutant, type Mutant } from "./mutant.ts";
+import { mutant, type Mutant, wholeMutant } from "./mutant.ts";
 
 export const historyMutants: readonly Mutant[] = [
   mutant("a revision that is compacted is read all the same", {
@@ -51,5 +51,30 @@ export const historyMutants: readonly Mutant[] = [
     file: "src/store/changes.ts",
     find: "return skip === 0 ? first : Math.min(first + skip, history.firstFrom(revision + 1));",
     replace: "return skip === 0 ? first : history.firstFrom(revision + 1);",
+  }),
+  mutant("a leader that is elected again does not name its author", {
+    file: "src/store/groups/store_machine.ts",
+    find: "    this.authorRecorder.reset();\n",
+    replace: "",
+  }),
+  mutant("an author outlasts its leader's term", {
+    file: "src/store/key_space.ts",
+    find: "    this.versions.setAuthor(noAuthor);\n",
+    replace: "",
+  }),
+  mutant("an expiry has the author of the previous write", {
+    file: "src/store/groups/lease_expiry.ts",
+    find: "count > 0 && { author: expiryAuthor }",
+    replace: "count < 0 && { author: expiryAuthor }",
+  }),
+  mutant("the history of a range omits the oldest retained revision", {
+    file: "src/store/range_history.ts",
+    find: "history.firstFrom(this.limits.after + 1)",
+    replace: "history.firstFrom(this.limits.after + 2)",
+  }),
+  wholeMutant("the revocation of a lease has the author of the previous write", {
+    file: "src/service/propose.ts",
+    find: 'return decodeLease(command.body()).kind === "revoke";',
+    replace: "return false;",
   }),
 ];

@@ -53,6 +53,7 @@ const calls: Record<string, Call> = {
   "client.deleteRange": (client, options) => client.deleteRange({ prefix }, options),
   "client.txn": (client, options) => client.txn({ then: [{ delete: "k" }] }, options),
   "client.history": (client, options) => client.history("k", options),
+  "client.history range": (client, options) => client.history({ prefix: "k" }, options),
   "client.history times": (client, options) => client.history("k", { ...options, times: true }),
   "client.range": (client, options) => client.range({ prefix }, options),
   "client.revision": (client, options) => client.revision(options),

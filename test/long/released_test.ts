@@ -209,6 +209,19 @@ test(
   }),
 );
 
+test(
+  "a backup of format 20 has the authors of its revisions, although their user is deleted",
+  onLoneNode(async (lone) => {
+    const data = join(lone.directory, "authors");
+    await lone.kill(1);
+    await restore(lone, join(import.meta.dirname, "..", "released", "authors.snapshot"), data);
+    lone.start(1, data);
+    await lone.leader();
+    const { revisions } = JSON.parse(await lone.ok("kv", "history", "--prefix", "app/", "--json"));
+    expect(revisions.map(({ author }) => author)).toEqual(["lease:expiry", "ada", "ada", null]);
+  }),
+);
+
 // The node was killed, so all its data is in the write-ahead log, before the preallocated zeros.
 test(
   "a directory with pages of 4 KiB has the values of its write-ahead log",

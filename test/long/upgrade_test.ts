@@ -68,6 +68,7 @@ test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [releas
             await operator.ok(`proa wait ready -e ${endpoints[at]}`);
             const seen = acknowledged.length;
             await Promise.race([load, until("writes continue", () => acknowledged.length > seen + 20)]);
+            if (release === latestRelease && program !== old && at === 0) await expectMixedHistory(operator, endpoints);
           }
           if (program !== old) {
             await operator.ok("proa kv incr counter --request-id 1-nightly");
@@ -86,3 +87,16 @@ test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [releas
       }
     }),
 );
+
+/** Only the first node has the new build. It forwards the reads of a space that it does not host. */
+async function expectMixedHistory(operator: Host, [upgraded, released]: readonly string[]): Promise<void> {
+  await operator.ok("proa space create old --voters 2,3 && proa put k v --space old");
+  for (const endpoint of [upgraded, released]) {
+    const at = `--space old -e ${endpoint}`;
+    expect(await operator.ok(`proa kv history k ${at}`)).toBe("2\tput\tv");
+    expect(await operator.ok(`proa watch k --from 1 --count 1 ${at}`)).toBe("2\tput\tk\tv");
+    await operator.fails(`proa kv history --prefix k ${at}`, 3, "runs proa 0.4.0 or older");
+  }
+  expect(await operator.ok(`proa kv history --prefix key/0 -e ${upgraded}`)).toMatch(/^2\t\S+\t-\tput\tkey\/0\t/);
+  await operator.ok("proa space del old --yes");
+}

@@ -62,3 +62,55 @@ test("settings can be changed, and the leader compacts according to the new rete
     expect(error).toMatchObject({ code: "COMPACTED", exit: 5, applied: "no" });
     expect(await (await fetch(`${url}/v1/kv/k?revision=8`)).text()).toBe("6");
   }));
+
+test("the history of a range is listed by revision, in pages, and rejects parameters that do not fit", () =>
+  withSingleNode(async ({ url }) => {
+    const get = async (query) => await json(await fetch(`${url}/v1/history?${query}`));
+    const txn = (...then) => fetch(`${url}/v1/txn`, { method: "POST", body: JSON.stringify({ then }) });
+    await txn({ op: "put", key: "app/a", value: "1" }, { op: "put", key: "other", value: "1" });
+    await txn({ op: "put", key: "other", value: "2" });
+    await txn({ op: "put", key: "app/b", value: "2" }, { op: "del", key: "app/a" });
+    const first = await get("prefix=app/&limit=1");
+    expect(first).toEqual({
+      revision: 4,
+      compacted_revision: 1,
+      applied: expect.any(Number),
+      revisions: [
+        {
+          revision: 4,
+          time: expect.any(String),
+          author: null,
+          events: [
+            { type: "put", key: "app/b", create_revision: 4, mod_revision: 4, version: 1, lease: 0 },
+            { type: "delete", key: "app/a", mod_revision: 4 },
+          ],
+        },
+      ],
+      more: true,
+      below: 3,
+    });
+    expect(await get("prefix=app/&below=3")).toMatchObject({ revisions: [{ revision: 2 }], more: false });
+    expect(await get("start=app/a&end=app/b&after=3&values=true&since=1h&at=now")).toMatchObject({
+      revisions: [{ events: [{ type: "delete", previous: { value: "1" } }] }],
+    });
+    for (const query of ["prefix=&author=ada", "prefix=&since=2999-01-01"])
+      expect((await get(query)).revisions).toEqual([]);
+    expect((await get("key=other&after=2")).versions).toMatchObject([{ value: "2", author: null }]);
+    for (const query of [
+      "key=a&prefix=a",
+      "key=a&values=true",
+      "prefix=a&skip=1",
+      "prefix=a&author=",
+      "prefix=a&since=x",
+    ])
+      expect([query, (await get(query)).error?.code]).toEqual([query, "INVALID_REQUEST"]);
+  }));
+
+test("a listing can count its whole range, now and at an old revision", () =>
+  withSingleNode(async ({ url }) => {
+    for (const key of ["a/1", "a/2", "a/3", "b"]) await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "v" });
+    const list = async (query) => await json(await fetch(`${url}/v1/kv?prefix=a/&limit=1${query}`));
+    expect(await list("&count=true")).toMatchObject({ count: 3, kvs: [{ key: "a/1" }], more: true });
+    expect(await list("&count=true&revision=3")).toMatchObject({ count: 2 });
+    expect(await list("")).not.toHaveProperty("count");
+  }));

@@ -106,6 +106,30 @@ test("key history is paginated and supports lease reads", () =>
     expect((await notApplied(client.history("a", { limit: -1 }))).code).toBe("INVALID_REQUEST");
   }));
 
+test("the history of a range is paginated, and has times, authors and on request values", () =>
+  withSingleNode(async ({ client }) => {
+    await client.put("a/1", "old");
+    await client.put("b", "other");
+    await client.put("a/1", "new", { ttlMs: 1000 });
+    const { value: expiry } = await client.watch({ prefix: "a/" }, { from: 5 }).next();
+    expect(expiry.events).toMatchObject([{ kind: "delete", author: "lease:expiry" }]);
+    const options = { limit: 2, since: "1h", at: "now" };
+    const first = await client.history({ prefix: "a/" }, options);
+    const second = await client.history({ prefix: "a/" }, { ...options, ...first.next });
+    expect([...first.revisions, ...second.revisions]).toMatchObject([
+      { revision: 5, author: "lease:expiry", timeMs: expect.any(Number), events: [{ kind: "delete", previous: null }] },
+      { revision: 4, author: null, events: [{ kind: "put", now: { text: "", version: 2 } }] },
+      { revision: 2 },
+    ]);
+    expect(second.next).toBeNull();
+    const { revisions } = await client.history({ key: "a/1" }, { after: 3, below: 5, values: true });
+    expect(revisions).toMatchObject([{ events: [{ now: { text: "new" }, previous: { text: "old" } }] }]);
+    const { versions } = await client.history("a/1", { author: "lease:expiry" });
+    expect(versions).toMatchObject([{ revision: 5, item: null, author: "lease:expiry" }]);
+    for (const wrong of [{ since: "soon" }, { author: "" }, { after: -1 }])
+      expect((await notApplied(client.history({ prefix: "a/" }, wrong))).code).toBe("INVALID_REQUEST");
+  }));
+
 test("a transaction applies one of its branches in a single revision", () =>
   withSingleNode(async ({ client }) => {
     await client.put("a", "1");
