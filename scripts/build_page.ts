@@ -9,7 +9,7 @@ const bundleFile = join(root, "src", "ui", "bundle.ts");
 
 /** The packages whose code is in the page. */
 export const pagePackages = [
-  ...["preact", "@preact/signals", "@preact/signals-core", "uplot"],
+  ...["preact", "@preact/signals", "@preact/signals-core", "uplot", "diff"],
   ...["commands", "lang-json", "lang-yaml", "language", "state", "view"].map((name) => `@codemirror/${name}`),
   ...["common", "highlight", "json", "lr", "yaml"].map((name) => `@lezer/${name}`),
   ...["@marijn/find-cluster-break", "crelt", "style-mod", "w3c-keyname"],

@@ -114,11 +114,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   {
     from: /^src\/ui\/page\//,
-    to: /^src\/client\/leases\/lock_entries\.ts$/,
-    because: "pure helpers that the commands use too",
+    to: /^src\/(client\/(leases\/lock_entries|keys\/revert|outcomes)|auth\/rights)\.ts$/,
+    because: "the page must decide as the commands and the nodes do",
   },
   {
-    from: /^src\/(doctor|ui\/page)\//,
+    from: /^src\/(doctor\/|ui\/page\/|client\/keys\/revert\.ts$)/,
     to: /^src\/wire\/(level|limits)\.ts$/,
     because: "mod.ts does not load in a browser",
   },
@@ -175,7 +175,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "reflect-metadata", in: /^src\/net\/tls\/reflect_polyfill\.ts$/ },
   { name: "@humanwhocodes/momoa", in: /^cli\/import\/json_comments\.ts$/ },
   { name: "csv-parse", in: /^cli\/import\// },
-  { name: "diff", in: /^cli\/commands\/kv\// },
+  { name: "diff", in: /^(cli\/commands\/kv\/|src\/ui\/page\/value_diff\.ts$)/ },
   { name: "dot-properties", in: /^cli\/import\// },
   { name: "smol-toml", in: /^cli\/(config|import)\// },
   { name: "yaml", in: /^cli\/(import|export|commands\/etcd)\// },
