@@ -33,6 +33,8 @@ interface RequestOptions extends Partial<ApiRequest> {
   readonly timeoutMs?: number;
   /** How many keys and ranges it reads. */
   readonly reads?: number;
+  /** For a series of requests that must stay in one space, even if the user selects another. */
+  readonly space?: string;
 }
 
 /** The node that receives requests: empty for the node that served the page, otherwise the result of {@link baseUrlOf}. */
@@ -93,7 +95,7 @@ export function call<R extends RouteName>(
   at = base.value,
 ): Promise<ApiResponse<ResponseBody<R>>> {
   const { path, ...rest } = requestOf(route, input);
-  return request(pathInSpace(path, space.value), { ...rest, ...options }, at);
+  return request(pathInSpace(path, options.space ?? space.value), { ...rest, ...options }, at);
 }
 
 /** The base URL of a node: empty for the node that served the page, null if the page cannot reach it. */
@@ -106,6 +108,28 @@ export function baseUrlOf({ id, service }: { readonly id: number; readonly servi
 /** The message of a failed request, with its hint. */
 export function failureText({ message, hint }: ApiResponse<unknown> & { readonly ok: false }): string {
   return hint === "" ? message : `${message} (${hint})`;
+}
+
+/** A failed request, for code that makes many requests and handles their failures in one place. */
+export class RequestError extends Error {
+  readonly code: string;
+
+  constructor(failure: ApiResponse<unknown> & { readonly ok: false }) {
+    super(failureText(failure));
+    this.code = failure.code;
+  }
+}
+
+/** The value of a response. Throws {@link RequestError} if the request has failed. */
+export function orThrow<T>(response: ApiResponse<T>): T {
+  if (!response.ok) throw new RequestError(response);
+  return response.value;
+}
+
+/** For `catch`: returns a {@link RequestError}, and rethrows any other error. */
+export function asRequestError(error: unknown): RequestError {
+  if (error instanceof RequestError) return error;
+  throw error;
 }
 
 /** The id of the node that served the page; null until it has responded. */
@@ -220,6 +244,15 @@ export function getHistory(key: Bytes, query: QueryInput<"GET /v1/history">): Pr
   return call("GET /v1/history", { query: { key: toUint8Array(key), consistency: "stale", ...query } }, { reads: 1 });
 }
 
+/** The changes of a range, newest first, by default by a stale read. */
+export function getChanges(
+  query: QueryInput<"GET /v1/history">,
+  options: RequestOptions & { readonly space: string },
+): Promise<ApiResponse<Json<"rangeHistory">>> {
+  const { path } = requestOf("GET /v1/history", { query: { consistency: "stale", ...query } });
+  return request(pathInSpace(path, options.space), { reads: 1, ...options });
+}
+
 /** The versions of `keys` at the time `at`, or now for null, in the same order. Undefined for a key that was not read. */
 export async function getValues(
   keys: readonly Bytes[],
@@ -239,7 +272,7 @@ export async function getValues(
 }
 
 /** The result of one request for each item, in order, or the first failure. */
-async function readEach<Item, T>(
+export async function readEach<Item, T>(
   items: readonly Item[],
   read: (item: Item) => Promise<ApiResponse<T>>,
 ): Promise<ApiResponse<readonly T[]>> {
@@ -254,7 +287,7 @@ async function readEach<Item, T>(
 }
 
 /** Leaves some of a browser's six connections to the status polls. */
-const parallelReadsMax = 2;
+export const parallelReadsMax = 2;
 
 export function putKey(key: Bytes, input: RouteInput<"PUT /v1/kv">): Promise<ApiResponse<Json<"writeResult">>> {
   return call("PUT /v1/kv", { ...input, query: { key: toUint8Array(key), ...input.query } });

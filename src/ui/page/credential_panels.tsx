@@ -1,0 +1,177 @@
+/** The lists of client certificates and of join tokens, and their revocation. The page never has their secrets. */
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import type { Json } from "../../api/types.ts";
+import { quoteLine } from "../../lib/shell_quote.ts";
+import { AccessList } from "./access_list.tsx";
+import { certificates, joinTokens, policy, readCredentials } from "./access_state.ts";
+import * as api from "./api.ts";
+import { CommandLine } from "./command_line.tsx";
+import { ErrorNotice, useFormFocus } from "./form.tsx";
+import { staleness } from "./state.ts";
+import { dateTime } from "./texts.ts";
+
+interface Revocation {
+  /** Names the object, as in "the join token 1f3a". */
+  readonly subject: string;
+  readonly consequence: string;
+  readonly command: readonly string[];
+  readonly send: () => Promise<api.ApiResponse<unknown>>;
+}
+
+export function CertificatesPanel(): JSX.Element {
+  const [revocation, setRevocation] = useState<Revocation | null>(null);
+  const { value, failure } = certificates.value;
+  const row = (certificate: Json<"clientCertificate">): JSX.Element => {
+    const { serial, name, node, expires_at: expiresAt, revoked_at: revokedAt } = certificate;
+    return (
+      <tr key={`${serial} ${certificate.issuer}`} data-certificate={serial}>
+        <td class="who">
+          {name ?? <span class="dim">unknown user</span>}
+          {node !== null && <span class="dim"> on the host of node {node}</span>}
+          <p class="mono dim">{serial}</p>
+        </td>
+        <td data-label="expires">{expiresAt === null ? "–" : dateTime(Date.parse(expiresAt))}</td>
+        <td data-label="state">
+          {revokedAt === null ? "valid" : <span class="warning">revoked {dateTime(Date.parse(revokedAt))}</span>}
+        </td>
+        <td class="action">
+          {revokedAt === null && <RevokeButton revocation={certificateRevocation(certificate)} ask={setRevocation} />}
+        </td>
+      </tr>
+    );
+  };
+  return (
+    <AccessList
+      title="Certificates"
+      command="proa cert ls"
+      items={value?.certificates ?? null}
+      failure={failureOf(value, failure)}
+      columns={["Issued to", "Expires", "State", ""]}
+      textOf={({ serial, name }) => `${serial}\n${name ?? ""}`}
+      row={row}
+      emptyText="The cluster knows no client certificates."
+    >
+      {value !== null && (
+        <p class="dim small inset">A certificate that was signed offline with the CA's key is valid, but not listed.</p>
+      )}
+      {revocation && (
+        <Confirmation key={revocation.subject} revocation={revocation} close={() => setRevocation(null)} />
+      )}
+    </AccessList>
+  );
+}
+
+function certificateRevocation({ serial, name, node }: Json<"clientCertificate">): Revocation {
+  const replacement = ` Node ${node} replaces the certificate on its host, but exported copies stay revoked.`;
+  return {
+    subject: `the certificate ${serial}${name === null ? "" : ` of ${name}`}`,
+    consequence: `Every node will reject the certificate and close its connections.${node === null ? "" : replacement}`,
+    command: ["proa", "cert", "revoke", serial],
+    send: () => api.call("POST /v1/certificates/revocations", { body: { serial: `0x${serial}` } }),
+  };
+}
+
+export function JoinTokensPanel(): JSX.Element {
+  const [revocation, setRevocation] = useState<Revocation | null>(null);
+  const { value, failure } = joinTokens.value;
+  const row = ({ id, expires_at: expiresAt, expired }: Json<"joinTokens">["tokens"][number]): JSX.Element => (
+    <tr key={id} data-token={id}>
+      <td class="who mono">{id}</td>
+      <td data-label="expires">
+        {expiresAt === null ? <span class="warning">never</span> : dateTime(Date.parse(expiresAt))}
+      </td>
+      <td data-label="state">{expired ? <span class="dim">expired</span> : "valid"}</td>
+      <td class="action">{!expired && <RevokeButton revocation={tokenRevocation(id)} ask={setRevocation} />}</td>
+    </tr>
+  );
+  return (
+    <AccessList
+      title="Join tokens"
+      command="proa token ls"
+      items={value?.tokens ?? null}
+      failure={failureOf(value, failure)}
+      columns={["Id", "Expires", "State", ""]}
+      textOf={({ id }) => id}
+      row={row}
+      emptyText="There are no join tokens."
+    >
+      {value?.tokens.some(({ expired }) => !expired) === true && (
+        <p class="dim small inset">A valid token lets a host join the cluster, which gives that host full access.</p>
+      )}
+      {revocation && (
+        <Confirmation key={revocation.subject} revocation={revocation} close={() => setRevocation(null)} />
+      )}
+    </AccessList>
+  );
+}
+
+function tokenRevocation(id: string): Revocation {
+  return {
+    subject: `the join token ${id}`,
+    consequence: "No host can join with the token any more. Members that have joined with it are not affected.",
+    command: ["proa", "token", "revoke", id],
+    send: () => api.call("DELETE /v1/join/tokens/{name}", { name: id }),
+  };
+}
+
+/** The lists are read after the policy, so they fail with it. */
+function failureOf(value: object | null, failure: string | null): string | null {
+  return failure ?? (value === null ? policy.value.failure : null);
+}
+
+function RevokeButton({
+  revocation,
+  ask,
+}: {
+  readonly revocation: Revocation;
+  readonly ask: (revocation: Revocation) => void;
+}): JSX.Element {
+  return (
+    <button
+      type="button"
+      class="chip"
+      aria-label={`Revoke ${revocation.subject}`}
+      disabled={staleness.value !== null}
+      onClick={() => ask(revocation)}
+    >
+      Revoke
+    </button>
+  );
+}
+
+function Confirmation({
+  revocation: { subject, consequence, command, send },
+  close,
+}: {
+  readonly revocation: Revocation;
+  readonly close: () => void;
+}): JSX.Element {
+  const [isSending, setSending] = useState(false);
+  const [error, setError] = useState<string | null>(null);
+  const form = useFormFocus<HTMLDivElement>();
+  const revoke = async (): Promise<void> => {
+    setSending(true);
+    const response = await send();
+    if (response.ok) return readCredentials().then(close);
+    setError(api.failureText(response));
+    setSending(false);
+  };
+  return (
+    <div ref={form} class="plan" role="group" aria-label="Confirm the revocation" tabIndex={-1}>
+      <p>
+        <b>Revoke {subject}?</b> This is permanent. {consequence}
+      </p>
+      <div class="row">
+        <button type="button" class="danger" disabled={isSending} onClick={() => void revoke()}>
+          Revoke permanently
+        </button>
+        <button type="button" onClick={close}>
+          Cancel
+        </button>
+        <CommandLine text={quoteLine(command)} />
+      </div>
+      <ErrorNotice text={error} />
+    </div>
+  );
+}

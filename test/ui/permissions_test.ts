@@ -1,0 +1,71 @@
+/** The Access view must name exactly the users whose requests a node allows. */
+import { expect, test } from "bun:test";
+import { connect } from "../../src/mod.ts";
+import { toUint8Array } from "../../src/ui/page/bytes.ts";
+import { accessTo } from "../../src/ui/page/permissions.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+
+const roles = {
+  prefix: [{ access: "readwrite", prefix: "app/" }],
+  key: [{ access: "write", key: "app" }],
+  range: [{ access: "read", start: "app/b", end: "b" }],
+  open: [{ access: "write", start: "é" }],
+  all: [{ access: "read", prefix: "" }],
+  binary: [
+    { access: "readwrite", prefix_b64: btoa("a\xff") },
+    { access: "read", prefix_b64: btoa("\xff") },
+  ],
+  elsewhere: [{ access: "readwrite", prefix: "app", space: "other" }],
+} as const;
+
+const keys = [
+  "a",
+  "a\xff",
+  "a\xff\xff",
+  "app",
+  "app\0",
+  "app/",
+  "app/a",
+  "app/b",
+  "app0",
+  "b",
+  "\xc3\xa8",
+  "\xc3\xa9",
+  "\xff",
+];
+
+test("the users who can read and write a key are those whose requests the node allows", () =>
+  withSingleNode(async ({ client: { admin }, endpoint }) => {
+    await admin.createSpace({ name: "other" });
+    for (const [name, rights] of Object.entries(roles)) await admin.addRole({ name, rights });
+    const users = [...Object.keys(roles), "root", "", "key range", "all open elsewhere"];
+    for (const own of users)
+      await admin.addUser({ name: `(${own})`, password: "pw", roles: own.split(" ").filter(Boolean) });
+    const policy = { ...(await admin.users()), ...(await admin.roles()) };
+    await admin.setAuth(true);
+    const isAllowed = (request: Promise<unknown>): Promise<boolean> =>
+      request.then(
+        () => true,
+        (error: { code: string }) => (error.code === "FORBIDDEN" ? false : Promise.reject(error)),
+      );
+    const checks = ["default", "other"].flatMap((space) =>
+      policy.users.map(async ({ name: user }) => {
+        using client = connect({
+          endpoints: [endpoint],
+          space,
+          credentials: { user, password: "pw" },
+          timeoutMs: 30_000,
+        });
+        for (const key of keys) {
+          const { mayRead = false, mayWrite = false } =
+            accessTo(policy, { key, space }).find((access) => access.user === user) ?? {};
+          expect({ space, user, key, mayRead, mayWrite }).toEqual({
+            ...{ space, user, key },
+            mayRead: await isAllowed(client.get(toUint8Array(key))),
+            mayWrite: await isAllowed(client.put(toUint8Array(key), "")),
+          });
+        }
+      }),
+    );
+    await Promise.all(checks);
+  }));
