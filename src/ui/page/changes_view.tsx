@@ -1,12 +1,214 @@
-/** The Changes view. */
+/** The Changes view: the live history of the prefix or the key in the URL, newest first. */
 import type { JSX } from "preact";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import * as api from "./api.ts";
+import { ChangeEntry } from "./change_entry.tsx";
+import type { Gap, Item, Scope } from "./change_feed.ts";
+import { ChangeList, releaseHolds } from "./change_state.ts";
+import { CommandLine } from "./command_line.tsx";
+import { ErrorNotice, fieldOf, submitTo } from "./form.tsx";
+import { kvCommand, optionWords } from "./key_commands.ts";
+import { KeyInput, typedBytes } from "./key_field.tsx";
+import { Link } from "./link.tsx";
+import { navigate, selectedAuthor, selectedKey, selectedPrefix, space } from "./location.ts";
+import { useExcerpt } from "./long_list.tsx";
+import { ExtentText, KeyText } from "./permission_text.tsx";
+import { type Extent, extentOf } from "./permissions.ts";
+import { RevertPanel } from "./revert_panel.tsx";
+import { currentRevert } from "./revert_state.ts";
+import { staleness } from "./state.ts";
+import { integer } from "./texts.ts";
 
 export function ChangesView(): JSX.Element {
+  const author = selectedAuthor.value;
+  const list = useMemo(
+    () => new ChangeList({ space: space.value, key: selectedKey.value, prefix: selectedPrefix.value }, author),
+    [space.value, selectedKey.value, selectedPrefix.value, author],
+  );
+  useEffect(() => {
+    const stop = list.watch();
+    return () => {
+      stop();
+      if (currentRevert.peek()?.step !== "running") currentRevert.value = null;
+    };
+  }, [list]);
+  const { scope } = list;
+  const items = list.items.value;
+  const revert = currentRevert.value;
+  const isListed = revert?.target.scope === scope && items?.some((item) => idOf(item) === revert.target.revision);
+  const authorWords = author === null ? [] : optionWords("author", author);
   return (
     <section id="changes" class="panel" aria-label="Changes">
       <div class="head">
         <h2>Changes</h2>
+        {list.hasNewer.value ? (
+          <button type="button" class="chip main" onClick={releaseHolds}>
+            Show newer changes
+          </button>
+        ) : (
+          <span class="dim small">newest first</span>
+        )}
+        <span class="grow" />
+        <CommandLine text={kvCommand("history", scope, authorWords)} />
       </div>
+      <Filter scope={scope} author={author} />
+      {staleness.value !== null && (
+        <p class="small warning inset">Changes may be missing, and reverts are disabled: {staleness.value}.</p>
+      )}
+      {list.failure.value !== null && <Failure key={displayId(list)} failure={list.failure.value} scope={scope} />}
+      {revert !== null && isListed !== true && (
+        <div class="inset">
+          <RevertPanel revert={revert} />
+        </div>
+      )}
+      {items === null ? (
+        list.failure.value === null && <p class="dim inset">Loading…</p>
+      ) : (
+        <Revisions key={displayId(list)} list={list} items={items} />
+      )}
     </section>
+  );
+}
+
+function displayId({ scope, author }: ChangeList): string {
+  return JSON.stringify([scope, author]);
+}
+
+function idOf(item: Item): number | string {
+  return item.kind === "entry" ? item.revision : JSON.stringify(item.cursor);
+}
+
+function Filter({
+  scope: { key, prefix },
+  author,
+}: {
+  readonly scope: Scope;
+  readonly author: string | null;
+}): JSX.Element {
+  const apply = (form: FormData): void => {
+    const bytes = typedBytes(fieldOf(form, "key"), key ?? prefix);
+    const keys = key === null || bytes === "" ? { key: null, prefix: bytes } : { key: bytes };
+    navigate({ ...keys, author: fieldOf(form, "author").trim() || null });
+  };
+  return (
+    <form class="row inset key-field" onSubmit={submitTo(apply)}>
+      <KeyInput label={key === null ? "Prefix" : "Key"} bytes={key ?? prefix} placeholder="all keys" />
+      <label class="row small dim">
+        Author
+        <input key={author} name="author" defaultValue={author ?? ""} placeholder="any" autocomplete="off" />
+      </label>
+      <button type="submit">Filter</button>
+      {(key !== null || prefix !== "" || author !== null) && (
+        <Link to={{ key: null, prefix: "", author: null }}>Show all changes</Link>
+      )}
+    </form>
+  );
+}
+
+function Revisions({ list, items }: { readonly list: ChangeList; readonly items: readonly Item[] }): JSX.Element {
+  const { scope, author } = list;
+  const revert = currentRevert.value;
+  const compacted = list.compactedRevision.value;
+  const mayRevert = staleness.value === null && revert?.step !== "running";
+  return (
+    <>
+      <ol class="revisions">
+        {items.map((item) =>
+          item.kind === "gap" ? (
+            <GapRow key={idOf(item)} gap={item} list={list} />
+          ) : (
+            <ChangeEntry
+              key={idOf(item)}
+              entry={item}
+              scope={scope}
+              revert={revert?.target.scope === scope && revert.target.revision === item.revision ? revert : null}
+              canRevert={mayRevert}
+            />
+          ),
+        )}
+      </ol>
+      <div class="ending dim small">
+        {items.length === 0 && <p>No changes{author !== null && ` by ${author}`}. New changes appear here.</p>}
+        {items.at(-1)?.kind !== "gap" &&
+          (compacted > 1 ? (
+            <p>The history up to revision {integer(compacted)} has been compacted.</p>
+          ) : (
+            items.length > 0 && <p>There are no older changes.</p>
+          ))}
+        {items.some((item) => item.kind === "entry" && item.author === null) && (
+          <p>No author is recorded while users are disabled, or before all members have been upgraded.</p>
+        )}
+      </div>
+    </>
+  );
+}
+
+function GapRow({ gap, list }: { readonly gap: Gap; readonly list: ChangeList }): JSX.Element {
+  const [isLoading, setLoading] = useState(false);
+  const fill = (): void => {
+    setLoading(true);
+    void list.fill(gap).finally(() => setLoading(false));
+  };
+  return (
+    <li class="gap">
+      <button type="button" disabled={isLoading} onClick={fill}>
+        {gap.cursor.after === undefined ? "Show older changes" : "Show the changes in between"}
+      </button>
+    </li>
+  );
+}
+
+function Failure({ failure, scope }: { readonly failure: api.RequestError; readonly scope: Scope }): JSX.Element {
+  if (failure.code === "FORBIDDEN") return <Forbidden scope={scope} />;
+  // Compatibility (0.4.0): a node rejects the parameters of a range as invalid.
+  const mayBeOld = failure.code === "UPGRADE_NEEDED" || failure.code === "INVALID_REQUEST";
+  return (
+    <div class="inset">
+      <ErrorNotice text={failure.message} />
+      {mayBeOld && (
+        <p class="small">
+          This view needs a version newer than 0.4.0 on every member.{" "}
+          <Link to={{ view: "keys", key: scope.key }}>Keys</Link> shows the history of one key on any version.
+        </p>
+      )}
+    </div>
+  );
+}
+
+/** A node rejects a range unless the user may read all of it, so this offers the parts that the user may read. */
+function Forbidden({ scope: { space, key, prefix } }: { readonly scope: Scope }): JSX.Element {
+  const [extents, setExtents] = useState<readonly Extent[] | null>(null);
+  useEffect(() => {
+    void api.getPermissions().then((response) => {
+      if (!response.ok || response.value === null) return;
+      const readable = response.value.filter((one) => one.space === space && one.access !== "write").map(extentOf);
+      setExtents([...new Map(readable.map((extent) => [JSON.stringify(extent), extent])).values()]);
+    });
+  }, []);
+  const { shown, more } = useExcerpt(extents ?? [], 20, "permissions");
+  return (
+    <div class="inset forbidden">
+      <p role="alert">
+        You may not read {key !== null ? "the key " : prefix === "" ? "all keys" : "all keys with the prefix "}
+        {(key ?? prefix) !== "" && <KeyText bytes={key ?? prefix} />} in space {space}.
+        {extents !== null && (extents.length === 0 ? " Your roles let you read no key there." : " You may read:")}
+      </p>
+      <ul>
+        {shown.map((extent) => (
+          <li key={JSON.stringify(extent)}>
+            {extent.kind === "range" ? (
+              <ExtentText extent={extent} />
+            ) : (
+              <Link
+                to={extent.kind === "key" ? { key: extent.start, prefix: "" } : { key: null, prefix: extent.start }}
+              >
+                <ExtentText extent={extent} />
+              </Link>
+            )}
+          </li>
+        ))}
+      </ul>
+      {more}
+    </div>
   );
 }

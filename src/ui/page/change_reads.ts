@@ -1,0 +1,89 @@
+/** Reads the history of a scope: pages of revisions, and the keys of one revision. Failures throw `RequestError`. */
+import type { QueryInput } from "../../api/types.ts";
+import type { Difference, KeyState } from "../../client/keys/revert.ts";
+import * as api from "./api.ts";
+import { toUint8Array, valueOf } from "./bytes.ts";
+import { type Cursor, entriesOf, type HistoryPage, type Item, keyChangeOf, type Scope } from "./change_feed.ts";
+import type { Version } from "./shapes.ts";
+import { integer } from "./texts.ts";
+
+export interface Stretch {
+  /** Ends in a gap if there are older revisions. */
+  readonly items: readonly Item[];
+  /** The revision of the store when the first page was read. */
+  readonly revision: number;
+  readonly compactedRevision: number;
+}
+
+const revisionsPerPage = 25;
+/** A node scans a bounded part of the history for each page, so many pages may be empty. */
+const requestsMax = 20;
+/** A page can have values of several megabytes. Milliseconds. */
+export const largeTimeoutMs = 30_000;
+
+/** About one page of revisions from `first` on. The read is stale, so it needs no quorum. */
+export async function readStretch(scope: Scope, author: string | null, first: Cursor): Promise<Stretch> {
+  const items: Item[] = [];
+  let cursor = first;
+  let revision: number | null = null;
+  for (let requests = 1; ; requests++) {
+    const page = await readPage(scope, { ...cursor, author, limit: revisionsPerPage - items.length });
+    const { entries, next } = entriesOf(page, cursor);
+    revision ??= page.revision;
+    for (const entry of entries) items.push(entry);
+    if (next !== null && items.length < revisionsPerPage && requests < requestsMax) {
+      cursor = next;
+      continue;
+    }
+    if (next !== null) items.push({ kind: "gap", cursor: next });
+    return { items, revision, compactedRevision: page.compacted_revision };
+  }
+}
+
+/** The changes of one revision, page by page. Throws unless the state before the revision is retained. */
+export async function* differencesIn(
+  scope: Scope,
+  revision: number,
+  consistency: "stale" | "linearizable",
+): AsyncGenerator<readonly Difference[], void, void> {
+  for await (const events of eventsIn(scope, revision, { values: true, consistency })) {
+    yield events.map((event) => {
+      const { key: name, type } = keyChangeOf(event);
+      const key = toUint8Array(name);
+      // A key without its previous version would look added, and a revert would delete the key.
+      if (type !== "added" && event.previous === undefined) throw compactedError(revision);
+      const before = event.previous === undefined ? null : stateOf(key, event.previous);
+      return { key, before, after: event.type === "put" ? stateOf(key, event) : null };
+    });
+  }
+}
+
+export function stateOf(key: Uint8Array, version: Version): KeyState {
+  return { key, value: valueOf(version), modRevision: version.mod_revision, lease: version.lease ?? 0 };
+}
+
+/** The events of one revision, page by page. */
+export async function* eventsIn(
+  scope: Scope,
+  revision: number,
+  query: QueryInput<"GET /v1/history"> = {},
+): AsyncGenerator<HistoryPage["revisions"][number]["events"], void, void> {
+  for (let cursor: Cursor = { below: revision + 1 }; ;) {
+    const page = await readPage(scope, { ...query, ...cursor, after: revision - 1 });
+    if (page.compacted_revision >= revision) throw compactedError(revision);
+    yield page.revisions.flatMap(({ events }) => events);
+    if (!page.more) return;
+    cursor = { below: page.below, skip: page.skip };
+  }
+}
+
+function compactedError(revision: number): api.RequestError {
+  const message = `The values before revision ${integer(revision)} have been compacted`;
+  return new api.RequestError({ ok: false, status: 410, code: "COMPACTED", message, hint: "" });
+}
+
+async function readPage({ space, key, prefix }: Scope, query: QueryInput<"GET /v1/history">): Promise<HistoryPage> {
+  const range =
+    key === null ? { prefix: toUint8Array(prefix) } : { start: toUint8Array(key), end: toUint8Array(`${key}\0`) };
+  return api.orThrow(await api.getChanges({ ...range, ...query }, { space, timeoutMs: largeTimeoutMs }));
+}

@@ -1,0 +1,103 @@
+/** The revert of one revision: its preview, its run and its result. The decisions are those of `proa kv revert`. */
+import { signal } from "@preact/signals";
+import { type Difference, expectedOutcome, needsRevert, revert, type RevertOutcome } from "../../client/keys/revert.ts";
+import * as api from "./api.ts";
+import { type Bytes, fromUint8Array } from "./bytes.ts";
+import type { Scope } from "./change_feed.ts";
+import { differencesIn } from "./change_reads.ts";
+import { releaseHolds } from "./change_state.ts";
+import { rightsOf } from "./permissions.ts";
+import { HttpRevertStore } from "./revert_store.ts";
+import { session } from "./session.ts";
+import { pollNow } from "./state.ts";
+
+export type Outcomes = ReadonlyMap<Bytes, RevertOutcome>;
+
+type Step =
+  | { readonly step: "planning"; readonly keyCount: number }
+  /** `forbiddenKey` is a key that the revert would write, and that the user may not write. */
+  | { readonly step: "planned"; readonly outcomes: Outcomes; readonly forbiddenKey: Bytes | null }
+  | { readonly step: "running"; readonly keyCount: number }
+  | { readonly step: "done"; readonly outcomes: Outcomes }
+  | { readonly step: "failed"; readonly message: string; readonly hasStarted: boolean };
+
+interface Target {
+  readonly scope: Scope;
+  readonly revision: number;
+}
+
+export type Revert = Step & { readonly target: Target };
+
+/** There is one revert at a time. It outlives the view, so that the result of a long run is not lost. */
+export const currentRevert = signal<Revert | null>(null);
+session.subscribe(() => (currentRevert.value = null));
+
+/** Finds what a revert would do to each key. Writes nothing. */
+export async function planRevert(target: Target): Promise<void> {
+  const store = new HttpRevertStore(target.scope.space);
+  const outcomes = new Map<Bytes, RevertOutcome>();
+  let forbiddenKey: Bytes | null = null;
+  currentRevert.value = { target, step: "planning", keyCount: 0 };
+  try {
+    const permissions = api.orThrow(await api.getPermissions());
+    const rights = permissions && rightsOf(permissions, target.scope.space);
+    for await (const page of differencesIn(target.scope, target.revision, "linearizable")) {
+      const changes = page.filter(needsRevert);
+      const states = await store.getAll(changes.map(({ key }) => key));
+      for (const [index, change] of changes.entries()) {
+        const lease = change.before?.lease ?? 0;
+        const hasLease = lease !== 0 && (await store.hasLease(lease));
+        const outcome = expectedOutcome(change, { current: states[index] ?? null, hasLease });
+        outcomes.set(fromUint8Array(change.key), outcome);
+        if (writes(outcome) && rights?.mayWriteKey(change.key) === false) forbiddenKey ??= fromUint8Array(change.key);
+      }
+      if (!advance(target, { step: "planning", keyCount: outcomes.size })) return;
+    }
+    advance(target, { step: "planned", outcomes, forbiddenKey });
+  } catch (error) {
+    advance(target, { step: "failed", message: api.asRequestError(error).message, hasStarted: false });
+  }
+}
+
+/** Writes only keys that the preview has announced, and each only if it is still unchanged. */
+export async function runRevert(target: Target, planned: Outcomes): Promise<void> {
+  const outcomes = new Map(planned);
+  let keyCount = 0;
+  async function* announced(): AsyncGenerator<Difference, void, void> {
+    for await (const page of differencesIn(target.scope, target.revision, "linearizable")) {
+      advance(target, { step: "running", keyCount });
+      yield* page.filter(({ key }) => writes(planned.get(fromUint8Array(key))));
+    }
+  }
+  advance(target, { step: "running", keyCount });
+  addEventListener("beforeunload", askBeforeLeaving);
+  try {
+    for await (const { key, outcome } of revert(new HttpRevertStore(target.scope.space), announced())) {
+      outcomes.set(fromUint8Array(key), outcome);
+      keyCount++;
+    }
+    advance(target, { step: "done", outcomes });
+  } catch (error) {
+    advance(target, { step: "failed", message: api.asRequestError(error).message, hasStarted: true });
+  } finally {
+    removeEventListener("beforeunload", askBeforeLeaving);
+  }
+  releaseHolds();
+  pollNow();
+}
+
+/** Whether a key with this outcome is written. */
+export function writes(outcome: RevertOutcome | undefined): boolean {
+  return outcome === "restored" || outcome === "deleted";
+}
+
+/** Returns false if the user has closed this revert, or opened another. */
+function advance(target: Target, step: Step): boolean {
+  if (currentRevert.peek()?.target !== target) return false;
+  currentRevert.value = { ...step, target };
+  return true;
+}
+
+function askBeforeLeaving(event: Event): void {
+  event.preventDefault();
+}

@@ -1,0 +1,123 @@
+/** The reads and writes of a revert over HTTP, all in one space. Failures throw `RequestError`. */
+import type { PutOptions } from "../../client/keys/key_store.ts";
+import type { KeyState, RevertStore, RevertTxn } from "../../client/keys/revert.ts";
+import { NotAppliedError } from "../../client/outcomes.ts";
+import * as api from "./api.ts";
+import { fromUint8Array } from "./bytes.ts";
+import { largeTimeoutMs, stateOf } from "./change_reads.ts";
+
+const batchKeysMax = 1000;
+const leasesPerPage = 10_000;
+/** With more leases to check, the list of all leases takes fewer requests. */
+const singleLeasesMax = 20;
+
+export class HttpRevertStore implements RevertStore {
+  private readonly options: { readonly space: string; readonly timeoutMs: number };
+  /** The last request on each connection that the revert may use. */
+  private readonly lanes: Promise<unknown>[] = Array.from({ length: api.parallelReadsMax }, () => Promise.resolve());
+  /** Ends the queued requests, so that nothing is written after the page has reported a failure. */
+  private failure: api.RequestError | null = null;
+  private readonly checkedLeases = new Map<number, boolean>();
+  private allLeases: ReadonlySet<number> | null = null;
+
+  constructor(space: string) {
+    this.options = { space, timeoutMs: largeTimeoutMs };
+  }
+
+  async get(key: Uint8Array): Promise<KeyState | null> {
+    const [state = null] = await this.queued(() => this.getAll([key]));
+    return state;
+  }
+
+  /** The current states of `keys`, in the same order. */
+  async getAll(keys: readonly Uint8Array[]): Promise<readonly (KeyState | null)[]> {
+    const states: (KeyState | null)[] = [];
+    while (states.length < keys.length) {
+      const batch = keys.slice(states.length, states.length + batchKeysMax);
+      const ops = batch.map((key) => ({ op: "get", key_b64: base64(key) }));
+      const response = await api.call("POST /v1/batch", { body: { ops } }, { ...this.options, reads: ops.length });
+      for (const [index, result] of api.orThrow(response).results.entries()) {
+        if ("version" in result) states.push(stateOf(batch[index] ?? new Uint8Array(), result));
+        else if (result.ok || result.error.code === "NOT_FOUND") states.push(null);
+        else if (result.error.code === "TOO_LARGE" && index > 0) break; // the response is full
+        else throw new api.RequestError({ ok: false, status: 0, ...result.error, hint: result.error.hint ?? "" });
+      }
+    }
+    return states;
+  }
+
+  async hasLease(id: number): Promise<boolean> {
+    const known = this.checkedLeases.get(id) ?? this.allLeases?.has(id);
+    if (known !== undefined) return known;
+    if (this.checkedLeases.size >= singleLeasesMax) return (this.allLeases = await this.listLeases()).has(id);
+    const response = await api.call("GET /v1/leases/{id}", { name: id, query: { limit: 1 } }, this.options);
+    // A lease with a key that the user may not read exists too.
+    if (!response.ok && !["LEASE_NOT_FOUND", "FORBIDDEN"].includes(response.code)) throw new api.RequestError(response);
+    const exists = response.ok || response.code === "FORBIDDEN";
+    this.checkedLeases.set(id, exists);
+    return exists;
+  }
+
+  private async listLeases(): Promise<ReadonlySet<number>> {
+    const ids = new Set<number>();
+    for (let after: number | undefined; ;) {
+      const page = api.orThrow(
+        await api.call("GET /v1/leases", { query: { after, limit: leasesPerPage } }, this.options),
+      );
+      for (const { id } of page.leases) ids.add(id);
+      if (!page.more) return ids;
+      after = page.next;
+    }
+  }
+
+  put(key: Uint8Array, value: Uint8Array, { ifRevision, lease, large }: PutOptions): Promise<{ readonly ok: boolean }> {
+    const input = { query: { key, lease, large }, body: value.slice(), expected: ifRevision ?? null };
+    return this.queued(async () => {
+      const response = await api.call("PUT /v1/kv", input, this.options);
+      if (!response.ok && response.code === "PRECONDITION_FAILED") return { ok: false };
+      if (!response.ok && response.code === "TOO_LARGE") throw new NotAppliedError("TOO_LARGE", response.message);
+      writeResultOf(response);
+      return { ok: true };
+    });
+  }
+
+  txn(txn: RevertTxn): Promise<{ readonly succeeded: boolean }> {
+    return this.queued(async () => {
+      const compare = txn.if.map(({ key, modRevision }) => ({
+        key_b64: base64(key),
+        target: "mod_revision",
+        is: "=",
+        number: modRevision,
+      }));
+      const then = txn.then.map((step) =>
+        "delete" in step
+          ? { op: "del", key_b64: base64(step.delete) }
+          : { op: "put", key_b64: base64(step.put), value_b64: base64(step.value), lease: step.lease || undefined },
+      );
+      return writeResultOf(await api.call("POST /v1/txn", { body: { compare, then } }, this.options));
+    });
+  }
+
+  /** A revert starts many requests at once, which would delay the status polls until the page fails over. */
+  private queued<T>(request: () => Promise<T>): Promise<T> {
+    const result = (this.lanes.shift() ?? Promise.resolve()).then(() => {
+      if (this.failure !== null) throw this.failure;
+      return request();
+    });
+    this.lanes.push(
+      result.catch((error: unknown) => {
+        if (error instanceof api.RequestError) this.failure = error;
+      }),
+    );
+    return result;
+  }
+}
+
+function writeResultOf<T>(response: api.ApiResponse<T>): T {
+  if (!response.ok && response.code === "LEASE_NOT_FOUND") throw new NotAppliedError(response.code, response.message);
+  return api.orThrow(response);
+}
+
+function base64(bytes: Uint8Array): string {
+  return btoa(fromUint8Array(bytes));
+}
