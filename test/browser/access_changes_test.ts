@@ -151,7 +151,7 @@ async function revertsAfterPreview(page: Page, root: Client, revision: number): 
   await panel.getByText("The revert will restore 2 keys, delete 2 keys, skip 2 keys.").waitFor();
   expect((await textsOf(panel.getByRole("listitem"))).toSorted()).toEqual([
     ...["delete app/<img src=x>", "delete app/\\xFF", "restore app/config", "restore app/raced"],
-    ...["skip app/gone its lease has ended", "skip app/later it has been changed since"],
+    ...["skip app/gone (its lease has ended)", "skip app/later (it has been changed since)"],
   ]);
   await panel.getByText(`proa kv revert --prefix app/ --rev ${revision - 1} --until ${revision}`).waitFor();
   expect(await root.revision()).toBe(before);
@@ -162,7 +162,7 @@ async function revertsAfterPreview(page: Page, root: Client, revision: number): 
   await expectPresentable(page, "changes");
   await panel.getByRole("button", { name: "Revert 4 keys" }).click();
   await panel.getByText("The revert restored 1 key, deleted 2 keys, skipped 3 keys.").waitFor();
-  await panel.getByText("app/raced it has been changed since").waitFor();
+  await panel.getByText("app/raced (it has been changed since)").waitFor();
   const { items } = await root.range({ prefix: "app/" });
   expect(items.map(({ keyText, text, lease }) => [keyText, /port: \d+|^\d/.exec(text)?.[0], lease > 0])).toEqual([
     ["app/config", "port: 80", true],

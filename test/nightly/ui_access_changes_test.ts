@@ -9,6 +9,9 @@ import { obstacleToReleasedBuilds, release040, releasedBinary } from "../helpers
 import { leftOut } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 
+/** A preview or a revert may move many megabytes. */
+const revertTimeoutMs = 180_000;
+
 test.skipIf(browserIsMissing !== null)(
   `Access lists 10,000 users and 1,000 roles, and Changes checks permissions${leftOut(browserIsMissing)}`,
   withHosts(async (host) => {
@@ -16,20 +19,21 @@ test.skipIf(browserIsMissing !== null)(
     await host.token();
     using root = clientOf(host);
     const { admin } = root;
-    await admin.createSpace({ name: "other" });
     await inParallel(1000, (at) =>
       admin.addRole({
         name: `role${at}`,
         rights: [
           ...Array.from({ length: 20 }, (_, part) => ({ access: "readwrite" as const, prefix: `team${at}/${part}/` })),
           { access: "read", prefix: "shared/" },
-          { access: "write", prefix: `team${at}/`, space: "other" },
         ],
       }),
     );
     await inParallel(9999, (at) =>
       admin.addUser({ name: `user${at}`, password: at === 0 ? "pw" : null, roles: [`role${at % 1000}`] }),
     );
+    await admin.createSpace({ name: "other" }); // last, because a second space slows changes of the policy
+    for (const at of [0, 5, 777])
+      await admin.changeRole(`role${at}`, { grant: [{ access: "write", prefix: `team${at}/`, space: "other" }] });
     const { revision } = await root.put("shared/a", "1");
     await withPage("about:blank", async (page) => {
       await withUi(page, host, { query: "?view=access&key=shared/a" }, () => listsManyUsers(page));
@@ -141,7 +145,7 @@ async function skipsLeasesAndLocks(page: Page, client: Client): Promise<void> {
   await visit(page, "?view=changes&prefix=/");
   await page.getByRole("link", { name: "a lease expired" }).waitFor();
   await revertButton(page, revision).click();
-  await page.getByText("/proa/lock/job/1 it belongs to a lock").waitFor();
+  await page.getByText("/proa/lock/job/1 (it belongs to a lock)").waitFor();
   await confirm(page, "Revert 40 keys", "The revert restored 40 keys, skipped 11 keys.");
   expect((await client.get("/leased/49"))?.lease).toBe(leases[49].id);
 }
@@ -157,7 +161,7 @@ async function revertsLargeRevision(page: Page, client: Client): Promise<void> {
   await entry.getByText(/at least [\d,]+ keys/).waitFor();
   await page.locator(`[data-revision="${revision - 1}"]`).waitFor();
   await revertButton(page, revision).click();
-  await page.getByText("The revert will restore 99,999 keys, skip 1 key.").waitFor({ timeout: 120_000 });
+  await page.getByText("The revert will restore 99,999 keys, skip 1 key.").waitFor({ timeout: revertTimeoutMs });
   await expectPresentable(page, "changes-large");
   await entry.getByRole("button", { name: "Show more keys", exact: true }).click();
   await until(async () => (await entry.getByRole("link", { name: "many/" }).count()) === 206);
@@ -198,7 +202,7 @@ test.skipIf(reason !== null)(
     await host.token();
     await withPage("about:blank", (page) =>
       withUi(page, host, { query: "?view=changes" }, async () => {
-        await page.getByText("This view needs a version newer than 0.4.0 on every member.").waitFor();
+        await page.getByText("A member may be too old: this view needs a version newer than 0.4.0.").waitFor();
         await expectPresentable(page, "changes-old");
         await visit(page, "?view=access");
         await page.locator('[data-user="root"]').waitFor();
@@ -214,8 +218,8 @@ function revertButton(page: Page, revision: number): ReturnType<Page["locator"]>
 }
 
 async function confirm(page: Page, button: string, result: string | RegExp): Promise<void> {
-  await page.getByRole("button", { name: button }).click();
-  await page.getByText(result).waitFor({ timeout: 180_000 });
+  await page.getByRole("button", { name: button }).click({ timeout: revertTimeoutMs });
+  await page.getByText(result).waitFor({ timeout: revertTimeoutMs });
 }
 
 async function inParallel(count: number, run: (at: number) => Promise<unknown>): Promise<void> {

@@ -1,10 +1,11 @@
 /** Reads the users, roles, certificates and join tokens that the signed-in user may see, and keeps them current. */
-import { effect, signal, type Signal } from "@preact/signals";
+import { computed, effect, signal, type Signal } from "@preact/signals";
 import type { Json } from "../../api/types.ts";
 import * as api from "./api.ts";
 import { isGateway } from "./gateway.ts";
+import { defaultSpace, space } from "./location.ts";
 import { type Policy, rootRole } from "./permissions.ts";
-import { isHidden, latest } from "./state.ts";
+import { isHidden, latest, staleness } from "./state.ts";
 
 /** The last value that was read, and why the newest attempt has failed. */
 export interface Loaded<T> {
@@ -29,6 +30,9 @@ export const certificates = signal<Loaded<Json<"clientCertificates">>>(notLoaded
 export const joinTokens = signal<Loaded<Json<"joinTokens">>>(notLoaded);
 /** Whether the connected node uses TLS; null if that is unknown. */
 export const hasTls = signal<boolean | null>(null);
+
+/** Why the lists may be out of date. The space `default` stores them, so the health of another space tells nothing. */
+export const policyStaleness = computed(() => (space.value === defaultSpace ? staleness.value : null));
 
 /** Certificates and join tokens change without a new revision of the policy. Milliseconds. */
 const intervalMs = 5000;

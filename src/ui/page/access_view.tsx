@@ -1,12 +1,11 @@
 /** The Access view: who may do what, and what holds if users or TLS are off. */
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { hasTls, viewer, type Viewer, watchAccess } from "./access_state.ts";
+import { hasTls, policyStaleness, viewer, type Viewer, watchAccess } from "./access_state.ts";
 import { CommandLine } from "./command_line.tsx";
 import { CertificatesPanel, JoinTokensPanel } from "./credential_panels.tsx";
 import { KeyAccessPanel } from "./key_access_panel.tsx";
 import { RolesPanel, UsersPanel } from "./policy_panels.tsx";
-import { staleness } from "./state.ts";
 
 export function AccessView(): JSX.Element {
   useEffect(watchAccess, []);
@@ -25,12 +24,12 @@ export function AccessView(): JSX.Element {
             TLS is off: passwords, tokens and values cross the network unencrypted, and certificates identify no user.
           </p>
         )}
-        {staleness.value === null ? (
+        {policyStaleness.value === null ? (
           failure !== null && <p class="small error inset">{failure}</p>
         ) : (
           <p class="warning inset">
-            This view may be stale or incomplete: {staleness.value}. Listing and revoking need a quorum. Nodes still
-            enforce the permissions that they know.
+            This view may be stale or incomplete: {policyStaleness.value}. Listing and revoking need a quorum. Nodes
+            still enforce the permissions that they know.
           </p>
         )}
       </section>

@@ -164,13 +164,13 @@ function Failure({ failure, scope }: { readonly failure: api.RequestError; reado
   const mayBeOld = failure.code === "UPGRADE_NEEDED" || failure.code === "INVALID_REQUEST";
   return (
     <div class="inset">
-      <ErrorNotice text={failure.message} />
       {mayBeOld && (
-        <p class="small">
-          This view needs a version newer than 0.4.0 on every member.{" "}
+        <p>
+          A member may be too old: this view needs a version newer than 0.4.0.{" "}
           <Link to={{ view: "keys", key: scope.key }}>Keys</Link> shows the history of one key on any version.
         </p>
       )}
+      <ErrorNotice text={failure.message} />
     </div>
   );
 }
@@ -185,7 +185,7 @@ function Forbidden({ scope: { space, key, prefix } }: { readonly scope: Scope })
       setExtents([...new Map(readable.map((extent) => [JSON.stringify(extent), extent])).values()]);
     });
   }, []);
-  const { shown, more } = useExcerpt(extents ?? [], 20, "permissions");
+  const { shown, more } = useExcerpt(extents ?? [], 12, "permissions");
   return (
     <div class="inset forbidden">
       <p role="alert">

@@ -4,11 +4,10 @@ import { useState } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
 import { AccessList } from "./access_list.tsx";
-import { certificates, joinTokens, policy, readCredentials } from "./access_state.ts";
+import { certificates, joinTokens, policy, policyStaleness, readCredentials } from "./access_state.ts";
 import * as api from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { ErrorNotice, useFormFocus } from "./form.tsx";
-import { staleness } from "./state.ts";
 import { dateTime } from "./texts.ts";
 
 interface Revocation {
@@ -132,7 +131,7 @@ function RevokeButton({
       type="button"
       class="chip"
       aria-label={`Revoke ${revocation.subject}`}
-      disabled={staleness.value !== null}
+      disabled={policyStaleness.value !== null}
       onClick={() => ask(revocation)}
     >
       Revoke

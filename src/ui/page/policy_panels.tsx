@@ -12,7 +12,7 @@ import { extentOf, type Role, rootRole, type User } from "./permissions.ts";
 import { integer } from "./texts.ts";
 
 const rolesShown = 8;
-const permissionsShown = 5;
+const permissionsShown = 4;
 
 export function UsersPanel({ viewer }: { readonly viewer: Viewer }): JSX.Element {
   const { value, failure } = policy.value;

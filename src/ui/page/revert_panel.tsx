@@ -159,7 +159,7 @@ function OutcomeGroup({
           <span class={writes(outcome) || outcome === "unchanged" ? "verb" : "verb warning"}>{verb}</span>
           <span>
             <KeyText bytes={key} />
-            {reason !== null && <span class="dim small"> {reason}</span>}
+            {reason !== null && <span class="dim small"> ({reason})</span>}
           </span>
         </li>
       ))}
