@@ -1,6 +1,5 @@
 /** The reads and writes of a revert over HTTP, all in one space. Failures throw `RequestError`. */
-import type { PutOptions } from "../../client/keys/key_store.ts";
-import type { KeyState, RevertStore, RevertTxn } from "../../client/keys/revert.ts";
+import type { KeyState, RevertPut, RevertStore, RevertTxn } from "../../client/keys/revert.ts";
 import { NotAppliedError } from "../../client/outcomes.ts";
 import * as api from "./api.ts";
 import { fromUint8Array } from "./bytes.ts";
@@ -70,7 +69,7 @@ export class HttpRevertStore implements RevertStore {
     }
   }
 
-  put(key: Uint8Array, value: Uint8Array, { ifRevision, lease, large }: PutOptions): Promise<{ readonly ok: boolean }> {
+  put(key: Uint8Array, value: Uint8Array, { ifRevision, lease, large }: RevertPut): Promise<{ readonly ok: boolean }> {
     const input = { query: { key, lease, large }, body: value.slice(), expected: ifRevision ?? null };
     return this.queued(async () => {
       const response = await api.call("PUT /v1/kv", input, this.options);
