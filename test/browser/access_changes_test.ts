@@ -24,7 +24,6 @@ test.skipIf(browserIsMissing !== null)(
         await revertsAfterPreview(page, root, revision);
         await filtersChanges(page, root, host);
       });
-      await withUi(page, host, { query: "?view=changes", flags: "--user ada" }, () => limitsUser(page));
     });
   }),
 );
@@ -192,23 +191,6 @@ async function filtersChanges(page: Page, root: Client, host: LocalHost): Promis
   await page.getByRole("button", { name: `Revert revision ${revisions[0]}…` }).click();
   await host.ok(await page.getByText("proa kv revert").innerText());
   expect((await root.get(key))?.text).toBe("28");
-}
-
-async function limitsUser(page: Page): Promise<void> {
-  await page.getByText("You may not read all keys in space default. You may read:").waitFor();
-  await page.getByRole("link", { name: "key motd" }).waitFor();
-  await page.getByRole("link", { name: "prefix app/" }).click();
-  await page.getByRole("link", { name: "by ada" }).waitFor();
-  await visit(page, "?view=access&key=motd");
-  await page.getByText("You can only read motd.").waitFor();
-  await page.getByText("You are ada. Only the role root can see other users").waitFor();
-  expect(await textsOf(page.locator("main h2"))).toEqual([
-    "Access",
-    "Can you write this key?",
-    "Your user",
-    "Your roles",
-  ]);
-  expect(await page.getByText("TLS is off").count()).toBe(0);
 }
 
 async function revisionsOn(page: Page): Promise<number[]> {

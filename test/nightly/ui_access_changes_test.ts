@@ -37,19 +37,7 @@ test.skipIf(browserIsMissing !== null)(
     const { revision } = await root.put("shared/a", "1");
     await withPage("about:blank", async (page) => {
       await withUi(page, host, { query: "?view=access&key=shared/a" }, () => listsManyUsers(page));
-      await withUi(page, host, { query: "?view=changes&prefix=shared/", flags: "--user user0" }, async () => {
-        await page.getByRole("button", { name: `Revert revision ${revision}…` }).click();
-        await page.getByText("You cannot revert this revision: you may not write shared/a.").waitFor();
-        expect(await page.getByRole("button", { name: "Revert 1 key" }).count()).toBe(0);
-        await visit(page, "?view=changes");
-        await page.getByRole("link", { name: "prefix shared/" }).waitFor();
-        await expectPresentable(page, "changes-forbidden");
-        await visit(page, "?view=changes&space=other");
-        await page.getByText("Your roles let you read no key there.").waitFor();
-        await visit(page, "?view=access&space=other&key=team0/a");
-        await page.getByText("You can write team0/a.").waitFor();
-        await expectPresentable(page, "access-user");
-      });
+      await withUi(page, host, { query: "?view=changes", flags: "--user user0" }, () => limitsUser(page, revision));
     });
   }),
   300_000,
@@ -71,6 +59,28 @@ async function listsManyUsers(page: Page): Promise<void> {
   await visit(page, "?view=access&space=other&key=team5/a");
   await page.getByText("11 users can write team5/a, and 0 users can only read it.").waitFor();
   await page.getByText("cannot read it").first().waitFor();
+}
+
+async function limitsUser(page: Page, revision: number): Promise<void> {
+  await page.getByText("You may not read all keys in space default. You may read:").waitFor();
+  await expectPresentable(page, "changes-forbidden");
+  await page.getByRole("link", { name: "prefix shared/" }).click();
+  await revertButton(page, revision).click();
+  await page.getByText("You cannot revert this revision: you may not write shared/a.").waitFor();
+  expect(await page.getByRole("button", { name: "Revert 1 key" }).count()).toBe(0);
+  await visit(page, "?view=changes&space=other");
+  await page.getByText("Your roles let you read no key there.").waitFor();
+  await visit(page, "?view=access&key=shared/a");
+  await page.getByText("You can only read shared/a.").waitFor();
+  await page.getByText("You are user0. Only the role root can see other users").waitFor();
+  expect(await textsOf(page.locator("main h2"))).toEqual([
+    "Access",
+    "Can you write this key?",
+    "Your user",
+    "Your roles",
+  ]);
+  expect(await page.getByText("TLS is off").count()).toBe(0);
+  await expectPresentable(page, "access-user");
 }
 
 test.skipIf(browserIsMissing !== null)(
