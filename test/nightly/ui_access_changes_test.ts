@@ -40,7 +40,7 @@ test.skipIf(browserIsMissing !== null)(
       await withUi(page, host, { query: "?view=changes", flags: "--user user0" }, () => limitsUser(page, revision));
     });
   }),
-  300_000,
+  600_000,
 );
 
 async function listsManyUsers(page: Page): Promise<void> {

@@ -38,7 +38,7 @@ test("the users who can read and write a key are those whose requests the node a
   withSingleNode(async ({ client: { admin }, endpoint }) => {
     await admin.createSpace({ name: "other" });
     for (const [name, rights] of Object.entries(roles)) await admin.addRole({ name, rights });
-    const users = [...Object.keys(roles), "root", "", "key range", "all open elsewhere"];
+    const users = ["prefix", "key range", "open binary", "all elsewhere", "root", ""];
     for (const own of users)
       await admin.addUser({ name: `(${own})`, password: "pw", roles: own.split(" ").filter(Boolean) });
     const policy = { ...(await admin.users()), ...(await admin.roles()) };
