@@ -1,5 +1,5 @@
 /** The whole replicated state: what an image holds and the state hash covers. */
-import { type Settings, defaultSettings, noAuthor, storedSettings } from "../wire/mod.ts";
+import { type Settings, defaultSettings, storedSettings } from "../wire/mod.ts";
 import { Rules } from "../auth/rules.ts";
 import { KeySpace } from "./key_space.ts";
 import type { ValueStorage } from "./memory/mod.ts";
@@ -48,16 +48,13 @@ export class StoreState {
     const sessions = this.sessions.hashNumbers();
     const aliases = this.keys.leases.aliases.hashNumbers();
     const compacted = this.keys.compactedKeys.hashNumbers();
-    const { name, checksum } = this.keys.versions.author;
-    const author = name === noAuthor ? [] : [checksum];
     return () => {
       const stored = Object.values(storedSettings(settings)).map(Number);
       // Compatibility (0.1.0): state of later levels is omitted while it is empty, so that all nodes compute the same
       // hash.
       const agreed =
         level === 0 ? [] : [level, ...rules.hashNumbers(), ...spaces.hashNumbers(), ...records.hashNumbers()];
-      const history = [...aliases, ...compacted, ...times, ...author];
-      return keys.with([...stored, ...sessions, ...leases, ...agreed, ...history]).digest();
+      return keys.with([...stored, ...sessions, ...leases, ...agreed, ...aliases, ...compacted, ...times]).digest();
     };
   }
 }

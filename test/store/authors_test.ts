@@ -1,5 +1,5 @@
 /** The authors of versions in the store, its images and its hash, and the listing of a range's history (I15). */
-import { afterEach, expect, test } from "bun:test";
+import { expect, test } from "bun:test";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -8,8 +8,6 @@ import { Store, WorkBudget } from "../../src/store/mod.ts";
 import * as wire from "../../src/wire/mod.ts";
 import { DiskStore } from "./disk_store.ts";
 import { apply, bytes, compact, del, delRange, encodeCommands, nextEntry, put, read, reopened } from "./driver.ts";
-
-afterEach(() => (simulation.pageSizeMax = Infinity));
 
 const by = (name) => ({ kind: "author", name });
 const noFilter = { after: 0, afterSecond: 0, author: "" };
@@ -79,7 +77,7 @@ test("a value keeps its author after a compaction, and a name is dropped with it
   expect(authorsOf(store, "k")).toEqual(["new", "u99"]);
 });
 
-test("the state hash covers the author of each version, and of the next", () => {
+test("the state hash covers the author of each version, but not an author who has changed nothing", () => {
   const hashOf = (...commands) => {
     const store = new Store();
     apply(store, ...commands);
@@ -92,7 +90,8 @@ test("the state hash covers the author of each version, and of the next", () => 
     hashOf(by("a"), put("k", "v"), by("b"), del("k"), by("a")),
     hashOf(by("a"), put("k", "v"), by("a"), del("k"), by("b")),
   ];
-  expect(new Set(hashes).size).toBe(4);
+  expect(new Set(hashes).size).toBe(3);
+  expect(hashes[3]).toBe(hashes[0]);
 });
 
 test("authors survive an image and a checkpoint, which expands to the same image", () => {
@@ -120,6 +119,7 @@ test("authors survive an image and a checkpoint, which expands to the same image
 });
 
 test("the pages of a range list the same changes as a model, whatever their size", () => {
+  using _restore = { [Symbol.dispose]: () => (simulation.pageSizeMax = Infinity) };
   for (let seed = 1; seed <= 12; seed++) {
     const random = seededRandom(seed);
     const pick = (values) => values[random.integer(0, values.length - 1)];

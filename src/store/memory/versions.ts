@@ -79,7 +79,10 @@ export class Versions {
     this.authors.retain(this.current.number);
   }
 
-  /** The author of the versions that puts and deletes create. Part of the replicated state. */
+  /**
+   * The author of the versions that puts and deletes create. It is replicated, but the state hash covers it only through
+   * those versions, so that a write without an effect leaves the hash unchanged.
+   */
   get author(): Author {
     return this.current;
   }
