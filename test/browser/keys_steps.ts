@@ -76,7 +76,7 @@ export async function largeFolderIsCounted(page: Page): Promise<void> {
   await page.locator(".confirmation:focus", { hasText: /Delete late\?.*history retains.*permanent/ }).waitFor();
   await expectPresentable(page, "keys");
   const rowAtBottom = `document.elementFromPoint(100, innerHeight - 40).closest("[data-key]") !== null`;
-  await page.waitForFunction(rowAtBottom);
+  expect(await page.evaluate(rowAtBottom)).toBe(true);
   expect(await page.evaluate("document.documentElement.scrollHeight - innerHeight")).toBe(0);
   expect(await client.get("late")).not.toBeNull();
   await button(page, "Delete the key").click();
