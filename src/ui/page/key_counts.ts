@@ -1,13 +1,14 @@
 /** Counts keys on the node, without listing them. */
 import * as api from "./api.ts";
 import type { Counter } from "./key_levels.ts";
+import { countReads } from "./own_reads.ts";
 
 /** Counts the keys at the time `at`, or now for null. After one failure, the counter sends no more requests. */
 export function counterAt(at: string | null): Counter {
   let hasFailed = false;
   return async (range) => {
     if (hasFailed) return null;
-    const response = await api.listKeys({ ...range, limit: 1 }, { at, count: true });
+    const response = await countReads(api.listKeys({ ...range, limit: 1 }, { at, count: true })); // a second query
     // Compatibility (0.4.0): a node rejects or ignores the parameter.
     const count = response.ok ? (response.value.count ?? null) : null;
     hasFailed = count === null;

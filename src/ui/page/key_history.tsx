@@ -60,7 +60,14 @@ function Entry({ version }: { readonly version: Version }): JSX.Element {
 function Author({ author }: { readonly author: string | null | undefined }): JSX.Element | null {
   if (author === undefined) return null; // Compatibility (0.4.0): a node omits the field.
   if (author === null) return <span class="dim">, no author recorded</span>;
-  return author === "lease:expiry" ? <> when its lease expired</> : <> by {author}</>;
+  return author === "lease:expiry" ? (
+    <> when its lease expired</>
+  ) : (
+    <>
+      {" "}
+      by <bdi>{author}</bdi>
+    </>
+  );
 }
 
 /** Empty if the time was not recorded. */
