@@ -4,9 +4,10 @@
 import { signal } from "@preact/signals";
 import { type Bytes, toUint8Array } from "./bytes.ts";
 import { gatewayRejection, isGateway } from "./gateway.ts";
+import { countReads } from "./own_reads.ts";
 import { setSession, sessionHeaders } from "./session.ts";
 import { pathInSpace } from "../../api/space_path.ts";
-import type { DemoState, KeyItem, NodeReply, Permission } from "./shapes.ts";
+import type { DemoState, NodeReply, Permission } from "./shapes.ts";
 import { space } from "./location.ts";
 import { type ApiRequest, requestOf } from "../../api/build_request.ts";
 import type { Examination } from "../../doctor/examination.ts";
@@ -56,15 +57,15 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
   const { method = "GET", headers = {}, body = null, timeoutMs = 5000, reads = 0 } = options;
   const credentials = sessionHeaders();
   try {
-    const response = await fetch((at || homeUrl) + path, {
+    const sent = fetch((at || homeUrl) + path, {
       method,
       headers: { accept: "application/json", ...credentials, ...headers },
       body,
       cache: "no-store",
       signal: AbortSignal.timeout(timeoutMs + 500),
     });
+    const response = await countReads(sent, reads);
     const text = await response.text();
-    ownReads += reads;
     // The API defines this shape.
     const value = JSON.parse(text === "" ? "null" : text) as T & { readonly error?: Partial<Record<string, string>> };
     if (response.ok) return { ok: true, value };
@@ -174,9 +175,6 @@ export async function getPermissions(): Promise<ApiResponse<readonly Permission[
   return response.ok ? { ok: true, value: response.value.flatMap(({ rights }) => rights) } : response;
 }
 
-/** The number of keys and ranges that this page has read. The charts subtract them from the load. */
-export let ownReads = 0;
-
 /** The timeout of a status poll. Milliseconds. */
 const pollTimeoutMs = 1500;
 
@@ -251,24 +249,6 @@ export function getChanges(
 ): Promise<ApiResponse<Json<"rangeHistory">>> {
   const { path } = requestOf("GET /v1/history", { query: { consistency: "stale", ...query } });
   return request(pathInSpace(path, options.space), { reads: 1, ...options });
-}
-
-/** The versions of `keys` at the time `at`, or now for null, in the same order. Undefined for a key that was not read. */
-export async function getValues(
-  keys: readonly Bytes[],
-  at: string | null,
-): Promise<ApiResponse<readonly (KeyItem | undefined)[]>> {
-  if (at === null) {
-    const ops = keys.map((key) => ({ op: "get", key_b64: btoa(key) }));
-    const response = await call("POST /v1/batch", { body: { ops } }, { reads: keys.length });
-    if (!response.ok) return response;
-    return { ok: true, value: response.value.results.map((result) => ("version" in result ? result : undefined)) };
-  }
-  // A batch reads only the present, so each key takes a request.
-  const response = await readEach(keys, (key) =>
-    listKeys({ start: key, end: `${key}\0`, limit: 1 }, { keys_only: false, at }),
-  );
-  return response.ok ? { ok: true, value: response.value.map(({ kvs }) => kvs[0]) } : response;
 }
 
 /** The result of one request for each item, in order, or the first failure. */

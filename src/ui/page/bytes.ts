@@ -12,8 +12,11 @@ export function bytesOfText(text: string): Bytes {
   return fromUint8Array(encoder.encode(text));
 }
 
+/** A loop, because `Uint8Array.from` blocks the page for about a second on the largest value. */
 export function toUint8Array(bytes: Bytes): Uint8Array<ArrayBuffer> {
-  return Uint8Array.from(bytes, (character) => character.charCodeAt(0));
+  const array = new Uint8Array(bytes.length);
+  for (let at = 0; at < bytes.length; at++) array[at] = bytes.charCodeAt(at);
+  return array;
 }
 
 export function fromUint8Array(bytes: Uint8Array): Bytes {

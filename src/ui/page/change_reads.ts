@@ -2,7 +2,7 @@
 import type { QueryInput } from "../../api/types.ts";
 import type { Difference, KeyState } from "../../client/keys/revert.ts";
 import * as api from "./api.ts";
-import { toUint8Array } from "./bytes.ts";
+import { toUint8Array, valueOf } from "./bytes.ts";
 import { type Cursor, entriesOf, type HistoryPage, type Item, keyChangeOf, type Scope } from "./change_feed.ts";
 import type { Version } from "./shapes.ts";
 import { integer } from "./texts.ts";
@@ -15,7 +15,6 @@ export interface Stretch {
   readonly compactedRevision: number;
 }
 
-const encoder = new TextEncoder();
 const revisionsPerPage = 25;
 /** A node scans a bounded part of the history for each page, so many pages may be empty. */
 const requestsMax = 20;
@@ -60,16 +59,7 @@ export async function* differencesIn(
 }
 
 export function stateOf(key: Uint8Array, version: Version): KeyState {
-  const value = version.value === undefined ? base64Bytes(version.value_b64 ?? "") : encoder.encode(version.value);
-  return { key, value, modRevision: version.mod_revision, lease: version.lease ?? 0 };
-}
-
-/** A loop, because `Uint8Array.from` blocks the page for about a second on the largest value. */
-function base64Bytes(encoded: string): Uint8Array {
-  const text = atob(encoded);
-  const bytes = new Uint8Array(text.length);
-  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
-  return bytes;
+  return { key, value: valueOf(version), modRevision: version.mod_revision, lease: version.lease ?? 0 };
 }
 
 /** The events of one revision, page by page. */

@@ -1,7 +1,8 @@
 /** Limits key listings to the ranges that a user may read, because a node rejects a listing that exceeds them. */
-import { prefixEnd, type Bytes, bytesOfText } from "./bytes.ts";
+import type { Bytes } from "./bytes.ts";
 import type { Counter, Source } from "./key_levels.ts";
-import type { KeyItem, Permission, RangeField } from "./shapes.ts";
+import { extentOf } from "./permissions.ts";
+import type { KeyItem, Permission } from "./shapes.ts";
 
 export interface KeyRange {
   readonly start: Bytes;
@@ -13,20 +14,8 @@ export interface KeyRange {
 export function readableRanges(permissions: readonly Permission[], space: string): readonly KeyRange[] {
   return permissions
     .filter((permission) => permission.space === space && permission.access !== "write")
-    .map(rangeOf)
+    .map(extentOf)
     .sort((a, b) => Number(a.start > b.start) - Number(a.start < b.start));
-}
-
-function rangeOf(permission: Permission): KeyRange {
-  const field = (name: RangeField): Bytes | null => {
-    const [text, encoded] = [permission[name], permission[`${name}_b64`]];
-    if (text !== undefined) return bytesOfText(text);
-    return encoded === undefined ? null : atob(encoded);
-  };
-  const [key, prefix] = [field("key"), field("prefix")];
-  if (key !== null) return { start: key, end: `${key}\0` };
-  if (prefix !== null) return { start: prefix, end: prefixEnd(prefix) };
-  return { start: field("start") ?? "", end: field("end") };
 }
 
 /** A source that requests only keys within `ranges`, and returns each key once. */
