@@ -81,9 +81,11 @@ export class Proposer {
       throw error;
     }
     const commands = guarded?.commands ?? body;
-    const revokes = group === groupZero && !areSingleKeyCommands(body) && mayRevoke(body, rules);
+    const { changesKeys, changesPolicy } = effectsOf(body);
+    const revokes = group === groupZero && changesPolicy && mayRevoke(body, rules);
     const revokesCertificate = revokes && someCommand(body, isCertificateRevocation);
-    const author = authorOf(request, rules);
+    // The renewals of many users would otherwise fill the log with authors.
+    const author = changesKeys ? authorOf(request, rules) : undefined;
     const end = guarded?.begin();
     node.write(
       group,
@@ -106,9 +108,19 @@ export class Proposer {
   }
 }
 
-/** Undefined for commands that change no key, so that the renewals of many users add no authors to the log. */
-function authorOf({ body, caller }: ServiceRequest, rules: Rules): string | undefined {
-  if (!someCommand(body, mayChangeKeys)) return undefined;
+/** What `commands` may change. Every write passes here, so the commands are read only once. */
+function effectsOf(commands: Uint8Array): { readonly changesKeys: boolean; readonly changesPolicy: boolean } {
+  const effects = { changesKeys: areSingleKeyCommands(commands), changesPolicy: false };
+  if (effects.changesKeys) return effects;
+  someCommand(commands, (command) => {
+    effects.changesKeys ||= mayChangeKeys(command);
+    effects.changesPolicy ||= command.kind === "rules";
+    return effects.changesKeys && effects.changesPolicy;
+  });
+  return effects;
+}
+
+function authorOf({ caller }: ServiceRequest, rules: Rules): string {
   const user = rules.enabled ? (caller?.verifiedUser ?? null) : null;
   return user === null ? noAuthor : authorOfUser(user);
 }

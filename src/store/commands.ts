@@ -14,7 +14,6 @@ import {
   type CommandResult,
   createdSpace,
   decodeAsUser,
-  decodeAuthor,
   decodeCompact,
   decodeEvict,
   decodeLease,
@@ -102,7 +101,7 @@ export function applyToKey(keys: KeySpace, command: CommandCursor, result: Mutab
 /** Applies the command `author`. */
 export function applyAuthor(state: StoreState, command: CommandCursor, result: MutableResult): void {
   raiseLevel(state, featureLevels.authors);
-  state.keys.versions.setAuthor(decodeAuthor(command.body()));
+  state.keys.versions.setAuthor(command.authorName());
   result.status = "ok";
   result.revision = state.keys.revision;
   result.modRevision = result.changed = 0;

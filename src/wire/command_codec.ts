@@ -15,7 +15,7 @@ import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Scratch } from "../lib/scratch.ts";
-import { type CommandKind, commandKinds, commandTable } from "./command_table.ts";
+import { type CommandKind, commandKinds, commandTable, decodeAuthor } from "./command_table.ts";
 import type { KeyRange } from "./common_fields.ts";
 import { keyText, keyTextAt } from "./key_text.ts";
 import { validateKeyLength, validateRange, throwIfInvalid } from "./limits.ts";
@@ -242,6 +242,15 @@ export class CommandCursor {
   valueIn(scratch: Scratch): Uint8Array {
     assert(this.kind === "put", "only a put has a value");
     return scratch.bytes(this.commands, this.restStart, this.restEnd);
+  }
+
+  /** The name in a valid command `author`. Such a command may precede every write, so an ASCII name needs no decoder. */
+  authorName(): string {
+    assert(this.kind === "author", "only an author has a name");
+    const { commands, restEnd } = this;
+    const start = this.restStart + 2; // after the length
+    for (let at = start; at < restEnd; at++) if ((commands[at] ?? 0) > 0x7f) return decodeAuthor(this.body());
+    return keyTextAt(commands, start, restEnd);
   }
 
   /** The body of a command that has its own codec, as a view. */
