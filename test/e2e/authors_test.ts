@@ -76,6 +76,13 @@ test.skipIf(reason !== null)(
     await until("the restored node serves", async () => (await a.run("proa get app/port")).status === 0);
     expect(await listed(a)).toEqual(["root put app/port", ...all]);
     expect(await listed(a, "--space team")).toEqual(["bob put app/x"]);
+
+    await a.ok("proa user add --role app -- -:secret && proa put app/dash 1 --user=-:secret");
+    expect(await listed(a, "--limit 1 --until 2999-01-01")).toEqual(['"-" put app/dash']);
+    await a.ok("proa cluster compact --yes");
+    await a.fails("proa kv history --prefix app/ --author kube", 5, "are compacted");
+    expect(JSON.parse(await a.ok("proa kv history app/pods --json")).versions).toMatchObject([{ author: "kube" }]);
+    expect((await a.run("proa kv history app/pods --since 1h")).stderr).toContain("may be older than --since");
   }),
 );
 

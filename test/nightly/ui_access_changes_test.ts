@@ -197,7 +197,11 @@ async function reportsCompaction(page: Page, client: Client): Promise<void> {
   await revertButton(page, revision).click();
   await page.getByRole("button", { name: "Revert 1 key" }).waitFor();
   await client.admin.compact(revision);
-  await confirm(page, "Revert 1 key", /The values before revision [\d,]+ have been compacted/);
+  await confirm(
+    page,
+    "Revert 1 key",
+    /The values before revision [\d,]+ have been compacted. Nothing was changed. This revision can no longer/,
+  );
   expect(await client.revision()).toBe(revision);
   await page.reload();
   await page.getByText(/The history up to revision [\d,]+ has been compacted/).waitFor();

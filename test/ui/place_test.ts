@@ -43,3 +43,7 @@ test("the editor chooses the syntax by the key, then by the text", () => {
   expect(texts.map((text) => syntaxOf("a", text))).toEqual(["json", "json", "yaml", "text", "text", "text"]);
   expect(["\uFEFF{}", "", "{"].map((text) => jsonError(text) === null)).toEqual([true, true, false]);
 });
+
+test("a plus is a space in an author, but not in a key", () => {
+  expect(placeOf("?key=a+b&author=a+b%2Bc")).toMatchObject({ key: "a+b", author: "a b+c" });
+});

@@ -236,7 +236,11 @@ const history = command({
   args: { key: optional(text, "the key; omit it with --prefix") },
   options: {
     prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
-    since: option("time", revisionOrMoment, "only from this time on, such as 1h or '2026-03-01 14:30'; or a revision"),
+    since: option(
+      "time",
+      revisionOrMoment,
+      "only from this time on, such as 1h or '2026-03-01 14:30', or from this revision; a write whose time is unknown is listed",
+    ),
     until: option("time", revisionOrMoment, "only up to this time or revision"),
     author: option("user", text, "only the changes of this user; lease:expiry selects expired leases"),
     diff: flag("show how the values changed"),

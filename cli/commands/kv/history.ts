@@ -1,8 +1,8 @@
 /** Implements `proa kv history`: selects the revisions, and prints the versions of a key, newest first. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
-import { escapeBytes, escapeText } from "../../output/escape.ts";
-import { parseKey } from "../../input/key_encoding.ts";
+import { escapeBytes } from "../../output/escape.ts";
+import { parseBound, parseKey } from "../../input/key_encoding.ts";
 import { localTimeText } from "../../output/local_time.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
@@ -10,7 +10,7 @@ import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
 import { kvCommand } from "./hints.ts";
-import { type HistoryFilters, type HistoryRequest, printRevisions } from "./history_revisions.ts";
+import { authorText, type HistoryFilters, type HistoryRequest, printRevisions } from "./history_revisions.ts";
 import { chosenRevision } from "./revision_at.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
@@ -44,7 +44,10 @@ async function filtersOf(request: HistoryRequest, context: Context): Promise<His
     { ...end, consistency },
     { subcommand: "history", readAt },
     context,
-  );
+  ).catch((error: unknown) => {
+    if (error instanceof ProaError && error.reason === "future_time") return { revision: undefined };
+    throw error;
+  });
   if (typeof since === "number" && since > (newest ?? Infinity))
     throw usageError("kv history", "--until is older than --since");
   return {
@@ -72,24 +75,46 @@ async function printVersions(
   context.output.result({ ...jsonBytes("key", key), revision, compacted_revision, versions, more, below }, () =>
     stdoutIsTerminal() ? historyTable(versions) : versions.map(historyLine).join(""),
   );
+  const undated = typeof request.since === "object" ? versions.find(({ time }) => time === undefined) : undefined;
+  if (undated !== undefined)
+    context.output.note(`the time of revision ${undated.mod_revision} is unknown, so it may be older than --since`);
   if (more) context.output.note(`older versions follow: continue with --below ${below}`);
 }
 
+/** An empty listing must not suggest that nothing was changed, if the changes are only compacted. */
 function emptyError(request: HistoryRequest, compactedRevision: number): ProaError {
-  const { key, prefix = "", keyEncoding: encoding, author, since, until } = request;
+  const { key, prefix = "", keyEncoding: encoding, author, since, until, diff } = request;
   const isFiltered = (author ?? since ?? until) !== undefined;
-  const subject =
-    key === undefined
-      ? `the prefix ${JSON.stringify(prefix)} has no retained changes`
-      : `${escapeBytes(parseKey({ text: key, encoding, verb: "history" }))} has no retained ${request.diff ? "changes" : "versions"}`;
-  let hint: Hint = [
-    `the history starts at revision ${compactedRevision}; to see the retention settings: `,
-    proa`cluster set`,
-  ];
-  if (isFiltered) hint = ["to see the latest changes: ", kvCommand("history", request, ["--limit", 20])];
+  const isVersions = key !== undefined && !diff;
+  const name = escapeBytes(parseBound({ text: key ?? prefix, encoding, verb: "history" }));
+  const subject = key !== undefined ? name : prefix === "" ? "the space" : `the prefix ${name}`;
+  const isCompacted = compactedRevision > 1 && (isFiltered || !isVersions);
+  const reason =
+    `${subject} has no retained ${isVersions ? "versions" : "changes"}${isFiltered ? " that match" : ""}` +
+    (isCompacted ? `; the changes up to revision ${compactedRevision} are compacted` : "");
+  return new ProaError("NOT_FOUND", `Cannot show the history: ${reason}`, {
+    hint: emptyHint(request, { compactedRevision, isCompacted, isFiltered }),
+  });
+}
+
+function emptyHint(
+  request: HistoryRequest,
+  facts: { readonly compactedRevision: number; readonly isCompacted: boolean; readonly isFiltered: boolean },
+): Hint {
+  const { key, keyEncoding, author } = request;
   if (key?.endsWith("/") === true)
-    hint = ["for all keys under this prefix: ", kvCommand("history", { prefix: key, keyEncoding: encoding })];
-  return new ProaError("NOT_FOUND", `Cannot show the history: ${subject}${isFiltered ? " that match" : ""}`, { hint });
+    return ["for all keys under this prefix: ", kvCommand("history", { prefix: key, keyEncoding })];
+  if (facts.isCompacted)
+    return [
+      "a key still shows the author of its current value: ",
+      kvCommand("history", { key: key ?? "KEY", keyEncoding }),
+    ];
+  if (facts.isFiltered) {
+    const note = author === undefined ? "" : "only writes by an authenticated user have an author; ";
+    return [`${note}to see the latest changes: `, kvCommand("history", request, ["--limit", 20])];
+  }
+  const start = `the history starts at revision ${facts.compactedRevision}`;
+  return [`${start}; to see the retention settings: `, proa`cluster set`];
 }
 
 /** Times are local, in a form that `--at` accepts. */
@@ -97,7 +122,7 @@ function historyTable(versions: readonly Version[]): string {
   const rows = versions.map((version) => {
     const { time, author } = version;
     const [revision = "", operation = "", ...value] = historyLine(version).slice(0, -1).split("\t");
-    const origin = [time === undefined ? "-" : localTimeText(Date.parse(time)), author ? escapeText(author) : "(none)"];
+    const origin = [time === undefined ? "-" : localTimeText(Date.parse(time)), authorText(author ?? null)];
     return [revision, ...origin, operation, ...value];
   });
   return table(["REVISION", "TIME", "AUTHOR", "OP", "VALUE"], rows);

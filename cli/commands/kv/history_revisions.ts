@@ -111,6 +111,12 @@ async function* revisionsOf(
   }
 }
 
+/** A name is quoted if it could be taken for the lack of an author. */
+export function authorText(author: string | null): string {
+  if (author === null) return "(no author)";
+  return /^(?:-$|[("])/.test(author) ? `"${escapeText(author)}"` : escapeText(author);
+}
+
 function compactedError(revision: number): ProaError {
   return new ProaError("COMPACTED", `Cannot show the history: revision ${revision} was compacted while it was read`);
 }
@@ -141,7 +147,7 @@ function groupText(
   { output }: Context,
 ): string {
   const when = time === undefined ? "time unknown" : localTimeText(Date.parse(time));
-  const head = `revision ${revision}  ${when}  ${author === null ? "(no author)" : escapeText(author)}`;
+  const head = `revision ${revision}  ${when}  ${authorText(author)}`;
   const changes = events.map((event) => changeText(changeOf(event), { output, keysOnly: !withValues }));
   return `${output.paint("yellow", head)}\n${changes.join("")}${output.paint("dim", `undo: ${undo}`)}\n`;
 }
@@ -161,7 +167,7 @@ function changeOf(event: Event): Change {
 }
 
 function changeLines({ revision, time = "-", author, events }: Revision, undo: string): string {
-  const origin = `${revision}\t${time}\t${author === null ? "-" : escapeText(author)}`;
+  const origin = `${revision}\t${time}\t${author === null ? "-" : authorText(author)}`;
   return events
     .map((event) => `${origin}\t${event.type === "put" ? "put" : "del"}\t${escapeBytes(keyOf(event))}\t${undo}\n`)
     .join("");

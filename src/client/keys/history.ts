@@ -54,7 +54,8 @@ export async function readHistory(
   options: HistoryOptions & RangeHistoryOptions,
 ): Promise<HistoryPage | RangeHistoryPage> {
   if (isSelection(selected)) {
-    checkFields(options, shapes.rangeHistory, "history options");
+    // The command calls `at` --until. Ignoring that name would list newer revisions.
+    checkFields(options, shapes.rangeHistory, "history options", (name) => name === "until");
     const range = rangeToWatch(selected);
     return ports.overHttp(options, async (http) => {
       const query = await queryOf(http, options, ports.wallTime());

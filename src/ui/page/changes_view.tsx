@@ -128,15 +128,26 @@ function Revisions({ list, items }: { readonly list: ChangeList; readonly items:
         )}
       </ol>
       <div class="ending dim small">
-        {items.length === 0 && <p>No changes{author !== null && ` by ${author}`}. New changes appear here.</p>}
+        {items.length === 0 && (
+          <p>
+            No {compacted > 1 && "retained "}changes{author !== null && ` by ${author}`}. New changes appear here.
+          </p>
+        )}
         {items.at(-1)?.kind !== "gap" &&
           (compacted > 1 ? (
-            <p>The history up to revision {integer(compacted)} has been compacted.</p>
+            <p>
+              The history up to revision {integer(compacted)} has been compacted.{" "}
+              <Link to={{ view: "keys", key: scope.key, prefix: scope.prefix }}>Keys</Link> still shows the author of
+              each current value.
+            </p>
           ) : (
             items.length > 0 && <p>There are no older changes.</p>
           ))}
         {items.some((item) => item.kind === "entry" && item.author === null) && (
-          <p>No author is recorded while users are disabled, or before all members have been upgraded.</p>
+          <p>
+            No author is recorded while users are disabled, or until proa cluster upgrade has raised the feature level
+            to 8.
+          </p>
         )}
       </div>
     </>

@@ -98,7 +98,7 @@ export function OutageHint(): JSX.Element {
   );
 }
 
-/** One box for each voter. Those left of the line form a quorum; those right of it are spare. */
+/** One box for each voter. Those left of the line form a quorum; those right of it may fail. */
 function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const { voters, quorum, up, spare } = cluster;
   return (
@@ -108,7 +108,7 @@ function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
           <i key={id} class={`${at < up ? "on" : ""} ${at === quorum ? "first" : ""}`} />
         ))}
       </span>
-      {spare < 0 ? `${-spare} missing` : `${spare} spare`}
+      {spare < 0 ? `${-spare} missing` : `${spare} may fail`}
     </>
   );
 }

@@ -81,7 +81,7 @@ function Details({ version }: { readonly version: Version }): JSX.Element {
           {integer(version.create_revision)}
         </dd>
         <dt>Written</dt>
-        <dd>{timeOf(version) || "not recorded"}</dd>
+        <dd>{timeOf(version) || "unknown"}</dd>
         <dt>Lease</dt>
         <dd>{leaseText(version.lease ?? 0)}</dd>
       </dl>

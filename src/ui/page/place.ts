@@ -25,15 +25,15 @@ export interface Place {
 
 /** Unlike `URLSearchParams`, keeps bytes that are not UTF-8, and `+`, which keys and timestamps contain. */
 export function placeOf(query: string): Place {
-  const bytesOf = (name: string): Bytes | null => {
-    const encoded = new RegExp(`[?&]${name}=([^&]+)`).exec(query)?.[1];
+  const bytesOf = (name: string, source = query): Bytes | null => {
+    const encoded = new RegExp(`[?&]${name}=([^&]+)`).exec(source)?.[1];
     if (encoded === undefined) return null;
     return bytesOfText(encoded).replaceAll(/%([\da-f]{2})/gi, (_, hex: string) =>
       String.fromCharCode(parseInt(hex, 16)),
     );
   };
-  const text = (name: string): string | null => {
-    const bytes = bytesOf(name);
+  const text = (name: string, source = query): string | null => {
+    const bytes = bytesOf(name, source);
     return bytes === null ? null : (utf8Text(toUint8Array(bytes)) ?? displayText(bytes));
   };
   const key = bytesOf("key");
@@ -46,7 +46,7 @@ export function placeOf(query: string): Place {
     key,
     at,
     prefix: bytesOf("prefix") ?? "",
-    author: text("author"),
+    author: text("author", query.replaceAll("+", "%20")), // as in the API
   };
 }
 

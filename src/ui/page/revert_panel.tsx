@@ -103,10 +103,10 @@ function Progress({ revert }: { readonly revert: Revert }): JSX.Element {
     case "done":
       return <OutcomeList outcomes={revert.outcomes} tense="done" />;
     case "failed": {
-      const state = revert.hasStarted
-        ? "Some keys may be reverted already. Revert the revision again to continue."
-        : "Nothing was changed.";
-      return <ErrorNotice text={`${revert.message}. ${state}`} />;
+      const state = revert.hasStarted ? "Some keys may be reverted already." : "Nothing was changed.";
+      const retry = revert.hasStarted ? " Revert the revision again to continue." : "";
+      const advice = revert.isCompacted ? " This revision can no longer be reverted." : retry;
+      return <ErrorNotice text={`${revert.message}. ${state}${advice}`} />;
     }
     default:
       return unreachable(revert);

@@ -19,7 +19,7 @@ type Step =
   | { readonly step: "planned"; readonly outcomes: Outcomes; readonly forbiddenKey: Bytes | null }
   | { readonly step: "running"; readonly keyCount: number }
   | { readonly step: "done"; readonly outcomes: Outcomes }
-  | { readonly step: "failed"; readonly message: string; readonly hasStarted: boolean };
+  | { readonly step: "failed"; readonly message: string; readonly hasStarted: boolean; readonly isCompacted: boolean };
 
 interface Target {
   readonly scope: Scope;
@@ -55,7 +55,7 @@ export async function planRevert(target: Target): Promise<void> {
     }
     advance(target, { step: "planned", outcomes, forbiddenKey });
   } catch (error) {
-    advance(target, { step: "failed", message: api.asRequestError(error).message, hasStarted: false });
+    advance(target, failureOf(error, false));
   }
 }
 
@@ -63,8 +63,10 @@ export async function planRevert(target: Target): Promise<void> {
 export async function runRevert(target: Target, planned: Outcomes): Promise<void> {
   const outcomes = new Map(planned);
   let keyCount = 0;
+  let hasStarted = false;
   async function* announced(): AsyncGenerator<Difference, void, void> {
     for await (const page of differencesIn(target.scope, target.revision, "linearizable")) {
+      hasStarted = true;
       advance(target, { step: "running", keyCount });
       yield* page.filter(({ key }) => writes(planned.get(fromUint8Array(key))));
     }
@@ -78,12 +80,17 @@ export async function runRevert(target: Target, planned: Outcomes): Promise<void
     }
     advance(target, { step: "done", outcomes });
   } catch (error) {
-    advance(target, { step: "failed", message: api.asRequestError(error).message, hasStarted: true });
+    advance(target, failureOf(error, hasStarted));
   } finally {
     removeEventListener("beforeunload", askBeforeLeaving);
   }
   releaseHolds();
   pollNow();
+}
+
+function failureOf(error: unknown, hasStarted: boolean): Step {
+  const { message, code } = api.asRequestError(error);
+  return { step: "failed", message, hasStarted, isCompacted: code === "COMPACTED" };
 }
 
 /** Whether a key with this outcome is written. */
