@@ -29,7 +29,8 @@ export const page = z.object({
 
 const time = text.optional().describe("the second of the write, in RFC 3339; absent if unknown");
 const authorText = "the user who wrote it, or lease:expiry if a lease expired";
-const author = text.nullable().describe(`${authorText}; null without users, or before feature level 8`);
+const noAuthorText = "without users, or before feature level 8";
+const author = text.optional().describe(`${authorText}; absent ${noAuthorText}`);
 
 export const history = z.object({
   revision: number,
@@ -124,7 +125,12 @@ export const rangeHistory = z.object({
   compacted_revision: number,
   applied: number,
   revisions: z.array(
-    z.object({ revision: number, time, author, events: z.array(z.union([z.object(putEvent), z.object(deleteEvent)])) }),
+    z.object({
+      revision: number,
+      author: text.nullable().describe(`${authorText}; null ${noAuthorText}`),
+      time,
+      events: z.array(z.union([z.object(putEvent), z.object(deleteEvent)])),
+    }),
   ),
   more: z.boolean().describe("whether older changes may exist; the page can be empty nevertheless"),
   below: number.optional().describe("the cursor for older changes, with skip"),

@@ -119,8 +119,7 @@ function rangePageOf(page: Json<"rangeHistory">): RangeHistoryPage {
   return { revision, compactedRevision, revisions, next };
 }
 
-/** Compatibility (0.4.0): nodes omit the author. */
-function originOf(json: { readonly time?: string | undefined; readonly author?: string | null }) {
+function originOf(json: { readonly time?: string | undefined; readonly author?: string | null | undefined }) {
   return { timeMs: json.time === undefined ? null : Date.parse(json.time), author: json.author ?? null };
 }
 

@@ -57,9 +57,8 @@ function Entry({ version }: { readonly version: Version }): JSX.Element {
   );
 }
 
-function Author({ author }: { readonly author: string | null | undefined }): JSX.Element | null {
-  if (author === undefined) return null; // Compatibility (0.4.0): a node omits the field.
-  if (author === null) return <span class="dim">, no author recorded</span>;
+function Author({ author }: { readonly author: string | undefined }): JSX.Element {
+  if (author === undefined) return <span class="dim">, no author recorded</span>;
   return author === "lease:expiry" ? (
     <> when its lease expired</>
   ) : (

@@ -95,7 +95,7 @@ test("the history of a range is listed by revision, in pages, and rejects parame
     });
     for (const query of ["prefix=&author=ada", "prefix=&since=2999-01-01"])
       expect((await get(query)).revisions).toEqual([]);
-    expect((await get("key=other&after=2")).versions).toMatchObject([{ value: "2", author: null }]);
+    expect((await get("key=other&after=2")).versions).toMatchObject([{ value: "2" }]);
     for (const query of [
       "key=a&prefix=a",
       "key=a&values=true",

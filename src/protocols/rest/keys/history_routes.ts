@@ -87,6 +87,7 @@ async function rangePage(
     revisions: new LazyList(
       revisions.values().map(({ revision, author, changes }, at) => ({
         revision,
+        author: null,
         ...originJson(times[at], author),
         events: changes.map(eventOf),
       })),
@@ -109,8 +110,8 @@ async function listingOf(exchange: Exchange, query: HistoryQuery) {
   return { limit, consistency, below, filter };
 }
 
-function originJson(timeMs: number | null = null, author = noAuthor): { time?: string; author: string | null } {
-  return { ...(timeMs !== null && { time: timeText(timeMs) }), author: author === noAuthor ? null : author };
+function originJson(timeMs: number | null = null, author = noAuthor): { time?: string; author?: string } {
+  return { ...(timeMs !== null && { time: timeText(timeMs) }), ...(author !== noAuthor && { author }) };
 }
 
 function versionJson(state: KeyState): object {

@@ -168,7 +168,7 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
       ...expectHistory(key, { consistency, below, limit }, ({ page, last }, { revision, compactedRevision }) => {
         const versions = page.map((change) => ({
           ...(versionJson(change.version) ?? { mod_revision: change.revision, deleted: true }),
-          author: change.author || null,
+          author: change.author || undefined,
           time: (time?: string) =>
             time === undefined || !times.isChecked || Date.parse(time) / 1000 === times.secondOf(change.revision),
         }));
