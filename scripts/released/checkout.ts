@@ -47,7 +47,7 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
     execFileSync("git", ["clone", "--quiet", "--shared", "--no-checkout", root, checkout]);
     execFileSync("git", ["checkout", "--quiet", "--detach", latestRelease], { cwd: checkout });
     for (const path of [...programModules, ...libraryModules, ...sharedModules, ...pageModules])
-      writeFileSync(join(checkout, path), `export * from ${JSON.stringify(join(root, path))};\n`);
+      forward(checkout, path);
     // With the released lockfile, `npm test` would reinstall the packages of this clone.
     for (const path of ["package.json", "package-lock.json"]) copyFileSync(join(root, path), join(checkout, path));
     symlinkSync(join(root, "node_modules"), join(checkout, "node_modules"));
@@ -57,6 +57,11 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
   } finally {
     rmSync(checkout, { recursive: true, force: true });
   }
+}
+
+/** Replaces a released module by the module of this clone. */
+export function forward(checkout: string, path: string): void {
+  writeFileSync(join(checkout, path), `export * from ${JSON.stringify(join(root, path))};\n`);
 }
 
 /** The transcripts also audit the internal modules of an executable in `dist`. They treat any other as a black box. */

@@ -13,6 +13,8 @@ export interface Exception {
   readonly runsOnlyCorrected?: boolean;
   /** The smallest change with which the test passes. `find` occurs exactly once in `path`, by default the test file. */
   readonly edits: readonly { readonly path?: string; readonly find: string; readonly replace: string }[];
+  /** The internal modules with which the test reads the files of the new build. They are replaced by the new modules. */
+  readonly forwards?: readonly string[];
 }
 
 const sharedPeriods = "If jobs with different periods shared a lock, the rarer job was skipped.";
@@ -24,10 +26,15 @@ const newLevel = "Stored responses could exceed the memory limit. Their eviction
 const selfRepair =
   "Corrupt values stayed unnoticed, deleted secrets stayed in files, and a lost certificate stayed valid. The remedies added routes, methods and a field.";
 
+const authors = "The history did not show who had changed a key.";
+
+const views =
+  "The dashboard printed secrets in its list of keys, and created a join token at the first click. It now has views.";
+
 /** The advice changes no exit status. */
 const noBackups = "Doctor passed a cluster without backups in silence. It now advises on them.";
 
-/** Some tests read the level or the files of a new cluster with the released sources. Level 8 keeps their layout. */
+/** Some tests read the level or the files of a new cluster with the released sources. Level 8 keeps the layout of `raft.db`. */
 const knowLevel = { path: "src/wire/level.ts", find: "segments: 7,", replace: "segments: 7, eviction: 8," };
 
 /** The exceptions for the tests of one file that the same edits correct. */
@@ -39,6 +46,21 @@ function shared(
 ): readonly Exception[] {
   return titles.map((title, at) => ({ file, title, corrects, edits: at === 0 ? edits : [] }));
 }
+
+/** Snapshots of level 8 have authors, which the released modules `forwards` cannot read. */
+function forNewSnapshots(
+  { forwards, edits = [] }: Pick<Exception, "forwards"> & Partial<Pick<Exception, "edits">>,
+  file: string,
+  ...titles: readonly string[]
+): readonly Exception[] {
+  return shared(file, `${authors} Snapshots of feature level 8 have a new format.`, edits, ...titles).map(
+    (exception) => ({ ...exception, forwards }),
+  );
+}
+
+const open = (view: string): string => `await page.getByRole("link", { name: "${view}", exact: true }).click();\n`;
+const click = (name: string): string => `await page.getByRole("button", { name: "${name}", exact: true }).click();\n`;
+const before = (find: string, step: string) => ({ find, replace: step + find });
 
 function forNewLevel(file: string, ...titles: readonly string[]): readonly Exception[] {
   return shared(file, newLevel, [knowLevel], ...titles);
@@ -125,8 +147,9 @@ export const exceptions: readonly Exception[] = [
   {
     file: "test/e2e/transcripts_test.ts",
     title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
-    corrects: `${memoryBudget} ${newLevel} ${selfRepair}`,
+    corrects: `${memoryBudget} ${newLevel} ${selfRepair} ${views}`,
     edits: [
+      { path: "test/e2e/routes.txt", find: 'revision, at"', replace: 'revision, at, count"' },
       { path: "test/e2e/verbs.txt", find: "feature level 7 already", replace: "feature level 8 already" },
       { path: "test/e2e/verbs.txt", find: '"before":7,"after":7', replace: '"before":8,"after":8' },
       {
@@ -155,11 +178,29 @@ export const exceptions: readonly Exception[] = [
       },
     ],
   },
-  ...forNewLevel(
+  ...forNewSnapshots(
+    { forwards: ["src/recovery/survivor.ts", "src/runtime/bun.ts"] },
     "test/long/interrupted_recovery_test.ts",
     "an interrupted restore, recovery or repair loses nothing and can be repeated",
   ),
-  ...forNewLevel(
+  ...forNewSnapshots(
+    {
+      forwards: [
+        "src/store/mod.ts",
+        "src/server/store_node.ts",
+        "src/server/library_options.ts",
+        "src/runtime/bun.ts",
+        "src/storage/mod.ts",
+        "src/storage/sqlite.ts",
+        "test/storage/memory_disk.ts",
+      ],
+      edits: [
+        {
+          find: "import { MemorySegments, ",
+          replace: 'import { MemoryDisk as MemorySegments } from "./memory_disk.ts";\nimport { ',
+        },
+      ].map((edit) => ({ ...edit, path: "test/storage/crash_scenarios.ts" })),
+    },
     "test/long/segment_crash_test.ts",
     "a crash in an append, a checkpoint or a reclamation loses nothing",
     "a crash in the switch to feature level 7 loses nothing",
@@ -168,5 +209,42 @@ export const exceptions: readonly Exception[] = [
   ...forNewLevel(
     "test/long/server/moves_test.ts",
     "a new cluster starts at the current feature level while a founding member is late",
+  ),
+  {
+    file: "test/long/manual_test.ts",
+    title: "the examples in docs/guides/keys.md print their documented output",
+    corrects: `${authors} The table at a terminal has a column for that.`,
+    edits: [
+      { find: "TIME                  OP", replace: "TIME                  AUTHOR       OP" },
+      ...["31:12Z", "30:41Z", "30:05Z"].map((time) => ({ find: `${time}  put`, replace: `${time}  (no author)  put` })),
+    ].map((edit) => ({ ...edit, path: "docs/guides/keys.md" })),
+  },
+  ...shared(
+    "test/browser/ui_test.ts",
+    views,
+    [
+      before('await focusFollowsForms(page, [["Put a key"', open("Keys")),
+      before('await page.locator("pre", { hasText: "1" })', click("Show")),
+      before('["Add a node", "id"', `]);\n${open("Overview")}await focusFollowsForms(page, [`),
+      { find: '["Remove", "Planned change", "Cancel"],', replace: "" }, // the button names its host
+      before("await lateLeaseShowsItsTime(page, new", open("Keys")),
+      before("await spacesAreEntered(page, demo)", open("Overview")),
+      before(`await page.locator('[data-row="3"]').waitFor({ state`, open("Raft")),
+      { find: '"?space=team-a"', replace: '"?view=raft&space=team-a"' },
+      before("const hosts = page.getByRole", open("Overview")),
+      before('await page.getByRole("log")', open("Raft")),
+      {
+        find: `await page.locator('[data-key="from/shell"]').click();\n  await page.locator("pre", { hasText: "other" })`,
+        replace: `${open("Keys")}await page.locator('[data-key="from/shell"]').click();\n${click("Show")}await page.locator("pre", { hasText: "other" })`,
+      },
+      { find: `page.locator('[data-space="default"]').innerText()`, replace: 'page.getByRole("banner").innerText()' },
+      { find: "toContain(`Node ${leader}`)", replace: "toContain(`Node ${leader} is the leader`)" },
+      before("const address = page.url();", open("Raft")),
+      { find: "`?space=${encode", replace: "`&space=${encode" },
+      before('await page.locator(".plan:focus"', click("Create a join token")),
+      before('await page.getByLabel("At"', open("Keys")),
+    ],
+    "the dashboard shows what happens, and does what it is told",
+    "proa ui names a refused certificate, and continues when its context is imported again",
   ),
 ];

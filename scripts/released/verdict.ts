@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import process from "node:process";
 import { text } from "node:stream/consumers";
 import { applyEdit } from "../mutants/plant.ts";
-import { withCheckout } from "./checkout.ts";
+import { forward, withCheckout } from "./checkout.ts";
 import type { Exception } from "./exceptions.ts";
 
 /** A test that spins in virtual time never reaches its own timeout. */
@@ -27,6 +27,7 @@ export async function judge(checkout: string, file: string, exceptions: readonly
   const { problems, output } = await withCheckout((corrected) => {
     for (const { find, replace, path = file } of own.flatMap(({ edits }) => edits))
       applyEdit(corrected, { file: path, find, replace });
+    for (const path of own.flatMap(({ forwards = [] }) => forwards)) forward(corrected, path);
     return runFile(corrected, file, []);
   });
   return { passed: unchanged.passed, problems: problems.map((problem) => `after the corrections, ${problem}`), output };
