@@ -14,7 +14,7 @@ export interface Exception {
   /** The smallest change with which the test passes. `find` occurs exactly once in `path`, by default the test file. */
   readonly edits: readonly { readonly path?: string; readonly find: string; readonly replace: string }[];
   /** The internal modules with which the test reads the files of the new build. They are replaced by the new modules. */
-  readonly forwards?: readonly string[];
+  readonly forwards?: readonly string[] | undefined;
 }
 
 const sharedPeriods = "If jobs with different periods shared a lock, the rarer job was skipped.";
