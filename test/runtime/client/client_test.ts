@@ -117,11 +117,11 @@ test("the history of a range is paginated, and has times, authors and on request
     const first = await client.history({ prefix: "a/" }, options);
     const second = await client.history({ prefix: "a/" }, { ...options, ...first.next });
     expect([...first.revisions, ...second.revisions]).toMatchObject([
-      { revision: 5, author: "lease:expiry", timeMs: expect.any(Number), events: [{ kind: "delete", previous: null }] },
+      { revision: 5, author: "lease:expiry", events: [{ kind: "delete", previous: null }] },
       { revision: 4, author: null, events: [{ kind: "put", now: { text: "", version: 2 } }] },
       { revision: 2 },
     ]);
-    expect(second.next).toBeNull();
+    expect([second.next, typeof second.revisions[0].timeMs]).toEqual([null, "number"]);
     const { revisions } = await client.history({ key: "a/1" }, { after: 3, below: 5, values: true });
     expect(revisions).toMatchObject([{ events: [{ now: { text: "new" }, previous: { text: "old" } }] }]);
     const { versions } = await client.history("a/1", { author: "lease:expiry" });

@@ -4,6 +4,7 @@ import { eventJson } from "../../../../src/events/mod.ts";
 import { samples } from "../../../events/samples.ts";
 import { isObject, type Schema } from "../../../helpers/json_schema.ts";
 import { DescribedApi } from "../../../protocols/rest/described_api.ts";
+import { askAuthors } from "../../../protocols/rest/history_requests.ts";
 import { askJoin, askJoinWithoutLeader, joinBody } from "../../../protocols/rest/join_requests.ts";
 import { askDuringAlarm, askFileTasks, askMaintenance } from "../../../protocols/rest/maintenance_requests.ts";
 import { serverOf } from "../../../../src/sim/world/incarnation.ts";
@@ -22,6 +23,7 @@ const withJoiner = { level: 0, joiners: 1 } as const;
 test("a single node gives the documented statuses", () =>
   withSingleNode({ level: 0 }, async (single) => askOne((api = new DescribedApi(await documentOf(single))), single)));
 test("the join routes give the documented statuses", () => withSingleNode((single) => askJoin(api, single)));
+test("a history with authors has the documented fields", () => withSingleNode((single) => askAuthors(api, single)));
 test("maintenance gives the documented statuses", () => inVirtualTime((scene) => askMaintenance(api, scene)));
 test("scrubs and erasures give the documented statuses", () =>
   inVirtualTime({ nodes: 5 }, (scene) => askFileTasks(api, scene)));
