@@ -4,15 +4,15 @@
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import { bool, fields, list, orNull, readToEnd, u32, u53 } from "../lib/codec.ts";
+import { bool, fields, list, orNull, u32, u53 } from "../lib/codec.ts";
 import { type Change, changeItem, type ChangesPosition } from "./changes_codec.ts";
 import { noBytes, shortBytes, shortText } from "./common_fields.ts";
 import {
   type EncodableState,
   type HistoryResponse,
   type KeyState,
-  keyVersion,
-  readResponseEnvelope,
+  historyFields,
+  readResponse,
   writeResponse,
 } from "./response_codec.ts";
 
@@ -69,12 +69,7 @@ const rangeHistoryBody = fields({
 
 /** The versions of a key, and the author of each. */
 export type AuthoredHistoryResponse = HistoryResponse & { readonly authors: readonly string[] };
-const authoredHistoryBody = fields({
-  compactedRevision: u53,
-  more: bool,
-  versions: list(u32, keyVersion),
-  authors: list(u32, shortText),
-});
+const authoredHistoryBody = fields({ ...historyFields, authors: list(u32, shortText) });
 
 export function writeRangeHistoryResponse(writer: ByteWriter, response: RangeHistoryResponse<EncodableState>): void {
   writeResponse<Omit<typeof response, "revision">>(writer, response.revision, rangeHistoryBody, response);
@@ -82,8 +77,7 @@ export function writeRangeHistoryResponse(writer: ByteWriter, response: RangeHis
 
 /** Keys and values are views. Throws {@link CorruptError}. */
 export function readRangeHistoryResponse(reader: ByteReader): RangeHistoryResponse {
-  const { revision, body } = readResponseEnvelope(reader);
-  return { revision, ...readToEnd(rangeHistoryBody, body) };
+  return readResponse(reader, rangeHistoryBody);
 }
 
 export function writeAuthoredHistoryResponse(
@@ -95,6 +89,5 @@ export function writeAuthoredHistoryResponse(
 
 /** Values are views. Throws {@link CorruptError}. */
 export function readAuthoredHistoryResponse(reader: ByteReader): AuthoredHistoryResponse {
-  const { revision, body } = readResponseEnvelope(reader);
-  return { revision, ...readToEnd(authoredHistoryBody, body) };
+  return readResponse(reader, authoredHistoryBody);
 }

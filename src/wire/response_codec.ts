@@ -103,14 +103,15 @@ export function valueLengthOf(state: EncodableState): number {
 
 /** The versions of one key, with the store's revision. Version 0 means that the key was deleted at that mod revision. */
 export type HistoryResponse = ValueOf<typeof historyBody> & { readonly revision: number };
-const historyBody = fields({
+export const historyFields = {
   /** Revisions below this one cannot be read. */
   compactedRevision: u53,
   /** Whether older versions were left out. */
   more: bool,
   /** The newest first. */
   versions: list(u32, keyVersion),
-});
+};
+const historyBody = fields(historyFields);
 
 /** A large range is counted in parts. */
 export interface CountResponse {
@@ -346,7 +347,8 @@ export function readSettingsResponse(reader: ByteReader): Settings {
   return { ...defaultSettings, ...settingsBody.read(readResponseEnvelope(reader).body) };
 }
 
-function readResponse<T>(reader: ByteReader, format: Codec<T>): T & { readonly revision: number } {
+/** Reads what {@link writeResponse} wrote. Throws as {@link readGetResponse}. */
+export function readResponse<T>(reader: ByteReader, format: Codec<T>): T & { readonly revision: number } {
   const { status, revision, body } = readResponseEnvelope(reader);
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status}`);
   return { revision, ...readToEnd(format, body) };
