@@ -91,3 +91,12 @@ export function futureRevisionError(from: number, revision: number): ProaError {
 export function closedError(operationName: string): ProaError {
   return new ProaError("STOPPING", `Cannot ${operationName}: the client was closed`);
 }
+
+/** Compatibility (0.4.0): `node` has rejected the range or the filter of a history. */
+export function oldHistoryError(node: string, cause: unknown): ProaError {
+  const reason = `${node} runs proa 0.4.0 or older, which lists only all versions of one key`;
+  return new ProaError("UPGRADE_NEEDED", `Cannot read the history: ${reason}`, {
+    hint: ["upgrade every node, then run: ", proa`cluster upgrade`],
+    cause,
+  });
+}

@@ -9,6 +9,7 @@ import { proa, ProaError } from "../../lib/errors.ts";
 import { displayKey, percentDecode } from "../../lib/key_text.ts";
 import { type Moment, momentText } from "../../lib/moment.ts";
 import { isUnknownToNode } from "../../lib/released_texts.ts";
+import { oldHistoryError } from "../call_errors.ts";
 import type { Consistency } from "../operation.ts";
 import type { HttpClient } from "./client.ts";
 import { jsonBody, malformedResponse } from "./response_fields.ts";
@@ -102,11 +103,7 @@ async function historyPage(
     return await callKeyRoute(client, "GET /v1/history", { query }, action);
   } catch (error) {
     if (!(error instanceof ProaError) || !isUnknownToNode(error)) throw error;
-    const reason = "the node runs proa 0.4.0 or older, which lists only all versions of one key";
-    throw new ProaError("UPGRADE_NEEDED", `Cannot read the history: ${reason}`, {
-      hint: ["upgrade every node, then run: ", proa`cluster upgrade`],
-      cause: error,
-    });
+    throw oldHistoryError("the node", error);
   }
 }
 

@@ -1,5 +1,6 @@
 /** The history of a key or a range, with the time and the author of each revision. */
-import { ProaError, proa } from "../../lib/errors.ts";
+import { oldHistoryError } from "../../client/call_errors.ts";
+import { ProaError } from "../../lib/errors.ts";
 import { instantOf, type Moment } from "../../lib/moment.ts";
 import { isUnknownToNode } from "../../lib/released_texts.ts";
 import { pause } from "../../lib/sleep.ts";
@@ -44,6 +45,8 @@ export interface RevisionsPage {
   readonly next: ChangesPosition | null;
 }
 
+const remoteNode = "the node that has the data";
+
 const noFilter: HistoryFilter = { after: 0, afterSecond: 0, author: noAuthor };
 
 /** The last second before `moment`, for the filter of a listing. A duration counts from the cluster's clock. */
@@ -67,7 +70,8 @@ export async function listVersions(
     );
   } catch (error) {
     if (!isFromOlderNode(call, error)) throw error;
-    if (filter.after > 0 || filter.afterSecond > 0 || filter.author !== noAuthor) throw upgradeError(error);
+    if (filter.after > 0 || filter.afterSecond > 0 || filter.author !== noAuthor)
+      throw oldHistoryError(remoteNode, error);
     return query(
       call,
       consistency,
@@ -116,7 +120,7 @@ async function readPart(call: Call, listing: Read<RangeHistoryQuery>) {
       (response, applied) => ({ ...readRangeHistoryResponse(response.copy()), applied }),
     );
   } catch (error) {
-    throw isFromOlderNode(call, error) ? upgradeError(error) : error;
+    throw isFromOlderNode(call, error) ? oldHistoryError(remoteNode, error) : error;
   }
 }
 
@@ -124,12 +128,4 @@ async function readPart(call: Call, listing: Read<RangeHistoryQuery>) {
 function isFromOlderNode({ context }: Call, error: unknown): boolean {
   const isUnreadable = error instanceof ProaError && isUnknownToNode(error);
   return isUnreadable && context.node.view(groupZero).level < featureLevels.authors;
-}
-
-function upgradeError(cause: unknown): ProaError {
-  const reason = "the node that has the data runs proa 0.4.0 or older, which lists only all versions of one key";
-  return new ProaError("UPGRADE_NEEDED", `Cannot read the history: ${reason}`, {
-    hint: ["upgrade every node, then run: ", proa`cluster upgrade`],
-    cause,
-  });
 }
