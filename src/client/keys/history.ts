@@ -102,7 +102,7 @@ function keyPageOf(key: Uint8Array, page: Json<"history">): HistoryPage {
   const { revision, compacted_revision: compactedRevision, below = null } = page;
   const versions = page.versions.map((json): KeyVersion => ({
     revision: json.mod_revision,
-    item: "deleted" in json ? null : itemOf(key, json),
+    item: "deleted" in json ? null : itemOf(key, json, valueOf(json)),
     ...originOf(json),
   }));
   return { revision, compactedRevision, versions, below };
@@ -132,8 +132,20 @@ function eventOf(json: Json<"rangeHistory">["revisions"][number]["events"][numbe
     : { kind: "delete", key, now: null, previous };
 }
 
-function itemOf(key: Uint8Array, json: Omit<Json<"page">["kvs"][number], "key" | "key_b64">): KeyValue {
+type VersionJson = Omit<Json<"page">["kvs"][number], "key" | "key_b64">;
+
+function valueOf(json: VersionJson): Uint8Array {
+  const value = bytesOfJson("value", json);
+  if (value === null) throw new ProaError("INTERNAL", "Cannot read the history: a version has no value");
+  return value;
+}
+
+/** The events of a range have values only on request. */
+function itemOf(
+  key: Uint8Array,
+  json: VersionJson,
+  value: Uint8Array = bytesOfJson("value", json) ?? new Uint8Array(0),
+): KeyValue {
   const { mod_revision: modRevision, create_revision: createRevision, version, lease } = json;
-  const value = bytesOfJson("value", json) ?? new Uint8Array(0);
   return new KeyValue(key, value, { modRevision, createRevision, version, lease });
 }
