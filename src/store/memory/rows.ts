@@ -68,7 +68,7 @@ const extentAt = 15;
 class Block {
   readonly floats: Float64Array;
   readonly words: Int32Array;
-  /** The author of each row. Null until a row has one, so that a cluster without users does not pay for them. */
+  /** The author of each row. Null until a row of this block has one. */
   authors: Int32Array | null = null;
 
   constructor(rows: number) {
