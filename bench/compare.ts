@@ -18,7 +18,7 @@ import { headOf } from "./markdown.ts";
 type Store = Pick<Cluster, "run" | "stop">;
 
 const random = seededRandom(Date.now() >>> 0);
-const rowNames = suites(1).flatMap((suite) => suite.rows.map(({ name }) => name));
+const rowNames = suites({ scale: 1, delay: 1 }).flatMap((suite) => suite.rows.map(({ name }) => name));
 const comparing = ["etcd", "before", "dongting", "library", "only", "rounds", "seconds", "delay"];
 const options = new Command("bun bench/compare.ts")
   .option("--etcd <program>", "the etcd executable, 3.5.30 or newer")
@@ -50,22 +50,24 @@ else {
 async function compare(): Promise<void> {
   const { etcd, only = rowNames } = options;
   const version = etcd === undefined ? "" : execFileSync(etcd, ["--version"], { encoding: "utf8" }).split("\n")[0];
-  const measured = { plain: [] as Measured[], secure: [] as Measured[] };
-  for (const suite of suites(options.scale)) {
+  const byDelay = new Map<number, readonly Measured[]>();
+  for (const suite of suites(options)) {
     if (!suite.rows.some(({ name }) => only.includes(name))) continue;
     const rows = suite.rows.filter(({ name, mode }) => mode === "setup" || only.includes(name));
-    measured[suite.isSecure ? "secure" : "plain"].push(...(await measureSuite({ ...suite, rows })));
+    const { delayMs = 0 } = suite;
+    byDelay.set(delayMs, [...(byDelay.get(delayMs) ?? []), ...(await measureSuite({ ...suite, rows }))]);
   }
   console.log(`${headOf(["bun bench/compare.ts", ...process.argv.slice(2)].join(" "))} ${version}\n`);
-  if (measured.plain.length > 0) console.log(report(measured.plain));
-  if (measured.secure.length > 0)
-    console.log(`With TLS, users and ${options.delay} ms between nodes:\n\n${report(measured.secure)}`);
+  for (const [delayMs, measured] of byDelay) {
+    const setup = delayMs === 0 ? "Without TLS, users and delay" : `With TLS, users and ${delayMs} ms between nodes`;
+    console.log(`${setup}:\n\n${report(measured)}`);
+  }
 }
 
 /** The function that starts the cluster of each column. */
-function columnsOf({ rows, isSecure }: Suite): ReadonlyMap<string, () => Promise<Store>> {
+function columnsOf({ rows, delayMs = 0 }: Suite): ReadonlyMap<string, () => Promise<Store>> {
   const { etcd, before, dongting, library } = options;
-  const delayMs = isSecure ? options.delay : 0;
+  const isSecure = delayMs > 0;
   const cluster = (kind: ClusterOptions["kind"], program: string, client: ClusterOptions["client"] = "etcd") => {
     return () => Cluster.start({ kind, program, client, delayMs, issuer: isSecure ? proa : null });
   };

@@ -51,11 +51,12 @@ export class Cluster {
     let cpuBefore = 0;
     const writtenBefore = this.procField("io", "write_bytes");
     const result = await this.load(workload, client, seconds, () => (cpuBefore = processorMicros(this.pids)));
-    const { operations, ms } = result;
+    const { operations, ms, meanMs = NaN } = result;
     if (operations === undefined || ms === undefined) return {};
     return {
       ...result,
       perSecond: (operations * 1000) / ms,
+      roundTrips: meanMs / (2 * this.options.delayMs),
       cpuMicros: (processorMicros(this.pids) - cpuBefore) / operations,
       peakMb: (Math.max(...this.procField("status", "VmHWM")) * 1024) / 1e6,
       writtenMb:

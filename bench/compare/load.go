@@ -30,6 +30,7 @@ import (
 
 const (
 	clientCount = 8
+	userCount   = 64
 	smallBytes  = 256
 	smallKeys   = 10000
 	objects     = "/registry/pods/"
@@ -56,22 +57,23 @@ var workloads = map[string]func(){
 	"add-users": func() {
 		start()
 		for _, name := range []string{"root", "bench"} {
-			must(client(0).UserAdd(ctx, name, name))
 			if _, err := client(0).RoleGet(ctx, name); err != nil {
 				must(client(0).RoleAdd(ctx, name))
 			}
-			must(client(0).UserGrantRole(ctx, name, name))
+			addUser(name, name)
 		}
+		each(userCount, 2, func(i int) { addUser(fmt.Sprint("service-", i), "bench") })
 		must(client(0).RoleGrantPermission(ctx, "bench", "/", "0", clientv3.PermissionType(clientv3.PermReadWrite)))
 		must(client(0).AuthEnable(ctx))
 	},
-	"put": func() {
-		closedLoop(number(0), func(i int) { put(i, fmt.Sprint("/small/", rand.Intn(smallKeys))) })
-	},
-	"get": func() {
-		each(1000, 64, func(i int) { put(i, fmt.Sprint("/small/", i)) })
-		closedLoop(number(0), func(i int) { must(client(i).Get(ctx, fmt.Sprint("/small/", rand.Intn(1000)))) })
-	},
+	"put":          puts,
+	"get":          gets,
+	"put-users":    func() { signInAll(); puts() },
+	"get-users":    func() { signInAll(); gets() },
+	"put-leader":   func() { useNode(true); puts() },
+	"get-leader":   func() { useNode(true); gets() },
+	"put-follower": func() { useNode(false); puts() },
+	"get-follower": func() { useNode(false); gets() },
 	"update": func() {
 		prefix, revisions := unique("/registry/nodes/"), make([]int64, number(1))
 		closedLoop(number(1), func(i int) { revisions[i] = swap(i, fmt.Sprint(prefix, i), revisions[i], number(0)) })
@@ -218,8 +220,7 @@ func main() {
 		rand.Read(random)
 		noise = string(random)
 		for i := 0; i < clientCount; i++ {
-			clients = append(clients, connect(endpoints...))
-			each(len(endpoints), 1, func(int) { must(client(i).Get(ctx, "/connected")) })
+			clients = append(clients, greet(connect(endpoints...)))
 		}
 		workloads[flag.Arg(0)]()
 	}
@@ -231,6 +232,52 @@ func main() {
 		}
 	}
 	check(json.NewEncoder(os.Stdout).Encode(result))
+}
+
+func puts() {
+	closedLoop(number(0), func(i int) { put(i, fmt.Sprint("/small/", rand.Intn(smallKeys))) })
+}
+
+func gets() {
+	each(1000, 64, func(i int) { put(i, fmt.Sprint("/small/", i)) })
+	closedLoop(number(0), func(i int) { must(client(i).Get(ctx, fmt.Sprint("/small/", rand.Intn(1000)))) })
+}
+
+func addUser(name, role string) {
+	must(client(0).UserAdd(ctx, name, name))
+	must(client(0).UserGrantRole(ctx, name, role))
+}
+
+// signInAll replaces the clients by one for each service user, with its own token and connections.
+func signInAll() {
+	closeClients()
+	clients = make([]*clientv3.Client, userCount)
+	each(userCount, 2, func(i int) { clients[i] = greet(connectAs(fmt.Sprint("service-", i), endpoints...)) })
+}
+
+// useNode replaces the clients by one that knows only the leader, or only one follower.
+func useNode(isLeader bool) {
+	for _, endpoint := range endpoints {
+		status, err := client(0).Status(ctx, endpoint)
+		if check(err); (status.Leader == status.Header.MemberId) == isLeader {
+			closeClients()
+			clients = []*clientv3.Client{connect(endpoint)}
+			return
+		}
+	}
+	log.Fatal("no node has the requested role")
+}
+
+// greet opens the connections of a client to all nodes.
+func greet(c *clientv3.Client) *clientv3.Client {
+	each(len(endpoints), 1, func(int) { must(c.Get(ctx, "/connected")) })
+	return c
+}
+
+func closeClients() {
+	for _, c := range clients {
+		c.Close()
+	}
 }
 
 // awaitNode returns when a node serves linearizable reads, and notes the node if it is the leader.
@@ -261,7 +308,11 @@ func awaitNode(i int) {
 }
 
 func connect(endpoints ...string) *clientv3.Client {
-	config := clientv3.Config{Endpoints: endpoints, Username: *user, Password: *user}
+	return connectAs(*user, endpoints...)
+}
+
+func connectAs(name string, endpoints ...string) *clientv3.Client {
+	config := clientv3.Config{Endpoints: endpoints, Username: name, Password: name}
 	if *caFile != "" {
 		pem, err := ioutil.ReadFile(*caFile)
 		check(err)

@@ -13,6 +13,8 @@
  *     restart                              kill -9 of all nodes, until every node serves reads
  *     failover                             the Go client starts a put on a follower every 5 ms; the library retries one
  *     secure-put and others                with TLS, users, and relays that delay the traffic between nodes
+ *     secure-put-users, secure-get-users   the callers share 64 clients, each signed in as another user
+ *     far-get-follower and others          one caller of one node, with TLS, users and a long delay
  *
  * A failed call or a wrong number of keys fails the row. Dongting's client is a new JVM in each round, which runs for 2
  * s, and needs the modules `client`, `client-ex`, `server` and `dist`.
@@ -32,6 +34,7 @@ export const units = {
   p50Ms: " ms",
   p99Ms: " ms",
   slowestPutMs: " ms",
+  roundTrips: "",
   cpuMicros: " µs",
   peakMb: " MB",
   writtenMb: " MB",
@@ -59,12 +62,15 @@ export interface Suite {
   readonly rows: readonly Row[];
   /** How long the new clusters stay idle. The warm-up of proa's nodes would otherwise slow down the other columns. */
   readonly idleSeconds: number;
-  /** With TLS, users, and a delay between the nodes. */
-  readonly isSecure?: true;
+  /** The one-way delay between the nodes, which then also use TLS and users. */
+  readonly delayMs?: number;
 }
 
-/** `scale` multiplies objects, watchers and leases. */
-export function suites(scale: number): readonly Suite[] {
+/** Long enough that the round trips of a call determine its latency. */
+const farDelayMs = 25;
+
+/** `scale` multiplies objects, watchers and leases. `delay` is that of the secure rows, in milliseconds. */
+export function suites({ scale, delay }: { readonly scale: number; readonly delay: number }): readonly Suite[] {
   const scaled = (count: number): number => Math.max(1, Math.round(count * scale));
   const [objects, watchers, listeners, leases] = [scaled(50_000), scaled(10_000), scaled(1000), scaled(5000)];
   const throughput = (name: string, workload: Workload, title: string): Row => {
@@ -86,6 +92,27 @@ export function suites(scale: number): readonly Suite[] {
     figures: { ...latency("1,000 puts/s"), cpuMicros: "1,000 puts/s: CPU time of all nodes per put" },
     mode: "warm",
   };
+  const watched = throughput(
+    "watched",
+    ["watched", watchers],
+    `Puts to ${grouped(watchers)} keys with one watcher each`,
+  );
+  const secure: readonly Row[] = [
+    onePut,
+    puts,
+    rate,
+    gets,
+    watched,
+    throughput("put-users", ["put-users", 128], "Puts, 128 callers of 64 users"),
+    throughput("get-users", ["get-users", 128], "Gets, 128 callers of 64 users"),
+  ].map((row) => ({ ...row, name: `secure-${row.name}` }));
+  const far = (["get", "put"] as const).flatMap((call) =>
+    (["follower", "leader"] as const).map((role): Row => {
+      const title = `A ${call} through ${role === "leader" ? "the" : "a"} ${role}`;
+      const figures = { meanMs: `${title}: mean`, roundTrips: `${title}: round trips` };
+      return { name: `far-${call}-${role}`, workload: [`${call}-${role}`, 1], figures };
+    }),
+  );
   const main: readonly Row[] = [
     {
       name: "first-puts",
@@ -113,7 +140,7 @@ export function suites(scale: number): readonly Suite[] {
     throughput("get-lease", ["get-lease", 128], "Gets by lease, 128 callers"),
     { name: "get-one", workload: ["get", 1], figures: { meanMs: "Gets, one caller: mean" }, mode: "warm" },
     throughput("fanout", ["fanout", listeners, 300], `Events to ${grouped(listeners)} watchers of one prefix`),
-    throughput("watched", ["watched", watchers], `Puts to ${grouped(watchers)} keys with one watcher each`),
+    watched,
     throughput("leases", ["leases", 128], "Lease grants with one key each, 128 callers"),
     throughput("update", ["update", 4096, 64], "Compare-and-swap of 4 KiB, 64 callers"),
     throughput("update-large", ["update", 65_536, 16], "Compare-and-swap of 64 KiB, 16 callers"),
@@ -150,14 +177,11 @@ export function suites(scale: number): readonly Suite[] {
     figures: { ms: "`kill -9` of the leader to the next put" },
   };
   return [
+    { rows: secure, idleSeconds: 30, delayMs: delay },
+    { rows: far, idleSeconds: 0, delayMs: farDelayMs },
     { rows: [{ name: "cold", ...steady, figures: latency("1,000 puts/s on new nodes"), mode: "new" }], idleSeconds: 0 },
     { rows: main, idleSeconds: 60 },
     { rows: large, idleSeconds: 30 },
     { rows: [failover], idleSeconds: 0 },
-    {
-      rows: [onePut, puts, rate, gets].map((row) => ({ ...row, name: `secure-${row.name}` })),
-      idleSeconds: 30,
-      isSecure: true,
-    },
   ];
 }
