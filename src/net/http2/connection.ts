@@ -24,6 +24,7 @@ import {
 } from "./frames.ts";
 import { checkPriority, HeaderBlocks } from "./header_blocks.ts";
 import { openBytesOf, OpenStreams } from "./open_streams.ts";
+import { PingAcks } from "./ping_acks.ts";
 import { checkRequestFields, isRegularField } from "./request_fields.ts";
 import { ResponsePacer } from "./response_pacer.ts";
 import type { HeaderField } from "./static_table.ts";
@@ -50,8 +51,6 @@ export interface Http2Limits {
 
 /** Coalesced output above this size is flushed at once. */
 const coalescedBytesMax = 128 * 1024;
-/** How long a ping acknowledgement waits for a response that it can share a packet with. */
-const pongDelayMs = 25;
 const emptyBytes = new Uint8Array(0);
 
 export class Http2Connection implements SwitchedProtocol, StreamConnection {
@@ -89,9 +88,8 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
   private hasNewTableSize = false;
   /** The position of the newest DATA frame in {@link output}. Stream 0 means that there is none. */
   private readonly lastData = { stream: 0, start: 0, end: 0 };
-  /** Whether a flush is scheduled as a microtask, and by a timer. */
+  private readonly pingAcks = new PingAcks({ output: this.output, flush: () => this.flush() });
   private isFlushScheduled = false;
-  private isFlushTimerSet = false;
   private hasActivity = true;
   /** Whether the client has made room for waiting streams since the last sweep. */
   private hasProgressed = false;
@@ -267,6 +265,7 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
   private readonly flush = (): void => {
     this.isFlushScheduled = false;
     if (this.output.length === 0) return;
+    this.pingAcks.onFlush();
     try {
       this.socket.write(this.output.peek());
     } catch (error) {
@@ -332,20 +331,12 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
     }
   }
 
-  /** Go clients ping constantly to estimate bandwidth. Acknowledging together with a response saves a packet. */
   private pong(payload: Uint8Array): void {
-    const { ping: type } = frameTypes;
+    if (this.pingAcks.holds(payload)) return;
     if (this.streams.size === 0 || this.isFull)
-      return this.sendControlFrame({ type, flags: frameFlags.ack, stream: 0, payload });
-    writeFrameHeader(this.output, { type, flags: frameFlags.ack, stream: 0, length: payload.length });
-    this.output.bytes(payload);
-    if (this.output.length > coalescedBytesMax) return this.written();
-    if (this.isFlushTimerSet) return;
-    this.isFlushTimerSet = true;
-    setTimeout(() => {
-      this.isFlushTimerSet = false;
-      this.flush();
-    }, pongDelayMs).unref();
+      return this.sendControlFrame({ type: frameTypes.ping, flags: frameFlags.ack, stream: 0, payload });
+    this.pingAcks.sendSoon(payload);
+    if (this.output.length > coalescedBytesMax) this.written();
   }
 
   /** Returns undefined for a closed stream. Throws for a stream that the client has not opened yet. */

@@ -110,6 +110,22 @@ test("during a request, a PING ack is sent with the next frame or after a short 
   expect(seen).toEqual(["ping 0 8"]);
 });
 
+test("the window probe of gRPC for Go is acknowledged after 16 KiB of output, or after a delay", async () => {
+  const { socket, handler } = await connected();
+  const probe = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
+  const acksAfter = async (bytes: number): Promise<number> => {
+    socket.request(2 * handler.streams.length + 1);
+    handler.streams.at(-1)?.respond(empty, new Uint8Array(bytes));
+    return (await socket.sent()).filter((frame) => frame.startsWith("ping")).length;
+  };
+  socket.send("ping", 0, 0, probe);
+  expect([await acksAfter(9000), await acksAfter(9000), await acksAfter(20_000)]).toEqual([0, 1, 0]);
+  socket.send("ping", 0, 0, probe);
+  socket.send("ping", 0, 0, new Uint8Array(8));
+  expect(await socket.sent()).toEqual(["ping 0 8"]);
+  await until("the probe is acknowledged", async () => (await socket.sent()).includes("ping 0 8"));
+});
+
 test("a protocol violation gets a GOAWAY with its error code and ends the connection", async () => {
   const broken: readonly [string, (socket: FakeSocket) => void][] = [
     ["goAway 0 1", (socket) => socket.send("data", 1, 0, none)],
