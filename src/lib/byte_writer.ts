@@ -146,6 +146,13 @@ export class ByteWriter {
     return this.buffer.subarray(0, this.end);
   }
 
+  /** A part of {@link peek}, up to `end`, exclusive. */
+  view(start: number, end: number): Uint8Array<ArrayBuffer> {
+    assert(this.unfilled === null, "bytes were read before their holes were filled");
+    assert(end <= this.end, "view beyond the end");
+    return this.buffer.subarray(start, end);
+  }
+
   /** A copy of what was written. */
   copied(): Uint8Array<ArrayBuffer> {
     assert(this.unfilled === null, "bytes were read before their holes were filled");

@@ -41,6 +41,7 @@ export const markNames = [
   "router: too many hops",
   "router: write waits for the keys of a lease",
   "router: write waits for values from disk",
+  "rpc: bundle of forwarded requests",
   "repair: entry from a peer",
   "repair: entry waits for a peer",
   "repair: snapshot requested",

@@ -37,6 +37,8 @@ export const featureLevels = {
   copies: 8,
   /** The authors of revisions, and the queries that list them. */
   authors: 8,
+  /** Several forwarded requests in one frame of `/rpc`. */
+  bundles: 8,
 } as const;
 
 /** The level of this build. */

@@ -6,12 +6,16 @@
  *                u32 group, u32 timeoutMs, u32 count, [u16 length, proof] commands or queries
  *     response   u8 version, u8 status, u16 0, u32 requestId, u32 leader, u53 term, u53 revision, u53 appliedIndex,
  *                results or answers; unless the status is ok, the error as JSON
+ *     bundle     u8 version, u8 5, u16 0, u32 0, and for each request: u32 length, the request
+ *
+ * A bundle carries the small requests that a node forwards in one turn, each with its own proof. Each request gets its
+ * own response.
  *
  * The offset of `requestId` is the same in every version.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
-import type { ByteWriter } from "../lib/byte_writer.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, type ProaError, errorFromJson } from "../lib/errors.ts";
 import { parseJson, isRecord } from "../lib/json.ts";
 
@@ -71,9 +75,14 @@ export interface RpcResponse extends RpcResponseHeader {
   readonly body: Uint8Array;
 }
 
+/** A node handles a bundle in one turn, and reserves no memory for a frame of this size. One TLS record holds about as much. */
+export const bundleBytesMax = 16 * 1024;
+
+const bundleHeader = Uint8Array.of(rpcVersion, 5, 0, 0, 0, 0, 0, 0);
 const flagDelegationToken = 0x80;
 const flagLargeValue = 0x40;
 const utf8 = new TextEncoder();
+const utf8Decoder = new TextDecoder();
 /** The kinds of requests, by their number on the wire. */
 export const requestKinds = ["", "write", "read", "watch", "status"] as const;
 /** The array positions are the numbers on the wire. */
@@ -120,11 +129,50 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const group = reader.u32();
   const timeoutMs = reader.u32();
   const count = reader.u32();
-  const proof = (first & flagDelegationToken) === 0 ? null : new TextDecoder().decode(reader.bytes(reader.u16()));
+  const proof = (first & flagDelegationToken) === 0 ? null : utf8Decoder.decode(reader.bytes(reader.u16()));
   const body = reader.bytes(reader.remaining);
   const plain = { kind, consistency, hops, requestId, group, timeoutMs, count, body, inFrame: true };
   const request = (first & flagLargeValue) === 0 ? plain : { ...plain, hasLargeValue: true };
   return proof === null ? request : { ...request, proof };
+}
+
+/** Collects the requests of one bundle. */
+export class BundleWriter {
+  count = 0;
+  private readonly writer = new ByteWriter();
+
+  hasRoomFor(request: Uint8Array): boolean {
+    return Math.max(this.writer.length, bundleHeader.length) + 4 + request.length <= bundleBytesMax;
+  }
+
+  add(request: Uint8Array): void {
+    if (this.count++ === 0) this.writer.bytes(bundleHeader);
+    this.writer.u32(request.length);
+    this.writer.bytes(request);
+  }
+
+  /** Empties the bundle and returns its frame, which is valid until the next {@link add}. A single request needs no bundle. */
+  take(): Uint8Array<ArrayBuffer> {
+    const { writer } = this;
+    const frame = writer.view(this.count === 1 ? bundleHeader.length + 4 : 0, writer.length);
+    writer.reset();
+    this.count = 0;
+    return frame;
+  }
+}
+
+export function isBundle(frame: Uint8Array): boolean {
+  return bundleHeader.every((byte, at) => frame[at] === byte);
+}
+
+/** Views of the requests in a bundle. Throws {@link CorruptError}. */
+export function decodeBundle(frame: Uint8Array): readonly Uint8Array[] {
+  if (frame.length > bundleBytesMax) throw new CorruptError("a bundle that is too large");
+  const reader = new ByteReader(frame);
+  reader.skip(bundleHeader.length);
+  const requests: Uint8Array[] = [];
+  while (reader.remaining > 0) requests.push(reader.bytes(reader.u32()));
+  return requests;
 }
 
 /** The id of the request or response in `frame`, even if the rest is broken or of another version; null: too short. */

@@ -6,9 +6,13 @@ import { seededRandom } from "../../src/lib/random.ts";
 import {
   type RpcRequestHeader,
   type RpcResponseHeader,
+  bundleBytesMax,
+  BundleWriter,
+  decodeBundle,
   decodeError,
   decodeRequest,
   decodeResponse,
+  isBundle,
   requestIdOf,
   writeError,
   writeRequestHeader,
@@ -206,4 +210,38 @@ test("a mutated frame either decodes or is rejected as corrupt", () => {
     accepts(() => decodeRequest(frame));
     expect(requestIdOf(frame) === null).toBe(frame.length < 8);
   }
+});
+
+describe("a bundle", () => {
+  function bundleOf(...frames: readonly Uint8Array[]): Uint8Array {
+    const bundle = new BundleWriter();
+    for (const frame of frames) bundle.add(frame);
+    return bundle.take();
+  }
+
+  test("has the length of each request before it, and a single request is sent as it is", () => {
+    const bundle = bundleOf(bytes("ab"), bytes("c"));
+    expect(Buffer.from(bundle).toString("hex")).toBe("0105000000000000" + "000000026162" + "0000000163");
+    expect(decodeBundle(bundle)).toEqual([bytes("ab"), bytes("c")]);
+    const single = requestFrame(request, bytes("body"));
+    expect(bundleOf(single)).toEqual(single);
+    expect([isBundle(bundle), isBundle(single), isBundle(bundle.subarray(0, 7))]).toEqual([true, false, false]);
+  });
+
+  test("is accepted up to the size that its writer allows", () => {
+    const bundle = new BundleWriter();
+    bundle.add(bytes("a"));
+    const last = new Uint8Array(bundleBytesMax - 17);
+    expect([bundle.hasRoomFor(last), bundle.hasRoomFor(new Uint8Array(last.length + 1))]).toEqual([true, false]);
+    expect(decodeBundle(bundleOf(bytes("a"), last))).toHaveLength(2);
+    expect(() => decodeBundle(bundleOf(bytes("ab"), last))).toThrow(CorruptError);
+  });
+
+  test("either decodes or is rejected as corrupt after a mutation", () => {
+    const frame = requestFrame(request, bytes("body"));
+    const verdicts = [...damaged(bundleOf(frame, frame), seededRandom(7), 2000)].map((bundle) =>
+      accepts(() => decodeBundle(bundle).map(decodeRequest)),
+    );
+    expect(new Set(verdicts).size).toBe(2);
+  });
 });

@@ -7,7 +7,14 @@ import { Deadlines } from "../../lib/deadlines.ts";
 import { type AttemptCause, CorruptError, ProaError } from "../../lib/errors.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
-import { decodeError, decodeResponse, writeRequestHeader, type RpcRequest, type RpcResponse } from "../../wire/mod.ts";
+import {
+  BundleWriter,
+  decodeError,
+  decodeResponse,
+  writeRequestHeader,
+  type RpcRequest,
+  type RpcResponse,
+} from "../../wire/mod.ts";
 import { pathInSpace } from "../../api/space_path.ts";
 import { processSecurity, type Security } from "../security.ts";
 import { transientCodes } from "../call_errors.ts";
@@ -59,6 +66,8 @@ export interface RpcConnectionOptions {
   readonly headers?: () => Readonly<Record<string, string>>;
   /** The space that requests for group 0 address. Null or omitted: `default`. */
   readonly space?: string | null | undefined;
+  /** Lets the small requests of one turn share a frame, once `isSupported` says that the node accepts bundles. */
+  readonly bundling?: { readonly isSupported: () => boolean; readonly defer: (callback: () => void) => void };
 }
 
 /** A timer that is this late shows that the process was stalled, so responses may be waiting unread. Milliseconds. */
@@ -86,6 +95,8 @@ export class RpcConnection {
   private readonly options: RpcConnectionOptions;
   private readonly deadlines: Deadlines<Call>;
   private writer = new ByteWriter(bufferBytes);
+  /** The requests that wait for the end of the turn. They count as sent. */
+  private readonly bundle = new BundleWriter();
   /** The requests that await a response, oldest first. */
   private readonly calls = new Map<number, Call>();
   private socket: ClientSocket | null = null;
@@ -141,7 +152,7 @@ export class RpcConnection {
     this.calls.set(call.requestId, call);
     this.deadlines.add(call);
     if (socket?.readyState === openState) {
-      socket.send(this.writer.peek());
+      this.send(socket, this.writer.peek());
       if (this.writer.length > keptBytesMax) this.writer = new ByteWriter(bufferBytes);
       return;
     }
@@ -156,6 +167,22 @@ export class RpcConnection {
     this.disconnect({ reason: "the connection was closed" });
     this.deadlines.clear(); // its timer would keep the process alive
   }
+
+  /** Keeps the order of the requests. */
+  private send(socket: ClientSocket, frame: Uint8Array<ArrayBuffer>): void {
+    const { bundle } = this;
+    const { bundling } = this.options;
+    if (!bundle.hasRoomFor(frame)) this.sendBundle();
+    if (bundling?.isSupported() !== true || !bundle.hasRoomFor(frame)) return socket.send(frame);
+    if (bundle.count === 0) bundling.defer(this.sendBundle);
+    bundle.add(frame);
+  }
+
+  private readonly sendBundle = (): void => {
+    if (this.bundle.count === 0) return;
+    const frame = this.bundle.take();
+    if (this.isOpen) this.socket?.send(frame);
+  };
 
   private connect(): void {
     const { endpoint, security = processSecurity() } = this.options;
@@ -245,6 +272,7 @@ export class RpcConnection {
   /** Drops the socket and ends every request; the next one connects again. */
   disconnect(interruption: Interruption): void {
     const { socket } = this;
+    this.sendBundle(); // it must not reach the next socket
     this.socket = null;
     this.silentSince = Infinity;
     this.cancelConnectTimer?.();

@@ -2,6 +2,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, type ProaError } from "../../lib/errors.ts";
+import { mark } from "../../lib/simulation.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { detach, catchInternalErrors } from "../../net/http/failure_boundary.ts";
 import type {
@@ -23,8 +24,10 @@ import type { ServiceLimits } from "../../service/limits.ts";
 import { type ServiceRequest, failed, isCausedByContent, type ServiceOutcome, deliver } from "../../service/request.ts";
 import { watchChanges } from "../../service/watch/watch_changes.ts";
 import {
+  decodeBundle,
   decodeQuery,
   decodeRequest,
+  isBundle,
   requestIdOf,
   requestTimeoutOf,
   type RpcRequest,
@@ -153,7 +156,8 @@ class RpcSession implements WebSocketReceiver {
   message(frame: Uint8Array, memory?: Reservation): void {
     this.frameMemory = memory;
     try {
-      this.receive(frame);
+      if (isBundle(frame)) this.receiveBundle(frame);
+      else this.receive(frame);
     } finally {
       this.takeFrameMemory()?.close();
     }
@@ -163,6 +167,18 @@ class RpcSession implements WebSocketReceiver {
     const memory = this.frameMemory;
     this.frameMemory = undefined;
     return memory;
+  }
+
+  private receiveBundle(frame: Uint8Array): void {
+    mark("rpc: bundle of forwarded requests");
+    let requests: readonly Uint8Array[];
+    try {
+      requests = decodeBundle(frame);
+    } catch (error) {
+      if (!(error instanceof CorruptError)) throw error;
+      return this.drop(1007, error.message);
+    }
+    for (const request of requests) this.receive(request);
   }
 
   private receive(frame: Uint8Array): void {

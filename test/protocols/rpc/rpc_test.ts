@@ -8,6 +8,7 @@ import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
 import {
+  BundleWriter,
   decodeResponse,
   readGetResponse,
   readResult,
@@ -254,6 +255,42 @@ test("a malformed frame gets an error if its id is readable, and otherwise close
     expect(new TextDecoder().decode(body)).toContain("Cannot read the frame: unknown version 9");
     socket.send(Uint8Array.of(1, 2, 3));
     expect(await closed).toBe(1007);
+  }));
+
+test("each request of a bundle gets its own response, and a truncated bundle closes the connection", () =>
+  withSingleNode(async (single) => {
+    const { socket, received, closed } = await rawSocket(single);
+    const bundle = new BundleWriter();
+    for (const request of [puts(["a"]), { ...puts(["b"]), count: 2 }, puts(["c"])]) bundle.add(frame(request));
+    const bytes = bundle.take();
+    socket.send(bytes);
+    await until(() => received.length === 3);
+    expect(received.map((response) => decodeResponse(response).status)).toEqual(["invalid", "ok", "ok"]);
+    const { revision } = single.node.view(0);
+    socket.send(bytes.subarray(0, -1));
+    expect([await closed, single.node.view(0).revision]).toEqual([1007, revision]);
+  }));
+
+test("bundled requests keep their order among large requests", () =>
+  withSingleNode(async (single) => {
+    const { clock } = systemPlatform;
+    const bundling = { isSupported: () => true, defer: clock.defer };
+    const connection = new RpcConnection({
+      endpoint: single.endpoint,
+      timers: clock,
+      connectTimeoutMs: 5000,
+      bundling,
+    });
+    await ask(connection, puts(["first"]));
+    const sizes = [1, 1, 20_000, 1, 9000, 9000, 9000, 1, 16_340, 1];
+    const revisions = await Promise.all(
+      sizes.map(async (size) => {
+        const outcome = await ask(connection, puts(["k"], "v".repeat(size)));
+        assert(outcome.kind === "done", "a put failed");
+        return readResult(new ByteReader(outcome.response.body)).revision;
+      }),
+    ).finally(() => connection.close());
+    expect(revisions).toEqual(sizes.map((_, at) => (revisions[0] ?? 0) + at));
   }));
 
 test("a text message or an oversized message closes the connection", () =>
