@@ -14,6 +14,7 @@ export const markNames = [
   "client: reads sent again",
   "client: session renewed",
   "client: watch ahead of its node",
+  "coalescer: batch of several callers",
   "coalescer: batch split",
   "etcd: condition holds again after a conflict",
   "etcd: events queued for a slow client",

@@ -1,18 +1,21 @@
 /**
- * Merges the single-command or single-query calls of one client into one request, by group commit: a batch leaves at
- * the end of the event-loop turn, or, while many calls are in flight, when their responses have arrived.
- * Each call is authorized and audited on its own, and no call fails because of another.
+ * Batches the single-command or single-query calls of all clients of a space, by group commit: a batch leaves at the end
+ * of the event-loop turn, or, while many calls are in flight, when their responses have arrived.
+ *
+ * A batch leaves as one request for each caller, so every later check sees whose call it is. Requests that leave together
+ * share the frame to the leader, the log entry and the read index. Each call is authorized and audited on its own, and no
+ * call fails because of another.
  */
 import type { Rules } from "../auth/rules.ts";
 import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
 import { areSingleKeyCommands, payloadHeaderBytesMax, resultsEnd } from "../wire/mod.ts";
+import type { Caller } from "./access/caller.ts";
 import type { ServiceContext } from "./context.ts";
 import { nodeTimeoutMs } from "./limits.ts";
 import { deliver, isCausedByContent, type ServiceOutcome, type ServiceRequest } from "./request.ts";
 import { copies } from "./routing/claims.ts";
-import type { RouteOutcome } from "./routing/pending.ts";
 import { mark } from "../lib/simulation.ts";
 import type { Reservation } from "../lib/memory/mod.ts";
 import { smallUploadBytesMax } from "../net/http/upload.ts";
@@ -25,10 +28,10 @@ export type OnResponse = (response: ByteReader | ProaError) => void;
 
 /** What all merged calls have in common. */
 export type CallTemplate = Required<
-  Pick<ServiceRequest, "kind" | "consistency" | "caller" | "label" | "timeoutMs" | "hasOwnLimits">
+  Pick<ServiceRequest, "kind" | "consistency" | "label" | "timeoutMs" | "hasOwnLimits">
 >;
 
-interface OpenBatch {
+interface Batch {
   readonly writer: ByteWriter;
   /** The access policy under which the first call was authorized. */
   readonly rules: Rules;
@@ -36,6 +39,7 @@ interface OpenBatch {
 }
 
 interface MergedCall {
+  readonly caller: Caller;
   /** The position of its command or query in the batch. */
   readonly start: number;
   readonly end: number;
@@ -61,7 +65,7 @@ const waitMsMax = 5;
 const headroom = new Uint8Array(payloadHeaderBytesMax);
 
 export class Coalescer {
-  private open: OpenBatch | null = null;
+  private open: Batch | null = null;
   /** The size of the last batch, so that the buffer of the next one need not grow. */
   private expectedBytes = batchBytesMin;
   private callsInFlight = 0;
@@ -74,7 +78,7 @@ export class Coalescer {
   ) {}
 
   /** Throws what `encode` throws, and then does not call `done`. A transaction that reads needs the `memory` of its call. */
-  submit(encode: Encode, done: OnResponse, memory?: Reservation): void {
+  submit(caller: Caller, encode: Encode, done: OnResponse, memory?: Reservation): void {
     const batch = this.open ?? this.begin();
     const { writer, calls, rules } = batch;
     const start = writer.length;
@@ -84,12 +88,12 @@ export class Coalescer {
       writer.truncate(start);
       throw error;
     }
-    const call = { start, end: writer.length, done };
+    const call = { caller, start, end: writer.length, done };
     const isBulk =
       writer.length - start > this.mergedBytesMax("call") ||
       (memory !== undefined && !this.takeResults(batch, call, memory));
     if (isBulk || (rules.enabled && !this.context.pipeline.accepts(this.single(batch, call)))) {
-      const request = { ...this.requestOf(writer.peek().slice(start), 1), memory, isPaid: true };
+      const request = { ...this.requestOf(caller, writer.peek().slice(start), 1), memory, isPaid: true };
       writer.truncate(start);
       return this.context.pipeline.submit(request, (outcome) => respond(call, outcome));
     }
@@ -102,7 +106,7 @@ export class Coalescer {
   }
 
   /** A batch never waits for memory, so a call joins it only if its results are small or get their memory now. */
-  private takeResults(batch: OpenBatch, call: MergedCall, memory: Reservation): boolean {
+  private takeResults(batch: Batch, call: MergedCall, memory: Reservation): boolean {
     const { node, group, pipeline } = this.context;
     const request = this.single(batch, call);
     if (areSingleKeyCommands(request.body) || pipeline.precheck(request) !== null) return true;
@@ -111,7 +115,7 @@ export class Coalescer {
     return bytes <= this.mergedBytesMax("results") && memory.tryTake(copies.local * bytes);
   }
 
-  private begin(): OpenBatch {
+  private begin(): Batch {
     const { clock, access } = this.context;
     const writer = new ByteWriter(this.expectedBytes);
     writer.bytes(headroom);
@@ -126,33 +130,43 @@ export class Coalescer {
     const batch = this.open;
     this.open = null;
     if (batch === null || batch.calls.length === 0) return;
-    const { writer, rules, calls } = batch;
-    const { pipeline, router, clock } = this.context;
+    const { writer, rules } = batch;
+    const deadline = this.context.clock.now() + nodeTimeoutMs(this.template.timeoutMs);
+    const byCaller = callsByCaller(batch.calls);
+    if (byCaller.size > 1) mark("coalescer: batch of several callers");
+    for (const [caller, calls] of byCaller) {
+      const isWhole = byCaller.size === 1;
+      const body = isWhole ? writer.view(headroom.length, writer.length) : gather(writer, calls);
+      this.route({ writer, rules, calls }, this.requestOf(caller, body, calls.length, true, isWhole), deadline);
+    }
     this.expectedBytes = Math.max(batchBytesMin, Math.min(2 * batchBytesMax, Math.ceil(writer.length * 1.1)));
-    const merged = {
-      ...this.requestOf(writer.peek().subarray(headroom.length), calls.length),
-      inFrame: true,
-      isMerged: true,
-    };
-    const deadline = clock.now() + nodeTimeoutMs(merged.timeoutMs);
-    // Without authentication only the format can be wrong, and one pass over the batch checks that.
-    if (!rules.enabled && !pipeline.accepts(merged)) return this.split(batch, deadline);
-    this.callsInFlight += calls.length;
-    router.route(merged, rules, deadline, (outcome) => {
-      this.callsInFlight -= calls.length;
-      if (this.cancelWait !== null && this.callsInFlight < busyCallsMin) clock.defer(this.flush);
-      this.distribute(batch, outcome, deadline);
-    });
   };
 
-  private distribute(batch: OpenBatch, outcome: RouteOutcome, deadline: number): void {
-    if (outcome.kind === "done") this.distributeResponses(batch, outcome);
-    else if (outcome.kind === "policyChanged" || this.shouldSplit(outcome.error)) this.split(batch, deadline);
-    else for (const call of batch.calls) this.complete(batch, call, outcome);
+  /** `batch` holds the calls of one caller, and `request` their commands or queries. */
+  private route(batch: Batch, request: ServiceRequest, deadline: number): void {
+    const { pipeline, router } = this.context;
+    const { rules, calls } = batch;
+    // Without authentication only the format can be wrong, and one pass over the request checks that.
+    if (!rules.enabled && !pipeline.accepts(request)) return this.split(batch, deadline);
+    this.callsInFlight += calls.length;
+    router.route(request, rules, deadline, (outcome) => {
+      this.callsInFlight -= calls.length;
+      if (this.cancelWait !== null && this.callsInFlight < busyCallsMin) this.stopWaiting();
+      if (outcome.kind === "done") this.distribute(batch, outcome, pipeline.needsCompletion(request, rules));
+      else if (outcome.kind === "policyChanged" || this.shouldSplit(outcome.error)) this.split(batch, deadline);
+      else for (const call of calls) this.complete(batch, call, outcome);
+    });
   }
 
-  private distributeResponses(batch: OpenBatch, { body, appliedIndex }: ServiceOutcome & { kind: "done" }): void {
-    const needsCompletion = this.context.pipeline.needsCompletion(batch.rules);
+  /** The open batch leaves at the end of this turn. */
+  private stopWaiting(): void {
+    this.cancelWait?.();
+    this.cancelWait = null;
+    this.context.clock.defer(this.flush);
+  }
+
+  private distribute(batch: Batch, outcome: ServiceOutcome & { kind: "done" }, needsCompletion: boolean): void {
+    const { body, appliedIndex } = outcome;
     const reader = new ByteReader(body);
     for (const call of batch.calls) {
       const start = reader.position;
@@ -163,12 +177,12 @@ export class Coalescer {
     }
   }
 
-  private complete(batch: OpenBatch, call: MergedCall, outcome: ServiceOutcome): void {
+  private complete(batch: Batch, call: MergedCall, outcome: ServiceOutcome): void {
     respond(call, this.context.pipeline.complete(this.single(batch, call), batch.rules, outcome));
   }
 
   /** Runs each call separately. Nothing was applied, and the cause may be one call, such as a put over the quota. */
-  private split(batch: OpenBatch, deadline: number): void {
+  private split(batch: Batch, deadline: number): void {
     mark("coalescer: batch split");
     const { pipeline, clock } = this.context;
     const timeoutMs = Math.max(1, Math.floor(deadline - clock.now()));
@@ -176,8 +190,8 @@ export class Coalescer {
       pipeline.submit({ ...this.single(batch, call), timeoutMs, isPaid: true }, (outcome) => respond(call, outcome));
   }
 
-  private single({ writer }: OpenBatch, { start, end }: MergedCall): ServiceRequest {
-    return this.requestOf(writer.peek().subarray(start, end), 1);
+  private single({ writer }: Batch, { caller, start, end }: MergedCall): ServiceRequest {
+    return this.requestOf(caller, writer.view(start, end), 1);
   }
 
   private shouldSplit(error: ProaError): boolean {
@@ -185,8 +199,14 @@ export class Coalescer {
     return mayBeTooLarge || error.code === "UNAUTHORIZED" || isCausedByContent(error);
   }
 
-  private requestOf(body: Uint8Array, count: number): ServiceRequest {
-    const { kind, consistency, caller, label, timeoutMs } = this.template;
+  private requestOf(
+    caller: Caller,
+    body: Uint8Array,
+    count: number,
+    isMerged = false,
+    inFrame = false,
+  ): ServiceRequest {
+    const { kind, consistency, label, timeoutMs, hasOwnLimits } = this.template;
     return {
       kind,
       consistency,
@@ -198,9 +218,30 @@ export class Coalescer {
       count,
       body,
       waitsIfOverloaded: kind === "write" || count === 1,
-      hasOwnLimits: this.template.hasOwnLimits,
+      hasOwnLimits,
+      isMerged,
+      inFrame,
     };
   }
+}
+
+function callsByCaller(calls: readonly MergedCall[]): ReadonlyMap<Caller, MergedCall[]> {
+  const byCaller = new Map<Caller, MergedCall[]>();
+  for (const call of calls) {
+    const others = byCaller.get(call.caller);
+    if (others === undefined) byCaller.set(call.caller, [call]);
+    else others.push(call);
+  }
+  return byCaller;
+}
+
+/** The bytes of `calls` in one piece. Those of several calls are copied to the end of `writer`. */
+function gather(writer: ByteWriter, calls: readonly MergedCall[]): Uint8Array {
+  const [first] = calls;
+  if (first !== undefined && calls.length === 1) return writer.view(first.start, first.end);
+  const bytes = writer.peek();
+  for (const { start, end } of calls) writer.copy(bytes, start, end);
+  return writer.view(bytes.length, writer.length);
 }
 
 function respond({ done }: MergedCall, outcome: ServiceOutcome): void {

@@ -88,10 +88,11 @@ export class Pipeline {
     return invalid === null ? this.denialOf(request) : validationError(invalid);
   }
 
-  /** False if {@link complete} has nothing to do: there is no authentication, no audit log, and no policy after `rules`. */
-  needsCompletion(rules: Rules): boolean {
+  /** False if {@link complete} has nothing to do for a request that was authorized under `rules` and has succeeded. */
+  needsCompletion({ kind, body }: ServiceRequest, rules: Rules): boolean {
     const { access } = this.options;
-    return rules.enabled || access.audit !== null || access.rules !== rules;
+    if (access.rules !== rules) return true;
+    return kind === "write" && (access.audit !== null || (rules.enabled && touchesLeases(body)));
   }
 
   /** Audits a request that was authorized under `rules`, and returns the outcome as its caller may see it. */

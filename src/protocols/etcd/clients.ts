@@ -1,4 +1,4 @@
-/** Resolves the user and space of a call. Clients with equal credentials share their identity and request batches. */
+/** Resolves the user and space of a call. Clients with equal credentials share their identity. */
 import type { CallHead } from "../../net/http2/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
@@ -9,7 +9,7 @@ import { watchChanges } from "../../service/watch/watch_changes.ts";
 import { type ChangesQuery, defaultSpace } from "../../wire/mod.ts";
 import { clusterIdOf, type EtcdContext } from "./context.ts";
 import { etcdNotFound } from "./errors.ts";
-import { requestTimeoutMs, StoreAccess } from "./store_access.ts";
+import { requestTimeoutMs, SharedAccess, StoreAccess } from "./store_access.ts";
 import { mark } from "../../lib/simulation.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
 
@@ -71,7 +71,7 @@ export function credentialsOfCall(call: CallHead): Credentials {
 class ClientsOfSpace {
   private readonly known = new BoundedMap<string, EtcdContext>(clientsMax);
   private readonly open: EtcdContext;
-  private readonly acknowledged = { revision: 0 };
+  private readonly shared: SharedAccess;
   /** Used while this node does not host the space. One long poll serves all watches. */
   private readonly remoteFeed: ChangeFeed;
   /** The group's term; null if this node does not host the group, and has only other nodes' reports. */
@@ -82,6 +82,7 @@ class ClientsOfSpace {
     private readonly service: ServiceContext,
     private readonly port: PortState,
   ) {
+    this.shared = new SharedAccess(service);
     this.remoteFeed = new ChangeFeed(service.clock, {
       hasChangesAfter: () => true,
       read: (query, done) => this.pollHost(query, done),
@@ -158,7 +159,7 @@ class ClientsOfSpace {
         node.hosts(group)
           ? service.spaces.contextOf({ name: service.space, id: group }).watches.openFeed()
           : this.remoteFeed,
-      store: new StoreAccess(service, user, this.acknowledged),
+      store: new StoreAccess(this.shared, user),
       clusterId: clusterIdOf(node),
       ofStream: () =>
         this.isAnonymous && user.credentials.certificate === undefined

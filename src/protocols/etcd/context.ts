@@ -53,7 +53,7 @@ export function headerOf(context: EtcdContext, revision?: number): ResponseHeade
   return {
     cluster_id: context.clusterId,
     member_id: node.id,
-    revision: revision ?? Math.max(view.revision, context.store.acknowledged.revision),
+    revision: revision ?? Math.max(view.revision, context.store.acknowledgedRevision),
     raft_term: view.term,
   };
 }

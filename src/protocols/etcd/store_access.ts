@@ -21,29 +21,41 @@ export type Append = (writer: ByteWriter) => void;
 /** Called once. The outcome is valid only during the callback. */
 export type Callback<T> = (outcome: T | ProaError) => void;
 
+/** What all clients of one space share on an etcd port. */
+export class SharedAccess {
+  /** The newest revision of a write that the port has acknowledged. */
+  acknowledgedRevision = 0;
+  readonly writes: Coalescer;
+  private readonly gets: Partial<Record<Consistency, Coalescer>> = {};
+
+  constructor(readonly service: ServiceContext) {
+    this.writes = new Coalescer(service, templateOf("write", "linearizable"));
+  }
+
+  getsWith(consistency: Consistency): Coalescer {
+    return (this.gets[consistency] ??= new Coalescer(this.service, templateOf("read", consistency)));
+  }
+}
+
 export class StoreAccess {
-  private readonly writes: Coalescer;
-  private readonly gets: Partial<Record<Consistency, Coalescer>>;
+  private readonly service: ServiceContext;
 
   constructor(
-    private readonly service: ServiceContext,
+    private readonly shared: SharedAccess,
     private readonly caller: Caller,
-    /** The newest revision of a write that this port acknowledged to any client of the space. */
-    readonly acknowledged: { revision: number },
-    /** Set for one call: the access of its client, and the reservation that keeps the memory for its results. */
-    private readonly call: { readonly client: StoreAccess; readonly memory: Reservation } | null = null,
+    /** Set for one call: the reservation that keeps the memory for its results. */
+    readonly memory?: Reservation,
   ) {
-    this.writes = call?.client.writes ?? new Coalescer(service, this.template("write", "linearizable"));
-    this.gets = call?.client.gets ?? {};
+    this.service = shared.service;
   }
 
   /** The same access for one call. */
   within(memory: Reservation): StoreAccess {
-    return new StoreAccess(this.service, this.caller, this.acknowledged, { client: this, memory });
+    return new StoreAccess(this.shared, this.caller, memory);
   }
 
-  get memory(): Reservation | undefined {
-    return this.call?.memory;
+  get acknowledgedRevision(): number {
+    return this.shared.acknowledgedRevision;
   }
 
   /** The size limit of a response that is assembled in memory. */
@@ -65,12 +77,14 @@ export class StoreAccess {
 
   /** Runs the command that `append` writes. Throws what `append` throws. */
   write(append: Append, done: Callback<CommandResult>): void {
-    this.writes.submit(
+    const { shared } = this;
+    shared.writes.submit(
+      this.caller,
       append,
       (outcome) => {
         if (outcome instanceof ProaError) return done(outcome);
         const result = readResult(outcome);
-        this.acknowledged.revision = Math.max(this.acknowledged.revision, result.revision);
+        shared.acknowledgedRevision = Math.max(shared.acknowledgedRevision, result.revision);
         done(result);
       },
       this.memory,
@@ -79,9 +93,7 @@ export class StoreAccess {
 
   /** Runs the query for one key that `append` writes. */
   get(append: Append, requested: Consistency, done: Callback<ByteReader>): void {
-    const consistency = this.effectiveConsistency(requested);
-    const gets = (this.gets[consistency] ??= new Coalescer(this.service, this.template("read", consistency)));
-    gets.submit(append, done);
+    this.shared.getsWith(this.effectiveConsistency(requested)).submit(this.caller, append, done);
   }
 
   /** The result of one command. Its body is a copy. */
@@ -96,12 +108,12 @@ export class StoreAccess {
 
   /** A copy of the responses to `count` queries, which all see the same state. */
   read(append: Append, count: number, consistency: Consistency = "linearizable"): Promise<ByteReader> {
-    return this.submit(this.template("read", this.effectiveConsistency(consistency)), append, count);
+    return this.submit(templateOf("read", this.effectiveConsistency(consistency)), append, count);
   }
 
   /** A copy of the results of `count` commands, which share one log entry. The commands must not change keys. */
   runAll(append: Append, count: number): Promise<ByteReader> {
-    return this.submit(this.template("write", "linearizable"), append, count);
+    return this.submit(templateOf("write", "linearizable"), append, count);
   }
 
   private submit(template: CallTemplate, append: Append, count: number): Promise<ByteReader> {
@@ -111,6 +123,7 @@ export class StoreAccess {
     // Unlike the native client, etcd clients do not retry after an overload error.
     const request = {
       ...template,
+      caller: this.caller,
       group,
       hops: 0,
       count,
@@ -132,19 +145,10 @@ export class StoreAccess {
   private effectiveConsistency(requested: Consistency): Consistency {
     if (requested !== "stale") return requested;
     const { node, group } = this.service;
-    return (node.hosts(group) ? node.view(group).revision : 0) < this.acknowledged.revision
-      ? "linearizable"
-      : requested;
+    return (node.hosts(group) ? node.view(group).revision : 0) < this.acknowledgedRevision ? "linearizable" : requested;
   }
+}
 
-  private template(kind: CallTemplate["kind"], consistency: Consistency): CallTemplate {
-    return {
-      kind,
-      consistency,
-      caller: this.caller,
-      label: `etcd ${kind}`,
-      timeoutMs: requestTimeoutMs,
-      hasOwnLimits: true,
-    };
-  }
+function templateOf(kind: CallTemplate["kind"], consistency: Consistency): CallTemplate {
+  return { kind, consistency, label: `etcd ${kind}`, timeoutMs: requestTimeoutMs, hasOwnLimits: true };
 }

@@ -6,7 +6,7 @@ import { jsonOfMessage } from "../../../src/protocols/etcd/proto/json.ts";
 import { RangeRequest, TxnResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { encodeInSlices, jsonTextInSlices } from "../../../src/protocols/etcd/proto/large_messages.ts";
 import { readRange } from "../../../src/protocols/etcd/ranges.ts";
-import { StoreAccess } from "../../../src/protocols/etcd/store_access.ts";
+import { SharedAccess, StoreAccess } from "../../../src/protocols/etcd/store_access.ts";
 import { anonymousCaller } from "../../../src/service/access/caller.ts";
 import { sortInSlices } from "../../../src/service/slices.ts";
 import { leasesPageMax, writeLease, writePut } from "../../../src/wire/mod.ts";
@@ -54,7 +54,7 @@ test("incremental sorting is stable", async () => {
 const keyAt = (at: number): string => `k${String(at).padStart(4, "0")}`;
 
 async function storeWithKeys({ service }: TestNode, count: number): Promise<StoreAccess> {
-  const store = new StoreAccess(service.context, anonymousCaller, { revision: 0 });
+  const store = new StoreAccess(new SharedAccess(service.context), anonymousCaller);
   await store.runAll((writer) => {
     for (const at of numbers(count)) writePut(writer, { key: bytes(keyAt(at)), value: bytes("1"), ifRevision: null });
   }, count);
