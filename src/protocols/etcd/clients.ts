@@ -1,4 +1,5 @@
 /** Resolves the user and space of a call. Clients with equal credentials share their identity. */
+import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { CallHead } from "../../net/http2/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
@@ -63,13 +64,22 @@ export class Clients {
 }
 
 /** A token is sent in `token` over gRPC, and in `authorization` over HTTP/1.1, without a scheme. */
+function tokenOf(call: CallHead): string | null {
+  return call.metadata("token") ?? call.metadata("authorization");
+}
+
 export function credentialsOfCall(call: CallHead): Credentials {
-  const token = call.metadata("token") ?? call.metadata("authorization");
+  const token = tokenOf(call);
   return credentialsOf(call.client, token === null || /\s/.test(token.trim()) ? token : `Bearer ${token}`);
 }
 
 class ClientsOfSpace {
   private readonly known = new BoundedMap<string, EtcdContext>(clientsMax);
+  /** The calls of a connection usually have the same token, and then need no lookup in {@link known}. */
+  private readonly lastCalls = new WeakMap<
+    ClientConnection,
+    { readonly token: string | null; readonly context: EtcdContext }
+  >();
   private readonly open: EtcdContext;
   private readonly shared: SharedAccess;
   /** Used while this node does not host the space. One long poll serves all watches. */
@@ -99,6 +109,9 @@ class ClientsOfSpace {
   contextOf(call: CallHead): EtcdContext {
     const { client } = call;
     if (this.isAnonymous && client.certificate === null) return this.open;
+    const token = tokenOf(call);
+    const last = this.lastCalls.get(client);
+    if (last?.token === token) return last.context;
     const credentials = credentialsOfCall(call);
     const { authorization, certificate, lacksCertificate, commonName } = credentials;
     // A cached password would let a blocked address test guesses, so each call with a password is checked.
@@ -108,10 +121,10 @@ class ClientsOfSpace {
     )
       return this.contextFor(new Caller(client.address, credentials));
     const name = [client.address, lacksCertificate, certificate?.chainDigest, commonName, authorization].join("\n");
-    const known = this.known.get(name);
-    if (known !== undefined) return known;
-    const context = this.contextFor(new Caller(client.address, credentials));
-    this.known.set(name, context);
+    let context = this.known.get(name);
+    if (context === undefined)
+      this.known.set(name, (context = this.contextFor(new Caller(client.address, credentials))));
+    this.lastCalls.set(client, { token, context });
     return context;
   }
 
