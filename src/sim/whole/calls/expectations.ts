@@ -13,7 +13,7 @@ import { mayRun, anyUser } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import type { Draws } from "./draws.ts";
 
-export type Expectation = Pick<Call, "expect" | "needs" | "isStale" | "tolerates">;
+export type Expectation = Pick<Call, "expect" | "needs" | "isStale" | "hasStalePolicy" | "tolerates">;
 
 /** `formOf` gets every result but those for a missing or existing lease. */
 export function expectCommand(command: Command, formOf: (response: CommandResponse) => unknown): Expectation {

@@ -169,6 +169,7 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
         return client.watch({ key: keyBytes(key) }, { from, signal: abort.signal }).next();
       },
       needs: (user) => user.may("read", { key }),
+      hasStalePolicy: true,
       expect: (store) => unreadable(store, from),
     };
   },

@@ -30,6 +30,8 @@ export interface Call {
   readonly host?: Host | undefined;
   /** Whether the node may respond from its own state, however old. */
   readonly isStale?: boolean;
+  /** Whether a lagging node may authorize the call under its old policy, although the result must be current. */
+  readonly hasStalePolicy?: boolean;
   /** Whether the call concerns `default`, whatever the space of the client. */
   readonly isOfCluster?: boolean;
   /** Errors that the reference does not predict. */
@@ -116,11 +118,13 @@ export class CallChecker {
     const response = await call.send().catch((error: unknown) => resultOf(call, error));
     this.pending.delete(record);
     record.floors = staleFloors?.() ?? record.floors;
+    const hasRestarted = this.world.hosts.some(({ node }, at) => node !== nodes[at]);
+    const stalePolicy = hasRestarted ? 0 : oldestPolicy;
     if (response instanceof ProaError) {
-      const hasRestarted = this.world.hosts.some(({ node }, at) => node !== nodes[at]);
-      this.onFailed(record, response, hasRestarted ? 0 : oldestPolicy);
+      this.onFailed(record, response, stalePolicy);
       return response;
     }
+    if (call.hasStalePolicy === true) record.floors = { ...record.floors, policy: stalePolicy };
     trace.note(1, () => `call ${record.number} returns ${show(response)}`);
     this.onAnswered(record, response);
     return null;
