@@ -4,7 +4,7 @@ import type { CommandResponse } from "../workload/responses.ts";
 import type { Command } from "../workload/commands.ts";
 import { type Query, spanOf, isIn } from "../workload/operations.ts";
 import type { Reference } from "../model/reference.ts";
-import type { FoundKey } from "../workload/versions.ts";
+import type { FoundKey, ValueId } from "../workload/versions.ts";
 import { check } from "../run/violation.ts";
 
 /** A point in the order of all calls and returns of a run. */
@@ -36,6 +36,7 @@ export class ClientHistory {
   /** Linearizable reads only. */
   readonly reads: ReadRecord[] = [];
   private time: LogicalTime = 0;
+  private lastValueId: ValueId = 0;
   /** The highest index that any response so far reflected. The response to any later request must reflect it too. */
   floor: Index = 0;
 
@@ -44,6 +45,11 @@ export class ClientHistory {
     private readonly reference: Reference,
     private readonly keys: readonly string[],
   ) {}
+
+  /** Value ids are never reused, so a value identifies its write. */
+  newValueId(): ValueId {
+    return ++this.lastValueId;
+  }
 
   beginWrite(commands: readonly Command[]): WriteRecord {
     const record = {

@@ -15,11 +15,7 @@ import { isQuorum } from "../checks/quorums.ts";
 export const memberFaults = {
   members: (context) => {
     const { cluster, random, timeoutMs, repeat } = context;
-    // Two concurrent changes could together leave only lost machines.
-    const { faults } = cluster.plan;
-    const operators = (["bit-rot", "segment-rot", "wipes"] as const).some((name) => faults.has(name))
-      ? 1
-      : random.integer(1, 3);
+    const operators = allowsConcurrentChanges(cluster) ? random.integer(1, 3) : 1;
     for (let number = 1; number <= operators; number++) startOperator(context, number);
     startMoves(context);
     // A removed node keeps running for a while, and must not disturb the others.
@@ -32,6 +28,16 @@ export const memberFaults = {
     });
   },
 } satisfies Faults;
+
+/** Two concurrent changes could together leave only lost machines. */
+export function allowsConcurrentChanges({ plan }: Cluster): boolean {
+  return !(["bit-rot", "segment-rot", "wipes"] as const).some((name) => plan.faults.has(name));
+}
+
+/** Requests these voters on behalf of another fault. The run must allow concurrent changes. */
+export function requestVoters(context: FaultContext, change: { voters: readonly NodeId[]; demote: boolean }): void {
+  requestChange(context, { number: 0, request: { kind: "set", ...change }, plan: false }, () => undefined);
+}
 
 /** An operator that requests membership changes one at a time, waiting for each to finish. */
 function startOperator(context: FaultContext, number: number): void {

@@ -14,6 +14,7 @@ import { memberFaults } from "./member_faults.ts";
 import { networkFaults } from "./network_faults.ts";
 import { leadershipFaults } from "./leadership_faults.ts";
 import { spaceFaults } from "./space_faults.ts";
+import { strandingFaults } from "./stranding_faults.ts";
 import type { CoreFaultName } from "../run/plan.ts";
 import { assert } from "../../lib/assert.ts";
 
@@ -28,6 +29,7 @@ export const coreFaults: Readonly<Record<CoreFaultName, Fault>> = {
   ...leaseFaults,
   ...ruleFaults,
   ...spaceFaults,
+  ...strandingFaults,
 };
 
 /** Starts the faults of a plan in any simulated cluster. Returns a function that ends them and undoes their effects. */

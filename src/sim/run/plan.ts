@@ -43,6 +43,7 @@ const faultModes = {
   leaps: "fast", // a clock jumps forward; if it is a follower's, lease reads are checked as stale reads
   transfers: "both",
   handovers: "both", // transfers that the old leader never hears of
+  strandings: "both", // a leader keeps a minority, through which clients read after the others have replaced it
   "late-answers": "fast", // a leader learns late that it was replaced
   echoes: "fast", // frames of an earlier term or incarnation
   revivals: "fast", // all followers restart at once

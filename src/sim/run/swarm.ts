@@ -116,6 +116,7 @@ const shares: Partial<Record<FaultName, number>> = {
   "slow-loads": 0.3,
   "segment-rot": 0.25,
   churn: 0.35,
+  strandings: 0.2,
 };
 
 /** The share of runs whose only faults delay, reorder and repeat frames, so that overtaken messages do arrive. */

@@ -128,6 +128,7 @@ export function wholeFaults(
     // Each has a cluster of its own.
     rotations: () => undefined,
     spares: () => undefined,
+    strandings: () => undefined,
     // All nodes start with an older build, and are upgraded one by one.
     levels: (context) => {
       const { cluster, random, timeoutMs, undoAfter } = context;

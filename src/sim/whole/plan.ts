@@ -18,7 +18,7 @@ const shares: Partial<Record<FaultName, number>> = {
 };
 
 /** The seed number selects the runs with these faults, so that any range of seeds has its share. */
-const periods: Partial<Record<FaultName, number>> = { rotations: 3, spares: 7 };
+const periods: Partial<Record<FaultName, number>> = { rotations: 3, spares: 7, strandings: 5 };
 
 export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
   const random = streamOf(seed, "whole plan");

@@ -25,6 +25,7 @@ import { rotationPlanOf, Rotations } from "./certificates/rotations.ts";
 import { HostLosses, sparePlanOf } from "./spares/host_losses.ts";
 import { SpareCluster } from "./spares/spare_cluster.ts";
 import { checkRestore } from "./restore.ts";
+import { strandingPlanOf, strandLeaders } from "./strandings.ts";
 import { wallEpochMs } from "./world/platform.ts";
 import { defaultSpace, supportedLevel } from "../../wire/mod.ts";
 import type { Host } from "../world/host.ts";
@@ -59,6 +60,11 @@ export async function runWholeSeed(
   if (cluster.failure === null && plan.faults.has("spares")) {
     const withSpares = new SpareCluster(sparePlanOf(plan), write);
     await runAfter(cluster, withSpares, "with spares", () => new HostLosses(withSpares).run());
+  }
+  if (cluster.failure === null && plan.faults.has("strandings")) {
+    const withLearner = new WholeCluster(strandingPlanOf(plan), write);
+    startChecks(withLearner);
+    await runAfter(cluster, withLearner, "with a learner", () => strandLeaders(withLearner));
   }
   stopObserving();
   Object.assign(simulation, usual);

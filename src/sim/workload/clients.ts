@@ -13,7 +13,6 @@ import { type Command, encodeCommands, encodeOnce } from "./commands.ts";
 import { RequestGenerator } from "./request_generator.ts";
 import type { Query } from "./operations.ts";
 import { type RequestOutcome, Requester } from "./requests.ts";
-import type { ValueId } from "./versions.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { WatchedGroup } from "../checks/watched_groups.ts";
 
@@ -37,16 +36,12 @@ export function startClients(
   count = cluster.plan.clients,
 ): RequestCounters {
   const counters: RequestCounters = { applied: 0, answered: 0, refused: 0, unknown: 0 };
-  const values = { last: 0 };
-  for (let number = 1; number <= count; number++)
-    new Client(number, cluster, watched, { counters, values, isOver }).pause();
+  for (let number = 1; number <= count; number++) new Client(number, cluster, watched, { counters, isOver }).pause();
   return counters;
 }
 
 interface SharedClientState {
   readonly counters: RequestCounters;
-  /** The source of value ids, which are never reused. */
-  readonly values: { last: ValueId };
   readonly isOver: () => boolean;
 }
 
@@ -100,8 +95,8 @@ class Client {
   }
 
   private withFreshValues(commands: readonly Command[]): readonly Command[] {
-    const { values } = this.shared;
-    return commands.map((command) => this.generator.withValues(command, () => ++values.last));
+    const { history } = this.watched;
+    return commands.map((command) => this.generator.withValues(command, () => history.newValueId()));
   }
 
   private tryWrite(draft: () => readonly Command[], attempts: number): void {

@@ -31,7 +31,7 @@ import { Mix } from "../plan.ts";
 export const recoveryMs = 30_000;
 /** The ids of client machines begin here, above those of nodes. */
 const firstClientId = 100;
-const harmlessFaults: readonly FaultName[] = ["rules", "spaces", "backup-target", "rotations", "spares"];
+const harmlessFaults: readonly FaultName[] = ["rules", "spaces", "backup-target", "rotations", "spares", "strandings"];
 
 export interface ClientMachine {
   readonly process: SimProcess;

@@ -1,0 +1,43 @@
+/** A client of `default` for faults that need a request at a certain node and moment. It uses one key, and never retries. */
+import type { Random } from "../../lib/random.ts";
+import type { WatchedGroup } from "../checks/watched_groups.ts";
+import { pick } from "../run/random_draws.ts";
+import type { Cluster } from "../world/cluster.ts";
+import type { Host } from "../world/host.ts";
+import { RequestGenerator } from "./request_generator.ts";
+import { Requester } from "./requests.ts";
+
+/** Above the numbers of the other clients. */
+const clientNumber = 999;
+
+export class DirectedClient {
+  private readonly watched: WatchedGroup;
+  private readonly requester: Requester;
+  private readonly generator: RequestGenerator;
+  private readonly key: string;
+
+  constructor(cluster: Cluster, random: Random) {
+    this.watched = cluster.groups.of(0);
+    this.requester = new Requester(cluster, this.watched, clientNumber);
+    this.generator = new RequestGenerator(cluster.plan, random, clientNumber);
+    this.key = pick(random, cluster.plan.keys);
+  }
+
+  put(host: Host, onApplied: () => void): void {
+    const draft = { kind: "put", key: this.key, value: 0, length: 0, ifRevision: null, lease: 0, ttlMs: 0 } as const;
+    const command = this.generator.withValues(draft, () => this.watched.history.newValueId());
+    this.requester.write([command], { host, onEnd: () => undefined }, onApplied);
+  }
+
+  /** A linearizable read, which the history checks (I9). */
+  get(host: Host): void {
+    const { history } = this.watched;
+    const query = { kind: "get", key: this.key } as const;
+    const record = history.beginRead(query);
+    this.requester.read(query, "linearizable", {
+      host,
+      onResponse: ({ found = [] }, index) => history.endRead(record, index, found),
+      onEnd: () => undefined,
+    });
+  }
+}
