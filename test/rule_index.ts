@@ -145,6 +145,19 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     mutants: ["lease against a clock read earlier"],
   },
   R8: { tests: ["test/raft/rules_reads_test.ts"], mutants: ["a lease settles questions that do not trust it"] },
+  R9: {
+    tests: ["test/raft/rules_read_requests_test.ts"],
+    mutants: [
+      "read request confirms without a quorum",
+      "whole: read request confirms without a quorum",
+      "read request of any voter confirms",
+      "read request of a learner confirms",
+      "whole: read request of a learner confirms",
+      "read request confirms by the incoming half",
+      "read request confirms with a removed leader",
+      "read request confirms before the first commit",
+    ],
+  },
   M1: {
     tests: ["test/raft/rules_membership_test.ts"],
     mutants: ["configuration acts at apply", "configuration stays when its entry is cut"],

@@ -15,6 +15,7 @@ import type { Mutant } from "./mutant.ts";
 import { offlineMutants } from "./offline.ts";
 import { operatorMutants } from "./operator.ts";
 import { periodMutants } from "./periods.ts";
+import { readMutants } from "./reads.ts";
 import { regressionMutants } from "./regressions.ts";
 import { repairMutants } from "./repair.ts";
 import { replicationMutants } from "./replication.ts";
@@ -36,6 +37,7 @@ export const mutants: readonly Mutant[] = [
   ...replicationMutants,
   ...diskMutants,
   ...answersMutants,
+  ...readMutants,
   ...snapshotsMutants,
   ...repairMutants,
   ...valueMutants,

@@ -1,20 +1,33 @@
 /**
  * Linearizable reads without the log (thesis §6.4). The leader records its commit index and confirms its leadership by
- * a heartbeat round or by its lease. Followers request such an index from the leader.
+ * a heartbeat round or by its lease. Followers request such an index from the leader, and a voter's request is itself
+ * a confirmation.
  */
 import { assert, unreachable } from "../lib/assert.ts";
 import { committedInTerm } from "./commitment.ts";
 import type { ReadIndex, ReadIndexResponse } from "./message.ts";
+import type { Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 import type { Reader } from "./read_rounds.ts";
 import type { Follower, Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
-import type { Index, Millis } from "./types.ts";
+import type { Index, Millis, NodeId } from "./types.ts";
 
-/** Handles a local or a follower's read: immediately if the lease allows, otherwise after a round (rule R4). */
-export function read(state: RaftState, leader: Leader, { reader, lease }: { reader: Reader; lease: boolean }): void {
+/**
+ * Handles a local or a follower's read: immediately if its request has confirmed the leader (rule R9) or the lease
+ * allows (rule R4), otherwise after a round.
+ */
+export function read(
+  state: RaftState,
+  leader: Leader,
+  { reader, lease, isConfirmed = false }: { reader: Reader; lease: boolean; isConfirmed?: boolean },
+): void {
   state.busyAt = state.now;
   if (lease) leader.lease.onUsed(state.now);
+  if (isConfirmed && committedInTerm(state)) {
+    respondToRead(state, leader, { reader, index: state.log.commitIndex, lease: false });
+    return;
+  }
   const isLeased =
     lease && committedInTerm(state) && leader.lease.holds(state.now, ackedRound(state, leader), state.options);
   if (isLeased) respondToRead(state, leader, { reader, index: state.log.commitIndex, lease });
@@ -60,13 +73,29 @@ function ackedRound(state: RaftState, leader: Leader): number {
 }
 
 /**
- * Handles a follower's or learner's read like a local one. Ignores non-members, which would never receive the entries
- * up to the index (rule M11).
+ * Handles a follower's or learner's read. Ignores non-members, which would never receive the entries up to the index
+ * (rule M11).
  */
 export function stepReadIndex(state: RaftState, leader: Leader, message: ReadIndex): void {
-  if (!leader.progress.has(message.from)) return;
+  const progress = leader.progress.get(message.from);
+  if (progress === undefined) return;
   const { from, request, boot, lease } = message;
-  read(state, leader, { reader: { kind: "remote", from, request, boot }, lease });
+  const isConfirmed = remembersVotes(progress, message) && isQuorumWith(state, from);
+  read(state, leader, { reader: { kind: "remote", from, request, boot }, lease, isConfirmed });
+}
+
+/**
+ * Whether a request from `sender` confirms this leader (rule R9). The sender was in our term after its reads began, and
+ * we still are, so neither had voted in a later term by then. If the two are a quorum, no later leader existed when the
+ * reads began. A late or repeated request is as good, because it covers only reads that began before its first copy.
+ */
+function isQuorumWith(state: RaftState, sender: NodeId): boolean {
+  return quorumValue(state.membership, (id) => (id === state.id || id === sender ? 1 : 0)) === 1;
+}
+
+/** A node on another or an older directory may have forgotten a vote. Its heartbeat responses do not count either. */
+function remembersVotes(progress: Progress, { boot, directory }: ReadIndex): boolean {
+  return boot === progress.boot && directory === progress.directory && !progress.hasReverted;
 }
 
 /** Sends this loop iteration's reads to the leader: one request for lease reads, one for the rest (rule R3). */
@@ -95,7 +124,7 @@ export function sendReadIndex(state: RaftState, follower: Follower, { lease }: {
 }
 
 /**
- * The leader confirmed its leadership after receiving our request, so its index is valid for that request and all
+ * The leader confirmed its leadership after we created the request, so its index is valid for that request and all
  * earlier ones.
  */
 export function stepReadIndexResponse(state: RaftState, follower: Follower, message: ReadIndexResponse): void {

@@ -136,7 +136,7 @@ test("R4 a voter honours the leader's lease even after it moves to a higher term
 });
 
 test("R4 a lease read on a follower uses the leader's lease and needs no heartbeat round", () => {
-  const cluster = leaderWithLease();
+  const cluster = leaderWithLease(5); // with three voters, the request itself would confirm the leader (rule R9)
   cluster.propose(1, "x=1");
   cluster.deliver();
   const token = cluster.read(2, withLease);
