@@ -91,8 +91,12 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     mutants: ["commit an older term by counting", "acknowledge before quorum"],
   },
   L3: {
-    tests: ["test/raft/rules_replication_test.ts"],
-    mutants: ["followers commit min(leaderCommit, own last index)", "heartbeat tells the leader's commit index"],
+    tests: ["test/raft/rules_replication_test.ts", "test/raft/rules_read_requests_test.ts"],
+    mutants: [
+      "followers commit min(leaderCommit, own last index)",
+      "heartbeat tells the leader's commit index",
+      "read index commits an entry of another term",
+    ],
   },
   L4: {
     tests: ["test/raft/rules_replication_test.ts"],

@@ -45,4 +45,15 @@ export const readMutants: readonly Mutant[] = [
     find: "if (isConfirmed && committedInTerm(state)) {",
     replace: "if (isConfirmed) {",
   }),
+  {
+    ...mutant("read index commits an entry of another term", {
+      file,
+      find: "state.log.matches({ index: message.index, term: message.term })",
+      replace: "message.index <= state.log.lastIndex",
+    }),
+    scenario: {
+      file: "test/raft/rules_read_requests_test.ts",
+      title: "a read index commits no entry of an earlier term",
+    },
+  },
 ];

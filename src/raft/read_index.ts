@@ -4,7 +4,7 @@
  * a confirmation.
  */
 import { assert, unreachable } from "../lib/assert.ts";
-import { committedInTerm } from "./commitment.ts";
+import { commitUpTo, committedInTerm } from "./commitment.ts";
 import type { ReadIndex, ReadIndexResponse } from "./message.ts";
 import type { Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
@@ -129,6 +129,9 @@ export function sendReadIndex(state: RaftState, follower: Follower, { lease }: {
  */
 export function stepReadIndexResponse(state: RaftState, follower: Follower, message: ReadIndexResponse): void {
   if (message.boot !== state.boot || follower.leader !== message.from || message.request > state.readRequest) return;
+  // The index is committed, and an entry of the leader's term proves that our log matches up to it (rule L3). The
+  // leader's commit notification may be lost, or wait behind a full window.
+  if (state.log.matches({ index: message.index, term: message.term })) commitUpTo(state, message.index);
   for (const [request, { tokens, lease }] of follower.readsInFlight) {
     if (request > message.request) return;
     if (message.lease && !lease) continue; // these reads do not allow a lease

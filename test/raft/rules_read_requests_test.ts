@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import type { MessageKind, NodeId } from "../../src/raft/mod.ts";
 import { change, led, membersAt } from "./changing.ts";
 import { Cluster, testLimits } from "./harness.ts";
-import { Solo } from "./solo.ts";
+import { append, Solo } from "./solo.ts";
 
 const atOnce: readonly MessageKind[] = ["ReadIndexResponse"];
 const afterRound: readonly MessageKind[] = ["Heartbeat"];
@@ -141,5 +141,27 @@ test("R9 the follower commits the read index in the same round trip, with or wit
     expect(cluster.raft(3).view.log.commitIndex).toBe(1);
     roundTrip(cluster, 3);
     expect([cluster.readIndex(3, token), cluster.raft(3).view.log.commitIndex]).toEqual([2, 2]);
+  }
+});
+
+test("R9 the follower commits the read index even if a full window blocks the commit notification", () => {
+  const cluster = led({ voters: 3, limits: { inflightMessagesMax: 1 } });
+  cluster.propose(1, "x=1");
+  cluster.deliverOnce({ to: 3 });
+  cluster.take({ from: 3 }); // its acknowledgement is late
+  cluster.deliver();
+  const token = cluster.read(3);
+  expect([cluster.progress(1, 3).paused, cluster.raft(3).view.log.commitIndex]).toEqual([true, 1]);
+  roundTrip(cluster, 3);
+  expect([cluster.readIndex(3, token), cluster.raft(3).view.log.commitIndex]).toEqual([2, 2]);
+});
+
+test("L3 a read index commits no entry of an earlier term, and no missing entry", () => {
+  for (const index of [2, 3]) {
+    const solo = new Solo({ terms: [1, 1] });
+    solo.step(append(solo.from(2, 2), { previous: { index: 1, term: 1 } }));
+    solo.read(1);
+    solo.step({ kind: "ReadIndexResponse", ...solo.from(2, 2), request: 1, boot: 1, index, lease: false });
+    expect([solo.reads, solo.raft.view.log.commitIndex]).toEqual([[{ token: 1, index }], 0]);
   }
 });
