@@ -56,6 +56,8 @@ export async function readHistory(
   if (isSelection(selected)) {
     // The command calls `at` --until. Ignoring that name would list newer revisions.
     checkFields(options, shapes.rangeHistory, "history options", (name) => name === "until");
+    if ((options.skip ?? 0) !== 0 && (options.below ?? null) === null)
+      throw invalidCall("Cannot read the history: skip needs below, as in the previous page's next");
     const range = rangeToWatch(selected);
     return ports.overHttp(options, async (http) => {
       const query = await queryOf(http, options, ports.wallTime());

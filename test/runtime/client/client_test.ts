@@ -126,7 +126,7 @@ test("the history of a range is paginated, and has times, authors and on request
     expect(revisions).toMatchObject([{ events: [{ now: { text: "new" }, previous: { text: "old" } }] }]);
     const { versions } = await client.history("a/1", { author: "lease:expiry" });
     expect(versions).toMatchObject([{ revision: 5, item: null, author: "lease:expiry" }]);
-    for (const wrong of [{ since: "soon" }, { author: "" }, { after: -1 }, { until: "1h" }])
+    for (const wrong of [{ since: "soon" }, { author: "" }, { after: -1 }, { until: "1h" }, { skip: 1 }])
       expect((await notApplied(client.history({ prefix: "a/" }, wrong))).code).toBe("INVALID_REQUEST");
   }));
 
