@@ -178,7 +178,7 @@ class RpcSession implements WebSocketReceiver {
       if (!(error instanceof CorruptError)) throw error;
       return this.drop(1007, error.message);
     }
-    for (const request of requests) this.receive(request);
+    for (const request of requests) this.receive(new Uint8Array(request)); // a request that waits must not keep the others alive
   }
 
   private receive(frame: Uint8Array): void {
