@@ -18,6 +18,8 @@ export interface ClusterOptions {
   readonly delayMs: number;
   /** The proa executable that issues the certificates; null for a cluster without TLS and users. */
   readonly issuer: string | null;
+  /** Further environment variables of the nodes. */
+  readonly env?: NodeJS.ProcessEnv;
 }
 
 const nodes = [0, 1, 2];
@@ -28,6 +30,8 @@ export class Cluster {
   readonly pids: number[] = [];
   private readonly processes = new Processes();
   private hasUsers = false;
+  /** The nodes to which the client connects. */
+  private reachable = nodes;
   readonly stop = this.processes.stop;
 
   private constructor(
@@ -70,31 +74,48 @@ export class Cluster {
     return this.pids.map((pid) => Number(pattern.exec(readFileSync(`/proc/${pid}/${file}`, "utf8"))?.[1]));
   }
 
+  /** Kills the leader, runs a workload on the other nodes once they serve, and starts the killed node again. */
+  async runAfterFailover(workload: Workload, seconds: number): Promise<Result> {
+    const { leader, pid } = await this.findLeader();
+    await this.processes.kill(pid);
+    this.reachable = nodes.filter((node) => node !== leader);
+    await this.load(["ready"], "etcd");
+    const result = await this.load(workload, this.options.client, seconds);
+    this.reachable = nodes;
+    await this.startNodes([leader]);
+    return result;
+  }
+
   private async failOver(): Promise<Result> {
     await sleep(1000); // a node that has just started does not vote yet
-    const { leader = NaN } = await this.load(["ready"], "etcd");
-    const pid = this.pids[leader];
-    if (pid === undefined) throw new Error("The cluster has no leader");
+    const { leader, pid } = await this.findLeader();
     const result = await this.load(["failover", leader, pid], this.options.client);
     await this.startNodes([leader]);
     return result;
   }
 
+  private async findLeader(): Promise<{ readonly leader: number; readonly pid: number }> {
+    const { leader = NaN } = await this.load(["ready"], "etcd");
+    const pid = this.pids[leader];
+    if (pid === undefined) throw new Error("The cluster has no leader");
+    return { leader, pid };
+  }
+
   /** Kills those of the nodes that run, starts them, and waits until every node serves. */
-  private async startNodes(chosen: readonly number[]): Promise<Result> {
+  async startNodes(chosen: readonly number[]): Promise<Result> {
     const { processes, pids, options } = this;
     await Promise.all(pids.filter((_, node) => chosen.includes(node)).map((pid) => processes.kill(pid)));
     const startedAt = performance.now();
     for (const node of chosen) {
       const args = options.kind === "proa" ? this.proaArguments(node) : this.etcdArguments(node);
-      pids[node] = processes.start([options.program, ...args]);
+      pids[node] = processes.start([options.program, ...args], options.env);
     }
     await this.load(["ready"], "etcd");
     return { ms: performance.now() - startedAt };
   }
 
   private load(workload: Workload, client: "etcd" | "library", seconds = 0, onStart = (): void => undefined) {
-    const endpoints = nodes.map((node) => this.address(node, client === "etcd" ? "etcd" : "service"));
+    const endpoints = this.reachable.map((node) => this.address(node, client === "etcd" ? "etcd" : "service"));
     const ca = this.options.issuer === null ? null : this.path("tls/ca.crt");
     const options = { endpoints, ca, hasUsers: this.hasUsers, seconds, onStart };
     return client === "etcd" ? goLoad(workload, options, this.processes.signal) : libraryLoad(workload, options);

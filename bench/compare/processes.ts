@@ -17,10 +17,10 @@ export class Processes {
   }
 
   /** Returns the process id. */
-  start([program = "", ...args]: readonly string[]): number {
+  start([program = "", ...args]: readonly string[], env: NodeJS.ProcessEnv = {}): number {
     const path = join(this.directory, "log");
     const log = openSync(path, "a");
-    const child = spawn(program, args, { stdio: ["ignore", log, log] });
+    const child = spawn(program, args, { stdio: ["ignore", log, log], env: { ...process.env, ...env } });
     closeSync(log);
     const { pid } = child;
     if (pid === undefined) throw new Error(`Cannot run ${program}`);
