@@ -73,7 +73,7 @@ export class Pipeline {
     const attempt = { request, deadline, done, isRefreshed: false };
     const invalid = this.validator.check(request);
     if (invalid === null) this.authorizeAndRoute(attempt);
-    else if (invalid.code === "UPGRADE_NEEDED") this.raiseLevel(attempt, this.validator.levelNeeded(request));
+    else if (this.validator.needsHigherLevel(request)) this.raiseLevel(attempt, this.validator.levelNeeded(request));
     else done(failed(validationError(invalid)));
   }
 

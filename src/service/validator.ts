@@ -55,10 +55,20 @@ export class Validator {
     );
   }
 
+  /**
+   * Whether `request` is invalid only because `level` is too low. The first node of a forwarded request has accepted it, so
+   * the cluster has the level even for a command that cannot raise it, and this node is behind.
+   */
+  needsHigherLevel(request: ServiceRequest, level?: number): boolean {
+    const invalid = this.check(request, level);
+    if (invalid === null) return false;
+    return invalid.code === "UPGRADE_NEEDED" || (request.hops > 0 && this.check(request, supportedLevel) === null);
+  }
+
   /** The lowest feature level that supports everything in `request`. */
   levelNeeded(request: ServiceRequest): number {
     let level = 1;
-    while (level < supportedLevel && this.check(request, level)?.code === "UPGRADE_NEEDED") level++;
+    while (level < supportedLevel && this.needsHigherLevel(request, level)) level++;
     return level;
   }
 

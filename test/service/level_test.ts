@@ -2,8 +2,9 @@
 import { report } from "../cli/reports.ts";
 import { describe, expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
+import { written } from "../../src/lib/byte_writer.ts";
 import { ServerResponse } from "../../src/net/http/response.ts";
-import { supportedLevel, featureLevels } from "../../src/wire/mod.ts";
+import { supportedLevel, featureLevels, writeRules } from "../../src/wire/mod.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { errorOf } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
@@ -19,8 +20,35 @@ describe("the cluster feature level", () => {
       const answer = await post(follower.url, supportedLevel);
       expect([answer.status, await answer.json()]).toEqual([200, { agreed: supportedLevel }]);
       await until(() => cluster.nodes.every(({ node }) => node.status(0).level.agreed === supportedLevel));
+      await until(() => new Set(cluster.nodes.map(({ node }) => node.view(0).appliedIndex)).size === 1); // the leader adds entries
       expect(new Set(cluster.nodes.map(({ node }) => node.status(0).state_hash)).size).toBe(1);
       expect((await errorOf(await post(follower.url, supportedLevel + 1)))["code"]).toBe("INVALID_REQUEST");
+    }));
+
+  test("does not make a node that is behind reject a forwarded change of users as invalid", () =>
+    inVirtualTime({ level: 0 }, async ({ cluster, world, leader, other }) => {
+      await cluster.isolate(other.id);
+      expect((await post(leader.url, featureLevels.users)).status).toBe(200);
+      const body = written(writeRules, [{ kind: "addRole", name: "late" }]);
+      const request = {
+        kind: "write",
+        consistency: "linearizable",
+        group: 0,
+        timeoutMs: 5000,
+        count: 1,
+        body,
+      } as const;
+      const submit = (hops: number) =>
+        new Promise((resolve) =>
+          other.service.context.pipeline.submit({ ...request, hops }, (outcome) =>
+            resolve(outcome.kind === "done" ? "done" : outcome.error.code),
+          ),
+        );
+      expect(await submit(0)).toBe("INVALID_REQUEST");
+      const forwarded = submit(1);
+      await world.sleep(100);
+      cluster.heal();
+      expect(await forwarded).toBe("done");
     }));
 
   test("is raised even if a member takes more than a second to respond", () =>
