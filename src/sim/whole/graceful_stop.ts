@@ -12,6 +12,10 @@ import type { WholeCluster } from "./world/whole_cluster.ts";
 export async function checkIdleRouters(cluster: WholeCluster): Promise<void> {
   let busy = cluster.up;
   // Nodes make requests of their own, so each one only has to be idle once.
+  // A real node closes a silent connection when its ping stays unanswered. Until then it may hold output for the client.
+  for (const { process } of cluster.hosts.flatMap((host) => cluster.wholeNodeOf(host) ?? []))
+    for (const connection of process.connections)
+      if (connection.isSilent && connection.client.process !== process) connection.endOf(process).fail("ECONNRESET");
   const haveBeenIdle = (): boolean => {
     busy = busy.filter((host) => {
       const context = cluster.wholeNodeOf(host)?.service?.context;
