@@ -66,7 +66,14 @@ export async function revokeHostCertificate(stage: RevocationStage): Promise<voi
   if (serial === undefined || !isLasting || !cluster.cryptography.hasSigned(ca, certificate)) return;
   await revoke(stage, serial, { certificate });
   const isReplaced = (): boolean => pki.read("root.key") !== key && pki.read("root.crt") !== cert;
-  await cluster.eventually(isReplaced, "U21", () => `n${host.id} keeps a revoked certificate or its key`);
+  // A removal whose outcome was unknown may take effect late.
+  const hasLeft = (): boolean => !cluster.members.includes(host);
+  await cluster.eventually(
+    () => isReplaced() || hasLeft(),
+    "U21",
+    () => `n${host.id} keeps a revoked certificate or its key`,
+  );
+  if (hasLeft()) return;
   administrator.reconnect(host);
   await administrator.insist(`use the new certificate on n${host.id}`, () => administrator.contextOn(host).admin.ca());
 }
