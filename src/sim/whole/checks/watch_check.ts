@@ -122,7 +122,13 @@ export class WatchCheck {
   }
 
   onCompacted(): void {
-    const isTrue = this.from <= this.reference.store.compactedRevision;
+    const { cluster, space } = this.client;
+    const { group } = cluster.ledger.of(space);
+    // The reference applies an entry when the first node has finished it, and a compaction takes effect at its start.
+    const applying = cluster.hosts
+      .flatMap(({ node }) => (node?.hosts(group) === true ? [node.view(group)] : []))
+      .filter(({ isApplying, appliedIndex }) => isApplying && appliedIndex === this.reference.appliedIndex);
+    const isTrue = [this.reference.store, ...applying].some(({ compactedRevision }) => this.from <= compactedRevision);
     check(isTrue, "U5", () => `${this.client.name} was told that revision ${this.from} is compacted`);
     this.isCompacted = true;
   }
