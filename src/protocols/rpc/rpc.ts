@@ -4,7 +4,7 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, type ProaError } from "../../lib/errors.ts";
 import { mark } from "../../lib/simulation.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { detach, catchInternalErrors } from "../../net/http/failure_boundary.ts";
+import { detach } from "../../net/http/failure_boundary.ts";
 import type {
   MessageClaim,
   ServerRequest,
@@ -21,7 +21,7 @@ import type { ServiceContext } from "../../service/context.ts";
 import { notCaughtUpError } from "../../service/errors.ts";
 import { groupZero, spaceOf } from "../../service/group.ts";
 import type { ServiceLimits } from "../../service/limits.ts";
-import { type ServiceRequest, failed, isCausedByContent, type ServiceOutcome, deliver } from "../../service/request.ts";
+import { type ServiceRequest, failed, isCausedByContent, type ServiceOutcome } from "../../service/request.ts";
 import { watchChanges } from "../../service/watch/watch_changes.ts";
 import {
   decodeBundle,
@@ -38,7 +38,7 @@ import {
   validationError,
 } from "../../wire/mod.ts";
 import { isLargeWrite, writeInParts } from "./large_writes.ts";
-import { RingQueue } from "../../lib/ring_queue.ts";
+import { PostponedReads } from "./postponed_reads.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
@@ -458,45 +458,4 @@ function statusOf(outcome: ServiceOutcome): RpcStatus {
   if (outcome.kind === "done") return "ok";
   if (outcome.error.applied !== "no") return "unknown";
   return isCausedByContent(outcome.error) ? "invalid" : "notApplied";
-}
-
-/** Smaller responses are always buffered, up to the limit at which the connection is closed. */
-const postponedBytesMin = 4096;
-
-/**
- * Backpressure for reads that are already in flight when their client falls behind. A read has no effect, so its large
- * response is discarded instead of buffered, and the read runs again when the client has caught up.
- */
-class PostponedReads {
-  private readonly queue = new RingQueue<{ readonly request: RpcRequest; readonly bytes: number }>();
-  private readonly running = new Set<RpcRequest>();
-
-  constructor(
-    private readonly socket: ServerWebSocket,
-    /** The unsent output above which reads are postponed. */
-    private readonly backlogBytesMax: number,
-    private readonly run: (request: RpcRequest) => void,
-  ) {}
-
-  /** Call before each response. Returns true if the response must be discarded, because the request will run again. */
-  postpones(request: RpcRequest, bytes: number): boolean {
-    if (this.running.size > 0 && this.running.delete(request)) queueMicrotask(catchInternalErrors(() => this.resume()));
-    if (request.kind === "write" || bytes < postponedBytesMin || this.socket.bufferedBytes <= this.backlogBytesMax)
-      return false;
-    this.queue.push({ request, bytes });
-    this.socket.pause(this);
-    return true;
-  }
-
-  /** Runs as many postponed reads as fit into the backlog, and accepts new frames after the last one. */
-  resume(): void {
-    if (this.running.size > 0) return;
-    for (let room = this.backlogBytesMax - this.socket.bufferedBytes; room >= 0;) {
-      const next = this.queue.shift();
-      if (next === undefined) return this.socket.resume(this);
-      room -= next.bytes;
-      this.running.add(next.request);
-      deliver(this.run, next.request);
-    }
-  }
 }
