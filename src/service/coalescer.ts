@@ -57,8 +57,8 @@ const mergedBytesMin = { call: 64 * 1024, results: smallUploadBytesMax };
 const mergedShare = 1 / 2048;
 /** Fewer reads are merged, because each may return a value of the maximum size. */
 const callsMax = { write: 1024, read: 32 } as const;
-/** With fewer calls in flight, waiting would add latency and save little, above all if the nodes are apart. */
-const busyCallsMin = 16;
+/** With fewer calls in flight, waiting would add latency and save little. */
+const busyCallsMin = 8;
 /** The longest wait for an earlier batch, which may be stuck at an unreachable leader. Milliseconds. */
 const waitMsMax = 5;
 /** Room before the commands, where the log entry that adopts them writes its header. */

@@ -52,8 +52,8 @@ test("the puts of 64 clients through a follower share frames and entries, and ke
       clients.map((one, at) => world.sleep(at / 8).then(() => put(one, `app/k/${at}`, `value ${at}`))),
     );
     expect(new Set(results.map(({ revision }) => revision)).size).toBe(64);
-    expect(frames.length - before.frames).toBeLessThanOrEqual(24);
-    expect(leader.node.view(0).appliedIndex - before.index).toBeLessThanOrEqual(24);
+    expect(frames.length - before.frames).toBeLessThanOrEqual(16);
+    expect(leader.node.view(0).appliedIndex - before.index).toBeLessThanOrEqual(16);
     const { answer } = await send(leader.url, "GET /v1/history?prefix=app/k/&limit=100", { headers: basic("root") });
     const revisions = answer["revisions"] as { author: string; events: { key: string }[] }[];
     expect(revisions.map(({ events, author }) => `${events[0]?.key} ${author}`).sort()).toEqual(
