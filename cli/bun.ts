@@ -1,10 +1,10 @@
 /** The entry point on Bun, and of the compiled executable. */
 import { main } from "./main.ts";
 import { bunRuntime } from "../src/runtime/bun.ts";
-import { delayCompilation } from "../src/runtime/bun_jit.ts";
 
 /** The executable starts with raised JIT thresholds (scripts/build.ts). Longer commands get the default ones. */
-delayCompilation({ factor: 10, durationMs: 200 });
+const shortCommandMs = 200;
+setTimeout(() => Bun.unsafe.setJITPolicy(1), shortCommandMs).unref();
 
 // The tests find out from this file which commands and lazily loaded modules the executable has never run.
 const coverageFile = process.env["TEST_PROA_COVERAGE_FILE"];

@@ -1,7 +1,6 @@
 /** The `Runtime` implementation for Bun. */
 import { openBunAcls } from "./bun_acls.ts";
-import { delayCompilation } from "./bun_jit.ts";
-import { nodeEngineSettings, applyEngineSettings, shortenDnsCache, startOfNode } from "./bun_settings.ts";
+import { nodeEngineSettings, applyEngineSettings, shortenDnsCache } from "./bun_settings.ts";
 import { openBunSqlite } from "./bun_sqlite.ts";
 import { listenBun, serveBun } from "./bun_tcp.ts";
 import { openBunUdp } from "./bun_udp.ts";
@@ -31,7 +30,7 @@ export const bunRuntime: Runtime = {
   collectGarbage: () => Bun.gc(true),
   discardCode: () => deprecated.shrink(),
   prepareToServe: (memory = "normal", mayReexecute = true) => {
-    delayCompilation(startOfNode());
+    Bun.unsafe.setJITPolicy(1);
     if (mayReexecute)
       applyEngineSettings([...(self.length === 0 ? [] : process.execArgv), ...self, ...process.argv.slice(2)], memory);
   },

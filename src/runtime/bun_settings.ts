@@ -1,7 +1,6 @@
 /** The engine settings of a node. Bun reads them from the environment, and only at process start. */
 import { realpathSync } from "node:fs";
 import type * as Ffi from "bun:ffi";
-import type { CompilationDelay } from "./bun_jit.ts";
 import type { MemoryMode } from "./runtime.ts";
 
 /** Each group but the last two saves more than 10% of CPU time, latency or memory on a workload of bench/compare.ts. */
@@ -28,9 +27,6 @@ const normal: Readonly<Record<string, string>> = {
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "300",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "300",
   BUN_JSC_thresholdForOptimizeSoon: "300",
-  // A new node under load has much to compile, and further threads would take the cores from its requests.
-  BUN_JSC_minNumberOfWorklistThreads: "1",
-  BUN_JSC_maxNumberOfWorklistThreads: "1",
   // Keep compiled code. By default, it is discarded when it has not run for a minute or two.
   BUN_JSC_codeBlockAgingLeaseMultiplier: "1000000",
   BUN_JSC_optimizedCodeAgingQuietAllocationMB: "0",
@@ -67,15 +63,6 @@ const small: typeof normal = {
 
 /** A node that starts with these variables does not need to re-execute itself. */
 export const nodeEngineSettings = normal;
-
-/**
- * A node that starts under load would compile all of its code at once, while it is still slow. So until its warm-up, a node
- * with the early thresholds compiles a little later than by default.
- */
-export function startOfNode(): CompilationDelay {
-  const name = "BUN_JSC_thresholdForOptimizeAfterWarmUp";
-  return { factor: process.env[name] === normal[name] ? 6 : 1, durationMs: 10_000 };
-}
 
 const settingsFor: Readonly<Record<MemoryMode, typeof normal>> = { normal, small };
 
