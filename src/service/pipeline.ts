@@ -73,7 +73,8 @@ export class Pipeline {
     const attempt = { request, deadline, done, isRefreshed: false };
     const invalid = this.validator.check(request);
     if (invalid === null) this.authorizeAndRoute(attempt);
-    else if (this.validator.needsHigherLevel(request)) this.raiseLevel(attempt, this.validator.levelNeeded(request));
+    else if (this.validator.needsHigherLevel(request, invalid))
+      this.raiseLevel(attempt, this.validator.levelNeeded(request));
     else done(failed(validationError(invalid)));
   }
 

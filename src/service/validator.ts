@@ -56,11 +56,10 @@ export class Validator {
   }
 
   /**
-   * Whether `request` is invalid only because `level` is too low. The first node of a forwarded request has accepted it, so
-   * the cluster has the level even for a command that cannot raise it, and this node is behind.
+   * Whether {@link check} rejected `request` only because the level is too low. The first node of a forwarded request has
+   * accepted it, so the cluster has the level even for a command that cannot raise it, and this node is behind.
    */
-  needsHigherLevel(request: ServiceRequest, level?: number): boolean {
-    const invalid = this.check(request, level);
+  needsHigherLevel(request: ServiceRequest, invalid: ValidationFailure | null): boolean {
     if (invalid === null) return false;
     return invalid.code === "UPGRADE_NEEDED" || (request.hops > 0 && this.check(request, supportedLevel) === null);
   }
@@ -68,7 +67,7 @@ export class Validator {
   /** The lowest feature level that supports everything in `request`. */
   levelNeeded(request: ServiceRequest): number {
     let level = 1;
-    while (level < supportedLevel && this.needsHigherLevel(request, level)) level++;
+    while (level < supportedLevel && this.needsHigherLevel(request, this.check(request, level))) level++;
     return level;
   }
 
