@@ -137,7 +137,8 @@ export class Coalescer {
     for (const [caller, calls] of byCaller) {
       const isWhole = byCaller.size === 1;
       const body = isWhole ? writer.view(headroom.length, writer.length) : gather(writer, calls);
-      this.route({ writer, rules, calls }, this.requestOf(caller, body, calls.length, true, isWhole), deadline);
+      const request = this.requestOf(caller, body, calls.length, { isMerged: true, inFrame: isWhole });
+      this.route({ writer, rules, calls }, request, deadline);
     }
     this.expectedBytes = Math.max(batchBytesMin, Math.min(2 * batchBytesMax, Math.ceil(writer.length * 1.1)));
   };
@@ -203,8 +204,7 @@ export class Coalescer {
     caller: Caller,
     body: Uint8Array,
     count: number,
-    isMerged = false,
-    inFrame = false,
+    { isMerged = false, inFrame = false } = {},
   ): ServiceRequest {
     const { kind, consistency, label, timeoutMs, hasOwnLimits } = this.template;
     return {
