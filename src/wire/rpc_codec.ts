@@ -78,7 +78,8 @@ export interface RpcResponse extends RpcResponseHeader {
 /** A node handles a bundle in one turn, and reserves no memory for a frame of this size. One TLS record holds about as much. */
 export const bundleBytesMax = 16 * 1024;
 
-const bundleHeader = Uint8Array.of(rpcVersion, 5, 0, 0, 0, 0, 0, 0);
+const bundleKind = 5;
+const bundleHeader = Uint8Array.of(rpcVersion, bundleKind, 0, 0, 0, 0, 0, 0);
 const flagDelegationToken = 0x80;
 const flagLargeValue = 0x40;
 const utf8 = new TextEncoder();
@@ -162,7 +163,7 @@ export class BundleWriter {
 }
 
 export function isBundle(frame: Uint8Array): boolean {
-  return bundleHeader.every((byte, at) => frame[at] === byte);
+  return frame[1] === bundleKind && bundleHeader.every((byte, at) => frame[at] === byte);
 }
 
 /** Views of the requests in a bundle. Throws {@link CorruptError}. */

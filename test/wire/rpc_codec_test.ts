@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { CorruptError, proa, ProaError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
+import { smallUploadBytesMax } from "../../src/net/http/upload.ts";
 import {
   type RpcRequestHeader,
   type RpcResponseHeader,
@@ -235,6 +236,10 @@ describe("a bundle", () => {
     expect([bundle.hasRoomFor(last), bundle.hasRoomFor(new Uint8Array(last.length + 1))]).toEqual([true, false]);
     expect(decodeBundle(bundleOf(bytes("a"), last))).toHaveLength(2);
     expect(() => decodeBundle(bundleOf(bytes("ab"), last))).toThrow(CorruptError);
+  });
+
+  test("is never so large that a node would reserve memory for it as for one request", () => {
+    expect(bundleBytesMax).toBeLessThanOrEqual(smallUploadBytesMax);
   });
 
   test("either decodes or is rejected as corrupt after a mutation", () => {
