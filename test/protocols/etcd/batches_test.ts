@@ -1,10 +1,11 @@
 /** The calls of different users share frames, log entries and read indexes, and remain separate in everything else. */
 import { expect, test } from "bun:test";
+import type { AuditLog } from "../../../src/auth/audit_log.ts";
 import { AuthenticateRequest, AuthenticateResponse } from "../../../src/protocols/etcd/proto/auth_messages.ts";
 import { isBundle } from "../../../src/wire/mod.ts";
 import { inVirtualTime, type Scene } from "../../cluster/virtual_cluster.ts";
 import { basic, enableUsers, passwords, send, type UserName } from "../../service/users.ts";
-import { type EtcdClient, withEtcdCluster } from "./etcd_cluster.ts";
+import { type EtcdClient, withEtcdCluster, withEtcdNode } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
 
 async function signIn(client: EtcdClient, name: UserName): Promise<EtcdClient> {
@@ -75,6 +76,42 @@ test("each of the interleaved calls of several users gets its own verdict and it
       calls.map(({ key, at }) => (at === 3 ? denied : at === 1 ? "" : `${key}=${key}${key}`)),
     );
   }));
+
+test("a get is denied if its user loses the permission while it waits for the leader", () =>
+  withEtcdCluster(async (client, scene) => {
+    const [reader] = (await clientsOf(client, scene, ["reader"])) as [EtcdClient];
+    const { cluster, world, leader, follower } = scene;
+    const rules = follower.node.rules(0);
+    cluster.cut([{ from: follower.id, to: leader.id }]);
+    const get = range(reader, "app/secret").catch(({ message }) => message as string);
+    await world.sleep(20);
+    const headers = basic("root");
+    await send(leader.url, "PATCH /v1/users/reader", { headers, body: { revoke: ["reading"] } });
+    await send(leader.url, "PUT /v1/kv?key=app/secret", { headers, body: "written later" });
+    cluster.heal();
+    expect(await get).toBe("etcdserver: permission denied");
+    expect(follower.node.rules(0)).not.toBe(rules);
+  }));
+
+test("each put of a batch is audited with its own user and revision", () => {
+  const lines: Readonly<Record<string, unknown>>[] = [];
+  const audit = { writes: true, record: (event: string, facts: object) => void lines.push({ event, ...facts }) };
+  return withEtcdNode(
+    async (client, node) => {
+      await enableUsers(node);
+      const clients = { writer: await signIn(client, "writer"), root: await signIn(client, "root") };
+      const puts = (["writer", "root", "writer", "root"] as const).map(async (user, at) => {
+        const { revision } = await put(clients[user], `app/${at}`, "v");
+        return { user, operations: [{ op: "put", key: `app/${at}` }], revision };
+      });
+      const expected = (await Promise.all(puts)).sort((a, b) => a.revision - b.revision);
+      expect(lines.filter(({ event }) => event === "write")).toMatchObject(expected);
+      for (const one of Object.values(clients)) one.close();
+    },
+    {},
+    { audit: audit as unknown as AuditLog },
+  );
+});
 
 for (const level of [0, undefined] as const) {
   test(`a follower ${level === 0 ? "sends no bundles to a leader that may be older" : "bundles the puts of a turn"}`, () =>

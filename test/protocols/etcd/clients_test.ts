@@ -24,3 +24,17 @@ test("a token is cached, but an oversized token and a password are not", () =>
       false,
     ]);
   }));
+
+test("each call of one connection has the caller of its own token", () =>
+  withSingleNode(async (single) => {
+    await enableUsers(single);
+    const { contextOf } = new Clients(single.service.context, {
+      settings: etcdSettings({}),
+      level: { isAgreed: true },
+    });
+    const client = new PlainClient(() => "127.0.0.1");
+    const contexts = ["one", "two", null, "one"].map((token) =>
+      contextOf({ metadata: (name: string) => (name === "token" ? token : null), client }),
+    );
+    expect(contexts.map((context) => contexts.indexOf(context))).toEqual([0, 1, 2, 0]);
+  }));
