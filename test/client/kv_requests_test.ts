@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { callKeyRoute, getKey, listKeys, nextKeyOf, putKey } from "../../src/client/http/kv_requests.ts";
+import { readHistory } from "../../src/client/keys/history.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { ok, readyNode, withServers } from "./foreign_server.ts";
 import type { Received } from "./foreign_server.ts";
@@ -128,4 +129,17 @@ test("the range of a prefix ends before the first key that does not begin with i
   expect(prefixEnd(Uint8Array.of(1, 0xff))).toEqual(Uint8Array.of(2));
   expect(prefixEnd(Uint8Array.of(0xff))).toEqual(null);
   expect(prefixEnd(new Uint8Array())).toEqual(null);
+});
+
+test("a version without a value is a malformed history, not an empty value", async () => {
+  const version = { mod_revision: 3, create_revision: 2, version: 2, lease: 0 };
+  await asked(
+    () => ok({ revision: 3, compacted_revision: 0, versions: [version] }),
+    async (client) => {
+      const ports = { overHttp: (_options, read) => read(client), wallTime: Date.now };
+      await expect(readHistory(ports, "k", { times: true })).rejects.toThrow(
+        "Cannot read the history: a version has no value",
+      );
+    },
+  );
 });
