@@ -161,7 +161,6 @@ class ClientsOfSpace {
   private contextFor(user: Caller): EtcdContext {
     const { service, cluster } = this;
     const { router, node, group } = service;
-    const currentTerm = (): number => this.term ?? router.viewOf(group).term;
     return {
       user,
       service,
@@ -178,9 +177,7 @@ class ClientsOfSpace {
         this.isAnonymous && user.credentials.certificate === undefined
           ? this.open
           : this.contextFor(new Caller(user.from, user.credentials)),
-      get term() {
-        return currentTerm();
-      },
+      currentTerm: () => this.term ?? router.viewOf(group).term,
     };
   }
 }

@@ -27,8 +27,8 @@ export interface EtcdContext {
   readonly feed: () => ChangeFeed;
   readonly settings: EtcdSettings;
   readonly level: { readonly isAgreed: boolean };
-  /** This node's current term. */
-  readonly term: number;
+  /** This node's term. As an accessor it would make the copy in {@link withMemory}, and each use of that copy, slow. */
+  readonly currentTerm: () => number;
   /** The etcd cluster id: the first half of proa's cluster id. */
   readonly clusterId: Id;
   /** The context for one stream, whose client stays authenticated while it is open; see `keepAuthenticated`. */
@@ -37,13 +37,7 @@ export interface EtcdContext {
 
 /** The context for one call, or one step of a stream, whose results take memory from `memory`. */
 export function withMemory(context: EtcdContext, memory: Reservation): EtcdContext {
-  return {
-    ...context,
-    store: context.store.within(memory),
-    get term() {
-      return context.term;
-    },
-  };
+  return { ...context, store: context.store.within(memory) };
 }
 
 /** A response header. `revision` defaults to this node's revision. */

@@ -80,7 +80,8 @@ function withoutSerializable(message: Uint8Array): Uint8Array {
 export function fastRange(): FastCall {
   const header = headerWriter();
   return (message, call, context) => {
-    const { store, term } = context;
+    const { store } = context;
+    const term = context.currentTerm();
     // A key can end with the same bytes, so the whole message is tried first.
     const fields = parseSimpleFields(message, 1);
     const get = fields ?? parseSimpleFields(withoutSerializable(message), 1);
@@ -149,7 +150,7 @@ function headerWriter(): (writer: ByteWriter, context: EtcdContext, revision: nu
   let ids: Uint8Array | null = null;
   let headerParts = { start: noBytes, end: noBytes, term: -1, revisionBytes: 0 };
   return (writer, context, revision) => {
-    const { term } = context;
+    const term = context.currentTerm();
     const revisionBytes = varintBytes(revision);
     if (headerParts.term !== term || headerParts.revisionBytes !== revisionBytes) {
       ids ??= idsOf(context);

@@ -88,7 +88,7 @@ export function kvService(): readonly Rpc[] {
 
 async function handleRange(received: RangeRequest, call: RpcCall): Promise<Partial<RangeResponse>> {
   const { context, respondFrom } = call;
-  const { term } = context;
+  const term = context.currentTerm();
   // Outside of transactions, a negative revision means the current revision.
   const request = { ...received, revision: Math.max(0, received.revision) };
   const source = respondFrom === undefined ? null : await streamRange(context, request);

@@ -8,8 +8,10 @@ import type { RpcCall } from "./rpc.ts";
  */
 export function reportsLeaderChange(
   call: Pick<RpcCall, "metadata">,
-  { term, service }: EtcdContext,
+  { currentTerm, service }: EtcdContext,
   startTerm: number,
 ): boolean {
-  return term !== startTerm && call.metadata("client-api-version") !== null && service.node.hosts(service.group);
+  return (
+    currentTerm() !== startTerm && call.metadata("client-api-version") !== null && service.node.hosts(service.group)
+  );
 }
