@@ -6,7 +6,6 @@ import type { InputBudget } from "../../net/http/input_budget.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
-import type { ProaError } from "../../lib/errors.ts";
 import type { Clock } from "../../store/groups/mod.ts";
 import { type EtcdError, etcdError, statusOfFailure } from "./errors.ts";
 import { httpStatusOf } from "./http_status.ts";
@@ -149,8 +148,4 @@ export function errorResponse(status: GrpcStatus): ServerResponse {
 
 function errorBody({ code, message }: GrpcStatus): string {
   return JSON.stringify({ error: message, message, code });
-}
-
-export function forbidden(error: ProaError): ServerResponse {
-  return errorResponse({ code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}` });
 }

@@ -3,7 +3,7 @@ import { ProaError } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ConnectionLimit, HttpServer, ServerRequest, Upgrade } from "../../net/http/types.ts";
-import { grpcCodes, type GrpcMethod, serveHttp2 } from "../../net/http2/mod.ts";
+import { grpcCodes, type GrpcMethod, type GrpcStatus, serveHttp2 } from "../../net/http2/mod.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { Caller } from "../../service/access/caller.ts";
 import { OriginCheck } from "../../service/access/origin_check.ts";
@@ -18,7 +18,7 @@ import { Compactions } from "./compactions.ts";
 import { withMetrics } from "./call_metrics.ts";
 import { electionService } from "./election_service.ts";
 import { leaderPatience, withInterceptors } from "./interceptors.ts";
-import { forbidden, JsonGateway, type ReceiveBody } from "./json_gateway.ts";
+import { errorResponse, JsonGateway, type ReceiveBody } from "./json_gateway.ts";
 import { JsonWebSocket, subprotocolHeaders } from "./json_web_socket.ts";
 import { kvService } from "./kv_service.ts";
 import { leaseService } from "./lease_service.ts";
@@ -206,12 +206,10 @@ function serve(
     // The host is not checked, because gRPC clients send many address forms as the host. Browsers are recognized by
     // `Origin`.
     admit: (call) =>
-      rejectionOf(
-        admit(service, call.client, () => {
-          originCheck.checkOrigin(call.metadata("origin"), call.metadata(":authority"));
-          if (tls !== null) checkClient(call.client, "/", tls);
-        }),
-      ),
+      admit(service, call.client, () => {
+        originCheck.checkOrigin(call.metadata("origin"), call.metadata(":authority"));
+        if (tls !== null) checkClient(call.client, "/", tls);
+      }),
     shared: { input: service.bodies.budget, memory: service.memory },
     limits: { ...http2Limits, streamWindowBytes: streamWindowBytesFor(service.limits.memoryLimitBytes) },
     isPaced: (path) => pacedPaths.test(path),
@@ -227,7 +225,7 @@ function serve(
     const switched = mayUpgrade ? upgrade?.(subprotocolHeaders(request)) : null;
     if (switched) return switched;
     const { status, headers, body } =
-      rejection === null ? await handleHttp(request, { ...api, gateway }) : forbidden(rejection);
+      rejection === null ? await handleHttp(request, { ...api, gateway }) : errorResponse(rejection);
     return new ServerResponse(body, { status, headers: { ...headers, ...originCheck.headersFor(request.headers) } });
   }
   const listen = ownListen ?? tls?.listen ?? runtime.listen;
@@ -274,7 +272,7 @@ async function handleHttp(request: ServerRequest, { gate, gateway, plain }: Api)
 }
 
 /** Runs the checks of origin and certificate. Returns and audits their denial. */
-function admit(context: ServiceContext, client: ClientConnection, check: () => void): ProaError | null {
+function admit(context: ServiceContext, client: ClientConnection, check: () => void): GrpcStatus | null {
   try {
     check();
     checkRevocation(client, "/", context.access);
@@ -282,13 +280,11 @@ function admit(context: ServiceContext, client: ClientConnection, check: () => v
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     const caller = new Caller(client.address, { authorization: null, commonName: null });
-    return deny({ context, caller, label: "etcd" }, error);
+    deny({ context, caller, label: "etcd" }, error);
+    // A joining node cannot authorize yet, so its clients should try another node.
+    const code = error.code === "NO_LEADER" ? grpcCodes.unavailable : grpcCodes.permissionDenied;
+    return { code, message: `etcdserver: ${error.message}` };
   }
-}
-
-function rejectionOf(error: ProaError | null): { readonly code: number; readonly message: string } | null {
-  const code = error?.code === "NO_LEADER" ? grpcCodes.unavailable : grpcCodes.permissionDenied;
-  return error === null ? null : { code, message: `etcdserver: ${error.message}` };
 }
 
 function featureLevelOf({ node }: ServiceContext): EtcdContext["level"] {

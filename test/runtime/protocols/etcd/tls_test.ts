@@ -4,6 +4,7 @@ import { plainHttp } from "../../../../src/client/security.ts";
 import { startEtcdServer } from "../../../../src/protocols/etcd/mod.ts";
 import { GrpcClient, type GrpcError } from "../../../../cli/import/grpc_client.ts";
 import { grpcCodes } from "../../../../src/net/http2/mod.ts";
+import { ProaError } from "../../../../src/lib/errors.ts";
 import { silentLogger } from "../../../../src/lib/logger.ts";
 import { listenWithTls } from "../../../../src/net/tls/terminator.ts";
 import { exchangeable, localNode, TestAuthority } from "../../../net/tls/certificates.ts";
@@ -58,5 +59,26 @@ test("a client with a certificate from the CA is served, and other clients are d
       expect(await socket.next()).toMatchObject({ result: { created: true } });
     } finally {
       await server.stop();
+    }
+  }));
+
+test("a node that cannot authorize yet is unavailable, over gRPC and as JSON", () =>
+  withSingleNode(async ({ service }) => {
+    const node = await (await TestAuthority.make()).issue("node", localNode);
+    const tls = {
+      listen: listenWithTls({ credentials: exchangeable(node), logger: silentLogger, protocols: ["h2", "http/1.1"] }),
+      checkClient: () => new ProaError("NO_LEADER", "Node 2 is still catching up with the cluster"),
+    };
+    const { port, stop } = await startEtcdServer({
+      ...{ service: service.context, runtime: { serve, listen }, tls, logger: silentLogger },
+      ...{ hostname: "127.0.0.1", port: 0, address: "127.0.0.1:2379", allowedHosts: [] },
+    });
+    const client = await GrpcClient.connect({ host: "127.0.0.1", port, tls: { ca: node.ca } });
+    try {
+      expect(await client.call(range, question).catch(({ code }) => code)).toBe(grpcCodes.unavailable);
+      await expect(JsonSocket.open(`wss://127.0.0.1:${port}/v3/kv/range`, [], { ca: node.ca })).rejects.toThrow("503");
+    } finally {
+      client.close();
+      await stop();
     }
   }));
