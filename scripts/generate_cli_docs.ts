@@ -1,14 +1,16 @@
-/** Writes docs/reference/cli.md from the table of commands: `bun scripts/generate_cli_docs.ts`. A test compares the two. */
+/** Writes docs/reference/cli.md and settings.md from their tables: `npm run docs`. A test compares pages and tables. */
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { escaped, withCode } from "./help_markdown.ts";
+import { settingsManual, settingsPath } from "./settings_page.ts";
 import { nodeSettingFlags } from "../cli/config/setting_flags.ts";
 import { settingNames } from "../src/server/node_settings.ts";
 import { type Command, type Example, kebabCase, type OptionSpec } from "../cli/parser/command.ts";
 import { commands } from "../cli/commands/index.ts";
-import { environmentVariableOf, globalOptions } from "../cli/parser/global_options.ts";
 import { argumentRows, globalRows, optionRows, summaryOf, usageLine } from "../cli/parser/help.ts";
 import { paragraphsOf, type Row } from "../cli/parser/help_layout.ts";
+import { environmentSections, exitStatuses } from "../cli/parser/help_subjects.ts";
 import { type Topic, topicsOf } from "../cli/parser/help_topics.ts";
 
 /** Where the manual belongs. */
@@ -18,7 +20,7 @@ export const manualPath = join(dirname(dirname(fileURLToPath(import.meta.url))),
 export function cliManual(): string {
   const topics = topicsOf(commands);
   const sections = topics.flatMap(({ title, words }) => [`## ${title}`, ...words.flatMap(commandSections)]);
-  return `${[introduction, contents(topics), globals(), commonSection(), exitCodes, output, ...sections].join("\n\n")}\n`;
+  return `${[introduction, contents(topics), globals(), environment(), commonSection(), exitCodes, output, ...sections].join("\n\n")}\n`;
 }
 
 const introduction = `# The command line
@@ -41,7 +43,7 @@ function contents(topics: readonly Topic[]): string {
       return `| ${at === 0 ? link(title, title) : ""} | ${links.join(", ")} | ${summaryOf(word, commands)} |`;
     }),
   );
-  const general = ["Global options", "Common options", "Exit status", "Output", "Retries"];
+  const general = ["Global options", "Environment", "Common options", "Exit status", "Output", "Retries"];
   const table = ["| Topic | Commands | Purpose |", "|---|---|---|", ...rows].join("\n");
   return `${table}\n\nFor all commands: ${general.map((title) => link(title, title)).join(", ")}.`;
 }
@@ -51,19 +53,11 @@ function link(text: string, heading: string): string {
 }
 
 function globals(): string {
-  const twins = Object.keys(globalOptions).flatMap((name) => {
-    const variable = environmentVariableOf(name);
-    return variable === null ? [] : [`\`${variable}\``];
-  });
   return `## Global options
 
 Global options can appear before or after the command.
 
 ${list(globalRows())}
-
-These variables set the corresponding flags: ${twins.join(", ")}.
-\`PROA_QUIET\` and \`PROA_VERBOSE\` take \`1\` or \`0\`. A flag overrides a variable, and a variable overrides the default.
-proa respects \`NO_COLOR\`, never loads \`.env\` files, and ignores HTTP proxy settings.
 
 \`--timeout\` limits the whole command, unless the command's description says otherwise. A request that times out exits
 with 3 or 4; a waiting or long-running command exits with 124. \`PROA_TIMEOUT\` does not apply to \`node start\` and
@@ -84,26 +78,27 @@ not megabits. Both print a warning on stderr, which is a line \`{"warning":"…"
 the \`history_\` and \`request_\` settings and the flags of \`proa etcd\` reject them. The size \`512M\` is always rejected.`;
 }
 
+function environment(): string {
+  const sections = environmentSections().map(({ title, rows }) => `${title}:\n\n${list(rows)}`);
+  return `## Environment
+
+A flag overrides a variable, and a variable overrides the saved context or the configuration file. proa never loads \`.env\` files.
+
+${sections.join("\n\n")}`;
+}
+
 const exitCodes = `## Exit status
 
-| status | meaning | what a script does |
+| Status | Meaning | What a script should do |
 |---|---|---|
-| 0 | done, or the condition is true; also when the reader closed the pipe | continues |
-| 1 | internal error | reports a bug |
-| 2 | usage or configuration is invalid, or the request can never succeed, such as an oversized value or an unknown member | fixes the call |
-| 3 | not applied, and may succeed later: unreachable, no leader, no quorum, overloaded, too slow | retries safely |
-| 4 | outcome unknown: the request was sent, but no response arrived; for \`lock\`: the lock was lost and the program was stopped | repeats with the \`--request-id\` from the message, or checks the outcome first |
-| 5 | key or object not found | normal branch |
-| 6 | precondition failed (\`--if-absent\`, \`--if-rev\`); JSON has the current revision, or 0 if the key does not exist | normal branch |
-| 7 | a check failed (\`cluster status --check\`) | alerts |
-| 8 | authentication failed or permission denied | fixes credentials |
-| 9 | local resource: port busy, data directory locked or foreign, disk full, corrupt log | calls the operator |
-| 124 | \`--timeout\` expired in a waiting or long-running command | |
-| 130, 143 | ended by SIGINT, SIGTERM | |
+${exitStatuses.map(({ status, meaning, action }) => `| ${status} | ${withCode(meaning)} | ${withCode(action)} |`).join("\n")}
+
+\`proa lock\` and \`proa run\` [exit as their program did](jobs.md). With status 6, the JSON of the error has the key's current
+revision, or 0 if the key does not exist.
 
 With \`-q\`, these negative answers print no error. Every other failure, and every error with JSON output, is printed.
 
-| status | command | answer |
+| Status | Command | Answer |
 |---|---|---|
 | 5 | \`kv get\`, \`kv history\`, \`kv del\`, \`lease ttl\`, \`lease revoke\`, \`user show\`, \`role show\`, \`space show\`, \`node status\` | it does not exist |
 | 6 | \`kv put\`, \`kv del\`, \`kv txn --must\`, \`lease grant --id\` | the condition is false, or the id is in use |
@@ -192,9 +187,7 @@ function list(rows: readonly Row[]): string {
   return rows.map(([term, meaning]) => `- \`${term.trim()}\`: ${escaped(meaning)}`).join("\n");
 }
 
-/** Help texts are plain text, in which these characters are not markup. */
-function escaped(text: string): string {
-  return text.replaceAll(/[\\*]|<(?=\w)/g, "\\$&");
+if (import.meta.main) {
+  writeFileSync(manualPath, cliManual());
+  writeFileSync(settingsPath, settingsManual());
 }
-
-if (import.meta.main) writeFileSync(manualPath, cliManual());

@@ -1,8 +1,10 @@
-/** Builds help pages from the table of commands: the overview, a group or one command. Prints nothing. */
+/** Builds help pages from the table of commands: the overview, a subject, a group or one command. Prints nothing. */
+import { unreachable } from "../../src/lib/assert.ts";
 import { type Command, kebabCase, type OptionSpecs } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 import { optionFlags, shortForms } from "./command_line.ts";
 import { columnsMax, pageText, paragraphsOf, type Part, type Row } from "./help_layout.ts";
+import { environmentSections, exitStatusRows } from "./help_subjects.ts";
 import { topicsOf } from "./help_topics.ts";
 
 const tagline = "proa: a distributed key-value store, replicated with Raft";
@@ -29,12 +31,40 @@ export const groupSummaries: Readonly<Record<string, string>> = {
   lab: "Experiments that show how Raft works",
 };
 
-/** The help page of `path` in lines of at most `columns`; null when no command begins with it. */
+/** The pages of `proa help SUBJECT`. */
+export const subjectSummaries = {
+  commands: "The purpose of every command",
+  options: "Global options, such as --endpoints and --json",
+  "exit-status": "What each exit status tells a script",
+  environment: "Variables, such as PROA_ENDPOINTS",
+} as const;
+
+type Subject = keyof typeof subjectSummaries;
+
+/** The commands that the overview leads with. */
+const dailyRows: readonly Row[] = [
+  ["put KEY VALUE", "Write a key"],
+  ["get KEY", "Print its value"],
+  ["ls [PREFIX]", "List keys"],
+  ["del KEY", "Delete a key"],
+  ["watch KEY", "Print changes as they happen"],
+  ["kv history KEY", "Show who changed a key, and when"],
+  ["kv revert KEY --at 10m", "Undo changes"],
+  ["lock NAME -- PROGRAM", "Run a program on one host at a time"],
+  ["cluster status", "Show the nodes and their health"],
+  ["doctor", "Diagnose the cluster and suggest fixes"],
+  ["ui", "Open the dashboard in a browser"],
+  ["demo up", "Start three nodes on this machine"],
+];
+
+/** The help page of `path` in lines of at most `columns`; null if it is no subject and no command begins with it. */
 export function helpPage(
   path: readonly string[],
   table: readonly Command[],
   columns: number = columnsMax,
 ): string | null {
+  const subject = path.join(" ");
+  if (isSubject(subject)) return pageText(subjectPage(subject, table), Math.min(columns, columnsMax));
   const descendants = table.filter((command) => path.every((word, at) => command.path[at] === word));
   const exactMatch = descendants.find((command) => command.path.length === path.length);
   const others = descendants.filter((command) => command !== exactMatch);
@@ -66,7 +96,7 @@ export function firstSteps(columns: number): string {
     ["proa ui", "open the dashboard"],
   ];
   const next: readonly Row[] = [
-    ["proa help", "all commands"],
+    ["proa help", "the daily commands, and all others"],
     ["proa help node start", "run a cluster on your own hosts"],
   ];
   return pageText(
@@ -77,10 +107,9 @@ export function firstSteps(columns: number): string {
 
 /** The output of `help` in `proa shell`: one line for each topic. */
 export function shellHelp(table: readonly Command[], columns: number): string {
-  const rows = topicsOf(table).map(({ title, words }): Row => [title.toLowerCase(), words.join(", ")]);
   const parts = [
     "Type a command without the word proa: put a 1, get a, ls, status",
-    { title: "Commands", rows },
+    { title: "Commands", rows: topicRows(table) },
     "help <command> describes a command, and quit leaves the shell.",
   ];
   return pageText(parts, Math.min(columns, columnsMax));
@@ -91,20 +120,56 @@ export function summaryOf(word: string, table: readonly Command[]): string {
   return groupSummaries[word] ?? table.find(({ path }) => path.join(" ") === word)?.summary ?? "";
 }
 
+function topicRows(table: readonly Command[]): readonly Row[] {
+  return topicsOf(table).map(({ title, words }) => [title.toLowerCase(), words.join(", ")]);
+}
+
+/** Fits one and a half screens of 24 lines. */
 function rootPage(table: readonly Command[]): readonly Part[] {
-  const termColumns = Math.max(...table.map(({ path }) => path[0]?.length ?? 0));
-  const topics = topicsOf(table).map(({ title, words }) => ({
-    title,
-    rows: words.map((word): Row => [word.padEnd(termColumns), summaryOf(word, table)]),
-  }));
+  const subjects = Object.entries(subjectSummaries).map(([name, summary]): Row => [`proa help ${name}`, summary]);
   return [
     tagline,
     { title: "Usage", rows: [["proa <command> [arguments] [options]", ""]] },
-    ...topics,
-    `Short forms: proa ${shortForms.join("|")} is proa kv ${shortForms.join("|")}`,
-    { title: "Global options", rows: globalRows() },
-    "Global options can appear before or after the command. Help for a command: proa help <command>",
+    { title: "Daily commands", rows: dailyRows },
+    { title: "All commands", rows: topicRows(table) },
+    { title: "More help", rows: [["proa help COMMAND", "Its arguments, options and examples"], ...subjects] },
   ];
+}
+
+function isSubject(name: string): name is Subject {
+  return Object.hasOwn(subjectSummaries, name);
+}
+
+function subjectPage(subject: Subject, table: readonly Command[]): readonly Part[] {
+  switch (subject) {
+    case "commands": {
+      const termColumns = Math.max(...table.map(({ path }) => path[0]?.length ?? 0));
+      const topics = topicsOf(table).map(({ title, words }) => ({
+        title,
+        rows: words.map((word): Row => [word.padEnd(termColumns), summaryOf(word, table)]),
+      }));
+      return [...topics, `Short forms: proa ${shortForms.join("|")} is proa kv ${shortForms.join("|")}`];
+    }
+    case "options":
+      return [
+        { title: "Global options", rows: globalRows() },
+        "Global options can appear before or after the command. Their variables: proa help environment",
+      ];
+    case "exit-status":
+      return [
+        { title: "Exit status", rows: exitStatusRows() },
+        "proa lock and proa run exit as their program did. Scripts should test the status, or the code of an error " +
+          "in JSON, because the wording of messages can change.",
+      ];
+    case "environment":
+      return [
+        "A flag overrides a variable, and a variable overrides the saved context or the configuration file. " +
+          "proa never loads .env files.",
+        ...environmentSections(),
+      ];
+    default:
+      return unreachable(subject);
+  }
 }
 
 function groupPage(path: readonly string[], commands: readonly Command[]): readonly Part[] {
@@ -112,7 +177,7 @@ function groupPage(path: readonly string[], commands: readonly Command[]): reado
     groupSummaries[path[0] ?? ""] ?? "",
     { title: "Usage", rows: [[`proa ${path.join(" ")} <subcommand> [arguments] [options]`, ""]] },
     { title: "Subcommands", rows: subcommandRows(commands) },
-    `Help for a subcommand: proa help ${path.join(" ")} <subcommand>. Global options: proa help`,
+    `Help for a subcommand: proa help ${path.join(" ")} <subcommand>. Global options: proa help options`,
   ];
 }
 
@@ -126,7 +191,7 @@ function commandPage(command: Command, descendants: readonly Command[]): readonl
     { title: "Options", rows: optionRows(command.options) },
     { title: "Subcommands", rows: subcommandRows(descendants) },
     { title: "Examples", rows: examples, isShellCode: true },
-    "Global options: proa help",
+    "Global options: proa help options",
   ];
 }
 

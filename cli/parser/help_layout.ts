@@ -6,7 +6,7 @@ export type Row = readonly [term: string, meaning: string];
 /** A paragraph, or rows under a title. */
 export type Part = string | Section;
 
-interface Section {
+export interface Section {
   readonly title: string;
   readonly rows: readonly Row[];
   /** Whether the terms are lines for a shell. */

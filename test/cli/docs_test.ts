@@ -5,10 +5,15 @@ import { dirname, join } from "node:path";
 import { commands } from "../../cli/commands/index.ts";
 import { kebabCase } from "../../cli/parser/command.ts";
 import { cliManual, manualPath } from "../../scripts/generate_cli_docs.ts";
+import { settingsManual, settingsPath } from "../../scripts/settings_page.ts";
 import { commandProblem } from "../helpers/command_problem.ts";
 
-test("docs/reference/cli.md is up to date (regenerate with bun scripts/generate_cli_docs.ts)", () => {
+test("docs/reference/cli.md is up to date (regenerate with npm run docs)", () => {
   expect(readFileSync(manualPath, "utf8") === cliManual()).toBe(true);
+});
+
+test("docs/reference/settings.md is up to date (regenerate with npm run docs)", () => {
+  expect(readFileSync(settingsPath, "utf8") === settingsManual()).toBe(true);
 });
 
 /** The arguments of `proa` in the examples of a page: without comments, redirections and "…", and with the page's variables filled in. */

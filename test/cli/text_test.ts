@@ -4,7 +4,9 @@ import { commands } from "../../cli/commands/index.ts";
 import { promptHelp } from "../../cli/commands/demo/prompt_help.ts";
 import { errorReport } from "../../cli/output/error_report.ts";
 import { escapeBytes, unescapeText } from "../../cli/output/escape.ts";
-import { helpPage } from "../../cli/parser/help.ts";
+import { helpPage, subjectSummaries } from "../../cli/parser/help.ts";
+import { exitOfCode } from "../../src/lib/errors.ts";
+import { commandProblem } from "../helpers/command_problem.ts";
 import { parseBound, parseKey } from "../../cli/input/key_encoding.ts";
 import { displayWidth, rightAligned, table } from "../../cli/output/table.ts";
 import { readValueArgument } from "../../cli/commands/kv/put.ts";
@@ -77,11 +79,25 @@ test("an invalid escape sequence is rejected", () => {
 });
 
 describe("help", () => {
-  test("lists the available commands", () => {
-    const page = helpPage([], commands) ?? "";
-    for (const word of new Set(commands.map(({ path }) => path[0])))
-      expect(page).toMatch(new RegExp(`\\n  ${word ?? ""} +[A-Z]`));
-    for (const option of ["--endpoints", "--help"]) expect(page).toContain(`${option} `);
+  const firstWords = new Set(commands.map(({ path }) => path[0]));
+
+  test("fits one and a half screens, leads with valid daily commands, and names all others", () => {
+    const page = helpPage([], commands, 80) ?? "";
+    expect(page.trimEnd().split("\n").length).toBeLessThanOrEqual(36);
+    const [, , daily = "", all = ""] = page.split("\n\n");
+    const lines = [...daily.matchAll(/^  (.+?)  /gm)].map(([, line]) => line);
+    expect(lines.map(commandProblem)).toEqual(Array(12).fill(null));
+    expect([...firstWords].filter((word) => !all.split(/[\s,]+/).includes(word))).toEqual([]);
+  });
+
+  test("has a page for the purpose of each command, and one for the global options", () => {
+    for (const word of firstWords) expect(helpPage(["commands"], commands)).toMatch(new RegExp(`\\n  ${word} +[A-Z]`));
+    for (const option of ["--endpoints", "--help"]) expect(helpPage(["options"], commands)).toContain(`${option} `);
+  });
+
+  test("explains the exit status of every error code", () => {
+    const page = helpPage(["exit-status"], commands);
+    for (const status of new Set(Object.values(exitOfCode))) expect(page).toMatch(new RegExp(`^  ${status}\\b`, "m"));
   });
 
   test("lists the subcommands of a group", () => {
@@ -113,7 +129,8 @@ describe("help", () => {
   });
 
   test("wraps to a narrow terminal without breaking example commands", () => {
-    for (const path of [[], ["kv"], ...commands.map((command) => command.path)]) {
+    const subjects = Object.keys(subjectSummaries).map((subject) => [subject]);
+    for (const path of [[], ["kv"], ...subjects, ...commands.map((command) => command.path)]) {
       const long = (helpPage(path, commands, 40) ?? "").split("\n").filter((line) => line.length > 40);
       expect([path, long]).toEqual([path, []]);
     }

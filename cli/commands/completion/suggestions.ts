@@ -1,7 +1,7 @@
 /** Finds the completions of the last word of a command line. File names are left to the shell. */
 import { type Command, kebabCase } from "../../parser/command.ts";
 import { shortForms } from "../../parser/command_line.ts";
-import { groupSummaries } from "../../parser/help.ts";
+import { groupSummaries, subjectSummaries } from "../../parser/help.ts";
 import { optionsOf, readOption, parsePartialLine, type ValueSlot, type PartialLine } from "./partial_line.ts";
 import { settingRows } from "../../../src/lib/cluster_settings.ts";
 
@@ -78,6 +78,7 @@ function subcommandsOf(path: readonly string[], table: readonly Command[]): read
     for (const word of shortForms) next.set(word, `short for kv ${word}`);
     next.set("help", "Explain a command");
   }
+  if (path.join() === "help") for (const [name, summary] of Object.entries(subjectSummaries)) next.set(name, summary);
   return [...next].map(([text, about]) => ({ text, description: about }));
 }
 

@@ -1,7 +1,7 @@
 /** The table of commands as manual pages, in the macros of man(7): one of proa itself, and one for each command and group. */
-import { environmentVariableOf, globalOptions } from "../../parser/global_options.ts";
 import { argumentRows, globalRows, groupSummaries, optionRows, usageLine } from "../../parser/help.ts";
 import type { Row } from "../../parser/help_layout.ts";
+import { environmentSections, exitStatusRows } from "../../parser/help_subjects.ts";
 import type { Command } from "../../parser/command.ts";
 
 /** `proa-kv-put`. */
@@ -44,33 +44,15 @@ function rootSections(commands: readonly Command[]): readonly Section[] {
     const title = groupSummaries[group];
     return [...(title === undefined ? [] : [`.SS ${quoted(title)}`]), rows(subcommands.map(linkTo))];
   });
-  const variables = Object.keys(globalOptions).flatMap((name): readonly Row[] => {
-    const variable = environmentVariableOf(name);
-    return variable === null ? [] : [[variable, `the default for --${name}`]];
-  });
+  const variables = environmentSections().map(({ title, rows: items }) => `.SS ${quoted(title)}\n${rows(items)}`);
   return [
     ["SYNOPSIS", line("proa <command> [arguments] [options]")],
     ["COMMANDS", listed.join("\n")],
     ["GLOBAL OPTIONS", `Global options can appear before or after the command.\n${rows(globalRows())}`],
-    ["EXIT STATUS", rows(exitStatus)],
-    ["ENVIRONMENT", rows(variables)],
+    ["EXIT STATUS", rows(exitStatusRows())],
+    ["ENVIRONMENT", variables.join("\n")],
   ];
 }
-
-/** A summary of the table in docs/reference/cli.md. */
-const exitStatus: readonly Row[] = [
-  ["0", "done, or the condition is true"],
-  ["1", "internal error"],
-  ["2", "usage or configuration is invalid"],
-  ["3", "not applied, and may succeed later"],
-  ["4", "outcome unknown"],
-  ["5", "key or object not found"],
-  ["6", "precondition failed"],
-  ["7", "a check failed"],
-  ["8", "authentication failed or permission denied"],
-  ["9", "local resource: port busy, data directory locked, disk full"],
-  ["124", "timed out"],
-];
 
 function sectionsOf(command: Command, commands: readonly Command[]): readonly Section[] {
   const subcommands = commands.filter(
