@@ -10,7 +10,14 @@ import type { ArgumentSpecs, Command, Input, OptionSpec, OptionSpecs } from "./c
 import { globalOptions, type GlobalInput } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
 import { checkProgramWords } from "./program_words.ts";
-import { adviceFor, correctedCommand, correctionsOf, equivalentCommand, translateOptions } from "./synonyms.ts";
+import {
+  adviceFor,
+  correctedCommand,
+  correctionsOf,
+  equivalentCommand,
+  flockAdviceFor,
+  translateOptions,
+} from "./synonyms.ts";
 import { usageError } from "./usage_error.ts";
 import { warn } from "../output/output.ts";
 import { assert } from "../../src/lib/assert.ts";
@@ -234,6 +241,8 @@ function invocationOfExit(
   const typed = [...path, ...parser.args.filter((argument) => !argument.startsWith("-"))];
   const advice = kind === "command" ? adviceFor(typed) : null;
   if (advice !== null) throw syntaxError(text, advice);
+  const flockAdvice = kind === "option" && path.join() === "lock" ? flockAdviceFor(word) : null;
+  if (flockAdvice !== null) throw syntaxError(text, flockAdvice);
   const command = parser.commands.length > 0 ? equivalentCommand(argv, typed, accepts) : null;
   const equivalent = command ?? (kind === "option" ? translateOptions(argv, accepts) : null);
   if (equivalent !== null) throw syntaxError(text, equivalent);

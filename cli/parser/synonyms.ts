@@ -7,7 +7,7 @@ import { nearest } from "../../src/lib/suggestion.ts";
 /** Keyed by lower-case words. Text after … is appended to the line. */
 const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("set write", "kv put"),
-  ...mapWords("mget exists", "kv get"),
+  ...mapWords("mget", "kv get"),
   ...mapWords("delete rm unset unlink", "kv del"),
   ...mapWords("keys scan range", "kv ls"),
   ...mapWords("psubscribe monitor follow", "kv watch"),
@@ -32,7 +32,6 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("serve server agent daemon", "node start"),
   ...mapWords("save", "backup save"),
   ...mapWords("mutex flock acquire", "lock"),
-  ...mapWords("ttl", "lease ttl"),
   "member add": "cluster add",
   "member remove": "cluster remove",
   "member promote": "cluster promote",
@@ -51,7 +50,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
 /** The hint for words that have no equivalent command, or several; null for other words. */
 export function adviceFor(typed: readonly string[]): string | null {
   const [first = "", second = ""] = typed.map((word) => word.toLowerCase());
-  const wordCount = first === "cluster" || first === "node" ? 2 : 1;
+  const wordCount = ["cluster", "node", "kv", "auth"].includes(first) ? 2 : 1;
   const argument = (placeholder: string): string => quoteLine([typed[wordCount] ?? placeholder]);
   switch (wordCount === 2 ? `${first} ${second}` : first) {
     case "defrag":
@@ -69,10 +68,44 @@ export function adviceFor(typed: readonly string[]): string | null {
       return "to stop the node on this host: proa node stop; to stop a demo: proa demo down";
     case "remove":
       return `to delete a key: proa kv del ${argument("KEY")}; to remove a member: proa cluster remove ${argument("NODE")}`;
+    case "exists":
+    case "kv exists":
+      return `a get exits with 5 if the key is missing: proa kv get ${argument("KEY")} -q`;
+    case "login":
+    case "auth login":
+      return "to save a connection: proa context import FILE; to sign in for one command, add --user NAME";
+    case "ttl":
+    case "kv ttl":
+      if (/^\d+$/.test(typed[wordCount] ?? "")) return `for the lease with this id: proa lease ttl ${argument("")}`;
+      return `find the key's lease with proa kv get ${argument("KEY")} --json, then run: proa lease ttl LEASE`;
     case "expire":
+    case "kv expire":
       return `write the key with a time to live: proa kv put ${argument("KEY")} VALUE --ttl DURATION`;
     case "node join":
       return `set PROA_JOIN_TOKEN, then run: proa node start --join ${argument("HOST")}`;
+    default:
+      return null;
+  }
+}
+
+/** The hint for an option of flock that `proa lock` lacks; null for other options. */
+export function flockAdviceFor(option: string): string | null {
+  switch (option.replace(/=.*|(?<=^-w).+/s, "")) {
+    case "-w":
+    case "--wait":
+      return "to wait for at most five seconds: proa lock NAME --timeout 5s -- PROGRAM";
+    case "-c":
+    case "--command":
+      return "to run a line of the shell: proa lock NAME -- sh -c LINE";
+    case "--nb":
+    case "--nonblock":
+      return "to try the lock once: proa lock NAME --no-wait -- PROGRAM";
+    case "-x":
+    case "--exclusive":
+      return "a lock is exclusive by default, so omit this option";
+    case "-s":
+    case "--shared":
+      return "proa has no shared locks; for up to three holders at once: proa lock NAME -n 3 -- PROGRAM";
     default:
       return null;
   }

@@ -6,7 +6,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { type Hint, ProaError } from "../../../src/lib/errors.ts";
 import { keyOrRange } from "./range.ts";
-import { kvCommand } from "./hints.ts";
+import { kvCommand, prefixOfPattern } from "./hints.ts";
 import { prefixWithKeys } from "./lookup.ts";
 import { confirmEveryKey, coversEveryKey, isInteractive, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
 import type { RequestOf } from "../index.ts";
@@ -53,6 +53,12 @@ export async function del(typed: RequestOf<"kv del">, context: Context): Promise
 
 async function nothingDeletedHint(key: Uint8Array | null, request: DelRequest, context: Context): Promise<Hint> {
   const { key: text = "", keyEncoding } = request;
+  const stem = prefixOfPattern(request.prefix ?? "");
+  if (stem !== null && stem !== "")
+    return [
+      "a prefix needs no *; to see what it would delete: ",
+      kvCommand("del", { prefix: stem, keyEncoding }, ["--dry-run"]),
+    ];
   const prefix = key && (await prefixWithKeys(key, { text, keyEncoding }, context));
   return prefix === null
     ? ["to treat this as success: ", kvCommand("del", request, ["--ignore-missing"])]

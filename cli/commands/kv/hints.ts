@@ -30,6 +30,17 @@ export function kvCommand(
   return proa`kv ${subcommand} ${words.map(escapeControls)}`;
 }
 
+/** The prefix that a user who typed `app/` or `app/*` in place of one key probably meant; null for other keys. */
+export function meantPrefix({ key = "", keyEncoding = "text" }: TypedKeys): string | null {
+  if (keyEncoding !== "text" && keyEncoding !== "percent") return null;
+  return key.endsWith("/") ? key : prefixOfPattern(key);
+}
+
+/** `app/` for the pattern `app/*`, and null for other texts. proa has no patterns, so `*` is an ordinary character. */
+export function prefixOfPattern(text: string): string | null {
+  return /^[^*]*\*$/.test(text) ? text.slice(0, -1) : null;
+}
+
 /** A way to type any key. */
 export function typedKey(key: Uint8Array): TypedKeys {
   const text = utf8Text(key);

@@ -3,6 +3,7 @@ import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
+import { prefixOfPattern } from "./hints.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import { nullIfFailed } from "../../../src/lib/errors.ts";
@@ -19,18 +20,25 @@ export function lookUp<T>(read: (client: HttpClient) => Promise<T>, context: Con
 }
 
 /**
- * The prefix to type if keys exist under `key` or `key/`; otherwise null. Scripts often test for missing keys, so they
- * pay for the lookup only if the key ends with a slash.
+ * The prefix to type if keys exist under `key` or `key/`, or match it as a pattern; otherwise null. Scripts often test for
+ * missing keys, so they pay for the lookup only if the key ends with a slash or a star.
  */
 export async function prefixWithKeys(
   key: Uint8Array,
   typed: { readonly text: string; readonly keyEncoding: KeyEncoding; readonly revision?: number | undefined },
   context: Context,
 ): Promise<string | null> {
+  const { text, keyEncoding } = typed;
   const hasSlash = key.at(-1) === slash;
-  if (!hasSlash && (typed.keyEncoding !== "text" || !stdoutIsTerminal())) return null;
-  const prefix = hasSlash ? key : Uint8Array.from([...key, slash]);
+  const stem = keyEncoding === "text" ? prefixOfPattern(text) : null;
+  if (stem === "") return null; // a hint must not lead to a delete of every key
+  if (!hasSlash && stem === null && (keyEncoding !== "text" || !stdoutIsTerminal())) return null;
+  const [prefix, prefixText] = hasSlash
+    ? [key, text]
+    : stem === null
+      ? [Uint8Array.from([...key, slash]), `${text}/`]
+      : [key.subarray(0, -1), stem];
   const query = { prefix, limit: 1, keys_only: true, consistency: "stale", revision: typed.revision } as const;
   const page = await lookUp((client) => listKeys(client, query), context);
-  return page === null || page.kvs.length === 0 ? null : hasSlash ? typed.text : `${typed.text}/`;
+  return page === null || page.kvs.length === 0 ? null : prefixText;
 }

@@ -1,6 +1,7 @@
 /** Implements `proa kv ls`: lists keys and values page by page, or counts the keys. */
 import type { SuggestedCommand } from "../../../src/lib/errors.ts";
 import { clientOf } from "../../client/client.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonLine, out } from "../../output/output.ts";
@@ -8,7 +9,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { bytesOfJson, jsonBytes, percentEncode } from "../../../src/lib/key_text.ts";
 import { listKeys, nextKeyOf } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
-import { kvCommand } from "./hints.ts";
+import { kvCommand, prefixOfPattern } from "./hints.ts";
 import { rangeFromOptions } from "./range.ts";
 import { chosenRevision } from "./revision_at.ts";
 import type { RequestOf } from "../index.ts";
@@ -42,6 +43,7 @@ export async function list(typed: LsRequest, context: Context): Promise<void> {
     if (mode === "json") for (const kv of page.items) collected.push(kv);
     else out(page.items.map((kv) => (mode === "jsonl" ? jsonLine(kv) : listLine(kv, request.values))).join(""));
   }
+  if (first?.items.length === 0) notePattern(request, context);
   if (mode === "json")
     out(
       jsonLine({
@@ -67,6 +69,15 @@ async function count(request: LsRequest, context: Context): Promise<void> {
     count += page.items.length;
   }
   context.output.result({ revision, count }, () => `${count}\n`);
+  if (count === 0) notePattern(request, context);
+}
+
+/** Explains an empty listing of `app/*`. */
+function notePattern({ prefix = "", keyEncoding }: LsRequest, context: Context): void {
+  const stem = prefixOfPattern(prefix);
+  if (stem === null) return;
+  const command = kvCommand("ls", { key: stem === "" ? undefined : stem, keyEncoding });
+  noteCommand(["no keys were found; a prefix needs no *: ", command], context);
 }
 
 interface ListPage {

@@ -6,7 +6,7 @@ import { longRunningClient } from "../../client/library.ts";
 import { limitBlocking } from "../../process/descriptors.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { jsonLine, out } from "../../output/output.ts";
-import { kvCommand } from "./hints.ts";
+import { kvCommand, meantPrefix, prefixOfPattern } from "./hints.ts";
 import { keyOrRange } from "./range.ts";
 import type { EventHandler } from "./watch_exec.ts";
 import { Cursor } from "./watch_cursor.ts";
@@ -45,9 +45,11 @@ export async function watch(typed: RequestOf<"kv watch">, context: Context): Pro
     )
       throw usageError("kv watch", `--${name} needs a file, but ${file} is an open descriptor`);
   }
-  if (key?.endsWith("/") === true && (keyEncoding === "text" || keyEncoding === "percent")) {
-    const command = kvCommand("watch", { prefix: key, keyEncoding });
-    noteCommand(["this watches one key; to watch all keys under the prefix: ", command], context);
+  const prefix = key === undefined ? prefixOfPattern(request.prefix ?? "") : meantPrefix(request);
+  if (prefix !== null) {
+    const reason = key === undefined ? "a prefix needs no *" : "this watches one key";
+    const command = kvCommand("watch", { prefix, keyEncoding });
+    noteCommand([`${reason}; to watch all keys under the prefix: `, command], context);
   }
   const { timeoutMs } = context.globals;
   const cursor = request.cursor === undefined ? null : new Cursor(request.cursor);

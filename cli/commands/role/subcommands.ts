@@ -4,6 +4,8 @@ import { parseBound, parseKey } from "../../input/key_encoding.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
+import { meantPrefix, prefixOfPattern } from "../kv/hints.ts";
 import { permissionCells } from "./permission_text.ts";
 import { lockKeyPrefix } from "../../../src/client/leases/lock.ts";
 import { periodKey } from "../../../src/client/once_per.ts";
@@ -29,7 +31,8 @@ export async function grant({ access: given, ...keys }: RequestOf<"role grant">,
   checkOneTarget("grant", keys);
   if (keys.lease === undefined) {
     const ranges = [rangeOf("grant", keys), ...(keys.lock === undefined ? [] : [{ key: periodKey(keys.lock) }])];
-    return change(keys, { grant: ranges.map((range) => ({ access, ...spaceOf(context), ...range })) }, context);
+    await change(keys, { grant: ranges.map((range) => ({ access, ...spaceOf(context), ...range })) }, context);
+    return noteMeantPrefix(keys, access, context);
   }
   // The administrator has not seen these keys, so the role must not lose the access that it has to one of them.
   const grants = (await leaseKeys(keys.name, keys.lease, context)).map(({ key, granted = access }) => ({
@@ -38,6 +41,17 @@ export async function grant({ access: given, ...keys }: RequestOf<"role grant">,
     ...key,
   }));
   await change(keys, { grant: grants }, context);
+}
+
+/** A grant on `app/` or `app/*` is valid, but seldom what was meant. */
+function noteMeantPrefix(keys: PermissionOptions, access: Access, context: Context): void {
+  const { name, key, end, prefix: given, keyEncoding } = keys;
+  if (end !== undefined || keyEncoding !== "text") return;
+  const prefix = given === undefined ? meantPrefix({ key }) : prefixOfPattern(given === true ? (key ?? "") : given);
+  if (prefix === null) return;
+  const reason = given === undefined ? "this permission covers one key" : "a prefix needs no *";
+  const command = proa`role grant ${name} ${access} ${`--prefix=${prefix}`}`;
+  noteCommand([`proa: warning: ${reason}; for all keys under the prefix: `, command], context);
 }
 
 export async function revoke(keys: PermissionOptions, context: Context): Promise<void> {

@@ -51,8 +51,26 @@ export function keyDenial(user: string, first: KeyPermission, denial: Denial): D
     first.kind === "key"
       ? { key: percentEncode(first.key) }
       : { key: percentEncode(first.range.start), end: percentEncode(first.range.end ?? new Uint8Array(0)) };
-  const hint = grantHint(user, grants.map(grantArguments), denial);
+  const hint = [...readablePartHint(first, rights), ...grantHint(user, grants.map(grantArguments), denial)];
   return { permission: { user, access: first.access, space, ...keys }, hint };
+}
+
+/** A user who lists more than the permissions cover needs a narrower prefix more often than a wider permission. */
+function readablePartHint(missing: KeyPermission, rights: Rights): readonly HintPart[] {
+  if (missing.kind !== "range" || missing.access !== "read") return [];
+  const { start, end } = missing.range;
+  // Locks sort before most keys, but have their own command.
+  const afterLocks = prefixEnd(Buffer.from(lockPrefix)) ?? start;
+  const first = rights.readableFrom(start);
+  const part =
+    utf8Text(first?.start ?? start)?.startsWith(lockPrefix) === true ? rights.readableFrom(afterLocks) : first;
+  if (part === null || Buffer.compare(part.start, start) <= 0 || !isSameRange(part, prefixRange(part.start))) return [];
+  if (end !== null && end.length > 0 && Buffer.compare(part.start, end) >= 0) return [];
+  return [
+    "this user may read a part of these keys: ",
+    proa`kv ls ${keyArguments([part.start])}`,
+    "; for all of them, ",
+  ];
 }
 
 /** For a denial that concerns the keys of a lease. It names no key, because the user may not know of them. */

@@ -1,0 +1,57 @@
+/** Habits from shells, flock and Redis lead to the command that does what was meant. */
+import { expect, test } from "bun:test";
+import { splitWords } from "../../cli/input/shell_words.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { enableUsers, passwords } from "../service/users.ts";
+import { proa } from "./proa.ts";
+
+for (const [line, advice] of [
+  ["kv exists app/a", "proa kv get app/a -q"],
+  ["login", "proa context import FILE"],
+  ["ttl session/a", "proa kv get session/a --json, then run: proa lease ttl LEASE"],
+  ["ttl 12", "proa lease ttl 12"],
+  ["lock -w 5 job ls", "proa lock NAME --timeout 5s -- PROGRAM"],
+  ["lock job -c 'ls | wc'", "proa lock NAME -- sh -c LINE"],
+  ["lock --nonblock job ls", "proa lock NAME --no-wait -- PROGRAM"],
+] as const) {
+  test(`proa ${line} is rejected, and suggests ${advice}`, async () => {
+    const { status, stderr } = await proa(splitWords(line));
+    expect([status, stderr.split("\n")[1]]).toEqual([2, expect.stringContaining(advice)]);
+  });
+}
+
+test("a pattern keeps its literal meaning, and the command for its prefix is suggested", () =>
+  withSingleNode(async ({ url }) => {
+    const run = async (line: string): Promise<string> => {
+      const { status, stderr } = await proa(splitWords(line), { env: { PROA_ENDPOINTS: url } });
+      return `${status} ${/: (proa (?:kv|role) .*) --endpoints/.exec(stderr)?.[1] ?? "no suggestion"}`;
+    };
+    await run("put app/a 1");
+    await run("role add r");
+    const expected = {
+      "ls app/*": "0 proa kv ls app/",
+      "ls ap* --count": "0 proa kv ls ap",
+      "ls other/": "0 no suggestion",
+      "get app/*": "5 proa kv get --prefix app/",
+      "del app/*": "5 proa kv del --prefix app/",
+      "del --prefix app/*": "5 proa kv del --prefix app/ --dry-run",
+      "del *": "5 proa kv del '*' --ignore-missing",
+      "watch app/* --timeout 500ms": "124 proa kv watch --prefix app/",
+      "kv history app/*": "5 proa kv history --prefix app/",
+      "role grant r read app/*": "0 proa role grant r read --prefix=app/",
+      "role grant r write app/": "0 proa role grant r write --prefix=app/",
+      "role grant r read --prefix app/*": "0 proa role grant r read --prefix=app/",
+      "role grant r read --prefix app/": "0 no suggestion",
+      "get app/a": "0 no suggestion",
+    };
+    for (const [line, result] of Object.entries(expected)) expect([line, await run(line)]).toEqual([line, result]);
+  }));
+
+test("a user who lists more than the permissions cover is shown the readable prefix first", () =>
+  withSingleNode(async (node) => {
+    await enableUsers(node);
+    const env = { PROA_ENDPOINTS: node.url, PROA_USER: "reader", PROA_PASSWORD: passwords.reader };
+    const hintOf = async (...args: string[]) => (await proa(["ls", ...args], { env })).stderr.split("\n")[1];
+    expect(await hintOf()).toStartWith("hint: this user may read a part of these keys: proa kv ls app/ ");
+    for (const prefix of ["aa/", "b/"]) expect(await hintOf(prefix)).toStartWith("hint: root can grant");
+  }));
