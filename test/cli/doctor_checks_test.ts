@@ -43,20 +43,21 @@ test("a node that is loading a snapshot is mentioned, although the leader sees n
   expect(findings.map(({ message }) => message)).toEqual(["node 3 is catching up, and serves no requests yet"]);
 });
 
-function withoutQuorum(rejection?: {
-  readonly message: string;
-}): ReturnType<typeof quorumFindings>[number] | undefined {
+function withoutQuorum(rejection?: { readonly message: string }): ReturnType<typeof quorumFindings> {
   const nodes = [2, 3].map((id) => ({ id, state: "unreachable", service: `h${id}:5001` }));
   const view = { nodes, quorum: 2, voters: 3, voters_active: 1, leader: null };
   const silent = nodes.map(({ service }) => ({ endpoint: service, reason: "failed", rejection }));
   const reports = [{ key_count: 0, members: { voters: [1, 2, 3] } }];
-  return quorumFindings({ view, reports, silent, authority: reports[0], spare: -1 } as unknown as Examination)[0];
+  return quorumFindings({ view, reports, silent, authority: reports[0], spare: -1 } as unknown as Examination);
 }
 
 test("recovery is mentioned if a majority is down, but not if only its certificates are wrong", () => {
-  expect(withoutQuorum()?.message).toContain("proa node recover");
-  const finding = withoutQuorum({ message: "the certificate is for other hosts" });
-  expect(finding?.message).not.toContain("proa node recover");
+  expect(withoutQuorum().map(({ severity, command }) => [severity, command])).toEqual([
+    ["critical", "proa node start --existing"],
+    ["advice", "proa node stop && proa node recover"],
+  ]);
+  const [finding, ...others] = withoutQuorum({ message: "the certificate is for other hosts" });
+  expect(others).toEqual([]);
   expect(finding?.message).toContain("the certificate is for other hosts");
   expect(finding?.command).toBe("proa cert show h2:5001");
 });

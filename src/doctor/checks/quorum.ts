@@ -5,7 +5,7 @@ import type { NodeRow } from "../../api/cluster_view.ts";
 import { type Examination, isReplica } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { restartCommandWith, startCommand, unusedId } from "../fixes.ts";
-import { joinCommand } from "../../lib/shell_quote.ts";
+import { andThen, joinCommand } from "../../lib/shell_quote.ts";
 
 const check = "quorum";
 const common = { check, here: false } as const;
@@ -40,8 +40,8 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
     return [{ ...common, severity: "critical", nodes, message, command: probeCommand(hiddenLeader.service) }];
   }
   if (spare < 0) {
-    const message = `no quorum: ${active} of ${voters} voters are active, and ${quorum} are needed to read and write; ${reasons}${recoveryAdvice(examination, missing)}`;
-    return [{ ...common, severity: "critical", nodes, message, command }];
+    const message = `no quorum: ${active} of ${voters} voters are active, and ${quorum} are needed to read and write; ${reasons}`;
+    return [{ ...common, severity: "critical", nodes, message, command }, ...recoveryAdvice(examination, missing)];
   }
   if (view.leader === null) {
     const message =
@@ -56,11 +56,13 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
 }
 
 /** Only for nodes that may be gone: recovering while they still run would split the cluster. */
-function recoveryAdvice(examination: Examination, missing: readonly NodeRow[]): string {
+function recoveryAdvice(examination: Examination, missing: readonly NodeRow[]): readonly Finding[] {
   const mayRun = (node: NodeRow): boolean =>
     node.state !== "unreachable" || tlsErrorOf(examination, node) !== undefined;
-  if (examination.isDemo || missing.every(mayRun)) return "";
-  return "; only if the majority is lost permanently, stop a surviving node and run proa node recover on its host";
+  if (examination.isDemo || missing.every(mayRun)) return [];
+  const message =
+    "only if the majority is lost permanently, create a new cluster from a surviving node, which may lose writes; run this on its host";
+  return [{ ...common, severity: "advice", nodes: [], message, command: `proa node stop${andThen}proa node recover` }];
 }
 
 function tlsErrorOf({ silent }: Examination, { service }: NodeRow): ProaError | undefined {
