@@ -56,10 +56,12 @@ export function statusText(
   return `${head}\n${table(
     columns,
     // Scripts read the Raft role, which is `follower` for a learner too.
-    view.nodes.map((node) =>
-      cellsOf(isTerminal && learners.includes(node.id) ? { ...node, role: "learner" } : node, output),
-    ),
+    view.nodes.map((node) => cellsOf(isTerminal ? { ...node, role: roleText(node, learners) } : node, output)),
   )}${scrubs === null ? "" : `${output.paint("dim", scrubs)}\n`}${problems}`;
+}
+
+function roleText({ id, role }: NodeRow, learners: readonly number[]): NodeRow["role"] {
+  return learners.includes(id) ? "learner" : role === "preCandidate" ? "pre-candidate" : role;
 }
 
 /** Refreshes the status until the process is interrupted. */
