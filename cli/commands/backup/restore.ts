@@ -5,9 +5,9 @@ import type { NodeValues } from "../../../src/server/node_settings.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { resolveNode, sourcedSettings } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
-import { noteTrustedCa } from "../cert/restored_ca.ts";
 import { err } from "../../output/output.ts";
-import { notePausedBackups, backupAccessOf } from "./scheduled.ts";
+import { carriedOverFields, noteCarriedOver } from "./carried_over.ts";
+import { backupAccessOf } from "./scheduled.ts";
 import { withEtcdutlFlags } from "../etcd/restore_flags.ts";
 import type { RequestOf } from "../index.ts";
 import type { Store } from "../../../src/store/mod.ts";
@@ -55,22 +55,15 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
     losses,
     spaces: kept,
   } = await restoreBackup({ runtime, directory }, request);
-  if (output.mode === "table")
-    for (const { space, reason } of missing)
-      err(`the space ${space} is not in ${file} and is not restored: ${reason}\n`);
-  if (output.mode === "table") for (const loss of losses) err(`proa: warning: ${loss}\n`);
   const keys = store.keyCount;
   const index = snapshotIndex + entries.length;
   const spaces = kept.map(({ name }) => name);
   const unpinned = kept.filter(({ voters }) => voters !== null).map(({ name }) => name);
-  if (unpinned.length > 0)
-    output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
-  if (!isReplica && revisionBump === 0)
-    output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision ${defaultRevisionBump} prevents that`);
-  for (const note of notes) output.note(note);
   const summary = isReplica
     ? `${revision} commands`
     : `revision ${revision}, ${keys} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
+  if (isReplica) output.note(`start your program with this id, these servers and the cluster name ${cluster}`);
+  else noteNextStep(store, { ...values, config, isEtcdMember }, output);
   output.confirmation(
     {
       directory,
@@ -85,13 +78,20 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
       ...(missing.length > 0 && { missing }),
       ...(losses.length > 0 && { losses }),
       ...(unpinned.length > 0 && { unpinned }),
-      ...notePausedBackups(store, output),
-      ...noteTrustedCa(store, output),
+      ...carriedOverFields(store),
     },
     `restored ${summary} to ${values.data}, for node ${id} of the new cluster ${clusterId}`,
   );
-  if (isReplica) output.note(`start your program with this id, these servers and the cluster name ${cluster}`);
-  else noteNextStep(store, { ...values, config, isEtcdMember }, output);
+  if (output.mode === "table")
+    for (const { space, reason } of missing)
+      err(`the space ${space} is not in ${file} and is not restored: ${reason}\n`);
+  if (output.mode === "table") for (const loss of losses) err(`proa: warning: ${loss}\n`);
+  noteCarriedOver(store, output);
+  if (unpinned.length > 0)
+    output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
+  if (!isReplica && revisionBump === 0)
+    output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision ${defaultRevisionBump} prevents that`);
+  for (const note of notes) output.note(note);
 }
 
 function noteNextStep(
@@ -104,6 +104,10 @@ function noteNextStep(
   }: NodeValues & { readonly config: string | undefined; readonly isEtcdMember: boolean },
   output: Context["output"],
 ): void {
+  const file = isEtcdMember ? "" : configFlagOf(config);
+  output.note(`start the node with this command and its other flags: ${restartCommand(data)}${file}`);
+  if (authorityIn(records) !== null && config === undefined)
+    output.note("for other hosts to join, add --init --advertise HOST, which prints a join token");
   // A cluster that was created with --init has its CA in the backup, and enables TLS by itself.
   if (rules.enabled && cert === undefined && authorityIn(records) === null) {
     const flag = isEtcdMember ? "https URLs" : "--cert";
@@ -111,10 +115,6 @@ function noteNextStep(
       `proa: warning: the cluster has users, but a backup holds no TLS settings: without ${flag}, the node serves plain HTTP`,
     );
   }
-  const file = isEtcdMember ? "" : configFlagOf(config);
-  output.note(`start the node with this command and its other flags: ${restartCommand(data)}${file}`);
-  if (authorityIn(records) !== null && config === undefined)
-    output.note("for other hosts to join, add --init --advertise HOST, which prints a join token");
 }
 
 /** Without a server list, the node is restored alone at its advertised address, and the other hosts join it. */

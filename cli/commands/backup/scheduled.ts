@@ -1,10 +1,8 @@
 /** Scheduled backups on the command line: their status, their listing, and reading one from its address. */
 import type { Context } from "../../context.ts";
 import { fieldLines, rightAligned, table } from "../../output/table.ts";
-import type { Store } from "../../../src/store/mod.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { openTarget } from "../../../src/service/backup/open_target.ts";
-import { scheduleIn } from "../../../src/service/backup/schedule.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
 import type { BackupAccess } from "../../../src/recovery/backup_location.ts";
@@ -12,7 +10,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { listBackups } from "../../../src/service/backup/listing.ts";
 import { readText } from "../../input/text_file.ts";
 import type { RequestOf } from "../index.ts";
-import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { sizeText } from "../../../src/lib/size.ts";
 
 export async function showStatus(_request: unknown, context: Context): Promise<void> {
@@ -39,16 +37,6 @@ export async function showStatus(_request: unknown, context: Context): Promise<v
   context.output.result(status, () => fieldLines(Object.entries(rows), 8));
   if (state === "off" || state === "paused")
     noteCommand(["to start backups: ", proa`cluster set ${`backup_to=${to ?? "ADDRESS"}`}`], context);
-}
-
-/** Tells the operator of a new cluster that its inherited schedule is paused. Returns the same as JSON fields. */
-export function notePausedBackups({ records }: Store, output: Context["output"]): { readonly backups_paused?: true } {
-  const schedule = scheduleIn(records);
-  if (schedule === null) return {};
-  output.note(
-    hintText(["scheduled backups are paused; resume them with: ", proa`cluster set ${`backup_to=${schedule.to}`}`]),
-  );
-  return { backups_paused: true };
 }
 
 export async function listAt({ address }: RequestOf<"backup ls">, context: Context): Promise<void> {

@@ -4,10 +4,9 @@
  */
 import type { Context } from "../../context.ts";
 import { requireConfirmation, canAsk } from "../../input/confirmation.ts";
-import { noteTrustedCa } from "../cert/restored_ca.ts";
-import { err } from "../../output/output.ts";
+import { err, stdoutIsTerminal } from "../../output/output.ts";
 import { commitStatusFields, commitStatusText } from "../../../src/recovery/commit_status.ts";
-import { notePausedBackups } from "../backup/scheduled.ts";
+import { carriedOverFields, noteCarriedOver } from "../backup/carried_over.ts";
 import { type SpaceSurvivor, type Survivor, isIntact } from "../../../src/recovery/survivor.ts";
 import { readStartRecord } from "../../../src/server/start_record.ts";
 import { hintText, proa, ProaError, unlessFailed } from "../../../src/lib/errors.ts";
@@ -25,6 +24,7 @@ export async function recoverNode(flags: RequestOf<"node recover">, { runtime, o
   const { data, ...configured } = await nodeDirectoryOf(flags, env);
   const { servers = configured.servers } = flags;
   let contents: SpacesSummary = { spaces: [], missing: [] };
+  let reportRisk = (): void => undefined;
   const recovered = await recoverDirectory(runtime, {
     data,
     servers,
@@ -32,14 +32,14 @@ export async function recoverNode(flags: RequestOf<"node recover">, { runtime, o
     async confirm(survivor, spaces) {
       const risk = riskText(survivor, spaces);
       contents = summarizeSpaces(survivor, spaces);
-
-      if (!flags.yes) await confirm(risk, { ...flags, data }, output);
-      else if ((!isIntact(survivor, spaces) || contents.missing.length > 0) && output.mode === "table")
-        err(`${risk}\n`); // even with --quiet
-      else output.note(risk);
+      if (!flags.yes) return confirm(risk, { ...flags, data }, output);
+      const isLoss = !isIntact(survivor, spaces) || contents.missing.length > 0;
+      // A known loss is reported even with --quiet.
+      reportRisk = () => (isLoss && output.mode === "table" ? err(`${risk}\n`) : output.note(risk));
     },
   });
   printResult(recovered, { ...flags, data, servers }, contents, output);
+  reportRisk();
 }
 
 interface SpacesSummary {
@@ -96,17 +96,18 @@ function printResult(
     keys: store.keyCount,
     ...commitStatusFields(survivor),
     ...contents,
-    ...notePausedBackups(store, output),
-    ...noteTrustedCa(store, output),
+    ...carriedOverFields(store),
     next,
   };
+  const step = `start ${program}${missing}: ${next}`;
+  const facts = [
+    `recovered ${replica === null ? `revision ${revision}, ` : ""}${countText(survivor)} to ${data}, for node ${nodeId} of the new cluster ${clusterId}`,
+    `the old directory is ${kept}`,
+  ];
+  // Scripts may take the command from the last line.
+  output.confirmation(json, (stdoutIsTerminal() ? [step, ...facts] : [...facts, step]).join("\n"));
+  noteCarriedOver(store, output);
   for (const note of notes) output.note(note);
-  output.confirmation(
-    json,
-    `recovered ${replica === null ? `revision ${revision}, ` : ""}${countText(survivor)} to ${data}, for node ${nodeId} of the new cluster ${clusterId}\n` +
-      `the old directory is ${kept}\n` +
-      `start ${program}${missing}: ${next}`,
-  );
 }
 
 /** The text of the confirmation prompt, one fact per line. */

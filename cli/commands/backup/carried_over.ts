@@ -1,0 +1,44 @@
+/** Reports what a restored or recovered cluster takes over from the old one: its CA, and its backup schedule. */
+import type { Context } from "../../context.ts";
+import { err } from "../../output/output.ts";
+import { fingerprintOf } from "../../../src/auth/join_token.ts";
+import { hintText, proa } from "../../../src/lib/errors.ts";
+import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
+import { scheduleIn } from "../../../src/service/backup/schedule.ts";
+import { authorityIn } from "../../../src/service/join/join_records.ts";
+import type { Store } from "../../../src/store/mod.ts";
+
+interface TrustedCa {
+  readonly name: string;
+  readonly fingerprint: string;
+}
+
+export function carriedOverFields(store: Store): { readonly backups_paused?: true; readonly trusted_ca?: TrustedCa } {
+  const ca = trustedCa(store);
+  return {
+    ...(scheduleIn(store.records) !== null && { backups_paused: true }),
+    ...(ca !== null && { trusted_ca: ca }),
+  };
+}
+
+/** Warns of the CA even with `--quiet`, because saved data cannot show whether its CA has ended since. */
+export function noteCarriedOver(store: Store, output: Context["output"]): void {
+  const schedule = scheduleIn(store.records);
+  if (schedule !== null)
+    output.note(
+      hintText(["scheduled backups are paused; resume them with: ", proa`cluster set ${`backup_to=${schedule.to}`}`]),
+    );
+  const ca = trustedCa(store);
+  if (ca !== null && output.mode === "table")
+    err(
+      `proa: warning: the new cluster trusts only the CA ${ca.name} (${ca.fingerprint.slice(0, 16)}…), the newest in this data. ` +
+        "If a later rotation has ended that CA, its certificates work again: start with --existing --init --new-ca, or run proa cert rotate\n",
+    );
+}
+
+function trustedCa({ records }: Store): TrustedCa | null {
+  const authority = authorityIn(records);
+  if (authority === null) return null;
+  const { name } = certificateDetails(parseCertificate(authority.cert, "the CA"));
+  return { name, fingerprint: fingerprintOf(authority.cert) };
+}
