@@ -79,7 +79,7 @@ test.skipIf(!hasEtcd)(
       await until("the import follows", () => notes.includes("following"));
       await copies("a");
       await migration.stopEtcd("SIGTERM");
-      await migration.startEtcd("2>untrusted.log", "other/tls");
+      await migration.startEtcd("--log-level debug 2>untrusted.log", "other/tls");
       const hasTried = async (): Promise<boolean> => (await host.run("grep rejected untrusted.log")).status === 0;
       await until("the import has reconnected", async () => follower.exitCode !== null || (await hasTried()));
       await migration.stopEtcd("SIGKILL");

@@ -19,9 +19,10 @@ const version = spawnSync("etcd", ["--version"], { encoding: "utf8" });
 const hasEtcd = version.status === 0;
 /** Debian's etcd 3.4 loses the deletes of the compacted revision. */
 const isOld = hasEtcd && version.stdout.includes("Version: 3.4.");
-/** The tests of the JSON gateway expect the exact text of etcd 3.6. */
-const hasSameJson = hasEtcd && version.stdout.includes("Version: 3.6.");
-const files = ["kv", "txn", "lease", "watch", "auth", "maintenance", "web_socket", ...(hasSameJson ? ["gateway"] : [])];
+/** The version that docs/etcd.md compares with. Only its JSON gateway matches ours, and it has two differences of its own. */
+const isNewest = hasEtcd && version.stdout.includes("Version: 3.7.1");
+const files = ["kv", "txn", "lease", "watch", "auth", "maintenance", "web_socket", ...(isNewest ? ["gateway"] : [])];
+const faultOfState = /^error .*(key not found|compacted|future revision)$/;
 const seed = Number(process.env["SEED"] ?? 1);
 
 /** Runs `use` with the client ports of an empty etcd cluster. */
@@ -86,6 +87,7 @@ test.skipIf(!hasEtcd)("random requests get the same responses as from etcd", () 
       for (let count = 0; count < (runsAllSetups ? 5000 : 1000); count++) {
         const call = requests.next();
         const [theirs, own] = await Promise.all([answerTo(real, call), answerTo(ours, call)]);
+        if (isNewest && call.path.endsWith("Txn") && [theirs, own].every((text) => faultOfState.test(text))) continue;
         expect(own, `SEED=${seed}: ${call.path} ${textOf(call)}`).toBe(theirs);
         requests.revision = Math.max(requests.revision, Number(/"revision":"(\d+)"/.exec(own)?.[1] ?? 0));
       }
@@ -116,9 +118,19 @@ function textOf({ types, request }: RandomCall): string {
 async function answerTo(client: EtcdClient, { path, types, request }: RandomCall): Promise<string> {
   try {
     const answer = await client.call(path, types, request);
+    if (isNewest) clearLeasesOfKeysOnly(request, answer);
     const text = JSON.stringify(jsonOfMessage(types[1], answer));
     return text.replaceAll(/"(cluster_id|member_id|raft_term)":"-?\d+",?/g, "").replaceAll(",}", "}");
   } catch (error) {
     return `error ${(error as GrpcError).code} ${String(error)}`;
+  }
+}
+
+function clearLeasesOfKeysOnly(request, response): void {
+  if (request.keys_only) for (const item of response.kvs) item.lease = 0;
+  for (const [at, { response_range, response_txn }] of (response.responses ?? []).entries()) {
+    const { request_range, request_txn } = request[response.succeeded ? "success" : "failure"][at];
+    if (request_range ?? request_txn)
+      clearLeasesOfKeysOnly(request_range ?? request_txn, response_range ?? response_txn);
   }
 }

@@ -117,7 +117,7 @@ function bytesOf<Q extends Fields>(type: MessageType<Q>, request: Request<Q>): U
 }
 
 /** A port of a real etcd on this machine: the tests that need no cluster of ours are run against it, to see that they say what etcd does. */
-const realPort = Number(process.env["REAL_ETCD_PORT"] ?? 0);
+export const realPort = Number(process.env["REAL_ETCD_PORT"] ?? 0);
 
 /** Runs `use` with a client of one node. */
 export async function onEtcd(use: (client: EtcdClient) => Promise<void>): Promise<void> {

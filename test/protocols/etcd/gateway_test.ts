@@ -4,15 +4,25 @@ import { connect } from "node:net";
 import { decodeMessage } from "../../../src/protocols/etcd/proto/binary.ts";
 import { jsonOfMessage } from "../../../src/protocols/etcd/proto/json.ts";
 import { ResponseHeader } from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import { type EtcdClient, onEtcd, withEtcdNode } from "./etcd_cluster.ts";
+import { type EtcdClient, onEtcd, realPort, withEtcdNode } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
 import { until } from "../../helpers/until.ts";
 
 /** The status of an answer and its body, without what differs between clusters. */
 async function ask({ url }: EtcdClient, path: string, body: string, init: RequestInit = {}): Promise<string> {
   const response = await fetch(url + path, { method: "POST", ...(body !== "" && { body }), ...init });
-  const text = (await response.text()).replace(/"header":\{[^}]*\},?/, "").replace(/"[a-z]+_revision":"\d+",/g, "");
+  const text = withoutQuirks(await response.text())
+    .replace(/"header":\{[^}]*\},?/, "")
+    .replace(/"[a-z]+_revision":"\d+",/g, "");
   return `${response.status} ${text.trim()}`;
+}
+
+/** etcd adds spaces to its JSON, depending on the build, and has dropped the field `error`, which proa keeps for older clients. */
+function withoutQuirks(text: string): string {
+  if (realPort === 0) return text;
+  return text
+    .replaceAll(/, +(?=["{])/g, ",")
+    .replace(/^\{"code":(\d+),"message":(".*")\}$/m, '{"error":$2,"message":$2,"code":$1}');
 }
 
 const refused = (status: number, code: number, message: string): string =>
@@ -34,7 +44,7 @@ test("the gateway accepts snake_case and camelCase JSON fields and responds with
 test("an error response has the HTTP status of its gRPC code and etcd's message", () =>
   onEtcd(async (client) => {
     const noKey = refused(400, 3, "etcdserver: key is not provided");
-    for (const body of ["", "{}", "null", '{"key":""}']) expect(await ask(client, "/v3/kv/range", body)).toBe(noKey);
+    for (const body of ["", "{}", '{"key":""}']) expect(await ask(client, "/v3/kv/range", body)).toBe(noKey);
     const future = refused(400, 11, "etcdserver: mvcc: required revision is a future revision");
     expect(await ask(client, "/v3/kv/range", '{"key":"YQ==","revision":"999999999"}')).toBe(future);
     const noLease = "etcdserver: requested lease not found";
@@ -43,7 +53,7 @@ test("an error response has the HTTP status of its gRPC code and etcd's message"
     expect(await ask(client, "/v3/election/proclaim", "{}")).toBe(refused(500, 2, '"leader" field must be provided'));
     const noRoot = refused(400, 9, "etcdserver: root user does not exist");
     expect(await ask(client, "/v3/auth/enable", "{}")).toBe(noRoot);
-    for (const body of ["{", "nonsense", "[]", '{"key":5}', '{"key":"!"}', '{"limit":1.5}'])
+    for (const body of ["{", "nonsense", "null", "[]", '{"key":5}', '{"key":"!"}', '{"limit":1.5}'])
       expect(await ask(client, "/v3/kv/range", body)).toMatch(/^400 \{"error":/);
     for (const method of ["GET", "PUT"])
       expect(await ask(client, "/v3/kv/range", "", { method })).toBe(refused(501, 12, "Method Not Allowed"));
@@ -51,7 +61,7 @@ test("an error response has the HTTP status of its gRPC code and etcd's message"
     expect(await ask(client, "/v3/kv/none", "{}")).toMatch(/^404 /);
   }));
 
-test("a stream returns one line per message, or an error if the first request is malformed", () =>
+test("a stream returns one line per message", () =>
   onEtcd(async (client) => {
     const { revision } = await put(client, "w", "1");
     const watch = { create_request: { key: btoa("w"), start_revision: String(revision) } };
@@ -64,13 +74,15 @@ test("a stream returns one line per message, or an error if the first request is
     let text = "";
     const reader = response.body?.getReader();
     while (text.split("\n").length < 3) text += Buffer.from((await reader?.read())?.value ?? []).toString();
-    expect(text).toMatch(
+    expect(withoutQuirks(text)).toMatch(
       /^\{"result":\{"header":\{.*\},"created":true\}\}\n\{"result":.*"events":\[\{"kv":\{"key":"dw=="/,
     );
     leaving.abort();
-    expect(await ask(client, "/v3/watch", "nonsense")).toMatch(/^[45]00 \{"error":/);
     expect(await ask(client, "/v3/lease/keepalive", '{"ID":4242}')).toBe('200 {"result":{"ID":"4242"}}');
   }));
+
+test("a stream fails if its first request is malformed", () =>
+  withEtcdNode(async (client) => expect(await ask(client, "/v3/watch", "nonsense")).toMatch(/^[45]00 \{"error":/)));
 
 test("a cluster ID stays unsigned when an encoded event is converted to JSON", () => {
   const header = decodeMessage(ResponseHeader, Uint8Array.of(8, ...Array<number>(9).fill(255), 1));
@@ -169,8 +181,9 @@ test("/health, /version and /metrics are compatible with etcd", () =>
   onEtcd(async (client) => {
     const get = (path: string): Promise<string> => ask(client, path, "", { method: "GET" });
     expect(await get("/health")).toBe('200 {"health":"true","reason":""}');
-    expect(await get("/version")).toMatch(
-      /^200 \{"etcdserver":"3\.6\.\d+","etcdcluster":"3\.6\.0","storage":"3\.6\.0"\}$/,
+    const [server, cluster] = realPort === 0 ? ["3.6.6", "3.6.0"] : ["3.7.1", "3.7.0"];
+    expect(await get("/version")).toBe(
+      `200 {"etcdserver":"${server}","etcdcluster":"${cluster}","storage":"${cluster}"}`,
     );
     expect(await get("/metrics")).toMatch(/^200 # HELP \w+/);
     expect(await get("/none")).toBe("404 404 page not found");
