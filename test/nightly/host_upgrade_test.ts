@@ -1,4 +1,7 @@
-/** A cluster that a release created with `--init` is upgraded one host at a time, under writes and a held lock. */
+/**
+ * A cluster that a release created with `--init` is upgraded one host at a time, under writes and a held lock. A cluster of
+ * the newest release is also rolled back in between.
+ */
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -16,16 +19,18 @@ import { until } from "../helpers/until.ts";
 
 /** Large enough to move into a segment when the feature level rises. */
 const value = "v".repeat(2000);
+/** Each build writes snapshots for the next to read. */
+const snapshots = "--snapshot-entries 20";
 
 for (const release of [latestRelease, release030, release020] as const) {
   test.skipIf(obstacleToReleasedBuilds() !== null)(
-    `a cluster that ${release} created with --init keeps every write and a held lock during a rolling upgrade`,
+    `a cluster that ${release} created with --init keeps every write and a held lock during a rolling upgrade${release === latestRelease ? " and a rollback" : ""}`,
     withHosts(async (a, b, c) => {
       const [old, hosts] = [releasedBinary(release), [a, b, c]];
-      await a.start(`${old} node start --init --advertise ${a.at}`);
+      await a.start(`${old} node start --init --advertise ${a.at} ${snapshots}`);
       const token = /proa1-\S+/.exec(await a.ok(`${old} token create`))?.[0];
       for (const host of [b, c])
-        await host.start(`${old} node start --join ${a.service} --token ${token} --advertise ${host.at}`);
+        await host.start(`${old} node start --join ${a.service} --token ${token} --advertise ${host.at} ${snapshots}`);
       const status = async () => JSON.parse(await a.ok("proa node status --json"));
       await until("three hosts vote", async () => (await status()).members.voters.length === 3);
       Object.assign(a.options.env, { PROA_ENDPOINTS: hosts.map(({ service }) => service).join() });
@@ -49,13 +54,24 @@ for (const release of [latestRelease, release030, release020] as const) {
         const seen = ["written0", "written1"].map((name) => ({ name, count: lines(name).length }));
         await until("both writers succeed", () => seen.every(({ name, count }) => lines(name).length > count + 3));
       };
-      try {
-        await writesContinue();
+      const restartAllWith = async (program: string): Promise<void> => {
+        const { version } = JSON.parse(await a.ok(`${program} version --json`));
         for (const host of hosts) {
           await host.ok("proa node stop");
-          await host.start("proa node start --existing");
+          await host.start(`${program} node start --existing`);
           await a.ok(`proa wait ready -e ${host.service}`);
+          expect(JSON.parse(await a.ok(`proa node status --json -e ${host.service}`))).toMatchObject({ version });
           await writesContinue();
+        }
+      };
+      try {
+        await writesContinue();
+        await restartAllWith("proa");
+        if (release === latestRelease) {
+          // These leave files and records of this build, which the release must tolerate.
+          await a.ok("proa doctor --scrub --timeout 1m; proa context export --for ada >ada.json");
+          await restartAllWith(old);
+          await restartAllWith("proa");
         }
         await a.ok("proa cluster upgrade --yes");
         await until("the level is raised", async () => (await status()).level.agreed === supportedLevel);
