@@ -1,12 +1,12 @@
 /**
  * Two clusters that version 0.3.0 stored open completely: a static one with users and spaces, and one with its own CA,
- * after a rotation and a move. All keys and passwords in the samples are throw-away.
+ * after a rotation and a move. So does a cluster at level 8. All keys and passwords in the samples are throw-away.
  */
 import { describe, expect, test } from "bun:test";
 import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { Host } from "../e2e/host.ts";
 import { faketimeVariables } from "../helpers/faketime.ts";
 import { release030 } from "../helpers/released_build.ts";
@@ -22,6 +22,7 @@ const openedAt = Date.parse("2029-01-01T00:00:00Z");
 
 /** The hosts share a network namespace, in which the stored ports are free, and a clock that starts at {@link openedAt}. */
 function withArchive(name: string, use: (operator: Host, nodes: readonly Host[]) => Promise<void>): Promise<void> {
+  const archive = join(samples, name);
   return inTempDirectory(async (directory) => {
     const network = spawn("unshare", ["--net", "sh", "-c", "ip link set lo up; echo; exec cat"]);
     await once(network.stdout, "data");
@@ -30,7 +31,7 @@ function withArchive(name: string, use: (operator: Host, nodes: readonly Host[])
     try {
       const seconds = Math.round((openedAt - Date.now()) / 1000);
       const env = { ...faketimeVariables(), FAKETIME: `${seconds < 0 ? "" : "+"}${seconds}` };
-      await operator.ok(`cp '${samples}'/* . && chmod 600 * && tar -xzf ${name} -C ..`);
+      await operator.ok(`cp '${dirname(archive)}'/* . && chmod 600 * && tar -xzf ${basename(archive)} -C ..`);
       for (const { options } of [operator, ...nodes]) Object.assign(options.env, env);
       await use(operator, nodes);
     } finally {
@@ -102,3 +103,28 @@ describe.skipIf(obstacle !== null)(`data written by version 0.3.0${leftOut(obsta
       await expectContents();
     }));
 });
+
+test.skipIf(obstacle !== null)(
+  `a cluster of version 0.5.0 keeps its authors, its spare and its revoked certificate${leftOut(obstacle)}`,
+  () =>
+    withArchive("../level_8/secure.tar.gz", async (operator, nodes) => {
+      await Promise.all(nodes.map((node, at) => node.start(`proa node start --existing --data ../s${at + 1}`)));
+      const json = async (line: string) => JSON.parse(await operator.ok(`proa ${line} --json`));
+      await operator.ok("proa context import ../revoked.json --name revoked && proa context import ../ada.json");
+      await operator.fails("proa get app/small --context revoked", 8, "revoked");
+      expect(await operator.ok("proa get app/large")).toBe("x".repeat(2000));
+      // The first version of this key is in a checkpoint, and the second in the log.
+      expect(await json("kv history app/small")).toMatchObject({
+        versions: [
+          { value: "2", author: "ada" },
+          { value: "1", author: "root" },
+        ],
+      });
+      expect(await json("cluster set")).toMatchObject({ replace_voter_after: "30d" });
+      expect(await json("node status")).toMatchObject({
+        level: { agreed: 8 },
+        members: { voters: [1, 2], learners: [3] },
+      });
+      await operator.ok("proa put app/small 3 && proa put a 1 --space team");
+    }),
+);
