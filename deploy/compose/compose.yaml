@@ -7,7 +7,7 @@
 name: proa
 
 x-node: &node
-  image: ${PROA_IMAGE:-proa:0.4.0}
+  image: ${PROA_IMAGE:-proa:0.5.0}
   command: [node, start, --init, "--join=proa-1,proa-2,proa-3", --data=/data]
   restart: unless-stopped
   stop_grace_period: 30s

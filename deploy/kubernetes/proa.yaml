@@ -76,7 +76,7 @@ spec:
                   matchLabels: { app.kubernetes.io/name: proa }
       containers:
         - name: proa
-          image: proa:0.4.0
+          image: proa:0.5.0
           args:
             - node
             - start
