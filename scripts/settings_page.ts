@@ -36,8 +36,10 @@ proa cluster set                 # shows the current values
 proa cluster set history_age=7d  # changes one on all nodes, without a restart
 \`\`\`
 
-Each [space](../operating/spaces.md) has its own value of the settings whose scope is a space; select it with \`--space\`. A setting
-with a level can be changed once the cluster has that [feature level](../operating/upgrading.md#feature-levels).
+Each [space](../operating/spaces.md) has its own value of the settings whose scope is a space; select it with \`--space\`.
+
+Changing a setting that has a level raises an upgraded cluster to that [feature level](../operating/upgrading.md#feature-levels), so it
+fails until all members run a version that knows the setting.
 
 | Setting | Default | Range | Scope | Level | Meaning |
 |---|---|---|---|---|---|
@@ -49,7 +51,8 @@ The guides explain how to choose the [retention](../guides/keys.md#retention), t
 ## Node settings
 
 Each setting has a flag of \`proa node start\`, an environment variable, and a key in a TOML file. A flag overrides the variable,
-which overrides the file. Relative paths in a file are relative to its directory.
+which overrides the file. Relative paths in a file are relative to its directory. The file, the cluster key and the join token may
+also come from pipes, as in \`--config <(render-config)\`.
 
 \`\`\`sh
 proa config example > node.toml  # a file with every setting
@@ -57,16 +60,31 @@ proa config check node.toml      # finds mistakes without starting a node
 proa config print --existing     # the settings that a restart would use, and the source of each
 \`\`\`
 
+Without \`--existing\`, \`config print\` omits the stored identity, so that its output can become the file of another node.
+
 A node remembers the settings of its last start, so that a [restart](../start/running.md#restarts) needs no flags. The column
 "Repeated" says when a start that omits a setting uses the remembered value. Security settings are always repeated, so that a
 forgotten flag cannot turn TLS off. The settings that are not repeated either apply once or are part of the node's data.
+
+| Case | A restart with \`--existing\` |
+|---|---|
+| The last start had \`--config\` | Reads that file again. If it is missing, the node logs a warning and starts without it. |
+| The last start had \`--insecure\`, or a key from a pipe | Needs them again. |
+| The restart has a new \`--advertise\`, \`--servers\` or \`--join\` | Resets the bind addresses and the transport. |
 ${settingNames.map(nodeRow).join("\n")}
 `;
 }
 
 function clusterRow(name: string, row: ClusterSetting): string {
   const [least, most] = [row.min, row.max].map((bound) => (bound === Infinity ? null : settingText(bound, row)));
-  const range = typeof row.default === "string" ? "" : most === null ? `from ${least}` : `${least} to ${most}`;
+  const range =
+    typeof row.default === "string"
+      ? ""
+      : most === null
+        ? `from ${least}`
+        : least === "none"
+          ? `up to ${most}`
+          : `${least} to ${most}`;
   const scope = row.id === undefined ? "cluster" : "space";
   const value = settingText(row.default, row);
   return `| \`${name}\` | \`${value}\` | ${range} | ${scope} | ${row.level ?? ""} | ${sentence(row.description)} |`;

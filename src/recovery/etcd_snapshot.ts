@@ -1,4 +1,4 @@
-/** Converts a snapshot of etcd 3.4 to 3.6 into a store, with its history, leases, users and roles. */
+/** Converts a snapshot of etcd 3.4 to 3.7 into a store, with its history, leases, users and roles. */
 import { createHash } from "node:crypto";
 import { BoltFile } from "./bolt_file.ts";
 import { type ImportedLease, type ImportedVersion, Store } from "../store/mod.ts";

@@ -1,6 +1,6 @@
 /**
  * The situations in which proa is compared with flock(1). Each is a bash script in an empty folder, in which `$W` runs
- * a program under the lock. docs/reference/jobs.md lists every situation with the same title.
+ * a program under the lock. docs/reference/jobs.md lists every difference with the same title.
  *
  * A program signals with `echo >ready`, and waits with `read <go`; both are named pipes. The script reads `ready` on
  * descriptor 7. `./idle` signals and then sleeps; a shell could lose a SIGINT between the two. `state` prints whether

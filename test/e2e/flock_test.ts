@@ -80,10 +80,8 @@ for (const [at, { title, script, flock, proa = flock }] of situations.entries())
   );
 }
 
-test("the manual lists every situation, and describes each difference", () => {
+test("the manual describes each difference", () => {
   const page = readFileSync(join(import.meta.dirname, "../../docs/reference/jobs.md"), "utf8");
-  const [, equal = "", different = ""] = page.split(/^### (?:Same as flock|Different from flock)$/m);
-  const isListed = ({ title, proa }: (typeof situations)[number]): boolean =>
-    proa === undefined ? equal.includes(`- ${title}\n`) : different.includes(`| ${title} |`);
-  expect(situations.filter((each) => !isListed(each)).map(({ title }) => title)).toEqual([]);
+  const differences = situations.filter(({ proa }) => proa !== undefined).map(({ title }) => title);
+  expect(differences.filter((title) => !page.includes(`| ${title} |`))).toEqual([]);
 });

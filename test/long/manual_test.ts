@@ -16,7 +16,7 @@ import { until } from "../helpers/until.ts";
 /**
  * `setup` creates the state that a page assumes. With `isScript`, the commands share one shell and have no terminal.
  * `varying` matches output that depends on the earlier examples of the page.
- * runbook_test.ts and raft_examples_test.ts run the two tutorials.
+ * "The manual" in docs/internals/testing.md lists the tests of the other pages.
  */
 const pages = [
   { page: "etcd.md" },
@@ -32,7 +32,7 @@ const pages = [
       for n in 1 2 3 4; do proa put app/port 8080; done && proa put app/db/host db1`,
   },
   { page: "operating/monitoring.md" },
-
+  { page: "operating/failures.md", nodes: 3, varying: /(?<=killed node ).*/g },
   { page: "operating/spaces.md", nodes: 3 },
   {
     page: "operating/backups.md",
@@ -51,8 +51,9 @@ for (const { page, setup = "true", nodes = 1, isScript = false, varying } of pag
       const etcdPort = await freePort();
       const started = await demo.proa(`demo up --nodes ${nodes}${nodes === 1 ? ` --etcd-port ${etcdPort}` : ""}`);
       expect(started.status).toBe(0);
+      const { nodes: members } = await demo.status();
       const text = readFileSync(join(import.meta.dirname, "../../docs", page), "utf8")
-        .replaceAll("127.0.0.1:5001", (await demo.status()).nodes[0].service)
+        .replaceAll(/127\.0\.0\.1:500(\d)/g, (address, id) => members[id - 1]?.service ?? address)
         .replaceAll("127.0.0.1:2379", `127.0.0.1:${etcdPort}`)
         .replaceAll(/\d+ bytes/g, "… bytes")
         .replaceAll("curl -N", "curl -sN --max-time 3");
@@ -75,6 +76,32 @@ for (const { page, setup = "true", nodes = 1, isScript = false, varying } of pag
     }),
   );
 }
+
+const noJq = missing(["jq"]);
+
+test.skipIf(noJq !== null)(`the commands for users of Consul, Redis and flock succeed in order${leftOut(noJq)}`, () =>
+  withDemo(async (demo) => {
+    expect((await demo.proa("demo up --nodes 1")).status).toBe(0);
+    writeFileSync(join(demo.home, "job"), "#!/bin/sh\necho the job ran\n", { mode: 0o755 });
+    const page = readFileSync(join(import.meta.dirname, "../../docs/guides/coming_from.md"), "utf8");
+    const lines = [...page.matchAll(/^\| .*? \| `((?:printf|proa) [^`]*)`/gm)].map(([, line]) =>
+      line.replace("\\|", "|"),
+    );
+    expect(lines).toHaveLength(40);
+    const printed = new Map<string, string>();
+    for (const line of lines) {
+      const ending = line.startsWith("proa watch") ? `${line.includes("--write") ? "" : " --initial"} --count 1` : "";
+      const options = { cwd: demo.home, env: { ...demo.environment, PATH } };
+      const { status, stdout, stderr } = await run("sh", ["-c", line + ending], options);
+      expect([line, status, stderr]).toEqual([line, 0, expect.any(String)]);
+      if (line.includes("./job")) expect([line, stdout]).toEqual([line, expect.stringContaining("the job ran")]);
+      printed.set(line, stdout);
+    }
+    expect(printed.get("proa ls app/ --values")).toBe("app/port\t80\n");
+    expect(printed.get("proa ls user/2/ --values")).toBe("user/2/name\tgrace\n");
+    expect(printed.get("proa ls --count")).toBe("4\n");
+  }),
+);
 
 /** alarms_test.ts checks the error of a full disk, which needs a mount. */
 nightlyTest("troubleshooting.md quotes the errors that commands print", () =>

@@ -25,12 +25,11 @@ test.skipIf(reason !== null)(
       const adapted = script
         .replace(/^npm test$/m, "npm test test/lib/quantities_test.ts")
         .replace(/^proa ui$/m, `proa ui --print\nservice=$(cut -d, -f1 "${demo.directory}/endpoints" | head -n 1)`)
-        .replace("<<'EOF'", "<<EOF")
         .replaceAll("127.0.0.1:5001", "$service");
       const env = { ...demo.environment, HOME: demo.home, npm_config_update_notifier: "false" };
       const { status, stdout, stderr } = await run("sh", ["-e", "-c", adapted], { cwd: root, env });
       expect({ status, stderr: status === 0 ? "" : stderr }).toEqual({ status: 0, stderr: "" });
-      const printed = ["demo: 3 nodes", "\nhello", "exit 6\n", "one at a time\n", " 200 OK", "hello from JavaScript\n"];
+      const printed = ["demo: 3 nodes", "\nhello", "exit 6\n", "one at a time\n", " 200 OK"];
       for (const text of printed) expect(stdout).toContain(text);
     }),
 );

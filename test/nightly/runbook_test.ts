@@ -90,7 +90,7 @@ hostsTest(
   [],
   ["host-a", "host-b", "host-c", "host-d", "host-e"],
   async (host) => {
-    const [a, b, c, e] = [host("host-a"), host("host-b"), host("host-c"), host("host-e")];
+    const [b, c, e] = [host("host-b"), host("host-c"), host("host-e")];
     await follow(blocksOf("start/cluster.md", "Create the cluster"), host);
     await follow(blocksOf("operating/members.md", "Add a host"), host);
     await follow(blocksOf("operating/members.md", "Remove a host"), host);
@@ -100,7 +100,8 @@ hostsTest(
     await follow(blocksOf("operating/security.md", "Rotate the CA"), host);
     await follow(blocksOf("operating/upgrading.md", "Rolling upgrade"), host);
 
-    await Promise.all([a.wipe(), b.wipe(), c.kill()]);
+    await follow(blocksOf("operating/recovery.md", "Empty a host"), host);
+    await b.wipe();
     await follow(blocksOf("operating/recovery.md", "Recover from one host"), host);
 
     const [stop = "", start = ""] = blocksOf("operating/members.md", "Rename or move a host");

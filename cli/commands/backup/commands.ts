@@ -15,7 +15,7 @@ const identity = option(
 
 const backupFile = required(
   text,
-  "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd; - is stdin",
+  "a backup of proa or a snapshot of etcd 3.4 to 3.7, also compressed with gzip or zstd; - is stdin",
 );
 
 const save = command({

@@ -1,4 +1,4 @@
-/** `/v1/auth`, `/v1/users` and `/v1/roles`: authentication, users, roles and permissions (docs/operating/users.md). */
+/** `/v1/auth`, `/v1/users` and `/v1/roles`: authentication, users, roles and permissions (docs/reference/access.md). */
 import { routeHandlers } from "./request/handlers.ts";
 import {
   enableUsers,

@@ -1,4 +1,4 @@
-/** Writes the audit lines for changes and denials (docs/operating/users.md). */
+/** Writes the audit lines for changes and denials (docs/reference/access.md). */
 import type { AuditFields, AuditLog } from "../../auth/audit_log.ts";
 import { jsonBytes } from "../../lib/key_text.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";

@@ -1,0 +1,3 @@
+tea: 400
+coffee: 450
+cake: 600
