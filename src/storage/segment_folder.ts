@@ -44,16 +44,17 @@ export const loadsMax = 8;
 /** A file of at most this size is freed at once. Bytes. */
 const inlineBytesMax = 256 * 1024;
 
-/** Shared by the nodes of a process, like the thread pool. */
-let sharedLoads: TaskQueue | undefined;
+/** Shared by the nodes of a process, like the thread pool. By its size, which a check of a directory does not know. */
+const sharedLoads = new Map<number, TaskQueue>();
 
 /** Reads take at most half of the pool's `threads`, so that slow reads delay neither syncs nor password checks. */
 export function systemFolder(path: string, threads = 2 * loadsMax): SegmentFolder {
   const sizeOf = (name: string): number => orNull(() => statSync(join(path, name)).size) ?? 0;
-  sharedLoads ??= new TaskQueue(Math.min(loadsMax, Math.max(1, Math.floor(threads / 2))));
+  const loads = sharedLoads.get(threads) ?? new TaskQueue(Math.min(loadsMax, Math.max(1, Math.floor(threads / 2))));
+  sharedLoads.set(threads, loads);
   return {
     path,
-    loads: sharedLoads,
+    loads,
     list: () => new Map(namesIn(path).map((name) => [name, sizeOf(name)])),
     sizeOf,
     open(name, flags) {

@@ -145,3 +145,13 @@ test("segment files return what was appended, and null for what is missing, with
     ]);
     files.close();
   }));
+
+test("reads take half of a small thread pool, also after a check of the directory has opened the folder", () => {
+  systemFolder("checked");
+  const { loads } = systemFolder("served", 2);
+  const started: (() => void)[] = [];
+  for (let read = 0; read < 3; read++) loads.add((next) => started.push(next));
+  const runningAtOnce = started.length;
+  for (const next of started) next();
+  expect(runningAtOnce).toBe(1);
+});
