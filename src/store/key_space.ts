@@ -295,6 +295,8 @@ export class KeySpace {
 
   /** The newest versions of the first keys of `range`, in order. */
   firstRows(range: KeyRange, limit: number): readonly Row[] {
+    // etcd's transactions read single keys as ranges, and a search of the tree costs many comparisons of keys.
+    if (isSingleKey(range)) return [this.find(range.start)].filter((row) => row !== noRow);
     const found: Row[] = [];
     this.scan(range, (_, row) => {
       found.push(row);
