@@ -8,9 +8,13 @@ const mixedTest = test.skipIf(obstacleToReleasedBuilds() !== null);
 mixedTest(
   "the old CA ends only while an older member runs",
   withHosts(async (a, b) => {
-    await a.start(`proa node start --init --advertise ${a.at}`);
+    // A new cluster of this build would have a level that 0.4.0 cannot join.
+    await a.start(`${releasedBinary(release040)} node start --init --advertise ${a.at}`);
+    const token = await a.token();
+    await a.ok("proa node stop");
+    await a.start("proa node start --existing");
     const join = `node start --join ${a.service} --advertise ${b.at} --learner`;
-    const command = `PROA_JOIN_TOKEN=${await a.token()} ${releasedBinary(release040)} ${join}`;
+    const command = `PROA_JOIN_TOKEN=${token} ${releasedBinary(release040)} ${join}`;
     await b.start(command, "administrator context saved");
     await a.ok("proa cert rotate --overlap 1h");
     await b.kill();
