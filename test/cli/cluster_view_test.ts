@@ -147,6 +147,12 @@ describe("a cluster without a leader", () => {
     expect([row(picture, 1)?.match, row(picture, 1)?.lag]).toEqual([null, null]);
   });
 
+  test("is described in words at a terminal, and keeps its short forms in a pipe", () => {
+    const picture = view([report({ id: 1, role: "preCandidate", term: 9, leader: null })]);
+    expect(statusText(picture, plain, [], true)).toMatch(/1 of 3 voters up, 2 needed[^]* pre-candidate /);
+    expect(statusText(picture, plain, [], false)).toMatch(/quorum 2\/3[^]* preCandidate /);
+  });
+
   test("reports no_quorum when one of three nodes responds", () => {
     expect(view([candidate(1)]).health).toBe("no_quorum");
   });

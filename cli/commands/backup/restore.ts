@@ -5,7 +5,7 @@ import type { NodeValues } from "../../../src/server/node_settings.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { resolveNode, sourcedSettings } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
-import { err } from "../../output/output.ts";
+import { err, stdoutIsTerminal } from "../../output/output.ts";
 import { carriedOverFields, noteCarriedOver } from "./carried_over.ts";
 import { backupAccessOf } from "./scheduled.ts";
 import { withEtcdutlFlags } from "../etcd/restore_flags.ts";
@@ -62,59 +62,69 @@ export async function restoreSnapshot(typed: RequestOf<"backup restore">, contex
   const summary = isReplica
     ? `${revision} commands`
     : `revision ${revision}, ${keys} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
-  if (isReplica) output.note(`start your program with this id, these servers and the cluster name ${cluster}`);
-  else noteNextStep(store, { ...values, config, isEtcdMember }, output);
-  output.confirmation(
-    {
-      directory,
-      node_id: id,
-      cluster,
-      cluster_id: clusterId,
-      revision,
-      index,
-      keys,
-      spaces,
-      ...(!isReplica && { skipped_revisions: revisionBump }),
-      ...(missing.length > 0 && { missing }),
-      ...(losses.length > 0 && { losses }),
-      ...(unpinned.length > 0 && { unpinned }),
-      ...carriedOverFields(store),
-    },
-    `restored ${summary} to ${values.data}, for node ${id} of the new cluster ${clusterId}`,
-  );
-  if (output.mode === "table")
-    for (const { space, reason } of missing)
-      err(`the space ${space} is not in ${file} and is not restored: ${reason}\n`);
-  if (output.mode === "table") for (const loss of losses) err(`proa: warning: ${loss}\n`);
-  noteCarriedOver(store, output);
-  if (unpinned.length > 0)
-    output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
-  if (!isReplica && revisionBump === 0)
-    output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision ${defaultRevisionBump} prevents that`);
-  for (const note of notes) output.note(note);
+  const reportNextStep = (): void =>
+    isReplica
+      ? output.note(`start your program with this id, these servers and the cluster name ${cluster}`)
+      : noteNextStep(store, { ...values, config, isEtcdMember }, output);
+  const reportResult = (): void =>
+    output.confirmation(
+      {
+        directory,
+        node_id: id,
+        cluster,
+        cluster_id: clusterId,
+        revision,
+        index,
+        keys,
+        spaces,
+        ...(!isReplica && { skipped_revisions: revisionBump }),
+        ...(missing.length > 0 && { missing }),
+        ...(losses.length > 0 && { losses }),
+        ...(unpinned.length > 0 && { unpinned }),
+        ...carriedOverFields(store),
+      },
+      `restored ${summary} to ${values.data}, for node ${id} of the new cluster ${clusterId}`,
+    );
+  const reportCaveats = (): void => {
+    if (output.mode === "table")
+      for (const { space, reason } of missing)
+        err(`the space ${space} is not in ${file} and is not restored: ${reason}\n`);
+    if (output.mode === "table") for (const loss of losses) err(`proa: warning: ${loss}\n`);
+    if (unpinned.length > 0)
+      output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
+    if (!isReplica && revisionBump === 0)
+      output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision ${defaultRevisionBump} prevents that`);
+    for (const note of notes) output.note(note);
+    noteCarriedOver(store, output);
+    if (!isReplica) notePlainHttp(store, { ...values, isEtcdMember }, output);
+  };
+  // A reader needs the next step first, but scripts may take it from the last line.
+  const reports = [reportNextStep, reportResult, reportCaveats];
+  for (const report of stdoutIsTerminal() ? reports : reports.toReversed()) report();
 }
 
 function noteNextStep(
-  { rules, records }: Store,
-  {
-    data,
-    cert,
-    config,
-    isEtcdMember,
-  }: NodeValues & { readonly config: string | undefined; readonly isEtcdMember: boolean },
+  { records }: Store,
+  { data, config, isEtcdMember }: NodeValues & { readonly config: string | undefined; readonly isEtcdMember: boolean },
   output: Context["output"],
 ): void {
   const file = isEtcdMember ? "" : configFlagOf(config);
   output.note(`start the node with this command and its other flags: ${restartCommand(data)}${file}`);
   if (authorityIn(records) !== null && config === undefined)
     output.note("for other hosts to join, add --init --advertise HOST, which prints a join token");
+}
+
+function notePlainHttp(
+  { rules, records }: Store,
+  { cert, isEtcdMember }: NodeValues & { readonly isEtcdMember: boolean },
+  output: Context["output"],
+): void {
   // A cluster that was created with --init has its CA in the backup, and enables TLS by itself.
-  if (rules.enabled && cert === undefined && authorityIn(records) === null) {
-    const flag = isEtcdMember ? "https URLs" : "--cert";
-    output.note(
-      `proa: warning: the cluster has users, but a backup holds no TLS settings: without ${flag}, the node serves plain HTTP`,
-    );
-  }
+  if (!rules.enabled || cert !== undefined || authorityIn(records) !== null) return;
+  const flag = isEtcdMember ? "https URLs" : "--cert";
+  output.note(
+    `proa: warning: the cluster has users, but a backup holds no TLS settings: without ${flag}, the node serves plain HTTP`,
+  );
 }
 
 /** Without a server list, the node is restored alone at its advertised address, and the other hosts join it. */

@@ -35,7 +35,10 @@ export async function recoverNode(flags: RequestOf<"node recover">, { runtime, o
       if (!flags.yes) return confirm(risk, { ...flags, data }, output);
       const isLoss = !isIntact(survivor, spaces) || contents.missing.length > 0;
       // A known loss is reported even with --quiet.
-      reportRisk = () => (isLoss && output.mode === "table" ? err(`${risk}\n`) : output.note(risk));
+      const report = (): void => (isLoss && output.mode === "table" ? err(`${risk}\n`) : output.note(risk));
+      // At a terminal, the next step comes first.
+      if (stdoutIsTerminal()) reportRisk = report;
+      else report();
     },
   });
   printResult(recovered, { ...flags, data, servers }, contents, output);
