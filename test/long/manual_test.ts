@@ -87,7 +87,7 @@ test.skipIf(noJq !== null)(`the commands for users of Consul, Redis and flock su
     const lines = [...page.matchAll(/^\| .*? \| `((?:printf|proa) [^`]*)`/gm)].map(([, line]) =>
       line.replace("\\|", "|"),
     );
-    expect(lines).toHaveLength(40);
+    expect(lines).toHaveLength(41);
     const printed = new Map<string, string>();
     for (const line of lines) {
       const ending = line.startsWith("proa watch") ? `${line.includes("--write") ? "" : " --initial"} --count 1` : "";
@@ -99,7 +99,7 @@ test.skipIf(noJq !== null)(`the commands for users of Consul, Redis and flock su
     }
     expect(printed.get("proa ls app/ --values")).toBe("app/port\t80\n");
     expect(printed.get("proa ls user/2/ --values")).toBe("user/2/name\tgrace\n");
-    expect(printed.get("proa ls --count")).toBe("4\n");
+    expect(printed.get("proa ls --count")).toBe("5\n");
   }),
 );
 

@@ -2,6 +2,7 @@
 import { expect } from "bun:test";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
 import type { Host } from "../e2e/host.ts";
 import { credentials, weedFlags } from "../helpers/s3_server.ts";
 import { until } from "../helpers/until.ts";
@@ -19,13 +20,16 @@ function blocksOf(page: string, title: string): readonly string[] {
 
 /** Types each command on the host that its prompt names, and compares the output where the page shows all of it. */
 async function follow(blocks: readonly string[], hostOf: (name: string) => Host): Promise<void> {
-  const steps = [...blocks.join("").matchAll(/^(host-.)\$ (.*)\n((?:(?!host-.\$).*\n)*)/gm)];
+  const steps = [...blocks.join("").matchAll(/^(host-.|)\$ (.*)\n((?:(?!(?:host-.)?\$).*\n)*)/gm)];
   expect(steps.length).toBeGreaterThan(0);
   let token = "";
   for (const [, name = "", typed = "", shown = ""] of steps) {
-    const [host, line] = [hostOf(name), typed.replace("$TOKEN", token)];
+    const [host, line] = [hostOf(name || "client"), typed.replace("$TOKEN", token)];
+    const [, remote, remoteLine, localLine] = /^ssh (\S+) (.*) \| (.*)/.exec(line) ?? [];
+    if (remote !== undefined)
+      await host.ok(`printf %s ${quoteWord(await hostOf(remote).ok(remoteLine))} | ${localLine}`);
     // A node in the foreground ends with the test.
-    if (line.includes("proa node start")) await host.start(line.replace(" --detach", ""));
+    else if (line.includes("proa node start")) await host.start(line.replace(" --detach", ""));
     else if (line === "proa token create") token = await host.ok(line);
     else expect(await host.ok(line)).toContain(shown.trim());
     if (line.includes("--init")) token = await host.token();
@@ -88,7 +92,7 @@ hostsTest(
 hostsTest(
   "the manual adds, removes and restarts a host, rotates the CA, recovers from one host, and moves a host",
   [],
-  ["host-a", "host-b", "host-c", "host-d", "host-e"],
+  ["host-a", "host-b", "host-c", "host-d", "host-e", "client"],
   async (host) => {
     const [b, c, e] = [host("host-b"), host("host-c"), host("host-e")];
     await follow(blocksOf("start/cluster.md", "Create the cluster"), host);
@@ -97,7 +101,13 @@ hostsTest(
     await host("host-d").wipe();
     await follow(blocksOf("operating/members.md", "Keep a spare"), host);
     await follow(blocksOf("operating/members.md", "Remove a host"), host);
+    await b.ok("proa user add ada --role root --no-password");
+    await follow(["$ ssh host-a proa context export --for ada | proa context import -\n"], host);
+    const watching = host("client").ok("proa watch rotated --from 1 --count 2");
+    await b.ok("proa put rotated before");
     await follow(blocksOf("operating/security.md", "Rotate the CA"), host);
+    await b.ok("proa put rotated after");
+    expect(await watching).toContain("after");
     await follow(blocksOf("operating/upgrading.md", "Rolling upgrade"), host);
 
     await follow(blocksOf("operating/recovery.md", "Empty a host"), host);
