@@ -82,8 +82,8 @@ export class HealthMonitor implements NodeHealth {
   /** The end of each log at startup. */
   private readonly startIndexes: ReadonlyMap<GroupId, number>;
   private memoryLimitReadAt: Millis;
-  /** By group, for the groups that this node leads. */
-  private readonly rooms = new Map<GroupId, Room>();
+  /** For the groups that this node leads: by group, and by list of members, because each takes a pass over all groups. */
+  private readonly rooms = new Map<GroupId | string, Room>();
   private lastTick: { readonly at: Millis; readonly runningTime: Millis };
   private dueAt: Millis = Infinity;
   private cancelTimer: () => void = () => undefined;
@@ -176,8 +176,8 @@ export class HealthMonitor implements NodeHealth {
     const known = this.rooms.get(group);
     if (known !== undefined) return known;
     const members = membersOf(this.node.inspect(group).membership);
-    const room = this.leastRoom((id) => members.includes(id));
-    this.rooms.set(group, room);
+    const room = this.rooms.get(members.join()) ?? this.leastRoom((id) => members.includes(id));
+    this.rooms.set(group, room).set(members.join(), room);
     return room;
   }
 
