@@ -32,7 +32,7 @@ import {
 import { Leases } from "./leases.ts";
 import { RevisionTimes } from "./revision_times.ts";
 import { recordHash, StateHash, type RecordHash } from "./state_hash.ts";
-import { inSteps, type WorkBudget, type Work } from "./work.ts";
+import { inSteps, runWithinBudget, type WorkBudget, type Work } from "./work.ts";
 
 /** The extra cost of deleting a key that must be detached from its lease, in plain key deletions. */
 const leasedKeyWeight = 7;
@@ -232,7 +232,7 @@ export class KeySpace {
   *compact(revision: number, budget: WorkBudget, { retain = false } = {}): Work {
     const target = Math.min(revision, this.revision);
     if (target <= this.history.compactedRevision) return;
-    this.retained.beforeCompaction(this.history, target);
+    yield* runWithinBudget(this.retained.beforeCompaction(this.history, target), budget);
     this.history.compactTo(target);
     this.compactedKeys = new CompactedKeys();
     yield* inSteps((keysMax) => this.dropChanges(keysMax, retain), budget);

@@ -1,11 +1,24 @@
 /** Compacted changes that stay readable for watchers. */
 import { expect, test } from "bun:test";
-import { written } from "../../src/lib/byte_writer.ts";
+import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { simulation } from "../../src/lib/simulation.ts";
 import { Store } from "../../src/store/mod.ts";
 import { readChangesResponse, writeChanges } from "../../src/wire/mod.ts";
-import { apply, bytes, compact, del, delRange, get, put, read, reopened, thrown } from "./driver.ts";
+import {
+  apply,
+  bytes,
+  compact,
+  del,
+  delRange,
+  get,
+  nextEntry,
+  payloadOf,
+  put,
+  read,
+  reopened,
+  thrown,
+} from "./driver.ts";
 
 /** Every change from `revision` on, with its previous value, as text. */
 function changesFrom(store: Store, revision: number): string[] {
@@ -35,6 +48,17 @@ test("only a large revision that a watcher holds is retained, and only for watch
   const store = compacted(["a", "b", "c"], 5);
   expect(changesFrom(store, 5)).toHaveLength(3);
   expect(thrown(() => get(store, "a", 4))).toMatchObject({ code: "COMPACTED" });
+});
+
+test("the search for a large revision in a long history takes many slices", () => {
+  const store = new Store(1);
+  for (let round = 0; round < 10; round++) apply(store, ...Array.from({ length: 1000 }, (_, at) => put(`k${at}`, "v")));
+  store.retained.heldRevision = 2;
+  const entry = nextEntry(store, payloadOf([compact(store.revision)]));
+  const results = new ByteWriter();
+  let slices = 1;
+  while (!store.applySlice(entry, results, 100) && store.compactedRevision < 2) slices++;
+  expect(slices).toBeGreaterThan(10);
 });
 
 test("retained changes equal the history, change neither hash nor image, and are freed completely", () => {

@@ -5,6 +5,7 @@
  * They are local: they never enter the state hash, a snapshot, or any read but a watch.
  */
 import { mark, pageSize } from "../../lib/simulation.ts";
+import type { Steps } from "../../lib/steps.ts";
 import { aliasedIdMin, changesResponseBytesMax, changesScanMax } from "../../wire/mod.ts";
 import { type KeyNumber, type KeyTable, noRow, type Row, type Versions } from "../memory/mod.ts";
 
@@ -17,6 +18,8 @@ interface Changes {
 
 /** A watcher may be this many changes short of a large revision. */
 const leadChangesMax = 1000;
+/** The search for a large revision may cover the whole history. It reads about four changes in the time of one deletion. */
+const scannedPerStep = 256;
 
 /** Every change from `firstRevision` to `lastRevision`, which one compaction has dropped. */
 export class RetainedRun {
@@ -83,12 +86,12 @@ export class RetainedChanges {
   }
 
   /** Starts a run if a watcher holds a large revision up to `target`, or may continue from an earlier run. */
-  beforeCompaction(history: Changes, target: number): void {
+  *beforeCompaction(history: Changes, target: number): Steps {
     if (this.heldRevision > target) return;
     const { rows } = this.versions;
     const next = history.compactedRevision + 1;
     const begin = history.firstFrom(Math.max(next, this.heldRevision));
-    const large = this.firstLarge(history, begin, history.firstFrom(target + 1));
+    const large = yield* this.firstLarge(history, begin, history.firstFrom(target + 1));
     const continues = this.runs.at(-1)?.span.lastRevision === next - 1 && this.runs.some(({ span }) => span.isLarge);
     if (large === null && !continues) return;
     mark("watch: large revision retained");
@@ -178,12 +181,13 @@ export class RetainedChanges {
   }
 
   /** The offset of the first revision that does not fit into one response, with previous values; null if all do. */
-  private firstLarge(history: Changes, begin: number, end: number): number | null {
+  private *firstLarge(history: Changes, begin: number, end: number): Steps<number | null> {
     const { versions } = this;
     let revision = 0;
     let start = begin;
     let bytes = 0;
     for (let offset = begin; offset < end; offset++) {
+      if ((offset - begin) % scannedPerStep === scannedPerStep - 1) yield scannedPerStep / 4;
       const change = history.at(offset);
       if (versions.rows.modRevision(change) !== revision) {
         revision = versions.rows.modRevision(change);
