@@ -40,7 +40,9 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
   ],
   ["generated", { command: [...long, "test/long/generated/"], env: newSeeds }],
   ["released", { command: [process.execPath, "scripts/released.ts", "--jobs", jobs, ...values.file] }],
-  ["suites", { command: [...long, "test/nightly/", "test/long/", "test/e2e/"], env: { ALL_SETUPS: "1" } }],
+  ["variants", { command: long, env: { ALL_SETUPS: "1" } }],
+  // Unlike the long tests, these compute more than they wait, and would starve each other until they count as hung.
+  ["suites", { command: [...long, `--parallel=${jobs}`, "test/nightly/"], env: { ALL_SETUPS: "1" } }],
   [
     "memory",
     { command: [process.execPath, "bench/bulk_load.ts", `--seed=${seed}`, `--minutes=${values.minutes ?? 60}`] },

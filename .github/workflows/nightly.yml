@@ -18,7 +18,22 @@ jobs:
       fail-fast: false
       matrix:
         step:
-          [core, whole, fuzz, generated, released, suites, memory, browser, deno, node, programs, platforms, mutants]
+          [
+            core,
+            whole,
+            fuzz,
+            generated,
+            released,
+            variants,
+            suites,
+            memory,
+            browser,
+            deno,
+            node,
+            programs,
+            platforms,
+            mutants,
+          ]
     container:
       image: node:22-bookworm
       options: --privileged --init # tests create network namespaces and mount file systems
