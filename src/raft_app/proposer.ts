@@ -4,6 +4,7 @@
  */
 import { assert } from "../lib/assert.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
+import { isError } from "../lib/system_errors.ts";
 import type { Millis } from "../raft/mod.ts";
 import type { Clock } from "../driver/mod.ts";
 import { type BatchId, commandBytes, encodeBatch, type EncodedCommand } from "./batch.ts";
@@ -182,7 +183,7 @@ export function notApplied(reason: keyof typeof messages): Outcome {
 
 /** The outcome of a command that could not be encoded or validated. */
 export function invalid(error: unknown): Outcome {
-  return { status: "notApplied", reason: "invalid", message: error instanceof Error ? error.message : String(error) };
+  return { status: "notApplied", reason: "invalid", message: isError(error) ? error.message : String(error) };
 }
 
 function settle(proposal: Proposal, outcome: Outcome): void {

@@ -17,6 +17,7 @@ import type { ServiceRequest } from "./request.ts";
 import type { ForwardTarget } from "./routing/peer_http.ts";
 import type { AccessRequirement } from "../api/route_definition.ts";
 import type { Reservation } from "../lib/memory/mod.ts";
+import { isError } from "../lib/system_errors.ts";
 import { smallUploadBytesMax } from "../net/http/upload.ts";
 
 export interface Call {
@@ -204,7 +205,7 @@ function send<T>(
       try {
         resolve(decode(new ByteReader(outcome.body), outcome.appliedIndex));
       } catch (error) {
-        reject(error instanceof Error ? error : new Error(String(error)));
+        reject(isError(error) ? error : new Error(String(error)));
       }
     });
   });

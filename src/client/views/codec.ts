@@ -1,6 +1,7 @@
 /** Converts between stored bytes and typed values: text, or JSON that a schema validates. */
 import { typeName, wrongType } from "../arguments.ts";
 import { displayKey } from "../../lib/key_text.ts";
+import { isError } from "../../lib/system_errors.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError } from "../outcomes.ts";
 
@@ -82,7 +83,7 @@ function tryConvert<T>(key: Uint8Array, convert: () => T): Promise<T> {
   try {
     return Promise.resolve(convert());
   } catch (error) {
-    return Promise.reject(new ValidationError(key, error instanceof Error ? error.message : String(error)));
+    return Promise.reject(new ValidationError(key, isError(error) ? error.message : String(error)));
   }
 }
 

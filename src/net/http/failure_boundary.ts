@@ -4,6 +4,7 @@
  */
 import process from "node:process";
 import type { Logger } from "../../lib/logger.ts";
+import { isError } from "../../lib/system_errors.ts";
 
 /** What failed. Used as a metric label. */
 export type FailureScope = "connection" | "request" | "certificate";
@@ -43,7 +44,7 @@ export function reportInternalError(scope: FailureScope, error: unknown): void {
   const minute = Math.floor(performance.now() / 60_000);
   if (minute !== logRateWindow.minute) Object.assign(logRateWindow, { minute, lines: 0 });
   if (++logRateWindow.lines > logLinesPerMinuteMax) return;
-  const stack = error instanceof Error ? (error.stack ?? null) : null;
+  const stack = isError(error) ? (error.stack ?? null) : null;
   logger.log("error", "internal error", { scope, error: String(error), stack });
 }
 

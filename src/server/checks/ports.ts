@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { HostPort } from "../../api/server_list.ts";
 import { Disposals } from "../../lib/disposals.ts";
 import { portError } from "../../lib/listen_errors.ts";
+import { isError } from "../../lib/system_errors.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { listenError } from "../../transport/mod.ts";
 import type { Addresses, NodeSettings } from "../settings.ts";
@@ -23,7 +24,7 @@ export function checkPorts(settings: NodeSettings, { replicate, service }: Addre
       held.defer(() => socket.close());
     } else {
       await hold(replicate, held).catch((error: unknown) => {
-        throw error instanceof Error ? listenError(error, replicate) : error;
+        throw isError(error) ? listenError(error, replicate) : error;
       });
     }
     for (const { host, port } of clientAddresses(settings, service)) {
