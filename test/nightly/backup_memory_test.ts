@@ -14,10 +14,13 @@ const reason = process.platform === "linux" ? missing(["weed", "curl"]) : "Linux
 const publicKey = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
 const variables = Object.entries(credentials).map((pair) => pair.join("="));
 
+/** The peak is stable, but the baseline is lower by this much if the garbage of the first upload happens to be collected. */
+const garbageBytes = 20e6;
+
 for (const [kind, isEncrypted, addedBytesMax] of [
   ["a directory", false, 8e6],
-  ["S3", false, 18e6],
-  ["S3", true, 24e6],
+  ["S3", false, 18e6 + garbageBytes],
+  ["S3", true, 24e6 + garbageBytes],
 ] as const) {
   const backup = isEncrypted ? "an encrypted backup" : "a backup";
   test.skipIf(reason !== null)(`${backup} to ${kind} adds less than ${addedBytesMax / 1e6} MB${leftOut(reason)}`, () =>
