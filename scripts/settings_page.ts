@@ -31,9 +31,11 @@ when that process starts. Both kinds take [durations and sizes](cli.md#global-op
 
 ## Cluster settings
 
+The first command shows the current values. The second changes one on all nodes, without a restart.
+
 \`\`\`sh
-proa cluster set                 # shows the current values
-proa cluster set history_age=7d  # changes one on all nodes, without a restart
+proa cluster set
+proa cluster set history_age=7d
 \`\`\`
 
 Each [space](../operating/spaces.md) has its own value of the settings whose scope is a space; select it with \`--space\`.
@@ -54,11 +56,11 @@ Each setting has a flag of \`proa node start\`, an environment variable, and a k
 which overrides the file. Relative paths in a file are relative to its directory. The file, the cluster key and the join token may
 also come from pipes, as in \`--config <(render-config)\`.
 
-\`\`\`sh
-proa config example > node.toml  # a file with every setting
-proa config check node.toml      # finds mistakes without starting a node
-proa config print --existing     # the settings that a restart would use, and the source of each
-\`\`\`
+| Command | Purpose |
+|---|---|
+| \`proa config example\` | Prints a file with every setting |
+| \`proa config check node.toml\` | Finds mistakes without starting a node |
+| \`proa config print --existing\` | Shows the settings that a restart would use, and the source of each |
 
 Without \`--existing\`, \`config print\` omits the stored identity, so that its output can become the file of another node.
 

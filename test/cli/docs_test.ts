@@ -55,6 +55,14 @@ test("every command in the README and the manual is a valid proa command", () =>
   expect(problems).toEqual([]);
 });
 
+test("no block for users has a comment, which zsh would take for arguments when the block is pasted", () => {
+  const folder = dirname(dirname(manualPath));
+  const pages = readdirSync(folder, { recursive: true }).filter((name) => /^(?!internals).*(?<!cli)\.md$/.test(name));
+  const blocks = pages.flatMap((name) => readFileSync(join(folder, name), "utf8").match(/^```sh\n[^]*?^```/gm) ?? []);
+  expect(blocks.length).toBeGreaterThan(50);
+  expect(blocks.filter((block) => / # /.test(block))).toEqual([]);
+});
+
 test("the reference names every option, and describes the settings of a node once", () => {
   const manual = cliManual();
   const sections = manual.split(/^### proa /m);
