@@ -6,6 +6,7 @@
  */
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import process from "node:process";
 import { crc32 } from "../lib/checksum.ts";
 import type { EntryId, GroupId } from "../raft/mod.ts";
 import { orNull } from "../lib/system_errors.ts";
@@ -15,6 +16,13 @@ export const commitFile = "raft.db-committed";
 
 /** The size of a group's slot in the file. */
 const slotBytes = 64;
+
+/**
+ * Compatibility (0.4.0): on Deno, these builds appended each note, so a slot may hold the note of another group. Notes
+ * that are written there now end with a tab, which every build trims, and other notes are ignored.
+ */
+const mayHaveAppendedNotes = "deno" in process.versions;
+const slotEnd = mayHaveAppendedNotes ? "\t\n" : " \n";
 
 const utf8 = new TextEncoder();
 
@@ -39,7 +47,8 @@ export function readCommitFile(directory: string, owner: string | null, group: G
   if (file === null) return null;
   const length = orNull(() => readSync(file, text, 0, slotBytes, group * slotBytes)) ?? 0;
   closeSync(file);
-  return decodeNote(owner, new TextDecoder().decode(text.subarray(0, length)).trimEnd());
+  const slot = new TextDecoder().decode(text.subarray(0, length));
+  return mayHaveAppendedNotes && !slot.endsWith(slotEnd) ? null : decodeNote(owner, slot.trimEnd());
 }
 
 /** Writes the commit file. Disk errors are ignored: a note must not stop the node, and the log detects them. */
@@ -51,7 +60,8 @@ export class CommitFile {
     directory: string,
     private readonly owner: string | null,
   ) {
-    this.file = orNull(() => openSync(join(directory, commitFile), "a+", 0o600));
+    const isObsolete = mayHaveAppendedNotes && readCommitFile(directory, owner, 0) === null;
+    this.file = orNull(() => openSync(join(directory, commitFile), isObsolete ? "w" : "a+", 0o600));
     if (this.file !== null) closeSync(this.file); // the file exists, and the next call keeps its contents
     this.file = orNull(() => openSync(join(directory, commitFile), "r+"));
   }
@@ -59,8 +69,9 @@ export class CommitFile {
   write(group: GroupId, id: EntryId): void {
     const { file } = this;
     if (file === null) return;
-    const text = `${encodeNote(this.owner, id).padEnd(slotBytes - 1)}\n`;
-    orNull(() => writeSync(file, text, group * slotBytes));
+    // Deno ignores the position of a string.
+    const slot = utf8.encode(encodeNote(this.owner, id).padEnd(slotBytes - slotEnd.length) + slotEnd);
+    orNull(() => writeSync(file, slot, 0, slotBytes, group * slotBytes));
   }
 
   close(): void {
