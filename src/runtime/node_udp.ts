@@ -1,12 +1,33 @@
 /** UDP on `node:dgram`, for Deno and Node.js. */
 import { createSocket } from "node:dgram";
 import { isIPv6 } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ProaError } from "../lib/errors.ts";
 import { portError } from "../lib/listen_errors.ts";
 import type { UdpOptions, UdpSocket } from "./runtime.ts";
 
-export function openNodeUdp({ hostname, port, receive, onTooLarge }: UdpOptions): Promise<UdpSocket> {
+const closingPollsMax = 50;
+const closingPollMs = 2;
+
+/**
+ * Waits briefly for a busy port, which this process may have just closed. Deno frees a port only when it has cancelled the
+ * pending receive, and reports that moment by no event.
+ */
+export async function openNodeUdp(options: UdpOptions): Promise<UdpSocket> {
+  for (let polls = 0; ; polls++) {
+    try {
+      return await bind(options);
+    } catch (error) {
+      if (polls === closingPollsMax || !(error instanceof ProaError) || error.code !== "PORT_BUSY") throw error;
+      await sleep(closingPollMs);
+    }
+  }
+}
+
+function bind({ hostname, port, receive, onTooLarge }: UdpOptions): Promise<UdpSocket> {
   const isIpv6 = isIPv6(hostname);
   const socket = createSocket(isIpv6 ? "udp6" : "udp4");
+  let isBound = false;
   let isClosed = false;
   /** Datagrams that the kernel has not yet accepted. Closing the socket would drop them. */
   let pendingSends = 0;
@@ -15,7 +36,8 @@ export function openNodeUdp({ hostname, port, receive, onTooLarge }: UdpOptions)
   };
   const { promise, resolve, reject } = Promise.withResolvers<UdpSocket>();
   socket.on("error", (error) => {
-    // After binding, this is an earlier datagram's error and has no effect.
+    if (isBound) return; // the error of an earlier datagram has no effect
+    socket.close();
     reject(portError(error, { hostname, port }));
   });
   socket.on("message", (datagram) => {
@@ -29,6 +51,7 @@ export function openNodeUdp({ hostname, port, receive, onTooLarge }: UdpOptions)
     }
   });
   socket.bind({ address: hostname, port, exclusive: true }, () => {
+    isBound = true;
     resolve({
       port: socket.address().port,
       isIpv6,

@@ -1,7 +1,6 @@
 /** Tries the ports of a node before its start changes the data directory. */
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { HostPort } from "../../api/server_list.ts";
 import { Disposals } from "../../lib/disposals.ts";
 import { portError } from "../../lib/listen_errors.ts";
@@ -14,13 +13,11 @@ import type { Addresses, NodeSettings } from "../settings.ts";
 export function checkPorts(settings: NodeSettings, { replicate, service }: Addresses, runtime: Runtime): Promise<void> {
   return Disposals.during(async (held) => {
     if (settings.transport === "udp") {
-      await closedUdpPortsFreed(); // this process may have just stopped a node
       const socket = await runtime.openUdp({
         hostname: replicate.host,
         port: replicate.port,
         receive: () => undefined,
       });
-      held.defer(closedUdpPortsFreed);
       held.defer(() => socket.close());
     } else {
       await hold(replicate, held).catch((error: unknown) => {
@@ -34,12 +31,6 @@ export function checkPorts(settings: NodeSettings, { replicate, service }: Addre
       });
     }
   });
-}
-
-/** Deno frees a port when its event loop has cancelled the pending receive. The first turn may be partly over. */
-async function closedUdpPortsFreed(): Promise<void> {
-  await nextTurn();
-  await nextTurn();
 }
 
 function clientAddresses({ etcdMember, etcdPort }: NodeSettings, service: HostPort): readonly HostPort[] {

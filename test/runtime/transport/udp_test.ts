@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { appendOf, clusterId } from "../../wire/sample_messages.ts";
 import { freePort } from "../../helpers/free_port.ts";
@@ -179,4 +180,16 @@ describe("UDP", () => {
     one.close();
     two.close();
   });
+});
+
+test("a port can be opened again as soon as its socket is closed", async () => {
+  let port = 0;
+  const opened: number[] = [];
+  for (let round = 0; round < 20; round++) {
+    const socket = await openUdp({ hostname: "127.0.0.1", port, receive: () => undefined });
+    await nextTurn(); // the socket begins to receive
+    opened.push((port = socket.port));
+    socket.close();
+  }
+  expect(new Set(opened).size).toBe(1);
 });
