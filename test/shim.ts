@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test as nodeTest } from "node:test";
-import { inspect } from "node:util";
+import { inspect, isDeepStrictEqual } from "node:util";
 
 type Body = () => void | Promise<void>;
 type Declare = (name: string, body: Body, timeoutMs?: number) => void;
@@ -61,6 +61,9 @@ interface Matchers {
   toBeLessThan(bound: number): void;
   toBeLessThanOrEqual(bound: number): void;
   toContain(element: unknown): void;
+  toContainEqual(element: unknown): void;
+  toBeOneOf(values: readonly unknown[]): void;
+  toHaveProperty(name: string): void;
   toBeWithin(from: number, below: number): void;
   toStartWith(start: string): void;
   toEndWith(end: string): void;
@@ -93,6 +96,28 @@ export function expect(actual: unknown, message?: string): Expectation {
   };
 }
 
+/** Stands for every value that it accepts, at any depth of an expected value. */
+class Pattern {
+  constructor(readonly accepts: (actual: unknown) => boolean) {}
+}
+
+expect.any = (type) =>
+  new Pattern((actual) => actual !== null && actual !== undefined && Object(actual) instanceof type);
+expect.stringMatching = (expected) => new Pattern((actual) => typeof actual === "string" && matches(actual, expected));
+expect.stringContaining = expect.stringMatching;
+
+/** `expected`, with the actual value in place of each pattern that accepts it. */
+function resolved(expected: unknown, actual: unknown): unknown {
+  if (expected instanceof Pattern) return expected.accepts(actual) ? actual : expected;
+  if (Array.isArray(expected)) return expected.map((each, at) => resolved(each, actual?.[at]));
+  if (expected?.constructor !== Object) return expected;
+  return Object.fromEntries(Object.entries(expected).map(([name, each]) => [name, resolved(each, actual?.[name])]));
+}
+
+function isEqual(actual: unknown, expected: unknown): boolean {
+  return isDeepStrictEqual(comparable(actual), comparable(resolved(expected, actual)));
+}
+
 function matchers(actual: unknown, positive: boolean, message: string | undefined): Matchers {
   const verify = (holds: boolean, relation: string, expected?: unknown): void => {
     const claim = `expected ${show(actual)} ${positive ? "" : "not "}${relation} ${show(expected)}`;
@@ -100,7 +125,7 @@ function matchers(actual: unknown, positive: boolean, message: string | undefine
   };
   return {
     toBe: (expected) => verify(Object.is(actual, expected), "to be", expected),
-    toEqual: (expected) => compare(comparable(actual), comparable(expected), positive),
+    toEqual: (expected) => compare(comparable(actual), comparable(resolved(expected, actual)), positive),
     toStrictEqual: (expected) => compare(actual, expected, positive),
     toThrow: (expected) => verify(throwsAs(called(actual), expected), "to throw", expected),
     toBeGreaterThan: (bound) => verify(numberOf(actual) > bound, ">", bound),
@@ -110,6 +135,19 @@ function matchers(actual: unknown, positive: boolean, message: string | undefine
     toBeLessThan: (bound) => verify(numberOf(actual) < bound, "<", bound),
     toBeLessThanOrEqual: (bound) => verify(numberOf(actual) <= bound, "<=", bound),
     toContain: (element) => verify(contains(actual, element), "to contain", element),
+    toContainEqual: (element) =>
+      verify(
+        actual.some((each) => isEqual(each, element)),
+        "to contain",
+        element,
+      ),
+    toBeOneOf: (values) =>
+      verify(
+        values.some((each) => isEqual(actual, each)),
+        "to be one of",
+        values,
+      ),
+    toHaveProperty: (name) => verify(name in Object(actual), "to have the property", name),
     toBeWithin: (from, below) =>
       verify(numberOf(actual) >= from && numberOf(actual) < below, "to be within", [from, below]),
     toStartWith: (start) => verify(typeof actual === "string" && actual.startsWith(start), "to start with", start),
@@ -128,6 +166,7 @@ function matchers(actual: unknown, positive: boolean, message: string | undefine
 
 /** Whether `actual` has everything that `expected` has, and perhaps more. */
 function matchesPart(actual: unknown, expected: unknown): boolean {
+  if (expected instanceof Pattern) return expected.accepts(actual);
   if (typeof expected !== "object" || expected === null) return Object.is(actual, expected);
   if (typeof actual !== "object" || actual === null) return false;
   return Object.entries(expected).every(([name, value]) => matchesPart(Reflect.get(actual, name), value));

@@ -1,6 +1,6 @@
 /** When a node scrubs by itself, in virtual time, and the file in which it remembers that. */
 import { expect, test } from "bun:test";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { scrubScheduleOf } from "../../src/server/scrub_file.ts";
 import { defaultScrubTimes } from "../../src/store/groups/mod.ts";
@@ -71,7 +71,7 @@ test("scrub.json of format 1 is read, and a foreign or corrupt file is ignored",
     for (const text of ["", sample.slice(0, 90), sample.replace("1798700060000", "1e99")])
       expect(recordOf(text)).toEqual(none);
     scrubScheduleOf(directory, 7).save(record);
-    expect(await Bun.file(path).text()).toBe(sample);
+    expect(readFileSync(path, "utf8")).toBe(sample);
   }));
 
 test("a scrub that has left corrupt data is repeated once that data is gone", () =>
