@@ -162,6 +162,10 @@ remove() {
   mv "$path" disk/removed
   rm -r disk/removed
   for name in "${!foreign[@]}"; do [ -e "$out/$name" ] || unset 'foreign[$name]'; done
+  # The watch does not track a directory that had only foreign files, so a later key creates it anew.
+  for name in "${!access[@]}"; do
+    [[ -e $name || " ${!keys[*]}" = *" ${name#"$out/"}/"* || ${was_file[$name]} = yes ]] || renewed[$name]=yes
+  done
   needs_change=yes
   is_edited=yes
 }
