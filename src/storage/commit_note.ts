@@ -6,7 +6,6 @@
  */
 import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
 import { crc32 } from "../lib/checksum.ts";
 import type { EntryId, GroupId } from "../raft/mod.ts";
 import { orNull } from "../lib/system_errors.ts";
