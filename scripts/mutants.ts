@@ -104,6 +104,7 @@ async function runBun(directory: string, args: readonly string[], env: Scenario[
     env: { ...process.env, FUZZ_SHRINK: "0", ...env },
     stdio: ["ignore", "pipe", "pipe"],
     timeout: patienceMs,
+    killSignal: "SIGKILL", // a simulation in an endless loop cannot handle SIGTERM
   });
   const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
   return await Promise.all([text(child.stdout), text(child.stderr), ended]);
