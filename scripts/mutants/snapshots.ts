@@ -18,8 +18,8 @@ export const snapshotsMutants: readonly Mutant[] = [
   ),
   mutant("old snapshot removed before the new one is recorded", {
     file: "src/driver/snapshotter.ts",
-    find: "this.recording.push({ seq, name, releaseFiles, compactedIndex: compaction.compacted.index });",
-    replace: "this.ports.store.removeAllBut(this.group, [name]);",
+    find: "this.recording.push({ seq, name, releaseFiles,",
+    replace: "this.ports.store.removeAllBut(this.group, [name]); this.recording.push({ seq, name, releaseFiles,",
   }),
   mutant("a released store serves reads", {
     file: "src/store/store.ts",
