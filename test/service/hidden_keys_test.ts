@@ -45,7 +45,7 @@ test("no response depends on the names or the number of the hidden keys of a lea
   expect(first["reader DELETE /v1/leases/7"]).toContain("app/x");
 });
 
-/** Lease 7 has the key `app/x` and the keys `hidden`. Remaining times are left out. */
+/** Lease 7 has the key `app/x` and the keys `hidden`. Remaining times and log indexes depend on timing, and are left out. */
 async function responsesWith(hidden: readonly string[]): Promise<Record<string, string>> {
   const responses: Record<string, string> = {};
   await withEtcdNode(async (etcd, node) => {
@@ -56,7 +56,10 @@ async function responsesWith(hidden: readonly string[]): Promise<Record<string, 
     for (const user of ["nobody", "reader", "writer"] as const) {
       const headers = basic(user);
       const record = (call: string, response: unknown): void => {
-        responses[`${user} ${call}`] = JSON.stringify(response).replace(/"(remaining_ms|remainingMs|TTL)":"?\d+/g, "");
+        responses[`${user} ${call}`] = JSON.stringify(response).replace(
+          /"(remaining_ms|remainingMs|TTL|applied)":"?\d+/g,
+          "",
+        );
       };
       for (const [call, body] of restCalls) record(call, (await send(node.url, call, { body, headers })).answer);
       for (const [path, body] of etcdCalls)
