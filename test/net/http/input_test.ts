@@ -244,7 +244,9 @@ test("a slow client is closed only while work waits for its output, and a fast o
   });
   await until(() => slow.reads > 20);
   expect(closed).toEqual([]);
-  expect(await memory.open({ owner: "", connection: {}, kind: "call" }).take(500)).toBe(true);
+  const taken = memory.open({ owner: "", connection: {}, kind: "call" }).take(500);
+  await until(() => closed.length > 0); // the timer of the budget alone does not keep Deno running
+  expect(await taken).toBe(true);
   expect(closed).toEqual(["1 bytes at a time"]);
   budget.update(fast, 0);
 });
