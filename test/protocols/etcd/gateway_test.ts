@@ -84,6 +84,11 @@ test("a stream returns one line per message", () =>
 test("a stream fails if its first request is malformed", () =>
   withEtcdNode(async (client) => expect(await ask(client, "/v3/watch", "nonsense")).toMatch(/^[45]00 \{"error":/)));
 
+test("the body null is an empty request, which etcd rejects as a syntax error instead", () =>
+  withEtcdNode(async (client) =>
+    expect(await ask(client, "/v3/kv/range", "null")).toBe(refused(400, 3, "etcdserver: key is not provided")),
+  ));
+
 test("a cluster ID stays unsigned when an encoded event is converted to JSON", () => {
   const header = decodeMessage(ResponseHeader, Uint8Array.of(8, ...Array<number>(9).fill(255), 1));
   expect(jsonOfMessage(ResponseHeader, header)).toEqual({ cluster_id: "18446744073709551615" });
