@@ -30,8 +30,9 @@ export function kvCommand(
   return proa`kv ${subcommand} ${words.map(escapeControls)}`;
 }
 
-/** The prefix that a user who typed `app/` or `app/*` in place of one key probably meant; null for other keys. */
-export function meantPrefix({ key = "", keyEncoding = "text" }: TypedKeys): string | null {
+/** The prefix that a user probably meant by the key `app/` or `app/*`, or by the prefix `app/*`; otherwise null. */
+export function meantPrefix({ key, prefix = "", keyEncoding = "text" }: TypedKeys): string | null {
+  if (key === undefined) return prefixOfPattern(prefix);
   if (keyEncoding !== "text" && keyEncoding !== "percent") return null;
   return key.endsWith("/") ? key : prefixOfPattern(key);
 }

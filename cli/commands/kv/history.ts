@@ -9,7 +9,7 @@ import { table } from "../../output/table.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import type { RequestOf } from "../index.ts";
-import { kvCommand, meantPrefix, prefixOfPattern } from "./hints.ts";
+import { kvCommand, meantPrefix } from "./hints.ts";
 import { authorText, type HistoryFilters, type HistoryRequest, printRevisions } from "./history_revisions.ts";
 import { chosenRevision } from "./revision_at.ts";
 import type { Json } from "../../../src/api/types.ts";
@@ -102,7 +102,7 @@ function emptyHint(
   facts: { readonly compactedRevision: number; readonly isCompacted: boolean; readonly isFiltered: boolean },
 ): Hint {
   const { key, keyEncoding, author } = request;
-  const prefix = meantPrefix(request) ?? prefixOfPattern(request.prefix ?? "");
+  const prefix = meantPrefix(request);
   if (prefix !== null) return ["for all keys under this prefix: ", kvCommand("history", { prefix, keyEncoding })];
   if (facts.isCompacted)
     return [

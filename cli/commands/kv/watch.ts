@@ -6,7 +6,7 @@ import { longRunningClient } from "../../client/library.ts";
 import { limitBlocking } from "../../process/descriptors.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { jsonLine, out } from "../../output/output.ts";
-import { kvCommand, meantPrefix, prefixOfPattern } from "./hints.ts";
+import { kvCommand, meantPrefix } from "./hints.ts";
 import { keyOrRange } from "./range.ts";
 import type { EventHandler } from "./watch_exec.ts";
 import { Cursor } from "./watch_cursor.ts";
@@ -45,7 +45,7 @@ export async function watch(typed: RequestOf<"kv watch">, context: Context): Pro
     )
       throw usageError("kv watch", `--${name} needs a file, but ${file} is an open descriptor`);
   }
-  const prefix = key === undefined ? prefixOfPattern(request.prefix ?? "") : meantPrefix(request);
+  const prefix = meantPrefix(request);
   if (prefix !== null) {
     const reason = key === undefined ? "a prefix needs no *" : "this watches one key";
     const command = kvCommand("watch", { prefix, keyEncoding });

@@ -5,7 +5,7 @@ import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
-import { meantPrefix, prefixOfPattern } from "../kv/hints.ts";
+import { meantPrefix } from "../kv/hints.ts";
 import { permissionCells } from "./permission_text.ts";
 import { lockKeyPrefix } from "../../../src/client/leases/lock.ts";
 import { periodKey } from "../../../src/client/once_per.ts";
@@ -47,7 +47,7 @@ export async function grant({ access: given, ...keys }: RequestOf<"role grant">,
 function noteMeantPrefix(keys: PermissionOptions, access: Access, context: Context): void {
   const { name, key, end, prefix: given, keyEncoding } = keys;
   if (end !== undefined || keyEncoding !== "text") return;
-  const prefix = given === undefined ? meantPrefix({ key }) : prefixOfPattern(given === true ? (key ?? "") : given);
+  const prefix = meantPrefix(given === undefined ? { key } : { prefix: given === true ? key : given });
   if (prefix === null) return;
   const reason = given === undefined ? "this permission covers one key" : "a prefix needs no *";
   const command = proa`role grant ${name} ${access} ${`--prefix=${prefix}`}`;
