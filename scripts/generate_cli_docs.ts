@@ -10,7 +10,7 @@ import { type Command, type Example, kebabCase, type OptionSpec } from "../cli/p
 import { commands } from "../cli/commands/index.ts";
 import { argumentRows, globalRows, optionRows, summaryOf, usageLine } from "../cli/parser/help.ts";
 import { paragraphsOf, type Row } from "../cli/parser/help_layout.ts";
-import { environmentSections, exitStatuses } from "../cli/parser/help_subjects.ts";
+import { environmentRules, environmentSections, exitStatuses } from "../cli/parser/help_subjects.ts";
 import { type Topic, topicsOf } from "../cli/parser/help_topics.ts";
 
 /** Where the manual belongs. */
@@ -82,7 +82,7 @@ function environment(): string {
   const sections = environmentSections().map(({ title, rows }) => `${title}:\n\n${list(rows)}`);
   return `## Environment
 
-A flag overrides a variable, and a variable overrides the saved context or the configuration file. proa never loads \`.env\` files.
+${environmentRules}
 
 ${sections.join("\n\n")}`;
 }

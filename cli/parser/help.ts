@@ -4,7 +4,7 @@ import { type Command, kebabCase, type OptionSpecs } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 import { optionFlags, shortForms } from "./command_line.ts";
 import { columnsMax, pageText, paragraphsOf, type Part, type Row } from "./help_layout.ts";
-import { environmentSections, exitStatusRows } from "./help_subjects.ts";
+import { environmentRules, environmentSections, exitStatusRows } from "./help_subjects.ts";
 import { topicsOf } from "./help_topics.ts";
 
 const tagline = "proa: a distributed key-value store, replicated with Raft";
@@ -162,11 +162,7 @@ function subjectPage(subject: Subject, table: readonly Command[]): readonly Part
           "in JSON, because the wording of messages can change.",
       ];
     case "environment":
-      return [
-        "A flag overrides a variable, and a variable overrides the saved context or the configuration file. " +
-          "proa never loads .env files.",
-        ...environmentSections(),
-      ];
+      return [environmentRules, ...environmentSections()];
     default:
       return unreachable(subject);
   }

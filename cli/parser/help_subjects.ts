@@ -2,6 +2,10 @@
 import { environmentVariableOf, globalOptions } from "./global_options.ts";
 import type { Row, Section } from "./help_layout.ts";
 
+export const environmentRules =
+  "A flag overrides a variable, and a variable overrides the saved context or the configuration file. " +
+  "proa never loads .env files.";
+
 export interface ExitStatus {
   readonly status: string;
   readonly meaning: string;
