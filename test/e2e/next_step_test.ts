@@ -22,3 +22,16 @@ test.skipIf(reason !== null)(
     }
   }),
 );
+
+test.skipIf(reason !== null)(
+  `a recovery that fails at a terminal still names its risks${leftOut(reason)}`,
+  withHosts(async (host) => {
+    await host.start(`proa node start --id 1 --servers 1,${host.at} --data old`);
+    await host.ok(`proa put a 1 -e ${host.service} && proa node stop --data old`);
+    // The recovery copies this folder after the confirmation, and the copy exceeds the limit on file sizes.
+    await host.ok("mkdir -p old/pki && head -c 20000000 /dev/zero > old/pki/large");
+    const command = `trap "" XFSZ; ulimit -f 16000; proa node recover --yes --data old`;
+    const { status, stdout } = await host.run(`NO_COLOR=1 script -qec '${command}' /dev/null`);
+    expect([status, stdout]).toEqual([9, expect.stringMatching(/may be lost: [^]*proa: error: /)]);
+  }),
+);

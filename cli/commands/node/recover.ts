@@ -40,6 +40,9 @@ export async function recoverNode(flags: RequestOf<"node recover">, { runtime, o
       if (stdoutIsTerminal()) reportRisk = report;
       else report();
     },
+  }).catch((error: unknown) => {
+    reportRisk();
+    throw error;
   });
   printResult(recovered, { ...flags, data, servers }, contents, output);
   reportRisk();
