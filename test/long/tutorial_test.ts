@@ -7,6 +7,7 @@ import { quoteWord } from "../../src/lib/shell_quote.ts";
 import type { Host } from "../e2e/host.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { until } from "../helpers/until.ts";
+import { consoleBlocks, sshPipeOf, stepsOf } from "./console_blocks.ts";
 import { hostsTest } from "./host_network.ts";
 
 interface Result {
@@ -36,20 +37,19 @@ hostsTest("three secure nodes can be rehearsed on one machine", ["script"], ["la
 });
 
 async function follow(page: string, hostOf: (name: string) => Host): Promise<void> {
-  const blocks = [...page.matchAll(/^```console\n([^]*?)^```/gm)].map(([, block]) => block).join("");
-  const steps = [...blocks.matchAll(/^(host-.)?\$ (.*)\n((?:(?!(?:host-.)?\$ ).*\n)*)/gm)];
+  const steps = stepsOf(consoleBlocks(page));
   expect(steps.length).toBeGreaterThan(5);
   const shells = new Map<string, Shell>();
   let token = "";
   const shellOf = (name: string): Shell => shells.get(name) ?? shells.set(name, new Shell(hostOf(name))).get(name);
   const typeOn = async (name: string, line: string): Promise<Result> => {
-    const [, remote, remoteLine, localLine] = /^ssh (\S+) (.*) \| (.*)/.exec(line) ?? [];
-    if (remote === undefined) return shellOf(name).type(name === "laptop" ? line : line.replace("$TOKEN", token));
-    const { output } = await shellOf(remote).type(`${remoteLine} 2>/dev/null`);
-    return shellOf(name).type(`printf %s ${quoteWord(output)} | ${localLine}`);
+    const ssh = sshPipeOf(line);
+    if (ssh === null) return shellOf(name).type(name === "laptop" ? line : line.replace("$TOKEN", token));
+    const { output } = await shellOf(ssh.host).type(`${ssh.remote} 2>/dev/null`);
+    return shellOf(name).type(`printf %s ${quoteWord(output)} | ${ssh.local}`);
   };
   try {
-    for (const [, name = "laptop", line, shown] of steps) {
+    for (const { host: name = "laptop", line, shown } of steps) {
       // The server learns of a change a moment after the command that made it has returned.
       if (/^curl (?!.*POST)/.test(line)) await until(line, async () => (await typeOn(name, line)).output === shown);
       const { status, output } = await typeOn(name, line);

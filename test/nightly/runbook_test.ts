@@ -6,6 +6,7 @@ import { quoteWord } from "../../src/lib/shell_quote.ts";
 import type { Host } from "../e2e/host.ts";
 import { credentials, weedFlags } from "../helpers/s3_server.ts";
 import { until } from "../helpers/until.ts";
+import { consoleBlocks, sshPipeOf, stepsOf } from "../long/console_blocks.ts";
 import { hostsTest } from "../long/host_network.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
@@ -15,19 +16,18 @@ function blocksOf(page: string, title: string): readonly string[] {
   const section = read(`docs/${page}`)
     .split(/^## /m)
     .find((part) => part.startsWith(title));
-  return [...(section ?? "").matchAll(/```console\n([^]*?)```/g)].map(([, block = ""]) => block);
+  return consoleBlocks(section ?? "");
 }
 
 /** Types each command on the host that its prompt names, and compares the output where the page shows all of it. */
 async function follow(blocks: readonly string[], hostOf: (name: string) => Host): Promise<void> {
-  const steps = [...blocks.join("").matchAll(/^(host-.|)\$ (.*)\n((?:(?!(?:host-.)?\$).*\n)*)/gm)];
+  const steps = stepsOf(blocks);
   expect(steps.length).toBeGreaterThan(0);
   let token = "";
-  for (const [, name = "", typed = "", shown = ""] of steps) {
-    const [host, line] = [hostOf(name || "client"), typed.replace("$TOKEN", token)];
-    const [, remote, remoteLine, localLine] = /^ssh (\S+) (.*) \| (.*)/.exec(line) ?? [];
-    if (remote !== undefined)
-      await host.ok(`printf %s ${quoteWord(await hostOf(remote).ok(remoteLine))} | ${localLine}`);
+  for (const { host: name = "client", line: typed, shown } of steps) {
+    const [host, line] = [hostOf(name), typed.replace("$TOKEN", token)];
+    const ssh = sshPipeOf(line);
+    if (ssh !== null) await host.ok(`printf %s ${quoteWord(await hostOf(ssh.host).ok(ssh.remote))} | ${ssh.local}`);
     // A node in the foreground ends with the test.
     else if (line.includes("proa node start")) await host.start(line.replace(" --detach", ""));
     else if (line === "proa token create") token = await host.ok(line);
