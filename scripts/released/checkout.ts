@@ -7,8 +7,12 @@ import {
   appendFileSync,
   chmodSync,
   copyFileSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -55,7 +59,20 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
     assertCurrentProduct(checkout);
     return await use(checkout);
   } finally {
+    killProcessesOf(checkout);
     rmSync(checkout, { recursive: true, force: true });
+  }
+}
+
+/** A test with an exception fails midway, and can leave detached nodes that would disturb later steps. Needs `/proc`. */
+function killProcessesOf(checkout: string): void {
+  const executable = join(realpathSync(checkout), "bin", "proa");
+  for (const pid of existsSync("/proc") ? readdirSync("/proc").filter((name) => /^\d+$/.test(name)) : []) {
+    try {
+      if (readlinkSync(`/proc/${pid}/exe`) === executable) process.kill(Number(pid), "SIGKILL");
+    } catch {
+      // The process has ended, or belongs to another user.
+    }
   }
 }
 

@@ -1,14 +1,16 @@
 /** A sample of the nightly step `released`, and the checks that keep that step from passing by mistake. */
 import { expect, test } from "bun:test";
+import { once } from "node:events";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import process from "node:process";
 import { applyEdit } from "../../scripts/mutants/plant.ts";
 import { assertCurrentProduct, withCheckout } from "../../scripts/released/checkout.ts";
 import { exceptions } from "../../scripts/released/exceptions.ts";
 import { blackBoxTests } from "../../scripts/released/selection.ts";
 import { judge, verdictOf } from "../../scripts/released/verdict.ts";
 import { nightlyTestUnless } from "../helpers/all_setups.ts";
-import { execFileSync } from "../helpers/child_process.ts";
+import { execFileSync, spawn } from "../helpers/child_process.ts";
 import { obstacleToReleasedBuilds } from "../helpers/released_build.ts";
 import { leftOut } from "../helpers/tools.ts";
 
@@ -40,6 +42,18 @@ nightlyTestUnless(obstacle !== null)(
       writeFileSync(join(checkout, "dist", "proa"), "");
       expect(() => assertCurrentProduct(checkout)).toThrow("dist/proa is not the new executable");
     }),
+);
+
+nightlyTestUnless(obstacle !== null || process.platform !== "linux")(
+  `a process that a released test leaves behind ends with the checkout${leftOut(obstacle)}`,
+  async () => {
+    const { ended } = await withCheckout(async (checkout) => {
+      const child = spawn(join(checkout, "bin", "proa"), ["sim", "--seeds", "1..100000", "--timeout", "60s"]);
+      await once(child, "spawn");
+      return { ended: once(child, "exit") };
+    });
+    expect(await ended).toEqual([null, "SIGKILL"]);
+  },
 );
 
 const oneFailure = "(pass) a [1.00ms]\n(fail) b > c [2.00ms]\n\n 1 pass\n 1 fail\n";
