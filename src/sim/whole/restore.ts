@@ -85,7 +85,11 @@ async function checkEmptyCluster(cluster: WholeCluster): Promise<void> {
   await library.lock("queue", { ttlMs: 4500 });
   const queued = Promise.withResolvers();
   const waits = [library.waitFor({ prefix }), library.lock("queue", { ttlMs: 4500, onWaiting: queued.resolve })];
-  await queued.promise;
+  const hasEnded = await Promise.race([
+    queued.promise.then(() => false),
+    ...waits.map((wait) => wait.then(() => true)),
+  ]);
+  check(!hasEnded, "U6", () => "a client did not wait for a held lock or a missing key");
   const iterators = [
     library.mirror({ prefix }),
     library.prefix(prefix).follow(),
