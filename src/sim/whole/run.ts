@@ -10,7 +10,7 @@ import { wholeFaults } from "./faults.ts";
 import { ForwardedCalls } from "./forwarding.ts";
 import { checkGracefulStop, checkIdleRouters } from "./graceful_stop.ts";
 import { healthyConditions } from "../world/network.ts";
-import { runInVirtualTime } from "./world/virtual_time.ts";
+import { disposeClients, runInVirtualTime } from "./world/virtual_time.ts";
 import { Workload } from "./clients/workload.ts";
 import { simulation } from "../../lib/simulation.ts";
 import { parseBackupName } from "../../service/backup/listing.ts";
@@ -74,7 +74,7 @@ export async function runWholeSeed(
   if (failure !== null) write?.(`failed: ${failure.message}`);
   const result = resultOf(cluster, failure, { requests: { ...cluster.calls.counters }, undecided: 0 });
   cluster.trace.end();
-  for (const dispose of cluster.sockets.disposals) dispose();
+  await disposeClients(cluster);
   return { ...result, unreached: coverage.unreached(cluster.etcdMethods.keys()) };
 }
 

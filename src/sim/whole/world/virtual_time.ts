@@ -13,7 +13,6 @@ import { eventsMax } from "../../world/cluster.ts";
  */
 export async function runInVirtualTime(cluster: WholeCluster, body: () => Promise<void>): Promise<void> {
   const { timeline } = cluster;
-  const realTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
   // Bun runs its first tick early, and the budgets of the last real turn must be reset.
   await new Promise((resolve) => process.nextTick(resolve));
   await realTurn();
@@ -51,6 +50,19 @@ export async function runInVirtualTime(cluster: WholeCluster, body: () => Promis
   await realTurn(); // unhandled rejections are reported now
   process.off("unhandledRejection", fail);
   stopIntercepting();
+}
+
+/** Closes the clients. A failed run has abandoned its calls, whose rejections must not end the process before its report. */
+export async function disposeClients({ sockets, failure }: WholeCluster): Promise<void> {
+  const ignore = (): void => undefined;
+  if (failure !== null) process.on("unhandledRejection", ignore);
+  for (const dispose of sockets.disposals) dispose();
+  await realTurn();
+  process.off("unhandledRejection", ignore);
+}
+
+function realTurn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve));
 }
 
 /** The built-in method takes two more microtasks on V8 than on Bun, which would reorder the calls of a seed. */
