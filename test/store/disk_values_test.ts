@@ -160,8 +160,9 @@ test("V3 a transfer that ends during a load keeps its superseded segments until 
   subject.checkpoint();
   while (subject.pending.length === 0) transfer.next(100);
   transfer.close();
+  expect(subject.disk.list().size).toBeGreaterThan(0);
   subject.settle();
-  expect([subject.store.corruption, subject.disk.list().size]).toEqual([null, 0]);
+  expect([subject.cache.counts.corrupt, subject.disk.list().size]).toEqual([0, 0]);
 });
 
 test("V3 a transfer that returns to an earlier offset still has the segments of its superseded snapshot", () => {
