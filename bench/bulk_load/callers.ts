@@ -95,6 +95,8 @@ export class Callers {
     this.running.push(label);
     await this.runCalls(kind, calls, pool);
     this.running.splice(this.running.indexOf(label), 1);
+    // A draw may exceed a size limit on purpose. The kind is then drawn again, because it must succeed once.
+    if (this.load.outcomes.tallyOf(kind.name).succeeded === 0) this.drawn.delete(kind);
     for (const { link } of calls) link.close();
     route.close();
     if (pool !== null) void pools.refill(pool);
