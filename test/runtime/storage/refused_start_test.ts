@@ -1,12 +1,18 @@
 /** The entry points of the libraries change no file when they refuse a start, with the SQLite of each runtime. */
 import { expect, test } from "bun:test";
+import { once } from "node:events";
 import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { crc32 } from "../../../src/lib/checksum.ts";
+import { errorCode } from "../../../src/lib/system_errors.ts";
 import { startNode } from "../../../src/mod.ts";
 import { startReplica } from "../../../src/raft_library.ts";
+import { checkPorts } from "../../../src/server/checks/ports.ts";
 import { rejection } from "../../helpers/errors.ts";
-import { freePort } from "../../helpers/free_port.ts";
+import { freePort, freePorts } from "../../helpers/free_port.ts";
+import { openUdp } from "../../helpers/runtime.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { Journal } from "../../raft_app/journal.ts";
 
@@ -44,3 +50,26 @@ for (const transport of ["tcp", "udp"] as const) {
     60_000,
   );
 }
+
+test("the check of the ports accepts no connection, whose request would have an unknown outcome", async () => {
+  const [replicate, service] = (await freePorts(2)).map((port) => ({ host: "127.0.0.1", port }));
+  const outcomes: Promise<unknown>[] = [];
+  let isChecking = true;
+  const check = checkPorts({ transport: "tcp" }, { replicate, service }, { openUdp }).finally(
+    () => (isChecking = false),
+  );
+  for (; isChecking; await setImmediate()) {
+    for (const socket of [replicate, service].map((address) => connect(address))) {
+      const outcome = once(socket, "connect").then(() => "connected", errorCode);
+      outcomes.push(outcome.finally(() => socket.destroy()));
+    }
+  }
+  await check;
+  expect(new Set(await Promise.all(outcomes))).toEqual(new Set(["ECONNREFUSED"]));
+});
+
+test("the check of the ports finds a port that is given twice", async () => {
+  const address = { host: "127.0.0.1", port: await freePort() };
+  const check = checkPorts({ transport: "tcp" }, { replicate: address, service: address }, { openUdp });
+  expect(await rejection(check)).toMatchObject({ code: "PORT_BUSY" });
+});
