@@ -118,7 +118,10 @@ function rejectedError(
         { passing: true }, // it may only be busy, or just about to start
       );
     case "unknownNode":
-      return reject("NOT_FOUND", `there is no ${nodeList}`, ["see the members: ", proa`cluster members`]);
+      return reject("NOT_FOUND", `there ${isSingular ? "is" : "are"} no ${nodeList}`, [
+        "see the members: ",
+        proa`cluster members`,
+      ]);
     case "alreadyMember":
       return reject("MEMBERSHIP_REFUSED", `${nodeList} belongs to the cluster already`, [
         "see ",

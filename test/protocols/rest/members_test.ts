@@ -104,6 +104,7 @@ test("an invalid membership change is rejected with a reason and a hint, with or
       expect(await refused({ promote: 8 })).toEqual([404, "NOT_FOUND", `${cannot}there is no node 8`]);
       expect(await refused({ remove: 8 })).toEqual([404, "NOT_FOUND", `${cannot}there is no node 8`]);
       expect(await refused({ set: [leader.id, 8] })).toEqual([404, "NOT_FOUND", `${cannot}there is no node 8`]);
+      expect(await refused({ set: [7, 8] })).toEqual([404, "NOT_FOUND", `${cannot}there are no nodes 7, 8`]);
       expect(await refused({ promote: stays.id })).toEqual([
         409,
         "MEMBERSHIP_REFUSED",
