@@ -6,6 +6,7 @@ import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { portMax, type ServerAddress, servicePortOffset } from "../api/server_list.ts";
 import { forShell } from "../lib/shell_quote.ts";
+import { canBind } from "../host/can_bind.ts";
 
 /** The replicate port of the first node, where it is free: 4001, with its service port 5001. */
 export const firstReplicatePort = 4001;
@@ -47,7 +48,8 @@ export async function planPorts(count: number, skipped = 0, firstPort = firstRep
 }
 
 /** Whether nothing listens on `port` of `host`. */
-export function portIsFree(host: string, port: number): Promise<boolean> {
+export async function portIsFree(host: string, port: number): Promise<boolean> {
+  if (await canBind({ host, port })) return true;
   return new Promise((resolve) => {
     const server = createServer();
     server.once("error", () => resolve(false));

@@ -1,17 +1,14 @@
 /** Tries the ports of a node before its start changes the data directory. */
-import { lookup } from "node:dns/promises";
 import { once } from "node:events";
-import { connect, createServer } from "node:net";
+import { createServer } from "node:net";
 import type { HostPort } from "../../api/server_list.ts";
 import { Disposals } from "../../lib/disposals.ts";
 import { portError } from "../../lib/listen_errors.ts";
-import { hasCode, isError } from "../../lib/system_errors.ts";
+import { isError } from "../../lib/system_errors.ts";
+import { canBind } from "../../host/can_bind.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { listenError } from "../../transport/mod.ts";
 import type { Addresses, NodeSettings } from "../settings.ts";
-
-/** A local connection is refused at once, unless a firewall drops it. Milliseconds. */
-const refusalMs = 200;
 
 /** Throws PORT_BUSY or LOCAL_RESOURCE. A port that is given twice is held, so that its second use fails. */
 export function checkPorts(settings: NodeSettings, { replicate, service }: Addresses, runtime: Runtime): Promise<void> {
@@ -48,26 +45,6 @@ function clientAddresses({ etcdMember, etcdPort }: NodeSettings, service: HostPo
   if (etcdMember === undefined) return etcdPort === undefined ? [service] : [service, { ...service, port: etcdPort }];
   const listeners = etcdMember.listeners.filter(({ path }) => path === undefined);
   return etcdMember.wantsServicePort ? [service, ...listeners] : listeners;
-}
-
-/**
- * Binds the address without listening, because a client cannot know the outcome of a write whose connection is accepted
- * and dropped. Only an outgoing connection can do that. It goes to port 0 of the same address, where nothing can listen.
- * False if the result is unclear, as on Windows.
- */
-async function canBind({ host, port }: HostPort): Promise<boolean> {
-  try {
-    const { address } = await lookup(host);
-    const socket = connect({ host: address, port: 0, localAddress: address, localPort: port, timeout: refusalMs });
-    return await new Promise((resolve) => {
-      let isRefused = false;
-      socket.on("error", (error) => (isRefused = hasCode(error, "ECONNREFUSED")));
-      socket.on("timeout", () => socket.destroy());
-      socket.on("close", () => resolve(isRefused));
-    });
-  } catch {
-    return false;
-  }
 }
 
 /** Listens, which reports the same error as the real listener. */

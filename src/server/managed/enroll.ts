@@ -22,6 +22,7 @@ import {
   servicePortOffset,
   addressesOf,
 } from "../../api/server_list.ts";
+import { canBind } from "../../host/can_bind.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
 import { listenAddresses } from "../addresses.ts";
 import { waitForName } from "../reachability.ts";
@@ -176,6 +177,7 @@ function defaultAddresses({ listen, listenService }: NodeSettings): Pick<Json<"j
 /** A host that cannot open its ports must find out before the cluster adds it. */
 async function checkPort(address: HostPort, logger: Logger): Promise<void> {
   await waitForName(address.host, logger);
+  if (await canBind(address)) return;
   const server = createServer((socket) => socket.destroy());
   await bind(server, address);
   await new Promise((resolve) => server.close(resolve));
