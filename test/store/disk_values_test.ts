@@ -162,7 +162,7 @@ test("V3 a transfer that ends during a load keeps its superseded segments until 
   transfer.close();
   expect(subject.disk.list().size).toBeGreaterThan(0);
   subject.settle();
-  expect([subject.cache.counts.corrupt, subject.disk.list().size]).toEqual([0, 0]);
+  expect([subject.store.corruption, subject.cache.counts.corrupt, subject.disk.list().size]).toEqual([null, 0, 0]);
 });
 
 test("V3 a transfer that returns to an earlier offset still has the segments of its superseded snapshot", () => {
