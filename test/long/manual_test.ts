@@ -12,6 +12,7 @@ import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
+import { consoleBlocks } from "./console_blocks.ts";
 
 /**
  * `setup` creates the state that a page assumes. With `isScript`, the commands share one shell and have no terminal.
@@ -57,7 +58,7 @@ for (const { page, setup = "true", nodes = 1, isScript = false, varying } of pag
         .replaceAll("127.0.0.1:2379", `127.0.0.1:${etcdPort}`)
         .replaceAll(/\d+ bytes/g, "… bytes")
         .replaceAll("curl -N", "curl -sN --max-time 3");
-      const steps = [...text.matchAll(/^```console\n([^]*?)^```/gm)].flatMap(([, block]) => stepsOf(block));
+      const steps = consoleBlocks(text).flatMap((block) => stepsOf(block));
       expect(steps.length).toBeGreaterThan(0);
       const lines = steps.flatMap(({ command, expected }) => [
         `$ ${isScript ? command : `script -qc ${quoteWord(command)} /dev/null | tr -d '\\r'`}`.replaceAll("\n", "\n> "),
