@@ -60,12 +60,21 @@ is_shared() {
   return 1
 }
 
+has_no_temporary_files() {
+  local paths
+  paths=$(find $out -name '*.tmp')
+  problem="$paths is left over"
+  [ -z "$paths" ]
+}
+
+# A local delete can empty a directory, so this holds only after a complete batch.
 has_no_leftovers() {
   local path
+  has_no_temporary_files || return 1
   while read -r path; do
     problem="$path is left over"
     is_shared "$path" || return 1
-  done < <(find $out -mindepth 1 \( -name '*.tmp' -o -type d -empty \))
+  done < <(find $out -mindepth 1 -type d -empty)
 }
 
 # Holds the files open, as a slow reader does. Such a reader would see a write in place as a partial file.

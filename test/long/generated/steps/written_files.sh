@@ -225,7 +225,7 @@ try_change() {
   has_exited || return 0
   exits 9
   same "the files after a failed batch" "$(tree)" "$before"
-  has_no_leftovers || fail "$problem"
+  has_no_temporary_files || fail "$problem"
   check_safety
   start_watch
 }
