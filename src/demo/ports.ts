@@ -1,12 +1,12 @@
 /** Finds a block of consecutive ports for a local cluster. If one port is busy, the whole block moves. */
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
-import { createServer, isIPv6 } from "node:net";
+import { isIPv6 } from "node:net";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { portMax, type ServerAddress, servicePortOffset } from "../api/server_list.ts";
 import { forShell } from "../lib/shell_quote.ts";
-import { canBind } from "../host/can_bind.ts";
+import { tryPorts } from "../host/try_ports.ts";
 
 /** The replicate port of the first node, where it is free: 4001, with its service port 5001. */
 export const firstReplicatePort = 4001;
@@ -49,14 +49,9 @@ export async function planPorts(count: number, skipped = 0, firstPort = firstRep
 
 /** Whether nothing listens on `port` of `host`. */
 export async function portIsFree(host: string, port: number): Promise<boolean> {
-  if (await canBind({ host, port })) return true;
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once("error", () => resolve(false));
-    server.listen({ host, port, exclusive: true }, () => {
-      server.close(() => resolve(true));
-    });
-  });
+  let isFree = true;
+  await tryPorts([{ host, port }], () => (isFree = false));
+  return isFree;
 }
 
 /** The first port of a plan that something listens on; null when all are free. */

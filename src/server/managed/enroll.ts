@@ -1,6 +1,5 @@
 /** The first start of a managed node: joins a cluster with a token, or decides that this host creates the cluster. */
 import { randomBytes } from "node:crypto";
-import { createServer } from "node:net";
 import { hostname } from "node:os";
 import { accessSync, existsSync, constants } from "node:fs";
 import { dirname } from "node:path";
@@ -12,6 +11,7 @@ import { assert } from "../../lib/assert.ts";
 import { joinGrant } from "../../api/responses.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { parseJson } from "../../lib/json.ts";
+import { portError } from "../../lib/listen_errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { listenAt } from "../../api/listen_address.ts";
@@ -22,12 +22,12 @@ import {
   servicePortOffset,
   addressesOf,
 } from "../../api/server_list.ts";
-import { canBind } from "../../host/can_bind.ts";
+import { tryPorts } from "../../host/try_ports.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
 import { listenAddresses } from "../addresses.ts";
 import { waitForName } from "../reachability.ts";
 import type { NodeSettings, ManagedOptions } from "../settings.ts";
-import { announceEmpty, bind, discover } from "./discovery.ts";
+import { announceEmpty, discover } from "./discovery.ts";
 import type { PkiDirectory } from "./pki_directory.ts";
 import { wrapFileErrors } from "../../storage/mod.ts";
 import type { Json } from "../../api/types.ts";
@@ -177,10 +177,9 @@ function defaultAddresses({ listen, listenService }: NodeSettings): Pick<Json<"j
 /** A host that cannot open its ports must find out before the cluster adds it. */
 async function checkPort(address: HostPort, logger: Logger): Promise<void> {
   await waitForName(address.host, logger);
-  if (await canBind(address)) return;
-  const server = createServer((socket) => socket.destroy());
-  await bind(server, address);
-  await new Promise((resolve) => server.close(resolve));
+  await tryPorts([address], (error) => {
+    throw portError(error, { hostname: address.host, port: address.port });
+  });
 }
 
 function usage(message: string, hint: string): ProaError {

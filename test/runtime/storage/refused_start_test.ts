@@ -4,7 +4,9 @@ import { once } from "node:events";
 import { cpSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import process from "node:process";
 import { setImmediate } from "node:timers/promises";
+import type { HostPort } from "../../../src/api/server_list.ts";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { errorCode } from "../../../src/lib/system_errors.ts";
 import { startNode } from "../../../src/mod.ts";
@@ -51,8 +53,8 @@ for (const transport of ["tcp", "udp"] as const) {
   );
 }
 
-test("the check of the ports accepts no connection, whose request would have an unknown outcome", async () => {
-  const [replicate, service] = (await freePorts(2)).map((port) => ({ host: "127.0.0.1", port }));
+/** Connects to both addresses for as long as they are checked. */
+async function outcomesDuringCheck(replicate: HostPort, service: HostPort): Promise<Set<unknown>> {
   const outcomes: Promise<unknown>[] = [];
   let isChecking = true;
   const check = checkPorts({ transport: "tcp" }, { replicate, service }, { openUdp }).finally(
@@ -65,11 +67,26 @@ test("the check of the ports accepts no connection, whose request would have an 
     }
   }
   await check;
-  expect(new Set(await Promise.all(outcomes))).toEqual(new Set(["ECONNREFUSED"]));
+  return new Set(await Promise.all(outcomes));
+}
+
+test("the check of the ports accepts no connection, whose request would have an unknown outcome", async () => {
+  const [replicate, service] = (await freePorts(2)).map((port) => ({ host: "127.0.0.1", port }));
+  expect(await outcomesDuringCheck(replicate, service)).toEqual(new Set(["ECONNREFUSED"]));
+});
+
+// Other systems have only one IPv4 loopback address.
+test.skipIf(process.platform !== "linux")("the check of one port on two addresses accepts no connection", async () => {
+  const port = await freePort();
+  const outcomes = await outcomesDuringCheck({ host: "127.0.0.1", port }, { host: "127.0.0.2", port });
+  expect(outcomes).toEqual(new Set(["ECONNREFUSED"]));
 });
 
 test("the check of the ports finds a port that is given twice", async () => {
-  const address = { host: "127.0.0.1", port: await freePort() };
-  const check = checkPorts({ transport: "tcp" }, { replicate: address, service: address }, { openUdp });
-  expect(await rejection(check)).toMatchObject({ code: "PORT_BUSY" });
+  const service = { host: "127.0.0.1", port: await freePort() };
+  // Other systems allow a specific address beside a wildcard.
+  for (const host of process.platform === "linux" ? ["127.0.0.1", "0.0.0.0"] : ["127.0.0.1"]) {
+    const check = checkPorts({ transport: "tcp" }, { replicate: { ...service, host }, service }, { openUdp });
+    expect(await rejection(check)).toMatchObject({ code: "PORT_BUSY" });
+  }
 });

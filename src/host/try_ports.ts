@@ -1,0 +1,70 @@
+/**
+ * Finds out whether listeners can open their TCP addresses. It avoids listening, because a client cannot know the outcome
+ * of a write whose connection is accepted and dropped.
+ */
+import { lookup } from "node:dns/promises";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import { Disposals } from "../lib/disposals.ts";
+import { isWildcard } from "../lib/hosts.ts";
+import { hasCode } from "../lib/system_errors.ts";
+
+interface Address {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** A local connection is refused at once, unless a firewall drops it. Milliseconds. */
+const refusalMs = 200;
+
+/**
+ * Calls `onError`, which may throw, with each error that listeners on all of `addresses` would get. Listens only where
+ * the result is otherwise unclear. Addresses that overlap are held together, so that the system decides.
+ */
+export function tryPorts(
+  addresses: readonly Address[],
+  onError: (error: unknown, address: Address) => void,
+): Promise<void> {
+  return Disposals.during(async (held) => {
+    for (const [at, address] of addresses.entries()) {
+      const rivals = addresses.filter(({ port }, other) => other !== at && port === address.port);
+      if (address.port === 0 || (await isSurelyFree(address, rivals))) continue;
+      await hold(address, held).catch((error: unknown) => onError(error, address));
+    }
+  });
+}
+
+/** `rivals` are the other addresses with the same port. */
+async function isSurelyFree({ host, port }: Address, rivals: readonly Address[]): Promise<boolean> {
+  try {
+    const { address } = await lookup(host);
+    for (const rival of rivals) {
+      const { address: other } = await lookup(rival.host);
+      if (other === address || isWildcard(other) || isWildcard(address)) return false;
+    }
+    return await canBind(address, port);
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Only an outgoing connection can bind without listening. It goes to port 0 of the same address, where nothing can
+ * listen. False also on a system that rejects port 0.
+ */
+function canBind(address: string, port: number): Promise<boolean> {
+  const socket = connect({ host: address, port: 0, localAddress: address, localPort: port, timeout: refusalMs });
+  return new Promise((resolve) => {
+    let isRefused = false;
+    socket.on("error", (error) => (isRefused = hasCode(error, "ECONNREFUSED")));
+    socket.on("timeout", () => socket.destroy());
+    socket.on("close", () => resolve(isRefused));
+  });
+}
+
+/** Listens, which reports the same error as the real listener. */
+async function hold({ host, port }: Address, held: Disposals): Promise<void> {
+  const server = createServer((socket) => socket.destroy());
+  await once(server.listen({ host, port, exclusive: true }), "listening");
+  held.defer(() => new Promise((resolve) => server.close(() => resolve())));
+}
