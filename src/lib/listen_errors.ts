@@ -20,7 +20,7 @@ export function portError(error: unknown, address: { readonly hostname: string; 
 }
 
 export function portBusyError(endpoint: string, port: number, cause: unknown): ProaError {
-  const find = forShell({ posix: `ss -ltnp 'sport = :${port}'`, windows: `netstat -ano | findstr :${port}` });
+  const find = forShell({ posix: `ss -ltunp 'sport = :${port}'`, windows: `netstat -ano | findstr :${port}` });
   const hint = `find its owner with: ${find}; or choose another port`;
   return new ProaError("PORT_BUSY", `Cannot listen on ${endpoint}: the port is in use`, { hint, cause });
 }

@@ -47,6 +47,7 @@ describe("UDP", () => {
     );
     expect(error instanceof ProaError && error.code).toBe("PORT_BUSY");
     expect(error instanceof ProaError && error.message).toContain(`${host}:${port}`);
+    expect(error instanceof ProaError && error.hint).toMatch(/ss -\w*u|netstat/); // ss lists UDP sockets only with -u
     first.close();
   });
 
