@@ -180,6 +180,7 @@ siteTest("settings that cannot be honoured are refused before anything is create
     ["--cipher-suites=ROT13", "unknown cipher suite"],
     ["--peer-crl-file=peer.crt", "not a CRL"],
     ["--name=stranger", "no member named"],
+    [`--listen-client-urls=${site.clientUrl(1)},${site.peerUrl(1)}`, "must not overlap"],
   ];
   for (const [flags = "", message = ""] of refusals)
     expect((await site.attempt(proaAsEtcd, ...site.flags(1, [1]), ...flags.split(" "))).stderr).toContain(message);

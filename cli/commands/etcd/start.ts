@@ -92,7 +92,8 @@ function withEtcdHint(error: unknown): unknown {
 }
 
 function hintFor({ code, reason, subject }: ProaError): string | null {
-  if (code === "PORT_BUSY") return "stop the program that has the port, or change the --listen-* flags";
+  if (code === "PORT_BUSY")
+    return "stop the program that has the port, or change the --listen-* flags; their URLs must not overlap, and 0.0.0.0 overlaps every address";
   if (reason === "member_data_lost") {
     return (
       "start the member on its original directory; if that is lost, run etcdctl member remove " +
