@@ -40,6 +40,8 @@ const residentShares = {
   alarm: 0.85,
   critical: 0.92,
 };
+/** A collection visits all groups, so the states that snapshots replace must add up to this share of the resident memory. */
+const releasedShare = 1 / 32;
 /** The history is shortened when the store reaches the first share of its budget, but not below the second. */
 const historyShares = { pressure: 0.9, kept: 0.05 };
 /** Stored responses are evicted under the same pressure, but not below this share of the limit. */
@@ -88,6 +90,8 @@ export class Capacity {
   private uncachedBytesMin = 0;
   /** The most that the keys, the history and the stored responses took since the last forced collection. */
   private storedBytesMax = 0;
+  /** What groups have released since the last collection for that reason. */
+  private releasedBytes = 0;
   private measurementsSinceWork = Infinity;
   private work: WorkInFlight = { usedBytes: 0, peakBytes: 0 };
 
@@ -117,6 +121,14 @@ export class Capacity {
     this.diskAlarm = this.checkDisk();
     this.memoryAlarm = this.checkMemory();
     return this.alarms.length !== before;
+  }
+
+  /** Notes that a group has released a state of this size. Returns whether to collect garbage before the next one loads. */
+  noteRelease(memory: StoreMemory): boolean {
+    this.releasedBytes += pinnedBytes(memory) + memory.cached + memory.retained + memory.responses;
+    if (this.releasedBytes < releasedShare * this.resources.residentBytes()) return false;
+    this.releasedBytes = 0;
+    return true;
   }
 
   /** Reads apply nothing, so they could pass the limit between two measurements. Returns the room for further work. */

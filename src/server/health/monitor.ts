@@ -162,8 +162,8 @@ export class HealthMonitor implements NodeHealth {
     if (this.node.hostedGroups.length > 1) this.options.clock.defer(() => this.reportPressure());
   }
 
-  onReleased(): void {
-    this.options.clock.defer(this.options.collectGarbage);
+  onReleased(memory: Parameters<NodeHealth["onReleased"]>[0]): void {
+    if (this.capacity.noteRelease(memory)) this.options.clock.defer(this.options.collectGarbage);
   }
 
   onWork(work: Parameters<NodeHealth["onWork"]>[0]): number {

@@ -3,6 +3,7 @@ import type { Json } from "../../api/types.ts";
 import type { Alarm, HealthStatus } from "../../lib/alarms.ts";
 import type { Entry, GroupId } from "../../raft/mod.ts";
 import type { MemoryBudget } from "../../lib/memory/mod.ts";
+import type { StoreMemory } from "../mod.ts";
 
 /** The memory that the budget for work in flight counts: now, and at most in the last seconds. */
 export type WorkInFlight = Pick<MemoryBudget, "usedBytes" | "peakBytes">;
@@ -31,8 +32,8 @@ export interface NodeHealth {
   reportedPolicyRevision(): number;
   /** Called after each entry has been applied completely. */
   onApplied(group: GroupId, entry: Entry): void;
-  /** Called after a group has released its state, to load a snapshot. */
-  onReleased(): void;
+  /** Called after a group has released its state, to load a snapshot. `memory` is what that state took. */
+  onReleased(memory: StoreMemory): void;
   /**
    * Called at the start, and whenever large requests have taken or returned much memory. `work` stays up to date. Returns
    * how many more bytes the process has room for.

@@ -463,7 +463,7 @@ export class Node implements NodeService {
     const { machine, snapshotter } = hosted.group;
     this.integrity.add(hosted);
     machine.onApplied = (entry) => this.health.onApplied(id, entry);
-    machine.onReleased = () => this.health.onReleased();
+    machine.onReleased = (memory) => this.health.onReleased(memory);
     machine.compactor.historyBytesMax = () => this.health.roomOf(id).historyBytesMax;
     machine.evictor.bytesMax = () => this.health.roomOf(id).responseBytesMax;
     snapshotter.hasRoom = () => this.health.hasRoomForSnapshot(id);

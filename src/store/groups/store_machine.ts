@@ -6,6 +6,7 @@ import {
   type RangeCursor,
   type ReadOptions,
   type KeyValueStore,
+  type StoreMemory,
 } from "../mod.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
@@ -91,7 +92,7 @@ export class StoreMachine implements ReplicatedMachine {
   readonly compactionListeners = new Set<CompactionListener>();
   /** Called after each entry has been applied completely. */
   onApplied: (entry: Entry) => void = () => undefined;
-  onReleased: () => void = () => undefined;
+  onReleased: (memory: StoreMemory) => void = () => undefined;
   isStuck = false;
   policyFloor: PolicyFloor = { revision: 0 };
   private readonly timeRecorder: TimeRecorder;
@@ -260,10 +261,11 @@ export class StoreMachine implements ReplicatedMachine {
   readonly inPlace: InPlaceRestore = {
     verify: (index) => this.store.verify(index),
     release: () => {
+      const { memory } = this.store;
       this.store.release();
       this.isPostponed = this.isStuck = false;
       this.isLoading = true;
-      this.onReleased();
+      this.onReleased(memory);
     },
   };
 

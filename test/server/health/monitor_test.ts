@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { decodeReport, encodeReport, type Report } from "../../../src/server/health/report.ts";
 import { encoded, groups, PolicyCluster, put, team } from "../../service/policy_cluster.ts";
+import { TestCluster } from "../../store/groups/cluster.ts";
 import { alarmsOf, monitor } from "./monitored_cluster.ts";
 
 const quiet: Report = {
@@ -155,4 +156,30 @@ test("while large work runs near the limit, garbage is collected long before the
     return process.collections;
   });
   expect(collections).toEqual([0, 1]);
+});
+
+test("a follower that installs snapshots collects garbage only after it has released a notable part of its memory", () => {
+  const cluster = new TestCluster({ nodes: 3 });
+  const [leader, follower] = [cluster.leader(), cluster.follower()];
+  const write = (key: string, value: string): void => {
+    const written = cluster.put(leader, key, value);
+    cluster.until(() => written.end !== null);
+  };
+  const catchUp = (): void => cluster.until(() => follower.storeOf(0).revision === leader.storeOf(0).revision);
+  write("large", "v".repeat(400_000));
+  catchUp();
+  let collections = 0;
+  monitor(cluster, follower.id, { residentBytes: () => 32e6, collectGarbage: () => collections++ });
+  const counts = Array.from({ length: 6 }, () => {
+    cluster.isolate(follower.id);
+    cluster.advance(5000);
+    write("small", "v");
+    leader.compactLog(0);
+    cluster.until(() => leader.status(0).first_index > follower.status(0).last_index + 1);
+    cluster.network.heal();
+    catchUp();
+    cluster.settle();
+    return collections;
+  });
+  expect(counts).toEqual([0, 0, 1, 1, 1, 2]);
 });
