@@ -130,6 +130,8 @@ test(
       await cluster.ok("cluster", "add", ...place(cluster, id), "--learner");
       cluster.start(id);
     }
+    // The change warns about a node that is still starting, because it cannot verify that node's files.
+    for (const id of [4, 5, 6]) await cluster.caughtUpUnderLoad(id);
     expect((await cluster.proa(["cluster", "set", "4,5,7"])).status).toBe(5);
     expect(await cluster.ok("cluster", "set", "4,5,6", "--plan")).toBe(
       "would change   voters 1,2,3 → 4,5,6   quorum 2/3 → 2/3   learners 4,5,6 → none\n",
