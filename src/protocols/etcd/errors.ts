@@ -4,6 +4,7 @@ import { CorruptError, type ErrorCode, ProaError } from "../../lib/errors.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import { OutOfServiceError } from "../../service/alarms.ts";
+import { DownloadCancelledError } from "../../service/cluster/snapshot_streams.ts";
 import { TooManyFieldsError } from "./proto/binary.ts";
 import { TxnRequest } from "./proto/kv_messages.ts";
 
@@ -111,6 +112,7 @@ const namesOfCodes: Partial<Record<ErrorCode, EtcdErrorName>> = {
 export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null {
   if (error instanceof EtcdError) return error;
   if (error instanceof OutOfServiceError) return etcdError("corrupt");
+  if (error instanceof DownloadCancelledError) return { code: unavailable, message: `etcdserver: ${error.message}` };
   if (error instanceof TooManyFieldsError)
     return etcdError(error.type === TxnRequest ? "tooManyOps" : "requestTooLarge");
   if (error instanceof CorruptError)

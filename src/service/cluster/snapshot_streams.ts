@@ -32,6 +32,14 @@ const memoryShares = { several: 1 / 8, one: 1 / 4 };
 /** Longer than the interval at which the node measures its memory. Milliseconds. */
 const checkMs = 1500;
 const waitStepMs = 100;
+const interrupted = "The snapshot transfer was interrupted";
+
+/** The node has ended a download, and keeps running. On the code STOPPING, clients move on to another node. */
+export class DownloadCancelledError extends ProaError {
+  constructor(reason: string) {
+    super("STOPPING", `${interrupted}: ${reason}`);
+  }
+}
 
 export class SnapshotStreams {
   /** Oldest first. */
@@ -108,7 +116,7 @@ export class SnapshotStreams {
         reason,
         hint: "download one snapshot at a time, over a faster link, or raise the memory limit",
       });
-      newest.close();
+      newest.close(new DownloadCancelledError(reason));
     });
   }
 }
@@ -162,7 +170,7 @@ export class SnapshotStream {
   private ended = false;
   private closed = false;
   private cancelTimeout: () => void = () => undefined;
-  private abort: () => void = () => undefined;
+  private abort: (error: ProaError) => void = () => undefined;
 
   constructor(
     private readonly contents: SnapshotContents,
@@ -185,7 +193,7 @@ export class SnapshotStream {
     return new ReadableStream(
       {
         start: (controller) => {
-          this.abort = () => controller.error(new ProaError("STOPPING", "The snapshot transfer was interrupted"));
+          this.abort = (error) => controller.error(error);
           this.waitForReader();
         },
         pull: async (controller) => {
@@ -218,10 +226,10 @@ export class SnapshotStream {
   }
 
   /** Cancels the snapshot. The stream fails, so that the client cannot mistake it for a complete one. */
-  close(): void {
+  close(error?: ProaError): void {
     if (this.closed) return;
     this.finish();
-    this.abort();
+    this.abort(error ?? new ProaError("STOPPING", interrupted));
   }
 
   private finish(): void {
@@ -244,6 +252,8 @@ export class SnapshotStream {
 
   private waitForReader(): void {
     const { clock, limits } = this.options;
-    this.cancelTimeout = clock.at(clock.now() + limits.snapshotPauseMsMax, () => this.close());
+    this.cancelTimeout = clock.at(clock.now() + limits.snapshotPauseMsMax, () =>
+      this.close(new DownloadCancelledError(`nothing was read for ${limits.snapshotPauseMsMax} ms`)),
+    );
   }
 }
