@@ -214,7 +214,10 @@ test("V8 a removal names the remaining members that are down or cannot be repair
     cluster.kill(down.id);
     const unverified = async (): Promise<unknown> =>
       (await client.admin.removeMember(leaving.id, { plan: true })).unverified;
-    expect(await unverified()).toEqual([{ id: down.id, reason: expect.stringContaining("no response") }]);
+    expect(await unverified()).toEqual([{ id: down.id, reason: "no response: connection refused" }]);
+    cluster.start(down.id);
+    cluster.pause(down.id);
+    expect(await unverified()).toEqual([{ id: down.id, reason: "no response" }]);
     for (const host of [leader, leaving, ...others]) corrupt(host, "a");
     expect(await unverified()).toContainEqual({
       id: leader.id,

@@ -142,7 +142,8 @@ function onNodes(
     const input = { body: { id: task.id, local: true }, headers };
     const { value, failure, error } = await router.http.call(server, task.route, input, { timeoutMs, space });
     const isOlderBuild = error?.code === "NOT_FOUND" || error?.code === "INVALID_REQUEST";
-    const reason = isOlderBuild ? "the build is too old" : error === null ? `no response: ${failure}` : error.message;
+    const silence = failure === "no response" ? failure : `no response: ${failure}`;
+    const reason = isOlderBuild ? "the build is too old" : (error?.message ?? silence);
     return value?.nodes.find((result) => result.id === id) ?? { id, state: "failed", reason };
   };
   return Promise.all(ids.toSorted((a, b) => a - b).map(resultOf));
