@@ -22,6 +22,8 @@ interface NewCluster {
   readonly clusterId: string;
   readonly membership: Membership;
   readonly revisionBump: number;
+  /** Only a restore lets the operator choose `revisionBump`. */
+  readonly origin: "restore" | "recovery";
   /** Where the stores keep their large values; null if all values are in memory. */
   readonly segments: OfflineSegments | null;
 }
@@ -33,7 +35,7 @@ interface NewCluster {
 export function fencedGroups(
   main: SavedState,
   spaces: readonly { readonly space: Space; readonly survivor: SavedState }[],
-  { clusterId, membership, revisionBump, segments }: NewCluster,
+  { clusterId, membership, revisionBump, origin, segments }: NewCluster,
 ): Omit<RestoreOptions, "owner"> & { readonly notes: readonly string[] } {
   const stores = main.replica === null ? [main.store, ...spaces.map(({ survivor }) => survivor.store)] : [];
   for (const store of stores) {
@@ -51,21 +53,23 @@ export function fencedGroups(
     return { group, index: base.index, term: base.term, termBump, entries, membership, copyImage };
   };
   const others = spaces.map(({ space, survivor }) => groupOf(space.id, survivor));
-  return { ...groupOf(0, main), others, ...(isCheckpoint && { segments }), notes: fencingNotes(stores, revisionBump) };
+  const notes = fencingNotes(stores, revisionBump, origin);
+  return { ...groupOf(0, main), others, ...(isCheckpoint && { segments }), notes };
 }
 
 export const reusedRevisionsWarning =
   "fencing tokens do not keep rising: the revisions that the old cluster used after this state are issued again";
 
 /** What the operator must know about clients of the old cluster. */
-function fencingNotes(stores: readonly Store[], revisionBump: number): readonly string[] {
+function fencingNotes(stores: readonly Store[], revisionBump: number, origin: NewCluster["origin"]): readonly string[] {
   const hasLeases = stores.some((store) => Iterator.from(store.leases()).some(() => true));
+  const remedy = origin === "restore" ? ", unless you restore with a higher --bump-revision" : "";
   return [
     ...(revisionBump === 0
       ? []
       : [
           `skipped ${revisionBump} revisions, so that fencing tokens keep rising; they do not if the old cluster ` +
-            "has written more since this state, or if this is a second restore, unless you restore with a higher --bump-revision",
+            `has written more since this state, or if this is a second ${origin}${remedy}`,
         ]),
     ...(hasLeases
       ? [

@@ -91,7 +91,7 @@ export async function recoverDirectory(
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
     const revisionBump = replica === null ? (request.revisionBump ?? defaultRevisionBump) : 0;
-    const groups = fencedGroups(survivor, kept, { clusterId, membership, revisionBump, segments });
+    const groups = fencedGroups(survivor, kept, { clusterId, membership, revisionBump, origin: "recovery", segments });
     const contents = { ...groups, owner: { cluster, nodeId, clusterId } };
     const create = (path: string): void => createRestoredDirectory({ runtime, directory: path }, contents);
     const old = replaceDirectory(directory, create, [...copiedFiles, ...etcdMemberFiles(directory)]);

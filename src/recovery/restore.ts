@@ -152,7 +152,7 @@ function newCluster(
     ...(store.level >= featureLevels.segments ? ["segments"] : []),
   ];
   const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });
-  const groups = fencedGroups(main, hosted, { clusterId, membership, revisionBump, segments });
+  const groups = fencedGroups(main, hosted, { clusterId, membership, revisionBump, origin: "restore", segments });
   if (markCompacted) for (const saved of [main, ...others.values()]) saved.store.compactAll();
   return {
     ...groups,

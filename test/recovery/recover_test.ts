@@ -73,6 +73,14 @@ test("the new cluster has the entries before the corruption, and the old directo
     expect(identity.clusterId).not.toBe(testIdentity.clusterId);
   }));
 
+test("recover explains the skipped revisions without an option that only a restore has", () =>
+  inTempDirectory(async (data) => {
+    writeTenPuts(join(data, "n"));
+    const { stderr } = await proa(["node", "recover", "--data", join(data, "n"), "--servers", servers, "--yes"]);
+    expect(stderr).toContain("skipped 1000000000 revisions, so that fencing tokens keep rising");
+    expect(stderr).not.toContain("--bump-revision");
+  }));
+
 test("save and recover report the alarm of a quarantined node", () =>
   inTempDirectory(async (parent) => {
     const [data, file] = [join(parent, "n"), join(parent, "backup")];
