@@ -55,6 +55,12 @@ const examples = {
     "on a damage missing raft.db",
     "on a follow_hints; printed 'nothing can be saved'",
   ],
+  "the hints recover a cluster that has lost two of three disks": [
+    "on a create plain 3 ada",
+    "on b lose_disk",
+    "on c lose_disk",
+    "on a follow_hints; printed 'node recover'",
+  ],
   "a node that has seen its own removal names it at the next start": [
     "on a create plain 1 ada",
     "on a add_host",

@@ -154,7 +154,7 @@ replace_data() {
 recover_survivor() {
   local survivor=$peer
   kill_node
-  await 'the doctor to suggest a recovery' eval 'proa doctor --timeout 10s; [[ $output == *"run proa node recover"* ]]'
+  await 'the doctor to suggest a recovery' eval 'proa doctor --timeout 10s; [[ $output == *"→ proa node stop && proa node recover"* ]]'
   host=$survivor
   recover_node
 }
