@@ -79,11 +79,12 @@ export class SpareKeeper implements BackgroundTask {
   /**
    * The read confirms a quorum of the present voters, and the dry run a quorum of the new voters. The dry run also ends
    * only if all changes of the members and of the directory are applied. The decision is made again at that moment, so
-   * `act` neither undoes a change by the operator nor demotes a voter that has just responded.
+   * `act` neither undoes a change by the operator nor demotes a voter that has just responded. It considers only the
+   * chosen spare, because the nearest of two spares in one site changes with every measurement.
    */
   private async ifStillDue(
     call: Call,
-    { voters }: Replacement,
+    { spare, voters }: Replacement,
     act: (due: Replacement) => Promise<void>,
   ): Promise<void> {
     await awaitApplied(call);
@@ -92,7 +93,8 @@ export class SpareKeeper implements BackgroundTask {
       // No node leaves the cluster, so the voters of the spaces do not matter.
       this.node.changeClusterMembers({ request, plan: true, collectVoters: (done) => done(new Map()) }, ({ kind }) => {
         const situation = kind === "planned" ? this.observe(call) : null;
-        const due = situation && dueReplacement(situation);
+        const due =
+          situation && dueReplacement({ ...situation, spares: situation.spares.filter((id) => id === spare) });
         resolve(due !== null && sameIds(due.voters, voters) ? act(due) : null);
       });
     });
