@@ -24,8 +24,12 @@ export class GroupViews {
     return view.leader === null && clock.now() > view.at + leaderlessViewMs ? { ...view, leader } : view;
   }
 
-  onResponse(group: GroupId, { term, leader, revision, appliedIndex }: RemoteView): void {
+  /** The revision never goes back, although the responding node may be behind, or may have no replica yet. */
+  onResponse(group: GroupId, response: RemoteView): void {
     const { node, clock } = this.options;
-    if (!node.hosts(group)) this.remote.set(group, { term, leader, revision, appliedIndex, at: clock.now() });
+    if (node.hosts(group)) return;
+    const { term, leader, appliedIndex } = response;
+    const revision = Math.max(response.revision, this.remote.get(group)?.revision ?? 0);
+    this.remote.set(group, { term, leader, revision, appliedIndex, at: clock.now() });
   }
 }
