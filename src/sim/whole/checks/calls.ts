@@ -61,6 +61,8 @@ export interface CallRecord {
   readonly reference: Reference;
   readonly startedAt: number;
   floors: Floors;
+  /** The oldest policy revision that a node may have had during the call. */
+  stalePolicy: number;
   outcome: "unknown" | "refused" | "answered";
   /** For an answered call: the positions of the states that it may have created. */
   readonly effects: number[];
@@ -108,6 +110,7 @@ export class CallChecker {
     const record: CallRecord = {
       ...{ number: this.records.length, call, identity: client.identity, space, startedAt: timeline.now },
       ...{ reference: ledger.of(space).reference, floors: this.floorsOf(space), outcome: "unknown", effects: [] },
+      stalePolicy: 0,
     };
     const staleFloors = call.isStale === true ? this.staleFloorsOf(space, call.host) : null;
     const nodes = hosts.map(({ node }) => node);
@@ -120,6 +123,7 @@ export class CallChecker {
     record.floors = staleFloors?.() ?? record.floors;
     const hasRestarted = this.world.hosts.some(({ node }, at) => node !== nodes[at]);
     const stalePolicy = hasRestarted ? 0 : oldestPolicy;
+    record.stalePolicy = stalePolicy;
     if (response instanceof ProaError) {
       this.onFailed(record, response, stalePolicy);
       return response;
@@ -151,11 +155,13 @@ export class CallChecker {
   }
 
   /** Whether `author` is the user of the call, or none under a policy without users or below the feature level (I15). */
-  isAuthor({ identity, floors }: CallRecord, author: string): boolean {
+  isAuthor({ identity, floors, stalePolicy }: CallRecord, author: string): boolean {
     const { ledger, plan } = this.world;
     const policies = ledger.policiesFrom(floors.policy);
     if (author === noAuthor) return plan.faults.has("levels") || policies.some(({ enabledAt }) => enabledAt === null);
-    return author === identity.user && policies.some(({ enabledAt }) => enabledAt !== null);
+    // A leader still names the user until it has applied the entry that disables authentication.
+    const leaderPolicies = ledger.policiesFrom(Math.min(floors.policy, stalePolicy));
+    return author === identity.user && leaderPolicies.some(({ enabledAt }) => enabledAt !== null);
   }
 
   /** A node does not go back while it runs, and a new member serves nothing from before it was added. */
