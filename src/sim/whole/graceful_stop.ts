@@ -1,4 +1,5 @@
 /** Stops one node of a healed cluster while a write is in flight, and checks that the stop is graceful (U20). */
+import type { ErrorCode } from "../../lib/errors.ts";
 import { drainMs } from "../../server/drain.ts";
 import { membersAmong } from "../checks/healed_cluster.ts";
 import { happens, pick, streamOf } from "../run/random_draws.ts";
@@ -49,12 +50,14 @@ export async function checkGracefulStop(cluster: WholeCluster): Promise<void> {
   const router = whole?.service?.context.router;
   if (whole === null || router === undefined) return;
   const session = new Session(cluster, "client of a stopping node", asRoot);
-  const put = () => makeCall(session, plainCall("rest", "put"), host);
+  const drawPut = plainCall("rest", "put");
+  const put = (tolerates: readonly ErrorCode[] = []) =>
+    makeCall(session, (draw) => [drawPut(draw)].flat().map((call) => ({ ...call, tolerates })), host);
   // A fault may have left the connection to the leader silent.
   if ((await put()) !== null) return;
 
   const { term } = leader.state;
-  const outcome = put();
+  const outcome = put(["STOPPING"]);
   for (const deadline = timeline.now + 10 * plan.delayMs; router.isIdle && timeline.now < deadline;)
     await cluster.sleep(plan.delayMs / 2);
   cluster.trace.note(host.id, () => `n${host.id} is asked to stop`);
