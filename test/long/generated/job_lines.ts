@@ -80,7 +80,7 @@ export function jobLines(command: Command, start: Words, option: fc.Arbitrary<Wo
         return { ...line, argv: [...own, ...(isSeparated ? exec : [exec.join("=")])] };
       }
       if (isSeparated) return { ...line, argv: [...own, "--", ...job] };
-      return { ...line, argv: [...own, ...job], ...withoutSeparator(command, job) };
+      return { ...line, argv: [...own, ...job], ...withoutSeparator(command, own, job) };
     });
 }
 
@@ -95,7 +95,7 @@ export function takenNames({ taken }: JobLine): Words {
 }
 
 /** The table "The words after the program" of docs/reference/jobs.md. */
-function withoutSeparator(command: Command, job: Words): Pick<JobLine, "passed" | "taken"> {
+function withoutSeparator(command: Command, own: Words, job: Words): Pick<JobLine, "passed" | "taken"> {
   const options = optionsOf(command);
   const rest = [...job];
   const passed: string[] = [];
@@ -103,8 +103,8 @@ function withoutSeparator(command: Command, job: Words): Pick<JobLine, "passed" 
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     if (word === "--") return { passed: [...passed, ...rest], taken: [...taken, [word]] };
     const takesValue = typeof options.get(word.split("=")[0])?.placeholder === "string";
-    // As in etcdctl, --prefix has no value before another option.
-    const isBare = word === "--prefix" && /^(--|-[a-z]$)/i.test(rest[0] ?? "");
+    // As in etcdctl, --prefix has no value before another option. That ends at any `--`, even at the value of an option.
+    const isBare = word === "--prefix" && !own.includes("--") && /^(--|-[a-z]$)/i.test(rest[0] ?? "");
     if (takesValue) taken.push(word.includes("=") || isBare ? [word] : [word, ...rest.splice(0, 1)]);
     else if (options.has(word) || word === "--help") taken.push([word]);
     else if (/^-(?!\d*\.?\d+$)./s.test(word)) return { passed: null, taken };
