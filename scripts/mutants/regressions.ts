@@ -227,6 +227,16 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "src/client/watch/shared_polls.ts", find: "${previous} ${only} ", replace: "" },
     { file: "test/service/watch_test.ts", title: "share one poll" },
   ),
+  regression(
+    "a replacement chooses its spare again in each step",
+    { file: "src/server/spares/spare_keeper.ts", find: ".filter((id) => id === spare)", replace: "" },
+    { file: "test/server/spares_test.ts", title: "a replacement keeps its spare" },
+  ),
+  regression(
+    "the revision of a remote space goes back",
+    { file: "src/service/routing/group_views.ts", find: "this.remote.get(group)?.revision ?? 0", replace: "0" },
+    { file: "test/service/spaces_test.ts", title: "does not lower the revision of a remote space" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

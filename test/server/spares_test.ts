@@ -130,6 +130,29 @@ test("the nearest spare goes first, and a spare with an alarm is passed over", (
     expect(votersAt(leader).filter((id) => id > 3)).toEqual([6]);
   }));
 
+test("a replacement keeps its spare if another spare becomes nearer between its steps", () =>
+  inVirtualTime({ joiners: 2 }, async (scene) => {
+    const { cluster, client, world, leader, follower, other } = scene;
+    await client.admin.createSpace({ name: "placed", voters: [1, 2, 3] });
+    await addSpare(scene);
+    await addLearner(scene, 5);
+    await until(() => sparesIn(leader.node.records).length === 2);
+    world.network.rates.set(5, 2);
+    cluster.kill(follower.id);
+    await world.sleep(afterMs - 500);
+    // The entry of the first step cannot be committed until the disk continues.
+    const { log, role } = leader.node.inspect(0);
+    other.disk.hang();
+    await until("the first step is proposed", () => log.lastIndex > log.commitIndex);
+    world.network.rates.delete(5);
+    world.network.rates.set(4, 2);
+    await until("node 5 is nearer", () => role.progress.get(5).rttMs < role.progress.get(4).rttMs);
+    other.disk.release();
+    await until(() => [0, 1].every((group) => !votersAt(leader, group).includes(follower.id)));
+    const voters = ascending(leader.id, other.id, 4);
+    expect([votersAt(leader, 0), votersAt(leader, 1)]).toEqual([voters, voters]);
+  }));
+
 test("a spare that keeps losing contact is not promoted", () =>
   inVirtualTime({ joiners: 1 }, async (scene) => {
     const { cluster, world, leader, follower } = scene;

@@ -4,6 +4,7 @@ import { Client } from "../../src/client/client.ts";
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
+import { GroupViews } from "../../src/service/routing/group_views.ts";
 import { writeRules } from "../../src/wire/mod.ts";
 import { basic, enableUsers, errorIn, send } from "./users.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
@@ -312,4 +313,16 @@ test("a client that reaches only a node outside a space finds the leader after a
     });
     heal();
     expect(await session.library.put("k", "v")).toMatchObject({ revision: 2 });
+  }));
+
+test("a response from a node that is behind does not lower the revision of a remote space", () =>
+  inVirtualTime(async ({ leader, follower, client }) => {
+    await client.admin.createSpace({ name: "remote", voters: [follower.id] });
+    const { id: group } = leader.node.spaces.list.find(({ name }) => name === "remote");
+    const views = new GroupViews(leader.service.context);
+    const revisions = [5, 0, 4, 6].map((revision) => {
+      views.onResponse(group, { term: 1, leader: follower.id, revision, appliedIndex: revision });
+      return views.of(group).revision;
+    });
+    expect(revisions).toEqual([5, 5, 5, 6]);
   }));

@@ -29,15 +29,6 @@ test(
   Infinity,
 );
 
-test.each([
-  ["one of two equally near spares replaces a voter", 820001217],
-  ["the revision of a space does not go back on a node that does not host it", 820001333],
-])("%s", async (_, seed) => {
-  const args = [...withCpuLimit, ...proaCommand, "sim", "--whole", "--seed", String(seed), "--json"];
-  const { stdout } = await run("sh", args, { env: simulatorEnvironment });
-  expect(JSON.parse(stdout)).toMatchObject({ seeds: 1, failures: [] });
-});
-
 test("the simulator observes every class that the library exports", () => {
   const exported = new Set(
     readFileSync("src/connect.ts", "utf8")
