@@ -237,6 +237,11 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "src/service/routing/group_views.ts", find: "this.remote.get(group)?.revision ?? 0", replace: "0" },
     { file: "test/service/spaces_test.ts", title: "does not lower the revision of a remote space" },
   ),
+  regression(
+    "a serializable read accepts a host that is behind",
+    { file: "src/wire/response_codec.ts", find: " && header.u53() >= revision", replace: "" },
+    { file: "test/protocols/etcd/follower_test.ts", title: "a serializable read includes an acknowledged write" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

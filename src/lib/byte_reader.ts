@@ -65,6 +65,11 @@ export class ByteReader {
     return true;
   }
 
+  /** A reader of the remaining bytes, which does not advance this one. */
+  peek(): ByteReader {
+    return new ByteReader(this.source.subarray(this.offset, this.end));
+  }
+
   /** Reads the remaining bytes, and returns a reader of a copy of them. */
   copy(): ByteReader {
     return new ByteReader(new Uint8Array(this.bytes(this.remaining)));

@@ -365,6 +365,13 @@ export function readResponseEnvelope(reader: ByteReader): { status: number; revi
   return { status, revision, body };
 }
 
+/** Whether the next response comes from a store that has `revision`, and the revision of the query. Does not advance. */
+export function isResponseSince(reader: ByteReader, revision: number): boolean {
+  const header = reader.peek();
+  header.skip(4); // the length
+  return header.u8() !== statusFuture && header.u53() >= revision;
+}
+
 function unavailableRevisionError({ revision, requested, compactedRevision }: UnavailableRevision): ProaError {
   if (requested > revision) {
     return new ProaError(

@@ -6,7 +6,7 @@ import type { Consistency } from "../../store/groups/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
 import { type CallTemplate, Coalescer } from "../../service/coalescer.ts";
 import type { ServiceContext } from "../../service/context.ts";
-import { type CommandResult, readResult } from "../../wire/mod.ts";
+import { type CommandResult, isResponseSince, readResult } from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
 import { pieceSizesOf } from "../../service/limits.ts";
@@ -93,7 +93,12 @@ export class StoreAccess {
 
   /** Runs the query for one key that `append` writes. */
   get(append: Append, requested: Consistency, done: Callback<ByteReader>): void {
-    this.shared.getsWith(this.effectiveConsistency(requested)).submit(this.caller, append, done);
+    const floor = this.remoteFloor(requested);
+    const verify: Callback<ByteReader> = (outcome) => {
+      if (outcome instanceof ProaError || isResponseSince(outcome, floor)) done(outcome);
+      else this.get(append, "linearizable", done);
+    };
+    this.shared.getsWith(this.effectiveConsistency(requested)).submit(this.caller, append, floor === 0 ? done : verify);
   }
 
   /** The result of one command. Its body is a copy. */
@@ -108,7 +113,10 @@ export class StoreAccess {
 
   /** A copy of the responses to `count` queries, which all see the same state. */
   read(append: Append, count: number, consistency: Consistency = "linearizable"): Promise<ByteReader> {
-    return this.submit(templateOf("read", this.effectiveConsistency(consistency)), append, count);
+    const floor = this.remoteFloor(consistency);
+    const responses = this.submit(templateOf("read", this.effectiveConsistency(consistency)), append, count);
+    if (floor === 0) return responses;
+    return responses.then((reader) => (isResponseSince(reader, floor) ? reader : this.read(append, count)));
   }
 
   /** A copy of the results of `count` commands, which share one log entry. The commands must not change keys. */
@@ -145,7 +153,16 @@ export class StoreAccess {
   private effectiveConsistency(requested: Consistency): Consistency {
     if (requested !== "stale") return requested;
     const { node, group } = this.service;
-    return (node.hosts(group) ? node.view(group).revision : 0) < this.acknowledgedRevision ? "linearizable" : requested;
+    return node.hosts(group) && node.view(group).revision < this.acknowledgedRevision ? "linearizable" : requested;
+  }
+
+  /**
+   * The revision that a serializable read from another node must have, or 0. Only the response shows whether that node is
+   * behind. If it is, the read is repeated as a linearizable read.
+   */
+  private remoteFloor(requested: Consistency): number {
+    const { node, group } = this.service;
+    return requested === "stale" && !node.hosts(group) ? this.acknowledgedRevision : 0;
   }
 }
 

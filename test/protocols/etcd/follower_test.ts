@@ -1,7 +1,10 @@
 /** A follower can lag behind the changes that were acknowledged. Its responses must include those changes. */
 import { expect, test } from "bun:test";
 import { SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
-import { type EtcdClient, text, withEtcdCluster } from "./etcd_cluster.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { connectGrpc } from "../../cluster/virtual_network.ts";
+import { until } from "../../helpers/until.ts";
+import { EtcdClient, text, withEtcdCluster } from "./etcd_cluster.ts";
 import { opGet, opPut, put, range, txn, is } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
 import { EmptyMessage } from "../../../src/protocols/etcd/proto/kv_messages.ts";
@@ -65,4 +68,48 @@ test("a follower that lags serves a read from its own copy only if the whole rea
     for (const response of transactions) expect(await response).toStartWith("then");
     expect(JSON.stringify(await members)).toContain(peerURLs[0]);
     for (const response of ranges) expect((await response).count).toBe(1);
+  }));
+
+/** A client of a node that does not host its space. The three other nodes are the voters of the space. */
+function withRemoteSpace(use) {
+  return inVirtualTime({ etcd: {}, nodes: 4 }, async (scene) => {
+    const { cluster, world, client, leader } = scene;
+    const voters = cluster.ids.filter((id) => id !== leader.id);
+    await client.admin.createSpace({ name: "remote", voters });
+    const dial = connectGrpc.bind(null, world, world.newClient("etcd"));
+    const metadata = { "proa-space": "remote" };
+    const outside = await EtcdClient.connect(3, { host: `n${leader.id}`, dial, metadata });
+    await put(outside, "k", "old");
+    const hosts = voters.map((id) => cluster.at(id));
+    await until(() => hosts.every(({ node }) => node.view(1).revision === 2));
+    await use(outside, hosts, scene);
+  });
+}
+
+/** One key, a range and a transaction take different paths. */
+const serializableReads = [
+  ["get", async (client) => (await range(client, "k", null, { serializable: true })).found],
+  ["range", async (client) => (await range(client, "k", "l", { serializable: true })).found],
+  ["transaction", (client) => txn(client, { then: [opGet("k", "", { serializable: true })] })],
+];
+
+test.each(serializableReads)("a serializable %s needs no leader on a node that does not host the space", (_, read) =>
+  withRemoteSpace(async (client, hosts, { cluster }) => {
+    cluster.cut(hosts.flatMap(({ id: from }) => hosts.map(({ id: to }) => ({ from, to }))));
+    await until(() => hosts.every(({ node }) => node.view(1).leader === null));
+    expect(await read(client)).toContain("k=old");
+  }),
+);
+
+test("a serializable read includes an acknowledged write that its host lacks", () =>
+  withRemoteSpace(async (client, [asked, other], { world }) => {
+    await new Promise((done) => asked.node.transferLeader(1, other.id, done));
+    await until(() => asked.node.view(1).leader !== null && asked.node.view(1).role !== "leader");
+    world.stateOf(asked).laggingGroup = 1;
+    await put(client, "k", "new");
+    const responses = serializableReads.map(([, read]) => read(client));
+    await world.sleep(100);
+    expect(asked.node.view(1).revision).toBe(2);
+    world.stateOf(asked).laggingGroup = undefined;
+    for (const response of await Promise.all(responses)) expect(response).toContain("k=new");
   }));
