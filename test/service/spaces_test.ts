@@ -326,3 +326,37 @@ test("a response from a node that is behind does not lower the revision of a rem
     });
     expect(revisions).toEqual([5, 5, 5, 6]);
   }));
+
+test("a space lists its old voters for as long as its quorum depends on them", () =>
+  inVirtualTime({ nodes: 4 }, async ({ cluster, world, client, leader }) => {
+    const [first, second, third] = cluster.ids.filter((id) => id !== leader.id);
+    await client.admin.createSpace({ name: "moving", voters: [first, second] });
+    await until(() => [first, second].some((id) => cluster.at(id).node.isEstablishedLeader(1)));
+    const [stays, leaves] = cluster.at(first).node.isEstablishedLeader(1) ? [first, second] : [second, first];
+    const { node } = cluster.at(stays);
+    const stop = node.onChange(() => {
+      if (node.status(1).members.outgoing.length === 0) return;
+      stop();
+      world.timeline.after(0, () => cluster.kill(leaves));
+    });
+    const wanted = [stays, third].toSorted((a, b) => a - b);
+    await rejection(client.admin.changeSpace("moving", { voters: wanted }));
+    expect(node.status(1).members.outgoing).toEqual([first, second]);
+    for (const id of [stays, leader.id]) {
+      const { answer } = await send(cluster.at(id).url, "GET /v1/spaces/moving");
+      expect(answer).toMatchObject({ voters: [first, second], wanted_voters: wanted });
+    }
+  }));
+
+test("a completed move reports the new voters, even through a node whose replica is behind", () =>
+  inVirtualTime({ nodes: 4 }, async ({ cluster, world, client, leader }) => {
+    const [first, ...others] = cluster.ids.filter((id) => id !== leader.id);
+    await client.admin.createSpace({ name: "moving", voters: [leader.id, ...others] });
+    await until(() => leader.node.hosts(1) && leader.node.view(1).leader !== null);
+    await new Promise((done) => leader.node.transferLeader(1, others[0], done));
+    await until(() => cluster.at(others[0]).node.isEstablishedLeader(1) && leader.node.catchUpOf(1) === "current");
+    world.stateOf(leader).laggingGroup = 1;
+    const body = JSON.stringify({ voters: [first, ...others] });
+    const { answer } = await send(leader.url, "PATCH /v1/spaces/moving", { body });
+    expect(answer.voters).toEqual([first, ...others]);
+  }));

@@ -30,7 +30,11 @@ export const spaceHandlers = routeHandlers({
     if (voters === undefined && quotaBytes === undefined)
       throw invalidRequest(`change the space ${name}`, "the body has no field to change", hint);
     const isDone = await changeSpace(exchange, name, { voters, quotaBytes });
-    return { ...(await afterChange(describeSpace(exchange, name))), ...(!isDone && { moving: true as const }) };
+    const space = await afterChange(describeSpace(exchange, name));
+    if (!isDone) return { ...space, moving: true };
+    if (voters === undefined) return space;
+    // The leader of the space has confirmed the move, but the replica that describes it may be behind.
+    return { ...space, voters: space.wanted_voters ?? exchange.context.node.status(groupZero).members.voters };
   },
   async "DELETE /v1/spaces/{space}"(exchange, { name }) {
     await removeSpace(exchange, name);
@@ -55,7 +59,9 @@ function spaceJson(
   if (!node.hosts(id) || !(access.freshness.mayRead(id) || isBestAvailable()))
     return { ...common, voters: wanted ?? founders, leader: null, term: null, revision: null, keys: null, bytes: null };
   const { members, leader, term, revision, key_count: keys } = node.status(id);
-  return { ...common, voters: members.voters, leader, term, revision, keys, bytes: node.view(id).bytes };
+  // A joint configuration still needs a majority of the old voters.
+  const voters = members.outgoing.length > 0 ? members.outgoing : members.voters;
+  return { ...common, voters, leader, term, revision, keys, bytes: node.view(id).bytes };
 }
 
 /** Describes spaces. For spaces that this node does not host, uses the reports that their members send in time. */
