@@ -4,6 +4,7 @@ import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { withCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
+import { until } from "../helpers/until.ts";
 
 const onCluster = shareCluster();
 
@@ -71,4 +72,19 @@ test("a node that relays a stream ends it when the host of the space crashes, an
     await cluster.kill(2);
     expect((await ends).map(({ status }) => status)).toEqual(["rejected", "rejected"]);
     expect((await cluster.proa(["kv", "put", "k", "v"], { endpoints: cluster.endpoint(1) })).status).toBe(0);
+  }));
+
+test("a space that waits for a voter of the cluster is shown as moving", () =>
+  withCluster(async (cluster) => {
+    await cluster.ok("space", "create", "a", "--voters", "1");
+    await cluster.kill(3);
+    await cluster.leader();
+    const { status, stdout } = await cluster.proa(["space", "set", "a", "--voters", "all", "--timeout", "5s"]);
+    expect([status, stdout]).toEqual([0, expect.stringContaining(" → 1,2,3 ")]);
+    expect(await cluster.ok("space", "show", "a")).toMatch(/^voters +[\d,]+ → 1,2,3, as the cluster$/m);
+    expect(await cluster.ok("space", "ls")).toMatch(/^a\s.* → 1,2,3\s/m);
+    cluster.start(3);
+    await until("the end of the move", async () =>
+      (await cluster.ok("space", "show", "a")).includes("voters    1,2,3, as the cluster"),
+    );
   }));

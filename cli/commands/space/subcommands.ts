@@ -26,24 +26,29 @@ export async function set(options: SpaceOptions, context: Context): Promise<void
   const { name } = options;
   const body = bodyOf(options);
   if (Object.keys(body).length === 0) throw usageError("space set", "neither --quota nor --voters is given");
-  const space = await adminOf(context).changeSpace(name, body);
+  const admin = adminOf(context);
+  const space = await admin.changeSpace(name, body);
+  // The change is applied, so a failure to read the target must not fail the command.
+  const clusterVoters = space.moving === true ? await followedVoters(space, admin).catch(() => undefined) : undefined;
   if (space.moving === true)
     noteCommand(
       [`the space ${name} is still moving: keep its old voters running, and see `, proa`space show ${name}`],
       context,
     );
-  context.output.confirmation(space, `ok space ${name} voters=${votersText(space)} quota=${quotaText(space)}`);
+  const voters = votersText(space, clusterVoters);
+  context.output.confirmation(space, `ok space ${name} voters=${voters} quota=${quotaText(space)}`);
 }
 
 export async function ls(_request: unknown, context: Context): Promise<void> {
   const response = await adminOf(context).spaces();
+  const clusterVoters = response.spaces.find(({ name }) => name === defaultSpace)?.voters;
   context.output.result(response, () =>
     table(
       ["SPACE", "LEADER", "VOTERS", ...rightAligned("KEYS", "SIZE", "QUOTA")],
       response.spaces.map((space) => [
         space.name,
         numberOrDash(space.leader),
-        votersText(space),
+        votersText(space, clusterVoters),
         numberOrDash(space.keys),
         space.bytes === null ? "–" : sizeText(space.bytes),
         quotaText(space),
@@ -53,13 +58,15 @@ export async function ls(_request: unknown, context: Context): Promise<void> {
 }
 
 export async function show({ name }: RequestOf<"space show">, context: Context): Promise<void> {
-  const space = await adminOf(context).space(name);
+  const admin = adminOf(context);
+  const space = await admin.space(name);
+  const clusterVoters = await followedVoters(space, admin);
   context.output.result(space, () => {
     const inheritedText = space.wanted_voters === null ? ", as the cluster" : "";
     return fieldLines([
       ["space", space.name],
       ["leader", numberOrDash(space.leader)],
-      ["voters", `${votersText(space)}${inheritedText}`],
+      ["voters", `${votersText(space, clusterVoters)}${inheritedText}`],
       ["revision", numberOrDash(space.revision)],
       ["keys", numberOrDash(space.keys)],
       ["size", space.bytes === null ? "–" : sizeText(space.bytes)],
@@ -95,9 +102,15 @@ function bodyOf({ voters, quota }: SpaceOptions): Parameters<Admin["changeSpace"
   };
 }
 
+/** The voters of the cluster, if the space follows them. */
+async function followedVoters(space: Space, admin: Admin): Promise<readonly number[] | undefined> {
+  if (space.wanted_voters !== null || space.name === defaultSpace) return undefined;
+  return (await admin.space(defaultSpace)).voters;
+}
+
 /** The current voters, plus the target voters while the space is moving. */
-function votersText({ voters, wanted_voters: wanted }: Space): string {
-  const [current, target] = [voters.join(","), (wanted ?? voters).join(",")];
+function votersText({ voters, wanted_voters: wanted }: Space, clusterVoters = voters): string {
+  const [current, target] = [voters.join(","), (wanted ?? clusterVoters).join(",")];
   return current === target ? current : `${current} → ${target}`;
 }
 
