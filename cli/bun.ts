@@ -1,5 +1,6 @@
 /** The entry point on Bun, and of the compiled executable. */
 import { main } from "./main.ts";
+import { keepTerminalModes } from "./process/background_job.ts";
 import { bunRuntime } from "../src/runtime/bun.ts";
 
 /** The executable starts with raised JIT thresholds (scripts/build.ts). Longer commands get the default ones. */
@@ -14,4 +15,5 @@ if (coverageFile !== undefined)
     process.getBuiltinModule("node:fs").appendFileSync(coverageFile, `${JSON.stringify(record)}\n`, { mode: 0o600 });
   });
 
+keepTerminalModes();
 await main(bunRuntime);

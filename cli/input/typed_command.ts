@@ -1,7 +1,7 @@
 /** Distinguishes a command that a person typed from one in a script. Under `ssh -t` or `docker run -t`, both have a terminal. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { readProcessStat } from "../../src/host/processes.ts";
+import { readProcessStat } from "../../src/host/process_stat.ts";
 
 /** proa's own prompt passes its process id to its commands in this variable. */
 export const promptVariable = "PROA_PROMPT_PID";

@@ -9,7 +9,7 @@
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { readProcessStat } from "../../src/host/processes.ts";
+import { readProcessStat } from "../../src/host/process_stat.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import { orNull } from "../../src/lib/system_errors.ts";
 import { windows } from "../../src/lib/windows.ts";

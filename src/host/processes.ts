@@ -1,8 +1,8 @@
 /** Inspects and signals local processes by id. Ids are reused, so the results are best effort. */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { ProaError } from "../lib/errors.ts";
 import { hasCode, orNull } from "../lib/system_errors.ts";
+import { readProcessStat } from "./process_stat.ts";
 import { waitUntil } from "./wait.ts";
 
 /** Whether a process with this id is running. A zombie does not count. */
@@ -54,10 +54,4 @@ function isZombie(pid: number): boolean {
 /** The state letter of a Linux process; null if the process has exited meanwhile. */
 function stateOf(pid: number): string | null {
   return orNull(() => readProcessStat(pid), "ENOENT", "ESRCH")?.[0] ?? null;
-}
-
-/** The fields of /proc/PID/stat from the state on, which is the third in proc(5). Throws a system error. */
-export function readProcessStat(pid: number): readonly string[] {
-  const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-  return stat.slice(stat.lastIndexOf(")") + 2).split(" "); // the preceding name may contain spaces and parentheses
 }
