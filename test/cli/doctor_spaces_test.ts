@@ -30,4 +30,7 @@ test("a space that lacks one of its voters gets a warning", () => {
     "warning | spaces | node 3 does not vote in the space a yet: stop no other voter until it does | proa cluster status --space a",
     "warning | spaces | node 2 does not vote in the space c yet: stop no other voter until it does | proa cluster status --space c",
   ]);
+  expect(said(space("a", { voters: [1] }))[0]).toContain(
+    "nodes 2 and 3 do not vote in the space a yet: stop no other voter until they do",
+  );
 });

@@ -2,6 +2,7 @@
 import type { Examination, SpaceReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { unavailableText } from "../../api/cluster_view.ts";
+import { nodesText } from "../../lib/phrases.ts";
 import { sizeText } from "../../lib/size.ts";
 
 const common = { nodes: [], here: false } as const;
@@ -27,7 +28,8 @@ export function spaceFindings({
 function movingFinding(space: SpaceReport, clusterVoters: readonly number[]): readonly Finding[] {
   const missing = (space.wanted_voters ?? clusterVoters).filter((id) => !space.voters.includes(id));
   if (missing.length === 0 || space.leader === null) return [];
-  const message = `node ${missing.join(", ")} does not vote in the space ${space.name} yet: stop no other voter until it does`;
+  const [verb, until] = missing.length === 1 ? ["does", "it does"] : ["do", "they do"];
+  const message = `${nodesText(missing)} ${verb} not vote in the space ${space.name} yet: stop no other voter until ${until}`;
   return [
     { ...common, check: "spaces", severity: "warning", message, command: `proa cluster status --space ${space.name}` },
   ];
