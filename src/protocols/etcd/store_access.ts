@@ -94,11 +94,12 @@ export class StoreAccess {
   /** Runs the query for one key that `append` writes. */
   get(append: Append, requested: Consistency, done: Callback<ByteReader>): void {
     const floor = this.remoteFloor(requested);
-    const verify: Callback<ByteReader> = (outcome) => {
+    const gets = this.shared.getsWith(this.effectiveConsistency(requested));
+    if (floor === 0) return gets.submit(this.caller, append, done);
+    gets.submit(this.caller, append, (outcome) => {
       if (outcome instanceof ProaError || isResponseSince(outcome, floor)) done(outcome);
       else this.get(append, "linearizable", done);
-    };
-    this.shared.getsWith(this.effectiveConsistency(requested)).submit(this.caller, append, floor === 0 ? done : verify);
+    });
   }
 
   /** The result of one command. Its body is a copy. */
