@@ -125,7 +125,7 @@ export class CallChecker {
     const stalePolicy = hasRestarted ? 0 : oldestPolicy;
     record.stalePolicy = stalePolicy;
     if (response instanceof ProaError) {
-      this.onFailed(record, response, stalePolicy);
+      this.onFailed(record, response);
       return response;
     }
     if (call.hasStalePolicy === true) record.floors = { ...record.floors, policy: stalePolicy };
@@ -188,8 +188,8 @@ export class CallChecker {
     }
   }
 
-  private onFailed(record: CallRecord, { code, message, applied }: ProaError, oldestPolicy: number): void {
-    const { call, space, identity } = record;
+  private onFailed(record: CallRecord, { code, message, applied }: ProaError): void {
+    const { call, space, identity, stalePolicy } = record;
     const text = (): string => `${nameOf(record)} failed with ${code}: ${message}`;
     this.world.trace.note(code.length, () => `call ${record.number} fails with ${code}: ${message}`);
     check(code !== "INTERNAL", "U10", text);
@@ -198,7 +198,7 @@ export class CallChecker {
     if (call.expect === undefined || call.tolerates?.includes(code) === true || !this.world.isCalm(space)) return;
     const mayBeDenied =
       (identity.token !== undefined && (code === "UNAUTHORIZED" || code === "OUTCOME_UNKNOWN")) ||
-      this.verdictsOf(record, oldestPolicy, call.needs).some((verdict) => !verdict);
+      this.verdictsOf(record, stalePolicy, call.needs).some((verdict) => !verdict);
     check(mayBeDenied || code === "REQUEST_EXPIRED", "U8", () => `${text()}, without a fault or a missing permission`);
   }
 
