@@ -200,7 +200,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     tests: ["test/store/groups/groups_test.ts"],
     mutants: ["a write of one group lets go the promises of another"],
   },
-  G3: { tests: ["test/store/groups/groups_test.ts"] },
+  G3: { tests: ["test/store/groups/groups_test.ts", "test/raft/rules_quiescence_test.ts"] },
   G4: { tests: ["test/store/groups/groups_test.ts"] },
   G5: { tests: ["test/store/groups/groups_test.ts"], mutants: ["node is removed before its spaces have moved"] },
   T1: { tests: ["test/raft/rules_transfer_test.ts"], mutants: ["transfer goes on proposing"] },

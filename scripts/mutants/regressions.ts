@@ -242,6 +242,11 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "src/wire/response_codec.ts", find: " && header.u53() >= revision", replace: "" },
     { file: "test/protocols/etcd/follower_test.ts", title: "a serializable read includes an acknowledged write" },
   ),
+  regression(
+    "a quiescent learner keeps a leader that has stepped down",
+    { file: "src/raft/leader.ts", find: "wakeLearners(state, leader);", replace: "" },
+    { file: "test/raft/rules_quiescence_test.ts", title: "a learner forgets a leader" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

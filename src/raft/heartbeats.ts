@@ -38,6 +38,17 @@ export function startRound(state: RaftState, leader: Leader): void {
   maybeQuiesce(state, leader);
 }
 
+/**
+ * Withdraws a proposal of quiescence before the leader steps down. The next pre-vote wakes the voters, but a learner gets
+ * none, and would name this leader for minutes.
+ */
+export function wakeLearners(state: RaftState, leader: Leader): void {
+  if (leader.quiesceRound === 0) return;
+  for (const [to, progress] of leader.progress)
+    if (state.membership.learners.includes(to))
+      sendHeartbeat(state, { to, progress, round: leader.round, quiescent: false, leaseMs: 0 });
+}
+
 /** The groups of spaces align their heartbeats, so that a node sends them all in one loop iteration. */
 function nextHeartbeatAt({ now, heartbeatMs, options }: RaftState): Millis {
   if (options.group === 0) return now + heartbeatMs;

@@ -1,5 +1,5 @@
 /** The leader's work on each tick and after each loop iteration, including stepping down (§5.2, thesis §6.2). */
-import { hasQuorumContact, quorumContactAt, startRound } from "./heartbeats.ts";
+import { hasQuorumContact, quorumContactAt, startRound, wakeLearners } from "./heartbeats.ts";
 import { sendTimeoutNow, transferFromRemoved } from "./leadership_transfer.ts";
 import { maybeBind, maybeEndChange } from "./membership_change.ts";
 import { readsDeadline } from "./read_index.ts";
@@ -21,6 +21,7 @@ export function tickLeader(state: RaftState, leader: Leader): void {
   const hasLostQuorum = !hasQuorumContact(state, leader) && state.now - leader.resumedAt >= state.silenceMs;
   if (hasLostQuorum || state.isDiskStalled) {
     const reason = hasLostQuorum ? "no-quorum" : "disk";
+    wakeLearners(state, leader);
     becomeFollower(state, { term: state.term, leader: null }, { reason, from: null });
     return;
   }
