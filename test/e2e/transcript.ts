@@ -13,10 +13,12 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
+import { supportedLevel } from "../../src/wire/mod.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { withS3Mock } from "../helpers/s3_mock.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { until } from "../helpers/until.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { withoutPortWarning } from "./local_demo.ts";
 
@@ -49,6 +51,10 @@ export async function play(name: string, program: readonly string[], variables =
   let found: readonly string[] = [];
   await withS3Mock(({ endpoint }) =>
     inTempDirectory(async (directory) => {
+      // Until the first leader has asked the other founders, the cluster is at a level that records no times.
+      await until("the cluster has the newest feature level", async () =>
+        (await cluster.statuses()).every((status) => status?.level.agreed === supportedLevel),
+      );
       const [A, B, C, D] = (await freePorts(4)).map(String);
       const env = {
         PATH: [...program.map((path) => dirname(path)), process.env["PATH"]].join(":"),
