@@ -145,10 +145,31 @@ export const exceptions: readonly Exception[] = [
     ],
   },
   {
+    file: "test/e2e/members_test.ts",
+    title: "three nodes replace three others in one change, and removed nodes cannot rejoin",
+    corrects:
+      "A removal could drop the only intact copy of a value. It now warns if a remaining node is still starting, and exits with 0.",
+    runsOnlyCorrected: true,
+    edits: [
+      before(
+        'expect((await cluster.proa(["cluster", "set", "4,5,7"]))',
+        "for (const id of [4, 5, 6]) await cluster.caughtUpUnderLoad(id);\n",
+      ),
+    ],
+  },
+  {
     file: "test/e2e/transcripts_test.ts",
     title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
     corrects: `${memoryBudget} ${newLevel} ${selfRepair} ${views}`,
     edits: [
+      {
+        path: "test/e2e/transcript.ts",
+        ...before(
+          "const [A, B, C, D] =",
+          `const { until } = await import("../helpers/until.ts");
+          await until("level 8", async () => (await cluster.statuses()).every((status) => status?.level.agreed === 8));\n`,
+        ),
+      },
       { path: "test/e2e/routes.txt", find: 'revision, at"', replace: 'revision, at, count"' },
       { path: "test/e2e/verbs.txt", find: "feature level 7 already", replace: "feature level 8 already" },
       { path: "test/e2e/verbs.txt", find: '"before":7,"after":7', replace: '"before":8,"after":8' },
