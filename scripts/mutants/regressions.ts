@@ -56,6 +56,11 @@ export const regressionMutants: readonly Mutant[] = [
     { file: simulatorTests, title: "a condition on a range is not a read" },
   ),
   regression(
+    "the members of an unwritten entry are checked",
+    { file: "src/sim/world/incarnation.ts", find: "(log.lastIndex > ", replace: "(log.memberships.currentIndex > " },
+    { file: simulatorTests, title: "the members of a new leader are not checked" },
+  ),
+  regression(
     "a read denies a password that was never verified",
     { file: "src/service/pipeline.ts", find: 'late?.code === "UNAUTHORIZED"', replace: "late === undefined" },
     { file: raceTests, title: "a read and a watch with a password" },

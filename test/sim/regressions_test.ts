@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { dropStaleMessages } from "../../src/sim/checks/liveness.ts";
 import { operationsByKey } from "../../src/sim/checks/registers.ts";
-import type { DatagramPlan } from "../../src/sim/run/plan.ts";
+import type { Plan } from "../../src/sim/run/plan.ts";
 import { drawPlan } from "../../src/sim/run/swarm.ts";
 import { Cluster } from "../../src/sim/world/cluster.ts";
 import { defaultLimits } from "../../src/store/groups/mod.ts";
@@ -11,8 +11,8 @@ import { defaultDatagramLimits } from "../../src/transport/mod.ts";
 import * as wire from "../../src/wire/mod.ts";
 
 /** Three nodes with the default settings, and without clients or faults. */
-function newCluster(datagrams: DatagramPlan | null = null): Cluster {
-  const settings = { limits: defaultLimits, datagrams, delayMs: 1, writeMs: 0, turnMs: 0 };
+function newCluster(changes: Partial<Plan> = {}): Cluster {
+  const settings = { limits: defaultLimits, datagrams: null, delayMs: 1, writeMs: 0, turnMs: 0, ...changes };
   const cluster = new Cluster({ ...drawPlan(1, { nodes: 3, faults: [] }), ...settings }, null, () => undefined);
   cluster.start();
   return cluster;
@@ -20,8 +20,22 @@ function newCluster(datagrams: DatagramPlan | null = null): Cluster {
 
 const settle = (cluster: Cluster) => cluster.runUntil(() => false, cluster.timeline.now + 5000);
 
+/** Creates a space for each name, at the level that repairs a replica only by a snapshot. Their groups count from 1. */
+function createSpaces(cluster: Cluster, names: string[], members: { founders: number[]; voters: number[] }): void {
+  settle(cluster);
+  cluster.raiseLevel(wire.featureLevels.segments);
+  settle(cluster);
+  cluster.leader?.propose((writer) => {
+    for (const name of names) wire.writeSpaceChange(writer, { kind: "create", name, ...members, quotaBytes: 0 });
+    return names.length;
+  });
+  settle(cluster);
+}
+
 test("a message that awaits retransmission cannot end a term of the healed cluster", () => {
-  const cluster = newCluster({ path: { mtu: 1200, windowBytesMax: 50_000 }, limits: defaultDatagramLimits });
+  const cluster = newCluster({
+    datagrams: { path: { mtu: 1200, windowBytesMax: 50_000 }, limits: defaultDatagramLimits },
+  });
   settle(cluster);
   const leader = cluster.host(cluster.leader?.id ?? 0);
   const link = { from: leader.id, to: (leader.id % 3) + 1 };
@@ -83,4 +97,13 @@ test("a condition on a range is not a read of its first key", () => {
   record.responses = [{ status: "ok", revision: 1, modRevision: 0, changed: 0, lease: null, txn }];
   const reads = operationsByKey(history, ["a", "b"], reference);
   expect([reads.get("a")?.length, reads.get("b")?.length]).toEqual([1, 0]);
+});
+
+test("the members of a new leader are not checked before its first entry is written", () => {
+  const cluster = newCluster();
+  // Eight groups get one round each, so the turn that elects them ends before their next write.
+  createSpaces(cluster, [..."abcdefgh"], { founders: [1, 2, 3], voters: [1] });
+  cluster.host(1).stop();
+  settle(cluster);
+  expect(cluster.leaderOf(8)?.id).toBe(1);
 });

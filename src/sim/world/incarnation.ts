@@ -238,7 +238,7 @@ class GroupChecker {
   /** Checks only if the configuration, the log's first index or its last term has changed, or the log has shrunk. */
   private checkConfiguration(state: Readonly<RaftState>): void {
     const { membership, log } = state;
-    if (log.memberships.currentIndex > log.writtenIndex) return; // appended between turns; the disk has yet to see it
+    if (log.lastIndex > log.writtenIndex) return; // the run learns of an entry only when the disk receives it
     const { lastChecked } = this;
     const { last, firstIndex: first } = log;
     this.lastChecked = { membership, first, last };
