@@ -61,6 +61,11 @@ export const regressionMutants: readonly Mutant[] = [
     { file: simulatorTests, title: "the members of a new leader are not checked" },
   ),
   regression(
+    "the liveness check ignores spaces that a scrub waits for",
+    { file: "src/sim/checks/liveness.ts", find: "deadline += futileScrubMs(healed, groups);", replace: "" },
+    { file: simulatorTests, title: "the liveness check allows for a scrub" },
+  ),
+  regression(
     "a read denies a password that was never verified",
     { file: "src/service/pipeline.ts", find: 'late?.code === "UNAUTHORIZED"', replace: "late === undefined" },
     { file: raceTests, title: "a read and a watch with a password" },

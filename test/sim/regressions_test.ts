@@ -1,11 +1,13 @@
 /** Mistakes that the simulator itself has made. Each has a mutant in scripts/mutants/regressions.ts. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
-import { dropStaleMessages } from "../../src/sim/checks/liveness.ts";
+import { ProbeWriter } from "../../src/sim/checks/healed_cluster.ts";
+import { checkLiveness, dropStaleMessages } from "../../src/sim/checks/liveness.ts";
 import { operationsByKey } from "../../src/sim/checks/registers.ts";
 import type { Plan } from "../../src/sim/run/plan.ts";
 import { drawPlan } from "../../src/sim/run/swarm.ts";
 import { Cluster } from "../../src/sim/world/cluster.ts";
+import { defaultSegmentLimits } from "../../src/storage/mod.ts";
 import { defaultLimits } from "../../src/store/groups/mod.ts";
 import { defaultDatagramLimits } from "../../src/transport/mod.ts";
 import * as wire from "../../src/wire/mod.ts";
@@ -106,4 +108,22 @@ test("the members of a new leader are not checked before its first entry is writ
   cluster.host(1).stop();
   settle(cluster);
   expect(cluster.leaderOf(8)?.id).toBe(1);
+});
+
+test("the liveness check allows for a scrub that waits for a space without a majority", () => {
+  const segmentLimits = { ...defaultSegmentLimits, payloadBytesMin: 1, valueBytesMin: 1 };
+  const cluster = newCluster({
+    limits: { ...defaultLimits, electionTimeoutMs: 300 },
+    values: { limits: segmentLimits, cacheBytes: 0, loadMs: 0, loadWeight: 1 },
+  });
+  createSpaces(cluster, ["a"], { founders: [1, 3], voters: [1, 3] });
+  new ProbeWriter(cluster, 1).put(cluster.host(cluster.leaderOf(1)?.id ?? 0));
+  settle(cluster);
+  cluster.host(3).wipe();
+  cluster.failPermanently(cluster.host(3));
+  const { disk } = cluster.host(1);
+  for (const [name, length] of disk.folder.list())
+    if (name.startsWith("1-")) disk.corruptRange(name, { offset: 0, length });
+  checkLiveness(cluster);
+  expect(cluster.host(1).node?.integrity.status().last?.unrepaired).toBeGreaterThan(0);
 });

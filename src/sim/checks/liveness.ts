@@ -20,6 +20,11 @@ const boundTimeouts = 60;
 const chunkDelayFactor = 4;
 /** How long a healed cluster must remain stable, in election timeouts. */
 const stabilityTimeouts = 3;
+/**
+ * How long scrubs may wait for a corrupt replica that has no majority, in election timeouts. A pass waits 30 each for
+ * the log, the snapshot and the state. A running pass is followed by one that repairs and one that confirms.
+ */
+const futileScrubTimeouts = 3 * 3 * 30;
 
 /** Heals a majority and checks that it works. */
 export function checkLiveness(cluster: Cluster): void {
@@ -29,14 +34,14 @@ export function checkLiveness(cluster: Cluster): void {
   const reconnect = heal(cluster, healedHosts, random);
   // Slow disks still have to catch up, because writes that started during the fault keep their latency.
   const backlogMs = Math.max(0, ...healedHosts.map(({ disk }) => disk.backlogMs));
-  const boundMs = backlogMs + boundTimeouts * plan.limits.electionTimeoutMs + snapshotMs(cluster);
-  const deadline = timeline.now + boundMs;
+  const healedAt = timeline.now;
+  let deadline = healedAt + backlogMs + boundTimeouts * plan.limits.electionTimeoutMs + snapshotMs(cluster);
   const eventually = (condition: () => boolean, message: string): void => {
     const names = healedHosts.map(({ id }) => `n${id}`).join(", ");
     check(
       cluster.runUntil(condition, deadline),
       "I12",
-      () => `${message} ${Math.round(boundMs)} ms after ${names} were healed`,
+      () => `${message} ${Math.round(deadline - healedAt)} ms after ${names} were healed`,
     );
   };
   const hasLeader = cluster.runUntil(() => leaderOf(healedHosts) !== null, deadline);
@@ -56,6 +61,7 @@ export function checkLiveness(cluster: Cluster): void {
   const groups = [0, ...checkSpaces(healed)];
   eventually(() => healedHosts.every((host) => host.hasResponded(groups)), "requests are not answered");
   eventually(() => healthy.every((host) => host.disk.isIdle), "a disk has writes in flight");
+  deadline += futileScrubMs(healed, groups);
   const leak = (): string | undefined => healthy.map((host) => host.leakOf(groups)).find((text) => text !== null);
   check(
     cluster.runUntil(() => leak() === undefined, deadline),
@@ -82,6 +88,14 @@ export function dropStaleMessages(cluster: Cluster): void {
 function snapshotMs({ plan, up }: Cluster): Millis {
   const bytes = Math.max(0, ...up.map(({ state }) => state.snapshot?.bytes ?? 0));
   return Math.ceil(bytes / plan.limits.chunkBytesMax) * chunkDelayFactor * (plan.delayMs + plan.turnMs);
+}
+
+/** A scrub covers the whole node, so it also waits for the repair of each replica outside the `available` groups. */
+function futileScrubMs({ cluster, healthy }: HealedCluster, available: readonly GroupId[]): Millis {
+  const counts = healthy
+    .filter(({ disk }) => disk.hasCorruptValues)
+    .map(({ node }) => node?.hostedGroups.filter((group) => !available.includes(group)).length ?? 0);
+  return Math.max(0, ...counts) * futileScrubTimeouts * cluster.plan.limits.electionTimeoutMs;
 }
 
 /**
