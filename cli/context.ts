@@ -19,6 +19,8 @@ export interface Context {
   readonly authorization?: string | undefined;
   /** The global options with the saved context as it is now. Throws USAGE if that context does not exist. */
   readonly resolveGlobals?: () => Globals;
+  /** For a command that waits for its context: the names that were saved before `globals` was resolved. */
+  readonly earlierContexts?: ReadonlySet<string> | undefined;
 }
 
 /** The global flags after flag > environment > default. */

@@ -19,6 +19,7 @@ import { unreachable } from "../src/lib/assert.ts";
 import { ProaError, unlessFailed } from "../src/lib/errors.ts";
 import { onAmbiguousUnit } from "../src/lib/value_parsers.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
+import { readContexts } from "../src/client/contexts.ts";
 import { setProcessAuthorization } from "../src/client/credentials.ts";
 
 /** Runs the command line of this process and ends it; never returns. */
@@ -82,7 +83,12 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       const isInContext = globals.context !== undefined || traits.connects;
       const resolve = (): Globals =>
         isInContext ? globalsInContext(given, processContext.env, globals.context) : given;
-      const resolved = command.waitsForContext === true ? (unlessFailed(resolve) ?? given) : resolve();
+      const waits = command.waitsForContext === true;
+      // The names come first: a context that a starting node saves between the two reads must count as new.
+      const earlierContexts = waits
+        ? new Set(unlessFailed(() => readContexts(processContext.env).contexts.keys()))
+        : undefined;
+      const resolved = waits ? (unlessFailed(resolve) ?? given) : resolve();
       const space = command.inSpace === true ? resolved.space : null;
       const context = createContext({ ...processContext, commands, globals: { ...resolved, space } });
       for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
@@ -105,7 +111,12 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
             ? await (await import("./client/sign_in.ts")).signIn(context, { asksPassword })
             : undefined;
         if (!isNode && authorization !== undefined) setProcessAuthorization(authorization);
-        return await runCommand(command, input, { ...context, authorization, resolveGlobals: resolve });
+        return await runCommand(command, input, {
+          ...context,
+          authorization,
+          resolveGlobals: resolve,
+          earlierContexts,
+        });
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
         const { quiet, mode } = context.output;

@@ -36,6 +36,18 @@ test(
 );
 
 test(
+  "a wait finds a context that is saved while the command starts",
+  withHosts(async (a) => {
+    await a.start(`proa node start --init --advertise ${a.at}`, "administrator context saved");
+    // The first read of the file finds no context, and every later read finds the node's.
+    const { stdout } = await a.run(`cd .config/proa && mv contexts.json saved && mkfifo contexts.json
+      { mv saved contexts.json && echo '{"version":1,"contexts":{}}'; } >contexts.json &
+      proa wait ready`);
+    expect(stdout).toContain(a.service);
+  }),
+);
+
+test(
   "a wait keeps its cluster when another saved context becomes current",
   withHosts(async (a, b) => {
     await a.start(`proa node start --init --advertise ${a.at}`);

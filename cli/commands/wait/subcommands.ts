@@ -9,7 +9,7 @@ import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
-import { asProaError, type Attempt, attemptText, proa, ProaError, unlessFailed } from "../../../src/lib/errors.ts";
+import { asProaError, type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
 import { configureTls } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
@@ -17,7 +17,6 @@ import { argumentBytes } from "../../input/argument_bytes.ts";
 import { warn } from "../../output/output.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import { parseBound, parseKey } from "../../input/key_encoding.ts";
-import { readContexts } from "../../../src/client/contexts.ts";
 import { setProcessAuthorization } from "../../../src/client/credentials.ts";
 import { plainHttp, setProcessSecurity } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
@@ -133,11 +132,10 @@ async function poll<T>(
 ): Promise<T> {
   let last: Observation | ProaError | undefined;
   let rejectedAt = Infinity;
-  const earlierContexts = new Set(unlessFailed(() => readContexts(context.env).contexts.keys()));
   const attempt = async (): Promise<Awaited<ReturnType<Check<T>>> | ProaError> => {
     let isConfigured = false;
     try {
-      const current = await withCurrentSettings(context, earlierContexts);
+      const current = await withCurrentSettings(context);
       isConfigured = true;
       const limit = deadline === Infinity ? performance.now() + timeoutMsDefault : deadline;
       return await check(clientOf(current, { deadline: limit }), current);
@@ -174,9 +172,10 @@ async function poll<T>(
  * Reads the saved context and the certificates again, because `node start --init` and `--join` create them. A switch to
  * one of the `earlierContexts` comes from `context use`, and must not redirect the wait to another cluster.
  */
-async function withCurrentSettings(context: Context, earlierContexts: ReadonlySet<string>): Promise<Context> {
+async function withCurrentSettings(context: Context): Promise<Context> {
   const globals = context.resolveGlobals?.() ?? context.globals;
-  const isSwitch = globals.context !== context.globals.context && earlierContexts.has(globals.context ?? "");
+  const isSwitch =
+    globals.context !== context.globals.context && context.earlierContexts?.has(globals.context ?? "") === true;
   const current = isSwitch ? context : { ...context, globals };
   const { user, token } = current.globals;
   const isAsBefore = user === context.globals.user && token === context.globals.token;
