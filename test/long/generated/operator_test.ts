@@ -3,6 +3,7 @@ import { test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildBinary } from "../../../scripts/build.ts";
+import { runsAllSetups } from "../../helpers/all_setups.ts";
 import { run } from "../../helpers/run.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { leftOut, missing } from "../../helpers/tools.ts";
@@ -14,7 +15,7 @@ const reason = missing(["bash", "unshare", "setpriv", "mount", "ip", "ss", "curl
 
 test.skipIf(reason !== null)(
   `an operator who follows the hints keeps one cluster and its data${leftOut(reason)}`,
-  () => checkGenerated({ cases: scriptsOf, runs: 4, check: runScript }),
+  () => checkGenerated({ cases: scriptsOf, runs: runsAllSetups ? 4 : 1, check: runScript }),
   generatedTimeoutMs,
 );
 

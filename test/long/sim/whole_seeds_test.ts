@@ -5,25 +5,37 @@ import { simulatorEnvironment } from "../../../scripts/simulator_environment.ts"
 import { markNames } from "../../../src/lib/simulation.ts";
 import { libraryClasses } from "../../../src/sim/whole/library_methods.ts";
 import { proaCommand } from "../../cli/proa.ts";
+import { nightlyTest } from "../../helpers/all_setups.ts";
 import { run } from "../../helpers/run.ts";
 import { keyRoutes } from "../../../src/api/key_routes.ts";
 
 /**
- * The seeds need about two minutes of CPU time, which a busy machine spreads over more than the runner's limit. A simulation
+ * 50 seeds need about two minutes of CPU time, which a busy machine spreads over more than the runner's limit. A simulation
  * that hangs keeps its CPU busy, so a limit on CPU time ends it.
  */
 const withCpuLimit = ["-c", 'ulimit -t 600 && exec "$@"', "sh"];
 
+/** Runs the first `count` seeds, which must pass, and returns what they have not reached. */
+async function survive(count: number): Promise<string[]> {
+  const args = [...withCpuLimit, ...proaCommand, "sim", "--whole", "--seeds", `1..${count}`, "--json"];
+  const { status, stdout } = await run("sh", args, { env: simulatorEnvironment });
+  expect(status, "the simulation was killed at its limit of CPU time").not.toBe(null);
+  const { seeds, failures, unreached } = JSON.parse(stdout);
+  expect({ seeds, failures }).toEqual({ seeds: count, failures: [] });
+  return unreached;
+}
+
 test(
+  "whole nodes survive 8 seeds, and the run names what it cannot reach",
+  async () => expect(await survive(8)).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)"),
+  Infinity,
+);
+
+nightlyTest(
   "whole nodes survive 50 seeds, which use every route for keys and every method of the library",
   async () => {
-    const args = [...withCpuLimit, ...proaCommand, "sim", "--whole", "--seeds", "1..50", "--json"];
-    const { status, stdout } = await run("sh", args, { env: simulatorEnvironment });
-    expect(status, "the simulation was killed at its limit of CPU time").not.toBe(null);
-    const { seeds, failures, unreached } = JSON.parse(stdout);
-    expect({ seeds, failures }).toEqual({ seeds: 50, failures: [] });
+    const unreached = await survive(50);
     expect(unreached.filter((name) => name in keyRoutes || name.startsWith("library "))).toEqual([]);
-    expect(unreached).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)");
     for (const kind of ["put", "evict"]) expect(unreached).not.toContain(`log command ${kind}`);
   },
   Infinity,
