@@ -7,6 +7,7 @@ import type { HealthStatus } from "../../src/lib/alarms.ts";
 import { entryChecksum } from "../../src/lib/checksum.ts";
 import { connect } from "../../src/mod.ts";
 import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
+import { nightlyTestUnless } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePort, freePorts } from "../helpers/free_port.ts";
 import { openSqlite } from "../helpers/runtime.ts";
@@ -268,7 +269,7 @@ test.skipIf(noMount !== null)(
 
 const noEtcdctl = missing(["etcdctl"]);
 
-test.skipIf(noEtcdctl !== null)(
+nightlyTestUnless(noEtcdctl !== null)(
   `etcdctl sees a memory alarm, and a delete clears it${leftOut(noEtcdctl)}`,
   async () => {
     const port = await freePort();

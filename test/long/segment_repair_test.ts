@@ -7,7 +7,7 @@ import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts"
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { nightlyTest, variants } from "../helpers/all_setups.ts";
+import { nightlyTest, nightlyTestUnless, variants } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 
 const snapshotEntries = 100;
@@ -262,7 +262,7 @@ test("the alarm lasts until the node with the only intact copy returns, and the 
 
 const noEtcdctl = missing(["etcdctl"]);
 
-test.skipIf(noEtcdctl !== null)(`etcd ranges that meet a corrupt value are served${leftOut(noEtcdctl)}`, () =>
+nightlyTestUnless(noEtcdctl !== null)(`etcd ranges that meet a corrupt value are served${leftOut(noEtcdctl)}`, () =>
   withSpace("default", async (space) => {
     const keys = Array.from({ length: 40 }, (_, position) => `k${10 + position}`);
     for (const key of keys) await space.put(1, key);

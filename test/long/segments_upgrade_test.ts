@@ -145,7 +145,7 @@ test.skipIf(obstacle !== null)(
     }),
 );
 
-test.skipIf(obstacle !== null)(
+nightlyTestUnless(obstacle !== null)(
   "cluster upgrade clears a memory alarm, and a new node joins with more data than its memory limit allows",
   () =>
     withUpgrade(1, async (upgrade) => {
