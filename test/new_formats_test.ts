@@ -1,7 +1,7 @@
 /** Samples of the small formats of 0.4.0 and later (docs/internals/formats.md). Later builds must keep reading them. */
 import { expect, test } from "bun:test";
 import { decode, encode } from "../src/lib/codec.ts";
-import { copyPayload } from "../src/wire/copy_codec.ts";
+import { copyPayload, copyRequest } from "../src/wire/copy_codec.ts";
 import { createSecretKey } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { JwtTokens } from "../src/auth/jwt.ts";
@@ -115,6 +115,13 @@ test("a delegation token names the certificates of a forwarded request after its
 });
 
 test("the payload of a Copy message keeps its bytes", () => {
+  const version = {
+    kind: "version",
+    revision: 7,
+    length: 1000,
+    checksum: 0xdeadbeef,
+    key: Uint8Array.of(107),
+  } as const;
   const samples = [
     [
       "00010000000000000007000003e8deadbeef00",
@@ -128,6 +135,11 @@ test("the payload of a Copy message keeps its bytes", () => {
     [
       "010200000000000000090000000000000002022a",
       { status: "copy", item: { kind: "entry", index: 9, term: 2 }, entryKind: "membership", bytes: Uint8Array.of(42) },
+    ],
+    ["00010000000000000007000003e8deadbeef006b", copyRequest(version)],
+    [
+      "01030000000000000007000003e8deadbeef000000016b002a",
+      { status: "copy", item: version, entryKind: "commands", bytes: Uint8Array.of(42) },
     ],
   ] as const;
   for (const [hex, payload] of samples) {

@@ -74,6 +74,11 @@ export const repairMutants: readonly Mutant[] = [
     find: "ids.some(isLeaving)",
     replace: "ids.every(isLeaving)",
   }),
+  mutant("a copy is selected by its checksum", {
+    file: `${integrity}/copy_supplier.ts`,
+    find: "compareBytes(large.versionOf(each).key, item.key) === 0",
+    replace: "each > 0",
+  }),
   mutant("a scrub skips a segment", {
     file: `${integrity}/replica_scrub.ts`,
     find: "for (const segment of segments) {",

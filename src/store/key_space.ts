@@ -70,9 +70,9 @@ export class KeySpace {
 
   /** `hashSeed` affects only the placement of keys in the hash table. */
   constructor(hashSeed: number, storage: ValueStorage | null = null) {
-    this.versions = new Versions(storage);
-    this.history = new History(this.versions);
     this.table = new KeyTable(hashSeed);
+    this.versions = new Versions(storage && { storage, keys: this.table });
+    this.history = new History(this.versions);
     this.views = new Views(this.table, this.versions);
   }
 

@@ -3,7 +3,7 @@ import type { ImageSource, MachineFiles } from "../driver/mod.ts";
 import type { Index } from "../raft/mod.ts";
 import type { SnapshotReader } from "../storage/mod.ts";
 import { Checkpoint, expandCheckpoint, isCheckpoint } from "./images/mod.ts";
-import type { Extent, LargeValues } from "./memory/mod.ts";
+import type { LargeValues } from "./memory/mod.ts";
 import { Reclaimer } from "./reclaimer.ts";
 import type { StoreState } from "./store_state.ts";
 
@@ -53,13 +53,6 @@ export class StoreFiles implements MachineFiles {
 
   get needsTransfer(): boolean {
     return this.large.storage.segments.corruption !== null;
-  }
-
-  /** The key and the revision of a value. */
-  versionOf(extent: Extent): { readonly key: Uint8Array; readonly revision: number } {
-    const { table, versions } = this.state.keys;
-    const row = this.large.rowOf(extent);
-    return { key: table.bytes(versions.rows.key(row)).slice(), revision: versions.rows.modRevision(row) };
   }
 
   recordCorruption(text: string | null): void {

@@ -1,20 +1,26 @@
 /** The payload of a Copy message: the request for one value or entry of a group, or the response to it. */
-import { type Codec, fields, oneOf, rest, u32, u53, type ValueOf, variants } from "../lib/codec.ts";
+import { type Codec, fields, oneOf, rest, sized, u32, u53, type ValueOf, variants } from "../lib/codec.ts";
 import type { EntryKind } from "../raft/mod.ts";
 
+const value = { revision: u53, length: u32, checksum: u32 };
+
 /**
- * Identifies bytes on every replica, wherever it stores them. The revision tells apart the values that share a length
- * and a checksum. Index and term determine an entry (§5.3).
+ * Names bytes on every replica, wherever it stores them. Key and revision determine a version, and index and term an
+ * entry (§5.3). Length and checksum only verify a copy.
+ *
+ * Compatibility (0.5.0): a `value` has no key, so it fits every value of its revision with that length and checksum.
  */
 const item = variants(
   {
-    value: [1, { revision: u53, length: u32, checksum: u32 }],
+    value: [1, value],
     entry: [2, { index: u53, term: u53 }],
+    version: [3, { ...value, key: sized(rest) }],
   },
   (number) => `unknown kind of copy ${number}`,
 );
 
 export type CopyItem = ValueOf<typeof item>;
+export type NamedItem = Exclude<CopyItem, { readonly kind: "value" }>;
 
 /**
  * - `request`: the sender needs the item.
@@ -30,3 +36,19 @@ const entryKind: Codec<EntryKind> = oneOf(["commands", "noop", "membership"], "u
 export const copyPayload = fields({ status, item, entryKind, bytes: rest });
 
 export type CopyPayload = ValueOf<typeof copyPayload>;
+
+/**
+ * Compatibility (0.5.0): that release drops a request for a `version`, but ignores the `bytes` of a request. The key
+ * therefore travels there, and the item of the response shows whether the peer has used it.
+ */
+export function copyRequest(wanted: NamedItem): CopyPayload {
+  const request = { status: "request", entryKind: "commands" } as const;
+  if (wanted.kind === "entry") return { ...request, item: wanted, bytes: new Uint8Array(0) };
+  const { key, revision, length, checksum } = wanted;
+  return { ...request, item: { kind: "value", revision, length, checksum }, bytes: key };
+}
+
+/** The inverse of {@link copyRequest}. The result owns its bytes. */
+export function requestedItem({ item: sent, bytes }: CopyPayload): CopyItem {
+  return sent.kind === "value" && bytes.length > 0 ? { ...sent, kind: "version", key: new Uint8Array(bytes) } : sent;
+}

@@ -1,7 +1,11 @@
 /** Rules V7 and V8 on whole nodes in virtual time. Unless a test says otherwise, no value is cached. */
 import { expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
+import { crc32 } from "../../src/lib/checksum.ts";
+import { encode } from "../../src/lib/codec.ts";
+import { type CopyItem, copyPayload } from "../../src/wire/mod.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
+import { sealedRecord } from "../helpers/sealed_record.ts";
 import { until } from "../helpers/until.ts";
 
 const limits = { segmentBytes: 4000, payloadBytesMin: 500, valueBytesMin: 100 };
@@ -264,3 +268,68 @@ test("V8 the removal of a node that is down reports the value of which it has th
     const { unverified } = await client.admin.removeMember(other.id, { plan: true, timeoutMs: 1000 });
     expect(unverified).toContainEqual({ id: leader.id, reason: "corrupt data is not repaired" });
   }));
+
+/** Stores records with equal checksums in one revision, and returns how a node of 0.5.0 names each of them. */
+async function storeRecords(scene: Scene, names: readonly string[]): Promise<CopyItem> {
+  const { revision } = await scene.client.txn({ then: names.map((put) => ({ put, value: sealedRecord(put) })) });
+  await store(scene);
+  return { kind: "value", revision, length: 1000, checksum: crc32(sealedRecord("any")) };
+}
+
+async function getBytes({ cluster }: Scene, { id }: VirtualNode, key: string): Promise<Buffer> {
+  return Buffer.from(await (await cluster.fetch(id, `/v1/kv/${key}?consistency=stale`)).arrayBuffer());
+}
+
+/** Delivers a Copy message as a node of 0.5.0 would send it. */
+function sendUnnamed(from: VirtualNode, to: VirtualNode, item: CopyItem, copy?: Uint8Array): void {
+  const status = copy === undefined ? "request" : "copy";
+  const payload = encode(copyPayload, { status, item, entryKind: "commands", bytes: copy ?? new Uint8Array(0) });
+  to.node.integrity.receive({ kind: "Copy", ...from.node.inspect(0).envelope(to.id), payload });
+}
+
+test("V7 values of one revision with equal checksums are each repaired with their own bytes", () =>
+  inVirtualTime({ values, joiners: 1 }, async (scene) => {
+    const { cluster, client, leader, follower } = scene;
+    const names = ["x", "y", "z"];
+    await storeRecords(scene, names);
+    for (const name of names) corrupt(follower, name);
+    expect(await Promise.all(names.map((name) => getBytes(scene, follower, name)))).toEqual(
+      names.map((name) => sealedRecord(name)),
+    );
+    // A snapshot for a new member takes the key from the checkpoint.
+    corrupt(leader, "z");
+    const joiner = await cluster.join(4);
+    await client.admin.addLearner({ id: 4, replicate: "n4:1", service: cluster.endpoint(4) });
+    await until("the learner has the values", async () => (await get(scene, joiner, "a")) === valueOf("a"));
+    expect(await getBytes(scene, joiner, "z")).toEqual(sealedRecord("z"));
+    expect([leader, follower].some(hasInstalled)).toBe(false);
+  }));
+
+const unnamedCopies = [
+  { situation: "is the only one of its revision", names: ["y"], isCompacted: false, isExchanged: true },
+  { situation: "shares its checksum", names: ["x", "y"], isCompacted: false, isExchanged: false },
+  { situation: "shared its checksum with a compacted one", names: ["x", "y"], isCompacted: true, isExchanged: false },
+];
+
+for (const { situation, names, isCompacted, isExchanged } of unnamedCopies)
+  test(`V7 a value that ${situation} is ${isExchanged ? "" : "not "}exchanged with a node of 0.5.0`, () =>
+    inVirtualTime({ values }, async (scene) => {
+      const { cluster, client, world, leader, follower } = scene;
+      const item = await storeRecords(scene, names);
+      if (isCompacted) await client.delete("x").then(() => client.admin.compact());
+      await cluster.caughtUp();
+      sendUnnamed(follower, leader, item);
+      await world.sleep(100);
+      expect(fetchedBytes(follower)).toBe(isExchanged ? 1000 : 0);
+
+      corrupt(follower, "y");
+      await cluster.isolate(follower.id);
+      const read = getBytes(scene, follower, "y");
+      await world.sleep(50);
+      sendUnnamed(leader, follower, item, sealedRecord(names[0]));
+      await read;
+      await cluster.heal();
+      await until("the value is repaired", () => follower.node.corruptionOf(0) === null);
+      expect(await getBytes(scene, follower, "y")).toEqual(sealedRecord("y"));
+      expect(hasInstalled(follower)).toBe(!isExchanged);
+    }));

@@ -34,7 +34,7 @@ export function startScatteredRot({ cluster, random, intervalMs, repeat }: Fault
       for (let left = pick(random, [0, 1, 3, 10]); left > 0; left--) {
         const extent = random.integer(1, large.end - 1);
         if (large.segmentOf(extent) === 0) continue;
-        const { revision } = files.versionOf(extent);
+        const { revision } = large.versionOf(extent);
         const { segment, offset, length } = large.referenceOf(extent);
         const isInLog = segments
           .all()

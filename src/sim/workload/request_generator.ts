@@ -15,7 +15,7 @@ import {
   type KeySpan,
 } from "./operations.ts";
 import type { Plan } from "../run/plan.ts";
-import { type FoundKey, type KeyVersion, type NamedValue, type ValueId, valueIdBytes } from "./versions.ts";
+import { type FoundKey, type KeyVersion, type NamedValue, sealedIds, type ValueId, valueIdBytes } from "./versions.ts";
 
 /** A revision that no key ever has. */
 const impossibleRevision = 1_000_000_000;
@@ -151,8 +151,13 @@ export class RequestGenerator {
   withValues(command: Command, newValue: () => ValueId): Command {
     if (command.kind === "set" || command.kind === "lease") return command;
     if (command.kind !== "txn") return this.withValue(command, newValue);
+    // A repair must not confuse the values of one revision that have the same length and checksum.
+    const withValue = (operation: SimpleCommand): SimpleCommand =>
+      operation.kind === "put" && this.plan.faults.has("segment-rot")
+        ? { ...operation, value: sealedIds.min + newValue(), length: this.plan.valueBytesMax }
+        : this.withValue(operation, newValue);
     const fill = (branch: readonly Operation[]): readonly Operation[] =>
-      branch.map((operation) => (isQuery(operation) ? operation : this.withValue(operation, newValue)));
+      branch.map((operation) => (isQuery(operation) ? operation : withValue(operation)));
     return { ...command, then: fill(command.then), else: fill(command.else) };
   }
 

@@ -136,11 +136,13 @@ function* expand(file: FileCursor, writer: ByteWriter): Generator<undefined, voi
       const rest = readVersionMetadata(new ByteReader(file.bytes(layout.metadataBytes)), metadata, layout);
       writeVersionMetadata(writer, metadata, metadata.keyLength, metadata.valueLength);
       writeAuthorLength(writer, layout, metadata.authorLength);
-      writer.bytes(file.bytes(deleteAuthorBytes + rest - (metadata.isReference ? referenceBytes : 0)));
+      const inline = file.bytes(deleteAuthorBytes + rest - (metadata.isReference ? referenceBytes : 0));
+      writer.bytes(inline);
       if (metadata.isReference) {
+        const key = new Uint8Array(inline.subarray(-metadata.keyLength));
         const reference = readReference(new ByteReader(file.bytes(referenceBytes)), metadata.valueLength);
         const { segment, offset, length, checksum } = reference;
-        writeHole(writer, { segment, offset, length, checksum, revision: metadata.modRevision, extent: 0 });
+        writeHole(writer, { segment, offset, length, checksum, key, revision: metadata.modRevision, extent: 0 });
       }
       if (isFull()) isFull = yield;
     }

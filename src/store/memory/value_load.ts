@@ -13,8 +13,10 @@ export interface ValueReference extends SegmentRange {
   readonly checksum: number;
 }
 
-/** A reference with what identifies the value on other replicas. */
+/** A reference with the key and the revision, which identify the value on other replicas. */
 export interface StoredValue extends ValueReference {
+  /** A copy, because the version may be dropped during a load. */
+  readonly key: Uint8Array;
   readonly revision: number;
   /** The extent that had this position when the value was requested; 0 if it is not known. */
   readonly extent: number;
@@ -133,8 +135,8 @@ export class ValueLoad implements Waiting {
 
 /** Appends a hole for a value on disk. */
 export function writeHole(writer: ByteWriter, request: ValueRequest): void {
-  const { segment, offset, length, checksum, revision, extent, onLoaded } = request;
-  const hole: ValueHole = { at: writer.length, segment, offset, length, checksum, revision, extent, onLoaded };
+  const { segment, offset, length, checksum, key, revision, extent, onLoaded } = request;
+  const hole: ValueHole = { at: writer.length, segment, offset, length, checksum, key, revision, extent, onLoaded };
   writer.hole(hole);
 }
 

@@ -6,7 +6,7 @@ import { assert } from "../../lib/assert.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { type EncodableState, type KeyState, noAuthor, type StateInSlab, type StoredState } from "../../wire/mod.ts";
 import { type Author, Authors } from "./authors.ts";
-import { LargeValues, type ReadKind, type ValueStorage } from "./large_values.ts";
+import { type KeyBytes, LargeValues, type ReadKind, type ValueStorage } from "./large_values.ts";
 import type { PrefetchBatch } from "./prefetch_batch.ts";
 import { type KeyNumber, type Row, type RowData, Rows, noRow } from "./rows.ts";
 import { type RecordHash, setRecordHash } from "../state_hash.ts";
@@ -73,9 +73,9 @@ export class Versions {
   /** The length from which a value is large. */
   readonly largeBytesMin: number;
 
-  constructor(storage: ValueStorage | null = null) {
-    this.large = storage === null ? null : new LargeValues(this.rows, this.slabs, storage);
-    this.largeBytesMin = storage?.segments.limits.valueBytesMin ?? 2 ** 30;
+  constructor(disk: { readonly storage: ValueStorage; readonly keys: KeyBytes } | null = null) {
+    this.large = disk === null ? null : new LargeValues(this.rows, this.slabs, disk.storage, disk.keys);
+    this.largeBytesMin = disk?.storage.segments.limits.valueBytesMin ?? 2 ** 30;
     this.authors.retain(this.current.number);
   }
 

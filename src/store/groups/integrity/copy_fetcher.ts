@@ -1,9 +1,11 @@
 /** Asks the other members of a group for one value or entry, one member after another, so that it is transferred once. */
 import { crc32 } from "../../../lib/checksum.ts";
 import { encode } from "../../../lib/codec.ts";
+import { compareBytes } from "../../../lib/key_order.ts";
 import { RingQueue } from "../../../lib/ring_queue.ts";
 import { membersOf, type Millis, type NodeId } from "../../../raft/mod.ts";
-import { type CopyItem, type CopyPayload, copyPayload } from "../../../wire/mod.ts";
+import { type CopyItem, type CopyPayload, copyPayload, copyRequest, type NamedItem } from "../../../wire/mod.ts";
+import { isUnambiguous } from "./copy_supplier.ts";
 import type { IntegrityPorts, Replica } from "./ports.ts";
 
 export type Fetched =
@@ -12,17 +14,18 @@ export type Fetched =
 
 /**
  * - `compacted`: a member has dropped the item, so the group no longer needs it.
+ * - `ambiguous`: only members of 0.5.0 have offered a copy, which may be the value of another key.
  * - `unavailable`: a member that is silent or behind may supply the item later.
  * - `corrupt`: no member has an intact copy.
  */
-export type FetchFailure = "compacted" | "unavailable" | "corrupt";
+export type FetchFailure = "compacted" | "ambiguous" | "unavailable" | "corrupt";
 
 interface Search {
   readonly replica: Replica;
-  readonly item: CopyItem;
+  readonly item: NamedItem;
   readonly done: (fetched: Fetched) => void;
-  /** The members that have no intact copy, and will not get one from the log. */
-  readonly refusals: Map<NodeId, "corrupt" | "compacted">;
+  /** The members that cannot supply the item, and will not get it from the log. */
+  readonly refusals: Map<NodeId, Exclude<FetchFailure, "unavailable">>;
   readonly corruptCopies: Map<NodeId, Uint8Array>;
   /** The members to ask in this round. */
   remaining: NodeId[];
@@ -49,7 +52,7 @@ export class CopyFetcher {
   constructor(private readonly ports: IntegrityPorts) {}
 
   /** A value that `done` receives matches its checksum. Its bytes belong to the caller. */
-  fetch(replica: Replica, item: CopyItem, done: Search["done"]): void {
+  fetch(replica: Replica, item: NamedItem, done: Search["done"]): void {
     const cancelTimer = (): void => undefined;
     this.queued.push({
       replica,
@@ -71,10 +74,13 @@ export class CopyFetcher {
     this.receivedBytes += bytes.length;
     const isIntact = item.kind === "entry" || (bytes.length === item.length && crc32(bytes) === item.checksum);
     for (const search of [...this.active]) {
-      if (search.replica !== replica || !isSameItem(search.item, item) || !this.active.has(search)) continue;
-      if (status === "copy" && isIntact) this.end(search, { from, entryKind, bytes: new Uint8Array(bytes) });
+      if (search.replica !== replica || !fits(item, search.item) || !this.active.has(search)) continue;
+      const isCopy = status === "copy" && isIntact;
+      if (isCopy && (item.kind !== "value" || isUnambiguous(replica, item)))
+        this.end(search, { from, entryKind, bytes: new Uint8Array(bytes) });
       else {
-        if (status !== "behind") search.refusals.set(from, status === "compacted" ? status : "corrupt");
+        if (isCopy) search.refusals.set(from, "ambiguous");
+        else if (status !== "behind") search.refusals.set(from, status === "compacted" ? status : "corrupt");
         if (status === "corrupt" && bytes.length > 0) search.corruptCopies.set(from, new Uint8Array(bytes));
         if (search.asked === from) this.askNext(search);
       }
@@ -112,9 +118,9 @@ export class CopyFetcher {
     const to = replica.isStopped ? null : (search.remaining.shift() ?? null);
     search.asked = to;
     if (to === null) return this.endRound(search);
-    const payload = encode(copyPayload, { status: "request", item, entryKind: "commands", bytes: new Uint8Array(0) });
+    const payload = encode(copyPayload, copyRequest(item));
     transport.send([{ kind: "Copy", ...replica.group.raft.view.envelope(to), payload }]);
-    const transferMs = item.kind === "value" ? item.length / bytesPerMsMin : electionTimeoutMs;
+    const transferMs = item.kind === "version" ? item.length / bytesPerMsMin : electionTimeoutMs;
     this.after(search, transport.connected(to) ? electionTimeoutMs + transferMs : electionTimeoutMs / 4, () => {
       this.silentAt.set(to, clock.now());
       this.askNext(search);
@@ -125,8 +131,9 @@ export class CopyFetcher {
     const hasCandidates = !search.replica.isStopped && candidatesOf(search).length > 0;
     if (hasCandidates && search.rounds < roundsMax)
       return this.after(search, this.ports.electionTimeoutMs / 4, () => this.startRound(search));
-    const isCompacted = [...search.refusals.values()].includes("compacted");
-    const failure = isCompacted ? "compacted" : hasCandidates ? "unavailable" : "corrupt";
+    const refusals = new Set(search.refusals.values());
+    const known = (["compacted", "ambiguous"] as const).find((refusal) => refusals.has(refusal));
+    const failure = known ?? (hasCandidates ? "unavailable" : "corrupt");
     this.end(search, { from: null, failure, corruptCopies: [...search.corruptCopies.values()] });
   }
 
@@ -150,7 +157,9 @@ function candidatesOf({ replica, refusals }: Search): readonly NodeId[] {
   return membersOf(membership).filter((member) => member !== id && !refusals.has(member));
 }
 
-function isSameItem(a: CopyItem, b: CopyItem): boolean {
-  if (a.kind === "entry") return b.kind === "entry" && a.index === b.index && a.term === b.term;
-  return b.kind === "value" && a.revision === b.revision && a.length === b.length && a.checksum === b.checksum;
+/** Whether a response can be about `wanted`. */
+function fits(item: CopyItem, wanted: NamedItem): boolean {
+  if (wanted.kind === "entry") return item.kind === "entry" && item.index === wanted.index && item.term === wanted.term;
+  if (item.kind === "entry" || (item.kind === "version" && compareBytes(item.key, wanted.key) !== 0)) return false;
+  return item.revision === wanted.revision && item.length === wanted.length && item.checksum === wanted.checksum;
 }

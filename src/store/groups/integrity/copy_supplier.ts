@@ -1,9 +1,10 @@
 /** Finds the value or entry that a peer has requested. Never waits for a repair, because that peer may be its source. */
 import { crc32 } from "../../../lib/checksum.ts";
+import { compareBytes } from "../../../lib/key_order.ts";
 import type { EntryId } from "../../../raft/mod.ts";
 import type { LogRepairs } from "../../../storage/mod.ts";
 import type { CopyItem, CopyPayload } from "../../../wire/mod.ts";
-import type { Extent, LargeValues } from "../../mod.ts";
+import type { Extent, LargeValues, StoredValue } from "../../mod.ts";
 import type { Replica } from "./ports.ts";
 
 export type Supplied = Omit<CopyPayload, "item">;
@@ -19,34 +20,39 @@ export function supplyCopy(
   if (item.kind === "entry") return done(entryOf(replica, logRepairs, item));
   const { machine, snapshotter } = replica.group;
   const large = machine.store.files?.large;
-  const extents = large?.extentsOf(item) ?? [];
-  if (large === undefined || extents.length === 0)
+  const extent = large
+    ?.extentsOf(item)
+    .find((each) => item.kind === "value" || compareBytes(large.versionOf(each).key, item.key) === 0);
+  if (large === undefined || extent === undefined)
     return done(without(snapshotter.isLoading || machine.revision < item.revision ? "behind" : "compacted"));
-  const cached = extents.find(
-    (extent) => large.isCached(extent) && crc32(large.cachedValueOf(extent)) === item.checksum,
-  );
-  if (cached !== undefined) return done(copyOf(large.cachedValueOf(cached)));
+  // Compatibility (0.5.0): the peer would accept the value of any key. It asks again, and names the key after its upgrade.
+  if (item.kind === "value" && !isUnambiguous(replica, item)) return done(without("behind"));
+  if (large.isCached(extent) && crc32(large.cachedValueOf(extent)) === item.checksum)
+    return done(copyOf(large.cachedValueOf(extent)));
+  if (large.segmentOf(extent) === 0) return done(without("corrupt"));
   const { segments } = large.storage;
-  const stored = extents
-    .filter((extent) => large.segmentOf(extent) !== 0)
-    .map((extent) => ({ ...large.referenceOf(extent), revision: item.revision, extent }));
+  const value = { ...large.referenceOf(extent), ...large.versionOf(extent), extent };
   const release = segments.hold();
-  const loadNext = (): void => {
-    const value = stored.shift();
-    if (value === undefined) {
-      release();
-      return done(without("corrupt"));
-    }
-    segments.load(value, (bytes) => {
-      if (bytes !== null && crc32(bytes) === item.checksum) {
-        release();
-        return done(copyOf(bytes));
-      }
-      if (large.extentAt(value) !== 0) onCorrupt(large, value.extent);
-      loadNext();
-    });
-  };
-  loadNext();
+  segments.load(value, (bytes) => {
+    const isIntact = bytes !== null && crc32(bytes) === item.checksum;
+    if (!isIntact && large.extentAt(value) !== 0) onCorrupt(large, extent);
+    release();
+    done(isIntact ? copyOf(bytes) : without("corrupt"));
+  });
+}
+
+/**
+ * Compatibility (0.5.0): whether exactly one version on any replica has this revision, length and checksum. A replica
+ * knows that only while it has all versions of the revision: after it has applied it, and until it compacts past it.
+ */
+export function isUnambiguous(
+  { group }: Replica,
+  value: Pick<StoredValue, "revision" | "length" | "checksum">,
+): boolean {
+  const { compactedRevision, revision, files } = group.machine.store;
+  return (
+    compactedRevision <= value.revision && value.revision <= revision && files?.large.extentsOf(value).length === 1
+  );
 }
 
 function entryOf({ id, group }: Replica, logRepairs: LogRepairs | undefined, { index, term }: EntryId): Supplied {

@@ -13,9 +13,9 @@ import { crc32 } from "../../../lib/checksum.ts";
 import { displayKey } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
 import { isRepairable, type Millis, type NodeId } from "../../../raft/mod.ts";
-import { type CopyItem, featureLevels } from "../../../wire/mod.ts";
+import { featureLevels, type NamedItem } from "../../../wire/mod.ts";
 import type { Extent, LargeValues, StoredValue, ValueRepairs } from "../../mod.ts";
-import type { CopyFetcher, Fetched } from "./copy_fetcher.ts";
+import type { CopyFetcher, Fetched, FetchFailure } from "./copy_fetcher.ts";
 import { EntryRepairs } from "./entry_repairs.ts";
 import { LostSegments } from "./lost_segments.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
@@ -141,7 +141,7 @@ export class GroupRepairs implements ValueRepairs {
     return this.ports.groups().zero.group.machine.store.level >= featureLevels.copies;
   }
 
-  private fetch(item: CopyItem, done: (fetched: Fetched) => void): void {
+  private fetch(item: NamedItem, done: (fetched: Fetched) => void): void {
     this.hasFetched = true;
     if (this.canFetch) this.fetcher.fetch(this.replica, item, done);
     else done({ from: null, failure: "corrupt", corruptCopies: [] });
@@ -149,16 +149,19 @@ export class GroupRepairs implements ValueRepairs {
 
   private fetchValue(repair: ValueRepair): void {
     const { large, value } = repair;
-    const { revision, length, checksum } = value;
-    this.fetch({ kind: "value", revision, length, checksum }, (fetched) => {
+    const { key, revision, length, checksum } = value;
+    this.fetch({ kind: "version", key, revision, length, checksum }, (fetched) => {
       if (this.replica.isStopped) return;
       if (fetched.from !== null) return this.restoreValue(repair, fetched.bytes, fetched.from);
       const { failure } = fetched;
       if (failure !== "compacted" || repair.waiters.some(({ waitsForPeers }) => waitsForPeers))
-        this.markCorrupt(repair);
+        this.markCorrupt(repair, failure);
       else this.releaseCompacted();
-      if (!this.canFetch) this.requestTransfer(large, problemOf(repair));
-      this.fail(repair, { isFinal: failure !== "unavailable" || large !== this.large });
+      // Compatibility (0.5.0): a snapshot names the key of each value. The only voter must wait for an upgraded peer.
+      const needsSnapshot = !this.canFetch || (failure === "ambiguous" && isRepairable(this.replica.group.raft.view));
+      if (needsSnapshot) this.requestTransfer(large, problemOf(repair));
+      const isFinal = needsSnapshot || failure === "corrupt" || failure === "compacted" || large !== this.large;
+      this.fail(repair, { isFinal });
     });
   }
 
@@ -178,15 +181,15 @@ export class GroupRepairs implements ValueRepairs {
     this.ports.wake(this.replica);
   }
 
-  private markCorrupt({ large, value, isMissing }: ValueRepair): void {
-    const { files } = this.replica.group.machine.store;
-    const extent = files?.large === large ? large.extentAt(value) : 0;
-    if (files === null || extent === 0 || large.corrupt.has(extent)) return;
+  private markCorrupt({ large, value, isMissing }: ValueRepair, failure: FetchFailure): void {
+    const extent = large === this.large ? large.extentAt(value) : 0;
+    if (extent === 0 || large.corrupt.has(extent)) return;
     large.setCorrupt(extent, { isMissing });
     if (this.canFetch && large.corrupt.size <= retriedValuesMax) {
-      const { key, revision } = files.versionOf(extent);
+      const { key, revision } = value;
       const fields = { space: spaceNameOf(this.replica, this.ports), key: displayKey(key), revision };
-      this.ports.logger.log("error", "value has no intact copy", fields);
+      if (failure === "ambiguous") this.ports.logger.log("warn", "value cannot be fetched from a 0.5.0 node", fields);
+      else this.ports.logger.log("error", "value has no intact copy", fields);
     }
     this.ports.wake(this.replica);
   }

@@ -5,7 +5,7 @@ import { decode, encode } from "../../../lib/codec.ts";
 import { CorruptError } from "../../../lib/errors.ts";
 import { isoText } from "../../../lib/moment.ts";
 import { type Copy, type GroupId, membersOf } from "../../../raft/mod.ts";
-import { type CopyPayload, copyPayload } from "../../../wire/mod.ts";
+import { type CopyPayload, copyPayload, requestedItem } from "../../../wire/mod.ts";
 import { CopyFetcher } from "./copy_fetcher.ts";
 import { type Supplied, supplyCopy, without } from "./copy_supplier.ts";
 import { Eraser, type OnErased } from "./eraser.ts";
@@ -64,15 +64,16 @@ export class Integrity {
     const replica = groups.has(group) ? groups.of(group) : null;
     if (payload.status !== "request")
       return replica === null ? undefined : this.fetcher.onResponse(replica, from, payload);
+    const item = requestedItem(payload);
     const respond = (supplied: Supplied): void => {
-      const response = encode(copyPayload, { ...supplied, item: payload.item });
+      const response = encode(copyPayload, { ...supplied, item });
       if (!this.isStopped) transport.send([{ kind: "Copy", ...view.envelope(from), group, payload: response }]);
     };
     if (replica === null) return respond(without("behind"));
     supplyCopy(
       replica,
       this.ports.storage.repairs,
-      payload.item,
+      item,
       (large, extent) => this.repairs.get(replica)?.onCorruptValue(large, extent),
       respond,
     );
@@ -125,7 +126,7 @@ export class Integrity {
       const { files } = replica.group.machine.store;
       for (const extent of files?.large.corrupt.keys() ?? []) {
         if (files === null || versions.length === countMax) return versions;
-        versions.push({ space: spaceNameOf(replica, this.ports), ...files.versionOf(extent) });
+        versions.push({ space: spaceNameOf(replica, this.ports), ...files.large.versionOf(extent) });
       }
     }
     return versions;
