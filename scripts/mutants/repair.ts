@@ -84,6 +84,11 @@ export const repairMutants: readonly Mutant[] = [
     find: "for (const segment of segments) {",
     replace: "for (const segment of segments.slice(1)) {",
   }),
+  mutant("a scrub reads the page cache", {
+    file: "src/store/memory/large_values.ts",
+    find: 'purpose === "scrub" ? "disk" : "cache"',
+    replace: '"cache"',
+  }),
   mutant("a fetched value is not stored", {
     file: "src/storage/segments.ts",
     find: "if (file === undefined) return done(true);",

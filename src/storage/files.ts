@@ -192,10 +192,11 @@ export function sectionOf(
 export function readFully(
   file: number,
   { position, length, into }: Parameters<RandomAccessFile["read"]>[0],
+  read = (descriptor: number, part: Uint8Array, at: number): number => readSync(descriptor, part, 0, part.length, at),
 ): Uint8Array {
   const bytes = into !== undefined && into.length >= length ? into.subarray(0, length) : new Uint8Array(length);
   for (let done = 0; done < length;) {
-    const count = readSync(file, bytes, done, length - done, position + done);
+    const count = read(file, bytes.subarray(done), position + done);
     if (count === 0) throw new CorruptError("truncated");
     done += count;
   }

@@ -37,13 +37,13 @@ export class LogRepairs {
     });
     for (const entry of entries) {
       const stored = payloadRangeOf(entry);
+      const onLoaded = (payload: Uint8Array | null): void => {
+        if (payload === null || entryChecksum({ ...entry, payload }) !== stored?.checksum) corrupt.push(entry.index);
+        if (payload !== null) release(payload);
+        onVerified();
+      };
       if (stored === null) onVerified();
-      else
-        segments.load(stored, (payload) => {
-          if (payload === null || entryChecksum({ ...entry, payload }) !== stored.checksum) corrupt.push(entry.index);
-          if (payload !== null) release(payload);
-          onVerified();
-        });
+      else segments.load(stored, onLoaded, "disk");
     }
   }
 

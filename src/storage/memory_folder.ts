@@ -21,6 +21,8 @@ class MemoryFile {
   originals = new Map<number, number>();
   /** The corrupt bytes that a write has replaced since the last sync began, by offset. */
   replaced = new Map<number, number>();
+  /** The corrupt bytes on the disk that an intact page of the cache hides, by offset. */
+  readonly decayed = new Map<number, number>();
 
   constructor(readonly name: string) {}
 }
@@ -73,8 +75,8 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
       this.files.set(name, new MemoryFile(name));
     }
     const file = this.files.get(name);
-    if (file === undefined || (flags === "r" && file.isLost)) throw systemError("ENOENT");
-    if (flags === "r" && this.readError === "EACCES") throw systemError("EACCES");
+    if (file === undefined || (isForReading(flags) && file.isLost)) throw systemError("ENOENT");
+    if (isForReading(flags) && this.readError === "EACCES") throw systemError("EACCES");
     let descriptor = 0;
     while (this.descriptors.has(descriptor)) descriptor++;
     this.descriptors.set(descriptor, { file, flags, users: 0 });
@@ -89,7 +91,7 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
   write(descriptor: number, bytes: Uint8Array, position: number): number {
     const { file, flags } = this.opened(descriptor);
     const { content } = file;
-    assert(flags !== "r", "a descriptor for reading was written to");
+    assert(!isForReading(flags), "a descriptor for reading was written to");
     if (this.fails()) throw systemError("ENOSPC");
     if (position < content.length) return this.overwrite(file, bytes, position);
     if (position > content.length) content.bytes(new Uint8Array(position - content.length));
@@ -106,17 +108,20 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
       const offset = position + at;
       const stored = content[offset] ?? 0;
       assert(file.isTruncated || byte === (file.originals.get(offset) ?? stored), "bytes of a segment were changed");
-      if (byte !== stored) file.replaced.set(offset, stored);
+      const onDisk = file.decayed.get(offset) ?? stored;
+      if (byte !== onDisk) file.replaced.set(offset, onDisk);
+      file.decayed.delete(offset);
       content[offset] = byte;
     }
     return count;
   }
 
   read(descriptor: number, into: Uint8Array, position: number): number {
-    const { content } = this.opened(descriptor).file;
+    const { file, flags } = this.opened(descriptor);
     if (this.readError === "EIO") throw systemError("EIO");
-    const bytes = content.peek().subarray(position, position + this.transferred(into.length));
+    const bytes = file.content.peek().subarray(position, position + this.transferred(into.length));
     into.set(bytes);
+    if (flags === "uncached") applyDecay(file, into.subarray(0, bytes.length), position);
     return bytes.length;
   }
 
@@ -135,7 +140,7 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
   sync(descriptor: number, done: (error: Error | null) => void): void {
     const { file, flags } = this.opened(descriptor);
     const bytes = file.content.length;
-    assert(flags !== "r", "a descriptor for reading was synced, which fails on Windows");
+    assert(!isForReading(flags), "a descriptor for reading was synced, which fails on Windows");
     assert(!file.isSyncing, "two syncs of a file overlap, so only one would report a write error");
     file.isSyncing = true;
     const repaired = [...file.replaced.keys()];
@@ -182,6 +187,11 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     return this.files.get(name)?.content.peek() ?? null;
   }
 
+  /** Whether the disk differs from {@link contentOf} in a range. */
+  hasDecayed(name: string, { offset, length }: { readonly offset: number; readonly length: number }): boolean {
+    return [...(this.files.get(name)?.decayed.keys() ?? [])].some((at) => at >= offset && at < offset + length);
+  }
+
   /** How much of a file survives any power failure. */
   durableBytesOf(name: string): number {
     const file = this.files.get(name);
@@ -206,6 +216,7 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
       file.content.peek().fill(0, intactBytes + draw(tailBytes), intactBytes + draw(2 * tailBytes));
       for (const [offset, byte] of before.replaced)
         if (offset < intactBytes && draw(1) === 1) file.content.peek()[offset] = byte;
+      applyDecay(before, file.content.peek(), 0);
       file.originals = before.originals;
       file.isTruncated = before.isTruncated;
       file.syncedBytes = file.content.length;
@@ -215,13 +226,14 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     return restarted;
   }
 
-  /** Flips the lowest bit at `offset` of the file. */
-  corrupt(name: string, offset: number): void {
+  /** Flips the lowest bit at `offset` of the file. With `isCached`, ordinary reads see that only after a power failure. */
+  corrupt(name: string, offset: number, { isCached = false } = {}): void {
     const file = this.files.get(name);
     const byte = file?.content.peek()[offset];
     assert(file !== undefined && byte !== undefined, "the offset is outside the file");
     if (!file.originals.has(offset)) file.originals.set(offset, byte);
-    file.content.peek()[offset] = byte ^ 1;
+    if (isCached) file.decayed.set(offset, byte ^ 1);
+    else file.content.peek()[offset] = byte ^ 1;
   }
 
   /** Loses the end of the file, or with null the whole file. A later append leaves a gap of zeros. */
@@ -247,6 +259,16 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     assert(opened !== undefined, "a closed descriptor was used");
     return opened;
   }
+}
+
+function isForReading(flags: OpenFlags): boolean {
+  return flags === "r" || flags === "uncached";
+}
+
+/** `bytes` are those of `file` from `position` on. */
+function applyDecay({ decayed }: MemoryFile, bytes: Uint8Array, position: number): void {
+  for (const [offset, byte] of decayed)
+    if (offset >= position && offset < position + bytes.length) bytes[offset - position] = byte;
 }
 
 function systemError(code: string): Error {

@@ -2,6 +2,7 @@
 import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
+import type { ReadSource } from "./segments.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { encodingWriter } from "./snapshot_encoder.ts";
 import type { GroupId } from "../raft/mod.ts";
@@ -24,6 +25,8 @@ export class MemorySnapshots implements SnapshotStore {
   onCommitted: (name: string) => void = () => undefined;
   /** The committed files. Only {@link corrupt} modifies them. */
   private readonly files = new Map<string, Uint8Array>();
+  /** What the disk holds of a file whose intact copy is cached, by that copy. */
+  private readonly decayed = new WeakMap<Uint8Array, Uint8Array>();
   /** The files removed since the last directory sync. Each commit syncs the directory. */
   private readonly removed = new Map<string, Uint8Array>();
   private usable = true;
@@ -78,8 +81,9 @@ export class MemorySnapshots implements SnapshotStore {
     };
   }
 
-  open(name: string): SnapshotDecoder {
-    return new SnapshotDecoder(name, fileOfBytes(this.file(name)));
+  open(name: string, source?: ReadSource): SnapshotDecoder {
+    const file = this.file(name);
+    return new SnapshotDecoder(name, fileOfBytes(source === "disk" ? (this.decayed.get(file) ?? file) : file));
   }
 
   verify(name: string): void {
@@ -115,7 +119,7 @@ export class MemorySnapshots implements SnapshotStore {
     this.assertUsable();
     this.usable = false;
     const restarted = new MemorySnapshots();
-    for (const [name, file] of this.files) restarted.files.set(name, file);
+    for (const [name, file] of this.files) restarted.files.set(name, this.decayed.get(file) ?? file);
     for (const [name, file] of this.removed) if (reappears(name)) restarted.files.set(name, file);
     return restarted;
   }
@@ -125,12 +129,13 @@ export class MemorySnapshots implements SnapshotStore {
     return this.file(name).length;
   }
 
-  /** Simulates disk corruption: flips the lowest bit at `offset` of the file for all later reads. */
-  corrupt(name: string, offset: number): void {
+  /** Simulates disk corruption: flips the lowest bit at `offset` of the file for all later reads, or only below the cache. */
+  corrupt(name: string, offset: number, { isCached = false } = {}): void {
     const corrupted = this.file(name).slice();
     assert(offset < corrupted.length, "the offset is outside the file");
     corrupted[offset] = (corrupted[offset] ?? 0) ^ 1;
-    this.files.set(name, corrupted);
+    if (isCached) this.decayed.set(this.file(name), corrupted);
+    else this.files.set(name, corrupted);
   }
 
   private file(name: string): Uint8Array {

@@ -54,6 +54,7 @@ export { payloadRangeOf } from "./payload_reference.ts";
 export { SegmentedLog } from "./segmented_log.ts";
 export {
   defaultSegmentLimits,
+  type ReadSource,
   type SegmentDisk,
   type SegmentLimits,
   segmentName,

@@ -5,9 +5,10 @@ import { orNull } from "../lib/system_errors.ts";
 import { TaskQueue } from "../lib/task_queue.ts";
 import { createDirectory, namesIn } from "./files.ts";
 import { directorySyncer, unlinkLargeFile } from "./large_file_removal.ts";
+import { loadUncached, openUncached } from "./uncached_reads.ts";
 
-/** Read, write, or create and write. */
-export type OpenFlags = "r" | "r+" | "w+";
+/** Read, write, create and write, or load past the page cache. */
+export type OpenFlags = "r" | "r+" | "w+" | "uncached";
 
 /** One directory. Errors are those of the operating system. A read or write may transfer only a part of its bytes. */
 export interface SegmentFolder {
@@ -52,6 +53,7 @@ export function systemFolder(path: string, threads = 2 * loadsMax): SegmentFolde
   const sizeOf = (name: string): number => orNull(() => statSync(join(path, name)).size) ?? 0;
   const loads = sharedLoads.get(threads) ?? new TaskQueue(Math.min(loadsMax, Math.max(1, Math.floor(threads / 2))));
   sharedLoads.set(threads, loads);
+  const uncached = new Set<number>();
   return {
     path,
     loads,
@@ -59,12 +61,21 @@ export function systemFolder(path: string, threads = 2 * loadsMax): SegmentFolde
     sizeOf,
     open(name, flags) {
       if (flags === "w+") createDirectory(path);
-      return openSync(join(path, name), flags, 0o600);
+      if (flags !== "uncached") return openSync(join(path, name), flags, 0o600);
+      const descriptor = openUncached(join(path, name));
+      uncached.add(descriptor);
+      return descriptor;
     },
-    close: (descriptor) => closeSync(descriptor),
+    close(descriptor) {
+      uncached.delete(descriptor);
+      closeSync(descriptor);
+    },
     write: (descriptor, bytes, position) => writeSync(descriptor, bytes, 0, bytes.length, position),
     read: (descriptor, into, position) => readSync(descriptor, into, 0, into.length, position),
-    load: (descriptor, into, position, done) => read(descriptor, into, 0, into.length, position, done),
+    load(descriptor, into, position, done) {
+      if (uncached.has(descriptor)) loadUncached(descriptor, into, position, done);
+      else read(descriptor, into, 0, into.length, position, done);
+    },
     sync: (descriptor, done) => fdatasync(descriptor, done),
     syncNames: directorySyncer(path),
     remove(name, done) {

@@ -1,6 +1,7 @@
 /** Lets any number of open files share a few descriptors. All I/O on these descriptors must be synchronous. */
 import { closeSync, openSync } from "node:fs";
 import { assert } from "../lib/assert.ts";
+import { openUncached } from "./uncached_reads.ts";
 
 /** A file that is closed and opened again as needed. Methods throw the errors of the file system. */
 export interface SharedFile {
@@ -18,9 +19,9 @@ export class SharedDescriptors {
 
   constructor(private readonly descriptorsMax: number) {}
 
-  /** Opens `path` for reading, or creates it for writing. */
-  open(path: string, mode: "r" | "w"): SharedFile {
-    const flags = mode === "r" ? "r" : "r+";
+  /** Opens `path` for reading or for `readUncached`, or creates it for writing. */
+  open(path: string, mode: "r" | "uncached" | "w"): SharedFile {
+    const flags = mode === "w" ? "r+" : mode;
     let pinned: number | null = null;
     let isClosed = false;
     const file: SharedFile = {
@@ -47,7 +48,7 @@ export class SharedDescriptors {
     if (descriptor === undefined) {
       const [oldest] = this.descriptors.keys();
       if (oldest !== undefined && this.descriptors.size >= this.descriptorsMax) this.evict(oldest);
-      descriptor = openSync(path, flags, 0o600);
+      descriptor = flags === "uncached" ? openUncached(path) : openSync(path, flags, 0o600);
     }
     this.descriptors.delete(file);
     this.descriptors.set(file, descriptor);

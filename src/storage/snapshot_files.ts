@@ -20,6 +20,7 @@ import {
   syncInBackground,
   unlinkLargeFile,
 } from "./large_file_removal.ts";
+import type { ReadSource } from "./segments.ts";
 import { SharedDescriptors, type SharedFile } from "./shared_descriptors.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { encodingWriter } from "./snapshot_encoder.ts";
@@ -32,6 +33,7 @@ import {
   type SnapshotStore,
   type SnapshotWriter,
 } from "./snapshots.ts";
+import { readUncached } from "./uncached_reads.ts";
 
 /** Sync after this many bytes. A single sync at the end would delay every log commit. */
 const unsyncedBytesMax = 1024 * 1024;
@@ -181,19 +183,20 @@ class SnapshotFiles implements SnapshotStore {
       });
   }
 
-  open(name: string): SnapshotDecoder {
+  open(name: string, source?: ReadSource): SnapshotDecoder {
     assert(parseSnapshotName(name) !== null, "a snapshot has a snapshot's name");
     const path = join(this.directory, name);
     const reading = <T>(work: () => T): T => wrapFileErrors(`read ${path}`, work);
     if (!existsSync(path)) throw new CorruptError(`snapshot ${name}: missing`);
-    const file = reading(() => this.descriptors.open(path, "r"));
+    const read = source === "disk" ? readUncached : undefined;
+    const file = reading(() => this.descriptors.open(path, source === "disk" ? "uncached" : "r"));
     const { size } = closingOnError(file, () => reading(() => fstatSync(file.descriptor())));
     const open = this.openFiles.get(name) ?? { readers: new Set(), free: null };
     this.openFiles.set(name, open);
     open.readers.add(file);
     return new SnapshotDecoder(name, {
       size,
-      read: (range) => reading(() => readFully(descriptorUnlessMissing(file), range)),
+      read: (range) => reading(() => readFully(descriptorUnlessMissing(file), range, read)),
       close: () => {
         if (!open.readers.delete(file)) return;
         file.close();

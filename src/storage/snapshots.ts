@@ -3,6 +3,7 @@
  * snapshot survives a power failure intact. An uncommitted one is never mistaken for a snapshot (rule P10).
  */
 import type { GroupId, Index, Membership, Term } from "../raft/mod.ts";
+import type { ReadSource } from "./segments.ts";
 
 /** A snapshot replaces the log of `group` up to `index` (rule S1). */
 export interface SnapshotMeta {
@@ -27,7 +28,7 @@ export interface SnapshotStore {
    */
   create(meta: SnapshotMeta, wake?: () => void): SnapshotWriter;
   /** Opens a committed snapshot, reading its header and end, but no chunk. Stays readable when it is removed (rule S4). */
-  open(name: string): SnapshotReader;
+  open(name: string, source?: ReadSource): SnapshotReader;
   /** Reads a whole snapshot synchronously. Throws {@link CorruptError} at the first corruption. */
   verify(name: string): void;
   /** The names of the committed snapshots, by group, index and term. */

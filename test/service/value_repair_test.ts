@@ -31,10 +31,10 @@ function positionOf({ disk: { folder } }: VirtualNode, key: string): readonly [n
 }
 
 /** `at` is relative to the start of the value. */
-function corrupt(host: VirtualNode, key: string, at = 500): void {
+function corrupt(host: VirtualNode, key: string, at = 500, { isCached = false } = {}): void {
   const [name, offset] = positionOf(host, key);
   host.disk.hasCorruptValues = true;
-  host.disk.folder.corrupt(name, offset + at);
+  host.disk.folder.corrupt(name, offset + at, { isCached });
 }
 
 function isIntact(host: VirtualNode, key: string): boolean {
@@ -169,6 +169,33 @@ test("V7 a scrub repairs values, entries in segments and in the log, and a snaps
     cluster.start(follower.id);
     await cluster.caughtUp();
     expect([follower.node.integrity.status().repairs, hasInstalled(follower)]).toEqual([0, false]);
+  }));
+
+for (const nodes of [1, 3])
+  test(`V7 a scrub of ${nodes} nodes finds the corruption that the page cache hides`, () =>
+    inVirtualTime({ nodes, values }, async (scene) => {
+      const { cluster, client, leader } = scene;
+      await store(scene);
+      await client.put("d", valueOf("d"));
+      await client.put("last", "");
+      await cluster.caughtUp();
+      const repairs = async (): Promise<unknown> =>
+        (await client.admin.scrub()).nodes.find(({ id }) => id === leader.id).pass.repaired;
+      corrupt(leader, "a", 500, { isCached: true });
+      leader.disk["snapshots"].corrupt(leader.disk.snapshotNames[0], 100, { isCached: true });
+      if (nodes > 1) corrupt(leader, "d", -2, { isCached: true });
+      expect([await repairs(), await repairs()]).toEqual([nodes > 1 ? 3 : 2, 0]);
+      cluster.kill(leader.id); // empties the cache
+      cluster.start(leader.id);
+      await cluster.agreedLeader();
+      expect([isIntact(leader, "a"), await repairs()]).toEqual([true, 0]);
+    }));
+
+test("V7 a read error is reported with its code", () =>
+  inVirtualTime({ nodes: 1, values }, async (scene) => {
+    await store(scene);
+    scene.leader.disk.failReads("EIO");
+    expect(await get(scene, scene.leader, "a")).toContain(".segment: read failed with EIO");
   }));
 
 test("V7 a sole voter repairs a cached value, and drops an applied entry that is corrupt", () =>

@@ -318,7 +318,8 @@ export class SimDisk {
   corruptRange(name: string, { offset, length }: Omit<SegmentRange, "segment">): void {
     if (this.folder.durableBytesOf(name) < offset + length) return;
     this.hasCorruptValues = this.hasScatteredRot = true;
-    for (let at = offset; at < offset + length; at++) this.folder.corrupt(name, at);
+    const isCached = offset % 2 === 1; // in half of the cases, the page cache hides the corruption
+    for (let at = offset; at < offset + length; at++) this.folder.corrupt(name, at, { isCached });
   }
 
   /** Reads of segments fail until a restart, or until the returned function is called. */

@@ -2,7 +2,13 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { mark } from "../../lib/simulation.ts";
-import { type MemoryFolder, type SegmentFileLimits, SegmentFiles, type SegmentRange } from "../../storage/mod.ts";
+import {
+  type MemoryFolder,
+  type ReadSource,
+  type SegmentFileLimits,
+  SegmentFiles,
+  type SegmentRange,
+} from "../../storage/mod.ts";
 import { check } from "../run/violation.ts";
 
 export class ObservedSegments extends SegmentFiles {
@@ -39,17 +45,23 @@ export class ObservedSegments extends SegmentFiles {
     }
   }
 
-  override load(name: string, range: SegmentRange, done: (bytes: Uint8Array | null) => void): void {
+  override load(
+    name: string,
+    range: SegmentRange,
+    done: (bytes: Uint8Array | null) => void,
+    source?: ReadSource,
+  ): void {
     // A check must not flush the write buffer, which would hide a missing flush.
     if (this.loadsAtOnce)
       return done(this.isIntact() ? (this.expected(name, range)?.slice() ?? null) : this.read(name, range));
     const writtenBytes = this.memory.contentOf(name)?.length ?? 0;
     if (this.isIntact() && range.offset + range.length > writtenBytes) mark("segments: load of buffered bytes");
     this.loading.push(name);
-    super.load(name, range, (bytes) => {
+    const onLoaded = (bytes: Uint8Array | null): void => {
       this.loading.splice(this.loading.indexOf(name), 1);
       done(this.checked(name, range, bytes));
-    });
+    };
+    super.load(name, range, onLoaded, source);
   }
 
   override sync(name: string, done: () => void): void {

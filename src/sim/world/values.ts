@@ -139,7 +139,8 @@ export class SimValues extends ValueCache {
       if (large.segmentOf(extent) === 0) continue;
       const reference = large.referenceOf(extent);
       const stored = large.storage.segments.read(reference);
-      const isIntact = stored !== null && crc32(stored) === reference.checksum;
+      const hasDecayed = this.disk.folder.hasDecayed(large.storage.segments.nameOf(reference.segment), reference);
+      const isIntact = stored !== null && crc32(stored) === reference.checksum && !hasDecayed;
       check(
         isIntact,
         "V7",

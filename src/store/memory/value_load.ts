@@ -6,7 +6,7 @@ import type { CorruptError } from "../../lib/errors.ts";
 import { release } from "../../lib/release.ts";
 import { pageSize } from "../../lib/simulation.ts";
 import { ReadyListeners, type Waiting } from "../../lib/waiting.ts";
-import type { SegmentRange, Segments } from "../../storage/mod.ts";
+import type { ReadSource, SegmentRange, Segments } from "../../storage/mod.ts";
 
 /** A value in a segment, with its CRC-32. */
 export interface ValueReference extends SegmentRange {
@@ -31,6 +31,7 @@ export type ValueHole = ValueRequest & Hole;
 
 export interface LoadPorts {
   readonly segments: Segments;
+  readonly source: ReadSource;
   /** Obtains the checked bytes of a value that failed its check; null if it cannot. */
   readonly recover: (value: StoredValue, isMissing: boolean, done: (bytes: Uint8Array | null) => void) => void;
   /** Whether to read the remaining values after one could not be recovered. */
@@ -83,12 +84,13 @@ export class ValueLoad implements Waiting {
       const run = this.runs.pop();
       if (run === undefined) break;
       this.inFlight++;
-      this.ports.segments.load(run.range, (bytes) => {
+      const onLoaded = (bytes: Uint8Array | null): void => {
         assert(this.inFlight > 0, "more reads ended than began");
         this.fill(run, bytes);
         this.inFlight--;
         this.startRuns();
-      });
+      };
+      this.ports.segments.load(run.range, onLoaded, this.ports.source);
     }
     this.isStarting = false;
     if (this.inFlight > 0) return;

@@ -3,7 +3,7 @@
  * go back to their position, so neither the checkpoint nor the log changes, and no log entry is needed.
  *
  *     found                      source                         if there is none
- *     a value                    the cache, or any member       reads of it fail, and the members are asked again
+ *     a value                    a cache, or any member         reads of it fail, and the members are asked again
  *     an applied entry           any member                     a local snapshot replaces the log
  *     an entry still to apply    any member                     a snapshot from the leader replaces the state
  *
@@ -92,14 +92,24 @@ export class GroupRepairs implements ValueRepairs {
     if (running !== undefined) return;
     this.values.set(keyOf(value), repair);
     // The read may have failed at a neighbouring value, or have begun before an earlier repair.
-    segments.load(value, (bytes) => {
-      if (bytes !== null && crc32(bytes) === value.checksum) return this.endValue(repair, bytes);
-      repair.isMissing = bytes === null;
-      const extent = large.extentAt(value);
-      const cached = extent !== 0 && large.isCached(extent) ? large.cachedValueOf(extent).slice() : null;
-      if (cached !== null && crc32(cached) === value.checksum) this.restoreValue(repair, cached, "memory");
-      else this.fetchValue(repair);
+    segments.load(value, (inPageCache) => {
+      if (this.values.get(keyOf(value)) === repair)
+        segments.load(value, (onDisk) => this.onReadAgain(repair, [inPageCache, onDisk]), "disk");
     });
+  }
+
+  /** The page cache and the disk may differ. Both must be intact, and either can repair the other. */
+  private onReadAgain(repair: ValueRepair, reads: readonly (Uint8Array | null)[]): void {
+    const { large, value } = repair;
+    const isIntact = (bytes: Uint8Array | null): bytes is Uint8Array =>
+      bytes !== null && crc32(bytes) === value.checksum;
+    if (reads.every(isIntact)) return this.endValue(repair, reads[0] ?? null);
+    repair.isMissing = reads.includes(null);
+    const extent = large.extentAt(value);
+    const cached = extent !== 0 && large.isCached(extent) ? large.cachedValueOf(extent).slice() : null;
+    const intact = [cached, ...reads].find(isIntact);
+    if (intact === undefined) this.fetchValue(repair);
+    else this.restoreValue(repair, intact, "memory");
   }
 
   /** Starts a repair, unless one has run already. A peer that asks again would otherwise cause an endless exchange. */

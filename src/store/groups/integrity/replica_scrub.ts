@@ -154,7 +154,7 @@ function* readSnapshot(
 ): BackgroundSteps<string | null> {
   let reader: SnapshotReader | null = null;
   try {
-    reader = snapshots.open(snapshotName({ group: id, index: snapshot.index, term: snapshot.term }));
+    reader = snapshots.open(snapshotName({ group: id, index: snapshot.index, term: snapshot.term }), "disk");
     for (let offset = 0; offset < reader.bytes && group.raft.view.snapshot === snapshot;) {
       const { length } = reader.read({ offset, bytesMax: stepBytes });
       offset += length;
