@@ -1,6 +1,8 @@
 /**
  * Work in small steps, between which the caller may pause. Each step yields its cost, as the number of key deletions
  * that take about as long.
+ *
+ * The steps compute and never wait. Work that waits for a disk or a peer uses `background_steps.ts`.
  */
 export type Steps<Result = void> = Generator<number, Result, undefined>;
 

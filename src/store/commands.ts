@@ -45,7 +45,7 @@ import type { SessionLimits } from "./sessions.ts";
 import { Spaces } from "./spaces.ts";
 import type { StoreState } from "./store_state.ts";
 import { applyTxn } from "./txn.ts";
-import { commandCost, encodingCost, copyCost, type WorkBudget, runWithinBudget, type Work } from "./work.ts";
+import { commandCost, encodingCost, copyCost, type WorkBudget, runWithinBudget, type SlicedWork } from "./work.ts";
 import { mark } from "../lib/simulation.ts";
 import { levelOfSettings } from "../lib/cluster_settings.ts";
 
@@ -78,7 +78,7 @@ export function applyCommand(
   command: CommandCursor,
   result: MutableResult,
   context: CommandContext,
-): Work | null {
+): SlicedWork | null {
   if (command.kind === "author") applyAuthor(state, command, result);
   else if (isKeyCommand(command)) applyToKey(state.keys, command, result);
   else return applyCompoundCommand(state, command, result, context);
@@ -113,7 +113,7 @@ function* applyCompoundCommand(
   command: CommandCursor,
   result: MutableResult,
   context: CommandContext,
-): Work {
+): SlicedWork {
   result.status = "ok";
   result.modRevision = result.changed = 0;
   result.body = undefined;
@@ -258,7 +258,7 @@ function forbiddenKey(
 }
 
 /** Applies the commands unless this request id was already applied, in which case it returns the stored response. */
-function* applyOnce(state: StoreState, body: Uint8Array, result: MutableResult, context: CommandContext): Work {
+function* applyOnce(state: StoreState, body: Uint8Array, result: MutableResult, context: CommandContext): SlicedWork {
   const request = decodeOnce(body);
   const once = state.sessions.idOf(request);
   if (once.born >= context.index) {
@@ -289,7 +289,7 @@ function* applyOnce(state: StoreState, body: Uint8Array, result: MutableResult, 
   }
 }
 
-function* evictResponses({ sessions }: StoreState, limits: SessionLimits, budget: WorkBudget): Work {
+function* evictResponses({ sessions }: StoreState, limits: SessionLimits, budget: WorkBudget): SlicedWork {
   for (let { stepLimit } = budget; sessions.evictExcess(limits, stepLimit); { stepLimit } = budget)
     if (budget.spendAndCheck(stepLimit)) yield;
 }
@@ -309,7 +309,11 @@ const largeResultBytes = 256 * 1024;
 const receiptRoomBytes = 1024;
 
 /** Returns the results of `commands`. They are stored, so they must be identical on every node. */
-function* runAll(state: StoreState, { commands, origin }: OnceRequest, context: CommandContext): Work<Uint8Array> {
+function* runAll(
+  state: StoreState,
+  { commands, origin }: OnceRequest,
+  context: CommandContext,
+): SlicedWork<Uint8Array> {
   const results = new ByteWriter();
   const result: MutableResult = { status: "ok", revision: 0, modRevision: 0, changed: 0, body: undefined };
   for (const command = new CommandCursor(commands); command.next();) {

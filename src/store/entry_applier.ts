@@ -8,7 +8,7 @@ import { type CommandCursor, isLeaderCommand, writeResult } from "../wire/mod.ts
 import { type MutableResult, applyAuthor, applyCommand, applyToKey } from "./commands.ts";
 import { prefetchFor } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
-import { commandCost, type WorkBudget, type Work } from "./work.ts";
+import { commandCost, type WorkBudget, type SlicedWork } from "./work.ts";
 import { mark } from "../lib/simulation.ts";
 
 /** Limit on the query results of all transactions in one entry. Bytes. */
@@ -64,7 +64,7 @@ export class EntryApplier {
   private readonly prefetch: ReturnType<typeof prefetchFor>;
   private readonly result = newResult();
   /** The remaining work of the current command. */
-  private work: Work | null = null;
+  private work: SlicedWork | null = null;
 
   /** `results` receives one result per command, if a client is waiting for them. */
   constructor(

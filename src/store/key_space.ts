@@ -32,7 +32,7 @@ import {
 import { Leases } from "./leases.ts";
 import { RevisionTimes } from "./revision_times.ts";
 import { recordHash, StateHash, type RecordHash } from "./state_hash.ts";
-import { inSteps, runWithinBudget, type WorkBudget, type Work } from "./work.ts";
+import { inSteps, runWithinBudget, type WorkBudget, type SlicedWork } from "./work.ts";
 
 /** The extra cost of deleting a key that must be detached from its lease, in plain key deletions. */
 const leasedKeyWeight = 7;
@@ -229,7 +229,7 @@ export class KeySpace {
    * Drops everything that is visible only below `revision`, which is capped at the current revision. The compacted
    * revision never decreases.
    */
-  *compact(revision: number, budget: WorkBudget, { retain = false } = {}): Work {
+  *compact(revision: number, budget: WorkBudget, { retain = false } = {}): SlicedWork {
     const target = Math.min(revision, this.revision);
     if (target <= this.history.compactedRevision) return;
     yield* runWithinBudget(this.retained.beforeCompaction(this.history, target), budget);

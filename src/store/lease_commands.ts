@@ -9,12 +9,12 @@ import {
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { Lease } from "./leases.ts";
-import type { WorkBudget, Work } from "./work.ts";
+import type { WorkBudget, SlicedWork } from "./work.ts";
 
 /** The fields of a result other than the revisions. */
 export type LeaseOutcome = Pick<CommandResult, "status" | "changed" | "body">;
 
-export function* applyLease(keys: KeySpace, command: LeaseCommand, budget: WorkBudget): Work<LeaseOutcome> {
+export function* applyLease(keys: KeySpace, command: LeaseCommand, budget: WorkBudget): SlicedWork<LeaseOutcome> {
   const { leases } = keys;
   switch (command.kind) {
     case "grant": {
@@ -46,7 +46,7 @@ export function* applyLease(keys: KeySpace, command: LeaseCommand, budget: WorkB
 }
 
 /** Deletes a lease and its keys, in byte order and in one revision. */
-function* revoke(keys: KeySpace, { id, keys: attached }: Lease, budget: WorkBudget): Work<LeaseOutcome> {
+function* revoke(keys: KeySpace, { id, keys: attached }: Lease, budget: WorkBudget): SlicedWork<LeaseOutcome> {
   const revision = keys.revision + 1;
   let changed = 0;
   while (attached.size > 0) {

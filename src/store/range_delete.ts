@@ -1,10 +1,15 @@
 /** Deletes a range: all its keys in one revision, however many slices that takes. */
 import type { KeyRange } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
-import type { WorkBudget, Work } from "./work.ts";
+import type { WorkBudget, SlicedWork } from "./work.ts";
 
 /** Returns the number of deleted keys. `begin` supplies the revision, and is called only if there are keys. */
-export function* deleteRange(keys: KeySpace, range: KeyRange, begin: () => number, budget: WorkBudget): Work<number> {
+export function* deleteRange(
+  keys: KeySpace,
+  range: KeyRange,
+  begin: () => number,
+  budget: WorkBudget,
+): SlicedWork<number> {
   for (let deleted = 0; ;) {
     const { stepLimit } = budget;
     const victims = keys.firstRows(range, stepLimit);

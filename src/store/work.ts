@@ -8,7 +8,7 @@
 import type { Steps } from "../lib/steps.ts";
 
 /** Work that yields at the end of a slice and resumes from there. */
-export type Work<Result = void> = Generator<undefined, Result, undefined>;
+export type SlicedWork<Result = void> = Generator<undefined, Result, undefined>;
 
 /** The most keys that one step handles, however large the slice. */
 const stepKeysMax = 4096;
@@ -65,7 +65,7 @@ export class WorkBudget {
 }
 
 /** Runs steps that yield their cost, and pauses at the end of each slice. */
-export function* runWithinBudget<Result>(steps: Steps<Result>, budget: WorkBudget): Work<Result> {
+export function* runWithinBudget<Result>(steps: Steps<Result>, budget: WorkBudget): SlicedWork<Result> {
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done === true) return step.value;
     if (budget.spendAndCheck(step.value)) yield;
@@ -73,7 +73,7 @@ export function* runWithinBudget<Result>(steps: Steps<Result>, budget: WorkBudge
 }
 
 /** Repeats `step` until it handles fewer keys than it was given room for. */
-export function* inSteps(step: (stepLimit: number) => number, budget: WorkBudget): Work {
+export function* inSteps(step: (stepLimit: number) => number, budget: WorkBudget): SlicedWork {
   for (;;) {
     const { stepLimit } = budget;
     const handled = step(stepLimit);

@@ -1,11 +1,12 @@
 /** Applies the checks of a start to the directory of a running node, for the doctor. Never opens the locked files. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { type BackgroundSteps, onClock, runSteps } from "../../lib/background_steps.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { displayKey } from "../../lib/key_text.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { FileReport } from "../../runtime/host_statistics.ts";
+import { systemPlatform } from "../../runtime/platform.ts";
 import {
   accessObstacles,
   checkOwner,
@@ -46,7 +47,20 @@ const stepBytes = 1024 * 1024;
 const problemsMax = 10;
 const namedKeysMax = 100;
 
-export async function checkRunningDirectory(running: RunningDirectory): Promise<FileReport> {
+export function checkRunningDirectory(running: RunningDirectory): Promise<FileReport> {
+  const { promise, resolve, reject } = Promise.withResolvers<FileReport>();
+  function* settle(): BackgroundSteps {
+    try {
+      resolve(yield* checkFiles(running));
+    } catch (error) {
+      reject(error);
+    }
+  }
+  runSteps(onClock(systemPlatform.clock), settle());
+  return promise;
+}
+
+function* checkFiles(running: RunningDirectory): BackgroundSteps<FileReport> {
   const deadline = performance.now() + readingMsMax;
   const { directory, node, storage } = running;
   const obstacles: Obstacle[] = [...accessObstacles(running)];
@@ -67,10 +81,10 @@ export async function checkRunningDirectory(running: RunningDirectory): Promise<
   for (const group of isAccessible ? node.hostedGroups : []) {
     if (node.hosts(group)) passes(() => checkSegments(running, group));
     for (const steps of [readSnapshot(running, group), storage.reverify(group)]) {
-      while (advance(steps) && performance.now() < deadline) await nextTurn();
+      while (advance(steps) && performance.now() < deadline) yield 0;
       steps.return();
     }
-    await nextTurn();
+    yield 0;
   }
   const distinct = new Map(obstacles.map((error) => [error.message, error]));
   const problems = [...distinct.values()].slice(0, problemsMax).map((error) => ({

@@ -2,11 +2,11 @@
  * Rewrites the files of a node, so that none holds a version that was compacted before the erasure began. Such a version
  * can remain in a log entry, in a free page of the database, in a snapshot, or between the live values of a segment.
  */
+import { type BackgroundSteps, onClock, runSteps, until, untilStopped } from "../../../lib/background_steps.ts";
 import type { GroupId } from "../../../raft/mod.ts";
 import { parseSnapshotName } from "../../../storage/snapshots.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
 import { readerTimeouts, replaceLog, retireSegments } from "./retired_segments.ts";
-import { type BackgroundSteps, pollMs, runSteps, whileHosted } from "./steps.ts";
 
 /** Receives why the erasure has failed, or null. */
 export type OnErased = (problem: string | null) => void;
@@ -23,7 +23,7 @@ export class Eraser {
     this.groups.add(group);
     this.waiting.push(done);
     this.cancel();
-    this.cancel = runSteps(this.ports.clock, this.run());
+    this.cancel = runSteps(onClock(this.ports.clock), this.run());
   }
 
   stop(): void {
@@ -35,12 +35,12 @@ export class Eraser {
     const problems: string[] = [];
     const replicas = [...ports.groups().all].filter(({ id }) => this.groups.has(id));
     for (const replica of replicas) {
-      const problem = yield* whileHosted(replica, eraseReplica(replica, ports));
+      const problem = yield* untilStopped(replica, eraseReplica(replica, ports));
       if (problem !== null) problems.push(`${problem} in space ${spaceNameOf(replica, ports)}`);
     }
     // The purge copies the entries of all groups in memory, and blocks meanwhile.
     for (const replica of [...ports.groups().all].filter(hasLongLog))
-      yield* whileHosted(replica, replaceLog(replica, ports));
+      yield* untilStopped(replica, replaceLog(replica, ports));
     ports.storage.repairs?.purge();
     const [problem = null] = problems;
     const spaces = replicas.map((replica) => spaceNameOf(replica, ports)).join();
@@ -58,14 +58,15 @@ export class Eraser {
 function* eraseReplica(replica: Replica, ports: IntegrityPorts): BackgroundSteps<string | null> {
   const { machine } = replica.group;
   const { store } = machine;
-  const timeoutMs = readerTimeouts * ports.electionTimeoutMs;
+  const limit = { clock: ports.clock, timeoutMs: readerTimeouts * ports.electionTimeoutMs };
   // A compacted version stays live while a watcher, a backup or a snapshot reads it, and would be copied like any other.
-  for (const deadline = ports.clock.now() + timeoutMs; ; yield pollMs) {
+  const releaseOldState = (): boolean => {
     if (store.retained.bytes > 0) machine.retention.releaseAll(ports.clock.now());
-    if (!store.isApplying && store.retained.bytes === 0 && store.memory.viewCount === 0) break;
-    if (ports.clock.now() > deadline) return "a backup or a long read still holds the old state";
-    ports.wake(replica);
-  }
+    const isReleased = !store.isApplying && store.retained.bytes === 0 && store.memory.viewCount === 0;
+    if (!isReleased) ports.wake(replica);
+    return isReleased;
+  };
+  if (!(yield* until(releaseOldState, limit))) return "a backup or a long read still holds the old state";
   const { files, appliedIndex } = store;
   const segments = files?.large.storage.segments;
   const liveBytesOf = (segment: number): number => store.files?.large.liveBytes.get(segment) ?? 0;
@@ -80,8 +81,7 @@ function* eraseReplica(replica: Replica, ports: IntegrityPorts): BackgroundSteps
   );
   if (problem !== null) return problem;
   const isRemoving = (): boolean => segments?.isDeleting === true || ports.snapshots.isRemoving === true;
-  for (const deadline = ports.clock.now() + timeoutMs; isRemoving() && ports.clock.now() < deadline;) yield pollMs;
-  return isRemoving() ? "a transfer still reads the old files" : null;
+  return (yield* until(() => !isRemoving(), limit)) ? null : "a transfer still reads the old files";
 }
 
 /** The entries of a shorter log are not worth a snapshot. */

@@ -2,12 +2,15 @@
  * Replaces the lost segments of a replica. With another voter, a snapshot from the leader does that. The only voter cannot
  * be sent a snapshot, so it copies each value to a new segment: from a descriptor that is still open, or from a learner.
  */
+import { type BackgroundSteps, onClock, runSteps, until, untilStopped } from "../../../lib/background_steps.ts";
 import { mark } from "../../../lib/simulation.ts";
 import { isRepairable } from "../../../raft/mod.ts";
 import type { LargeValues } from "../../mod.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
 import { retireSegments } from "./retired_segments.ts";
-import { type BackgroundSteps, pollMs, runSteps, whileHosted } from "./steps.ts";
+
+/** Time for the next turn, which requests the snapshot. */
+const snapshotRequestMs = 20;
 
 export class LostSegments {
   /** Abandons the copying. Null while nothing is copied. */
@@ -31,7 +34,7 @@ export class LostSegments {
     }
     segments.markLost(segment);
     segments.seal(); // later writes must not go to that file
-    this.cancel ??= runSteps(ports.clock, this.copyValues());
+    this.cancel ??= runSteps(onClock(ports.clock), this.copyValues());
   }
 
   /** For a scrub. Returns whether a segment is still lost. Waits for copies of values, but not for a snapshot. */
@@ -43,12 +46,11 @@ export class LostSegments {
       const problem = this.problemOf([number]);
       ports.logger.log("error", "segment lost", { space: spaceNameOf(replica, ports), reason: problem });
       this.replace(number, problem);
-      do
-        yield pollMs; // the next turn requests the snapshot
-      while (this.cancel !== null);
+      yield snapshotRequestMs;
+      yield* until(() => this.cancel === null);
       return isRepairable(replica.group.raft.view) || this.all().length > 0;
     }
-    while (this.cancel !== null) yield pollMs;
+    yield* until(() => this.cancel === null);
     return false;
   }
 
@@ -70,7 +72,7 @@ export class LostSegments {
       const lost = this.all().filter((number) => blocked?.has(number) === false);
       if (lost.length === 0 || isRepairable(replica.group.raft.view)) break;
       this.large?.storage.segments.seal();
-      const failure = yield* whileHosted(replica, retireSegments(replica, ports, new Set(lost)));
+      const failure = yield* untilStopped(replica, retireSegments(replica, ports, new Set(lost)));
       if (failure !== null || replica.isStopped) break;
       this.reportRepair(this.problemOf(lost));
     }

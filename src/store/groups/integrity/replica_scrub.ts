@@ -2,6 +2,7 @@
  * Reads what one replica has on disk, and checks each part as a client's read would. Values come first, because most of a
  * large entry consists of its values, which are cheaper to fetch.
  */
+import { type BackgroundSteps, resultOf, until } from "../../../lib/background_steps.ts";
 import { CorruptError, ProaError } from "../../../lib/errors.ts";
 import { pageSize } from "../../../lib/simulation.ts";
 import type { Index, Millis, SnapshotInfo } from "../../../raft/mod.ts";
@@ -10,7 +11,6 @@ import { snapshotName, type SnapshotReader } from "../../../storage/snapshots.ts
 import type { Extent, LargeValues } from "../../mod.ts";
 import type { LostSegments } from "./lost_segments.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
-import { type BackgroundSteps, pollMs, resultOf } from "./steps.ts";
 
 export interface ScrubContext {
   /** `segment` is the first segment that is not verified yet. */
@@ -52,7 +52,7 @@ function* scrubFiles(replica: Replica, ports: IntegrityPorts, context: ScrubCont
   const { snapshotter } = replica.group;
   // A snapshot from the leader may replace the state at any time, and is only complete once it is loaded.
   do {
-    while (snapshotter.isLoading) yield pollMs;
+    yield* until(() => !snapshotter.isLoading);
   } while (!(yield* scrubValues(replica, context)));
   yield* scrubLog(replica, ports, context);
   yield* scrubSnapshot(replica, ports, context);
@@ -169,14 +169,10 @@ function* readSnapshot(
   }
 }
 
-/** The time limit begins again while `isProgressing` holds. */
-function* awaitRepair(
+function awaitRepair(
   { clock, electionTimeoutMs }: IntegrityPorts,
   isRepaired: () => boolean,
   isProgressing = (): boolean => false,
-): BackgroundSteps {
-  for (let startedAt = clock.now(); !isRepaired() && clock.now() - startedAt < repairTimeouts * electionTimeoutMs;) {
-    if (isProgressing()) startedAt = clock.now();
-    yield pollMs;
-  }
+): BackgroundSteps<boolean> {
+  return until(isRepaired, { clock, timeoutMs: repairTimeouts * electionTimeoutMs, isProgressing });
 }

@@ -1,6 +1,6 @@
 /** Makes a replica independent of some segments: copies their live values, and takes the snapshots that release them. */
+import { type BackgroundSteps, until } from "../../../lib/background_steps.ts";
 import type { IntegrityPorts, Replica } from "./ports.ts";
-import { type BackgroundSteps, pollMs } from "./steps.ts";
 
 /** A reader of an old file, such as a slow transfer, is awaited for this many election timeouts. */
 export const readerTimeouts = 60;
@@ -22,18 +22,18 @@ export function* retireSegments(
   const hasValues = (segment: number): boolean => store.files?.large.liveBytes.has(segment) === true;
   const isInUse = (): boolean => segments?.all().some(({ number }) => condemned.has(number)) === true;
   const isCopying = (): boolean =>
+    store.files === files &&
+    files?.reclaimer.lacksDiskSpace === false &&
     segments?.settled().some(({ number }) => condemned.has(number) && hasValues(number)) === true;
+  const isBlocked = (): boolean => [...(files?.large.corruptSegments() ?? [])].some((number) => condemned.has(number));
   files?.reclaimer.condemn(condemned);
   // The first snapshot frees the segments from the log, and the second from the checkpoint.
   for (let attempt = 0; attempt < readerTimeouts; attempt++) {
     if (attempt > 1) yield ports.electionTimeoutMs;
     if (!(yield* replaceLog(replica, ports))) return "no snapshot could be written";
     if (!isInUse() && isComplete()) return null;
-    while (files !== null && store.files === files && isCopying() && !files.reclaimer.lacksDiskSpace) {
-      if ([...files.large.corruptSegments()].some((number) => condemned.has(number)))
-        return "a corrupt value cannot be copied";
-      yield pollMs;
-    }
+    yield* until(() => !isCopying() || isBlocked());
+    if (isCopying()) return "a corrupt value cannot be copied";
     if (!snapshotter.hasRoom()) break;
   }
   const isDiskFull = files?.reclaimer.lacksDiskSpace === true || !snapshotter.hasRoom();
@@ -43,13 +43,8 @@ export function* retireSegments(
 /** Takes a snapshot that replaces the applied log. Returns false if it cannot begin. */
 export function* replaceLog(replica: Replica, ports: IntegrityPorts): BackgroundSteps<boolean> {
   const { snapshotter } = replica.group;
-  let deadline = ports.clock.now() + readerTimeouts * ports.electionTimeoutMs;
+  const limit = { clock: ports.clock, timeoutMs: readerTimeouts * ports.electionTimeoutMs };
   snapshotter.force();
   ports.wake(replica);
-  while (!snapshotter.isSettled) {
-    if (snapshotter.isTaking) deadline = ports.clock.now() + readerTimeouts * ports.electionTimeoutMs;
-    if (ports.clock.now() > deadline) return false;
-    yield pollMs;
-  }
-  return true;
+  return yield* until(() => snapshotter.isSettled, { ...limit, isProgressing: () => snapshotter.isTaking });
 }

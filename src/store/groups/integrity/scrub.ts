@@ -1,10 +1,10 @@
 /** Decides when a node verifies its files, and how fast. `replica_scrub.ts` does the reading. */
+import { type BackgroundSteps, onClock, runSteps, untilStopped } from "../../../lib/background_steps.ts";
 import type { Millis } from "../../../raft/mod.ts";
 import type { ScrubPass, ScrubRecord, ScrubSchedule } from "../scrub_schedule.ts";
 import type { LostSegments } from "./lost_segments.ts";
 import type { IntegrityPorts, Replica } from "./ports.ts";
 import { scrubReplica } from "./replica_scrub.ts";
-import { type BackgroundSteps, runSteps, whileHosted } from "./steps.ts";
 
 /**
  * After each step, a pass pauses for a multiple of the time that the step took. It therefore slows down when clients keep
@@ -104,7 +104,7 @@ export class Scrub {
       group: 0,
       segment: 0,
     };
-    this.cancel = runSteps(clock, this.pass(this.running, waiting));
+    this.cancel = runSteps(onClock(clock), this.pass(this.running, waiting));
   }
 
   private *pass(running: Running, waiting: readonly ((pass: ScrubPass) => void)[]): BackgroundSteps {
@@ -129,7 +129,7 @@ export class Scrub {
       if (replica.id !== running.group) running.segment = 0;
       running.group = replica.id;
       const context = { progress: running, pauseAfter, onRepaired, lostSegments: this.lostSegmentsOf(replica) };
-      yield* whileHosted(replica, scrubReplica(replica, ports, context));
+      yield* untilStopped(replica, scrubReplica(replica, ports, context));
     }
     if (ports.storage.repairs?.isDatabaseCorrupt === true) running.unrepaired++;
     const { startedAt, bytes, repaired, unrepaired } = running;
