@@ -58,8 +58,8 @@ export const segmentMutants: readonly Mutant[] = [
   }),
   whole("a deleted file keeps its descriptor for reading", {
     file: files,
-    find: 'of ["r", "r+"]',
-    replace: 'of ["r+"]',
+    find: 'of ["r", "r+",',
+    replace: 'of ["r+",',
   }),
   whole("a reader does not keep the newest segment", {
     file: segments,
@@ -96,8 +96,8 @@ export const segmentMutants: readonly Mutant[] = [
     edits: [
       {
         file: files,
-        find: 'orNull(() => this.open(name), "EACCES")',
-        replace: "this.open(name)",
+        find: 'open, ["EACCES"]',
+        replace: "open",
       },
     ],
     isWhole: true,
