@@ -163,7 +163,16 @@ export const status = z.object({
   health: z
     .object({
       alarms: z.array(
-        z.object({ kind: z.enum(alarmKinds), node: number, message: text, cause: z.enum(alarmCauses).optional() }),
+        z.object({
+          kind: z.enum(alarmKinds),
+          node: number,
+          message: text,
+          cause: z.enum(alarmCauses).optional(),
+          history_suffices: z
+            .boolean()
+            .optional()
+            .describe("whether dropping history can clear a disk or memory alarm"),
+        }),
       ),
       unavailable_spaces: z.array(text),
     })

@@ -24,6 +24,8 @@ export interface Alarm {
   readonly message: string;
   /** Compatibility (0.3.0): nodes omit it, so read it with {@link causeOfAlarm}. */
   readonly cause?: AlarmCause | undefined;
+  /** Whether dropping history can clear a disk or memory alarm. Compatibility (0.5.0): nodes omit it. */
+  readonly history_suffices?: boolean | undefined;
 }
 
 /** One node's view of health. Field names are a contract. */

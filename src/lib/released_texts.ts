@@ -2,6 +2,7 @@
  * Recovers facts from the texts of released nodes, which do not send those facts as fields. The texts of a release no
  * longer change. No other module outside src/runtime reads a message.
  */
+import { sizeBytes } from "./size.ts";
 
 /** Compatibility (0.2.0): errors have no reason. Compatibility (0.3.0): the last row has none. */
 const reasonsOfMessages = [
@@ -66,6 +67,26 @@ const causesOfAlarms = [
 /** The cause of an alarm that arrived without one. */
 export function releasedAlarmCause(message: string): (typeof causesOfAlarms)[number][1] | undefined {
   return causesOfAlarms.find(([text]) => text.test(message))?.[1];
+}
+
+/** Compatibility (0.5.0): only the message of a disk or memory alarm says what its node lacks. */
+const shortagesOfAlarms = [
+  / is low on (?<what>disk space|inodes)(?: for its (?<folder>\w+))?: (?<bound>.+) free, (?<used>.+) needed$/,
+  /: keys and history take (?<used>.+) of the .+ allowed, and must fall to (?<bound>[^;]+)/,
+  /\(limit (?<bound>.+)\): the process uses (?<used>[^,]+)/,
+];
+
+/** The rounded figures of such an alarm: what the node needs or uses, and the free space, target or limit for that. */
+export function releasedShortage(message: string): {
+  readonly unit: "bytes" | "inodes";
+  readonly used: number;
+  readonly bound: number;
+  readonly folder: string;
+} | null {
+  const found = shortagesOfAlarms.map((text) => text.exec(message)?.groups).find((groups) => groups !== undefined);
+  const [used, bound] = [sizeBytes(found?.["used"] ?? ""), sizeBytes(found?.["bound"] ?? "")];
+  if (used === null || bound === null) return null;
+  return { unit: found?.["what"] === "inodes" ? "inodes" : "bytes", used, bound, folder: found?.["folder"] ?? "" };
 }
 
 /** Texts of the released etcd API. Its clients have nothing else to tell these errors apart. */

@@ -1,4 +1,5 @@
 /** The interface of the deterministic state machine to which the entries of the replicated log are applied. */
+import type { HistoryLimits } from "./compaction_due.ts";
 import type { Rules } from "../auth/rules.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { CorruptError } from "../lib/errors.ts";
@@ -53,6 +54,8 @@ export interface StoreMemory {
   readonly viewed: number;
   /** The buffer of key names, including deleted names that have not been removed yet. It cannot exceed 2 GiB. */
   readonly names: number;
+  /** About the part of `names` that only the history needs. */
+  readonly deletedNames: number;
 }
 
 export interface KeyValueStore {
@@ -130,10 +133,11 @@ export interface KeyValueStore {
   addsData(commands: Uint8Array): boolean;
   /**
    * The revision up to which the leader should propose to compact; null: nothing to do. `bytesMax` limits the pinned
-   * history, and overrides everything else. Clients are reading at `heldRevision` and later revisions, which are retained until the history reaches four
-   * times its configured size. Revisions after `expiredRevision` are retained until it reaches that limit.
+   * history and `alarmBytesMax` the whole history, and both override everything else. Clients are reading at
+   * `heldRevision` and later revisions, which are retained until the history reaches four times its configured size.
+   * Revisions after `expiredRevision` are retained until it reaches that limit.
    */
-  compactionDue(limits?: Partial<Record<"bytesMax" | "heldRevision" | "expiredRevision", number>>): number | null;
+  compactionDue(limits?: HistoryLimits): number | null;
   /** Every lease, with its remaining time according to the log. Leases must not change during the iteration. */
   leases(): Iterable<LeaseTime>;
   /** The keys of the leases. Includes the effects of an entry that is partly applied. */

@@ -35,24 +35,13 @@ import { PriorStore, summarizeStore, type StoreSummary } from "./prior_store.ts"
 import { type CursorRange, RangeCursor } from "./range_cursor.ts";
 import { QueryExecutor, type ReadSource } from "./query_executor.ts";
 import type { Records } from "./records.ts";
+import { compactionDue, type HistoryLimits } from "./compaction_due.ts";
 import { scanCost } from "./scan_cost.ts";
-import { revisionBefore } from "./skipped_revisions.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 import { commandCost, WorkBudget } from "./work.ts";
 import { mark } from "../lib/simulation.ts";
 import { responseBytesOf } from "./result_size.ts";
-
-/** The factor by which the history may exceed its memory limit while clients are paginating. */
-const heldBytesFactor = 4;
-
-/**
- * The history may exceed a limit by this share, capped at the maximums below. Requests wait for a compaction, so a
- * compaction must stay small.
- */
-const slackFraction = 1 / 10;
-const slackRevisionsMax = 1000;
-const slackBytesMax = 4 * 1024 * 1024;
 
 export class Store implements KeyValueStore {
   files: StoreFiles | null = null;
@@ -182,6 +171,7 @@ export class Store implements KeyValueStore {
       viewed: viewed + this.state.sessions.viewedBytes,
       values: versions.heldBytes,
       names: table.keyBytesHeld,
+      deletedNames: table.keyBytesHeld * Math.max(0, 1 - this.keyCount / Math.max(1, table.size)),
       keyCount: this.restoring === null ? this.keyCount : table.size,
       largeCount: large?.count ?? 0,
       evictable: large === null ? 0 : largeDataBytes + history.largeBytes,
@@ -326,22 +316,9 @@ export class Store implements KeyValueStore {
     return this.state.keys.history.compactedRevision;
   }
 
-  /** The history must exceed a limit by a margin, so compactions are rare. */
-  compactionDue({ bytesMax = Infinity, heldRevision = Infinity, expiredRevision = Infinity } = {}): number | null {
-    if (this.isApplying) return null;
-    const { keys, settings } = this.state;
-    const { compactedRevision, bytes } = keys.history;
+  compactionDue(limits: HistoryLimits = {}): number | null {
     const countsLarge = this.storage?.segments.isEnabled !== true;
-    if (bytes > bytesMax && this.memory.pinnedHistory > bytesMax)
-      return keys.history.revisionToFit(2 * bytesMax - withSlack(bytesMax, slackBytesMax), { countsLarge });
-    const { history_revisions: retained, history_bytes: retainedBytes } = settings;
-    const upTo = bytes <= heldBytesFactor * retainedBytes ? heldRevision : Infinity;
-    if (upTo <= compactedRevision) return null; // skips the costly computation of the due revision
-    const isLong = revisionBefore(keys, Math.floor(withSlack(retained, slackRevisionsMax))) > compactedRevision;
-    const byCount = isLong ? revisionBefore(keys, retained) : 0;
-    const byBytes = bytes > withSlack(retainedBytes, slackBytesMax) ? keys.history.revisionToFit(retainedBytes) : 0;
-    const due = Math.max(Math.min(byCount, expiredRevision), byBytes);
-    return due > compactedRevision ? Math.min(due, upTo) : null;
+    return this.isApplying ? null : compactionDue(this.state, countsLarge, limits);
   }
 
   get leaseIndex(): LeaseIndex {
@@ -481,11 +458,6 @@ export class Store implements KeyValueStore {
   close(): void {
     for (const state of [this.state, this.restoring]) state?.keys.versions.large?.retire();
   }
-}
-
-/** `limit` plus its margin, which is at most `slackMax`. */
-function withSlack(limit: number, slackMax: number): number {
-  return limit + Math.min(limit * slackFraction, slackMax);
 }
 
 function checkedCursor(entry: Entry): CommandCursor {

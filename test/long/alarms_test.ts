@@ -217,10 +217,7 @@ test.skipIf(noMount !== null)(`a follower's full disk blocks puts until keys are
       expect((await cluster.proa(["put", "new", "v"])).stderr).toStartWith(quoted);
       await succeed(cluster, "snapshot", "save", join(cluster.directory, "backup"));
       await succeed(cluster, "del", "--prefix", "big/");
-      await until("node 3 has given space back", () => {
-        const { bavail, bsize } = statfsSync(data);
-        return Promise.resolve(bavail * bsize > 15 << 20);
-      });
+      await cluster.caughtUp();
       rmSync(other);
       for (const id of cluster.ids) await alarmsAre(cluster, id, []);
       await succeed(cluster, "put", "small", "w");
@@ -249,6 +246,10 @@ test.skipIf(noMount !== null)(
           writeFileSync(join(data, "file-of-another-program"), new Uint8Array(bavail * bsize - (8 << 20)));
           for (let at = 0; at < count; at++)
             if (at % 4 !== 0) await cluster.fetch(1, `/v1/kv/big/${at}`, { method: "DELETE" });
+          await until("the doctor says that the history cannot clear the alarm", async () =>
+            (await cluster.proa(["doctor"])).stdout.includes("the history is kept"),
+          );
+          await succeed(cluster, "cluster", "compact");
           await until("the garbage is reclaimed", async () => {
             const { storage } = await cluster.statusOf(1);
             return storage.segment_bytes < before.segment_bytes / 2;

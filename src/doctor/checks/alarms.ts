@@ -20,9 +20,16 @@ export function alarmFindings(examination: Examination): readonly Finding[] {
       causeOfAlarm(alarm) === "process_too_large"
         ? limitAdvice(examination, alarm.node)
         : adviceFor(alarm, data, level);
-    const message = `alarm ${alarm.kind}: ${alarm.message}; ${effect}`;
+    const message = `alarm ${alarm.kind}: ${alarm.message}; ${effect}${historyText(alarm)}`;
     return { severity: "critical", check, nodes: [alarm.node], here: false, message, command };
   });
+}
+
+function historyText({ history_suffices: suffices }: Alarm): string {
+  if (suffices === undefined) return "";
+  return suffices
+    ? "; dropping the oldest history would clear the alarm"
+    : "; the history is kept, because dropping it would not clear the alarm";
 }
 
 function limitAdvice(examination: Examination, id: number): Advice {

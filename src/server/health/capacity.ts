@@ -1,11 +1,13 @@
 /** Watches this node's disk and memory, sizes the cache, raises an alarm before either runs out, and reclaims disk space. */
 import type { Alarm, AlarmCause } from "../../lib/alarms.ts";
-import type { Node, NodeHealth, Room, WorkInFlight } from "../../store/groups/mod.ts";
+import type { Clock, Node, NodeHealth, Room, WorkInFlight } from "../../store/groups/mod.ts";
 import type { StoreMemory, ValueCache } from "../../store/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { dataFolders, type DiskSpace, type Volume } from "../../storage/mod.ts";
 import { sizeText } from "../../lib/size.ts";
-import { marginBytesOf, marginInodesOf } from "../../lib/file_system_size.ts";
+import { assert } from "../../lib/assert.ts";
+import { type FileSystemSize, marginBytesOf, marginInodesOf } from "../../lib/file_system_size.ts";
+import { DiskHistoryLimit, type DiskShortage, fairShare, sumOf } from "./alarm_history.ts";
 
 export interface Resources {
   readonly disk: Pick<DiskSpace, "measure" | "usage" | "ensureReserve" | "shrinkReserveIfFull">;
@@ -50,6 +52,8 @@ const keptResponsesShare = 1 / 32;
 const cacheShares = { filled: 0.8, kept: 0.02 };
 /** The memory alarm clears at this share of the threshold that raised it. */
 const clearingShare = 0.95;
+/** The disk alarm clears this share of its margin above the threshold that raised it. */
+export const diskClearingShare = 1 / 8;
 /** Above this share of the limit, the alarm names the responses that are stored for repeated requests. */
 const notableResponsesShare = 1 / 16;
 /** Below this limit, the compiled code is a notable part of the memory. */
@@ -79,6 +83,9 @@ export class Capacity {
   snapshotBytes = 0;
   private diskAlarm: Alarm | null = null;
   private memoryAlarm: Alarm | null = null;
+  private historyLimit: DiskHistoryLimit | null = null;
+  /** The pinned history that must go to clear or to avert the memory alarm. Bytes. */
+  private excessBytes = 0;
   /** Free bytes beyond the threshold of the disk alarm. */
   private spareBytes = Infinity;
   private marginBytes = 0;
@@ -100,7 +107,7 @@ export class Capacity {
       Node,
       "id" | "hostedGroups" | "snapshottingGroups" | "storeOf" | "compactLog" | "releaseRetained"
     >,
-    private readonly resources: Resources,
+    private readonly resources: Resources & { readonly clock: Pick<Clock, "now" | "defer"> },
   ) {
     this.memoryLimitBytes = resources.readMemoryLimit();
   }
@@ -174,6 +181,13 @@ export class Capacity {
     };
   }
 
+  /** Whether the key names of the group raise an alarm, which the names of its deleted keys would clear. */
+  mustDropNames(group: GroupId): boolean {
+    const { names, deletedNames } = this.node.storeOf(group).memory;
+    const bytesMax = clearingShare * namesBytesMax;
+    return names > (this.memoryAlarm === null ? namesBytesMax : bytesMax) && names - deletedNames <= bytesMax;
+  }
+
   /** The responses get only what the keys and the history leave of the budget, and together at most `peerBytesMax`. */
   room(peerBytesMax = Infinity): Room & { readonly allResponsesBytesMax: number } {
     const { node, memoryLimitBytes: limit, memoryBudget: budget } = this;
@@ -185,8 +199,11 @@ export class Capacity {
     const historyBytes = sumOf(histories) + Math.min(budgetSpareBytes, residentSpareBytes);
     const responseBytes = Math.min(budgetSpareBytes, sumOf(responses) + residentSpareBytes);
     const allResponsesBytesMax = Math.min(peerBytesMax, Math.max(responseBytes, keptResponsesShare * limit));
+    const clearingBytes = this.excessBytes > 0 ? sumOf(histories) - this.excessBytes : Infinity;
+    const keptBytes = Math.min(clearingBytes, Math.max(historyBytes, historyShares.kept * budget));
     return {
-      historyBytesMax: fairShare(histories, Math.max(historyBytes, historyShares.kept * budget)),
+      historyBytesMax: clearingBytes < 0 ? Infinity : fairShare(histories, keptBytes),
+      diskHistoryBytesMax: this.historyLimit?.bytesMax ?? Infinity,
       responseBytesMax: fairShare(responses, allResponsesBytesMax),
       allResponsesBytesMax,
     };
@@ -216,7 +233,9 @@ export class Capacity {
     const { log, snapshots } = disk.usage();
     const garbageBytes = this.sum(({ garbage }) => garbage);
     // Some garbage always remains, so only new garbage is worth another snapshot.
-    const worthBytes = Math.max(1, Math.min(this.marginBytes / 8, available / 4));
+    // History that went for the alarm must leave the disk however little it is, or more history would follow.
+    const droppedBytes = this.historyLimit?.droppedBytes ?? Infinity;
+    const worthBytes = Math.max(1, Math.min(this.marginBytes / 8, available / 4, droppedBytes / 8));
     const hasNewGarbage = garbageBytes - this.garbageBytesMin > worthBytes;
     if (hasNewGarbage || garbageBytes < this.garbageBytesMin) this.garbageBytesMin = garbageBytes;
     const isDue = hasNewGarbage || log + snapshots - this.sum(checkpointBytes) > this.marginBytes / 8;
@@ -241,13 +260,44 @@ export class Capacity {
     const placeOf = ({ folder }: typeof fullest): string => (folder === "" ? "" : ` for its ${folder}`);
     let alarm = this.checkBytes(fullest, placeOf(fullest));
     for (const volume of volumes) alarm ??= this.checkInodes(volume, placeOf(volume));
-    return alarm;
+    this.historyLimit = alarm && (this.historyLimit ?? new DiskHistoryLimit());
+    return alarm && { ...alarm, history_suffices: this.limitHistory(volumes) };
+  }
+
+  /** Returns whether dropping history can clear the disk alarm. */
+  private limitHistory(volumes: readonly Volume[]): boolean {
+    const { node, historyLimit: limit } = this;
+    const { disk, clock } = this.resources;
+    assert(limit !== null, "the history is limited without a disk alarm");
+    const shortageOf = (volume: Volume): DiskShortage => ({
+      bytes: this.sum(imageBytes) + (1 + diskClearingShare) * marginBytesOf(volume) - volume.available,
+      inodes: volume.inodes ? (1 + diskClearingShare) * this.inodesNeeded(volume.inodes) - volume.inodes.available : 0,
+      freesSegments: canReclaim && isSameVolume(volume, disk.measure("segments")),
+      freesSnapshots: canReclaim && isSameVolume(volume, disk.measure("snapshots")),
+    });
+    const canReclaim = bytesForNewFiles(disk.measure("snapshots")) > this.sum(liveCheckpointCost) + mebibyte;
+    const stores = node.hostedGroups.map((group) => node.storeOf(group));
+    const hasShrunk = limit.observe(clock.now(), volumes.map(shortageOf), stores, node.snapshottingGroups.length > 0);
+    if (hasShrunk) clock.defer(() => this.releaseFiles());
+    return limit.suffices;
+  }
+
+  /** The reclaimer skips a segment that is open, or that the log needs. */
+  private releaseFiles(): void {
+    for (const group of this.node.hostedGroups) {
+      this.node.storeOf(group).files?.large.storage.segments.seal();
+      this.node.compactLog(group);
+    }
+  }
+
+  private inodesNeeded(inodes: FileSystemSize): number {
+    return marginInodesOf(inodes) + inodesPerGroup * (this.node.hostedGroups.length - 1);
   }
 
   private checkInodes({ inodes }: Volume, place: string): Alarm | null {
     if (!inodes) return null;
-    const needed = marginInodesOf(inodes) + inodesPerGroup * (this.node.hostedGroups.length - 1);
-    if (inodes.available >= needed + (this.diskAlarm === null ? 0 : needed / 8)) return null;
+    const needed = this.inodesNeeded(inodes);
+    if (inodes.available >= needed + (this.diskAlarm === null ? 0 : diskClearingShare * needed)) return null;
     this.spareBytes = Math.min(this.spareBytes, 0); // reclaiming space deletes segments
     return this.alarm("disk_low", `is low on inodes${place}: ${inodes.available} free, ${needed} needed`);
   }
@@ -258,7 +308,7 @@ export class Capacity {
     this.marginBytes = marginBytesOf(space);
     const needed = this.sum(imageBytes) + this.marginBytes;
     this.spareBytes = space.available - needed;
-    const spareBytesMin = this.diskAlarm === null ? 0 : this.marginBytes / 8;
+    const spareBytesMin = this.diskAlarm === null ? 0 : diskClearingShare * this.marginBytes;
     if (this.spareBytes >= spareBytesMin) return null;
     const { snapshots, partialSnapshots } = disk.usage();
     if (this.spareBytes < 0) this.spareBytes += partialSnapshots;
@@ -304,23 +354,32 @@ export class Capacity {
     const awaitsCache = this.memoryAlarm === null && this.isCacheShrinking;
     cache.trim();
     const low = `is low on memory (limit ${sizeText(limit)})`;
+    // The alarm is postponed while the cache shrinks or compiled code is freed, but the history must not go meanwhile.
+    const liveBytes = Math.max(awaitsCache ? 0 : resident, this.uncachedBytesMin);
+    const isOver = this.memoryAlarm !== null || used > budget || liveBytes > this.alarmBytes;
+    const history = this.sum(({ pinnedHistory }) => pinnedHistory);
+    const withNames = history === 0 ? 1 : 1 + this.sum(({ deletedNames }) => deletedNames) / history;
+    const residentExcess = residentExcessBytes(liveBytes, limit) / withNames;
+    this.excessBytes = isOver ? Math.max(used - clearingShare * budget, residentExcess) : 0;
+    const suffices = this.excessBytes <= history;
     if (used > hysteresis * budget) {
       const usage = `keys and history take ${sizeText(used)} of the ${sizeText(budget)} allowed`;
       const canUpgrade = cache.bytes > 0 && this.sum(({ largeCount }) => largeCount) === 0;
       const hint = canUpgrade ? "; after proa cluster upgrade, large values need no memory" : "";
       const target = sizeText(clearingShare * budget);
-      return this.alarm("data_too_large", `${low}: ${usage}, and must fall to ${target}${hint}`);
+      return this.alarm("data_too_large", `${low}: ${usage}, and must fall to ${target}${hint}`, suffices);
     }
     if (this.node.hostedGroups.some((group) => this.node.storeOf(group).memory.names > hysteresis * namesBytesMax))
       return this.alarm(
         "key_names_too_large",
         `has reached the limit of ${sizeText(namesBytesMax)} for the key names of one space`,
+        this.node.hostedGroups.some((group) => this.mustDropNames(group)),
       );
     if (awaitsCache || resident <= this.alarmBytes) return null;
     const responses = this.sum((memory) => memory.responses);
     const hint = `, of which stored responses take ${sizeText(responses)} (see the setting request_bytes)`;
     const usage = `the process uses ${sizeText(resident)}${responses > notableResponsesShare * limit ? hint : ""}`;
-    return this.alarm("process_too_large", `${low}: ${usage}`);
+    return this.alarm("process_too_large", `${low}: ${usage}`, suffices);
   }
 
   /** The cache leaves room for as much work in flight as there was recently. */
@@ -356,7 +415,8 @@ export class Capacity {
     // A node that rejects puts allocates too little for the runtime to collect what the store has dropped.
     const storedBytes = this.sum((memory) => pinnedBytes(memory) + memory.responses);
     this.storedBytesMax = Math.max(this.storedBytesMax, storedBytes);
-    const mayClear = this.memoryAlarm !== null && this.storedBytesMax - storedBytes > residentShares.step * limit;
+    const notableBytes = Math.min(residentShares.step * limit, this.excessBytes > 0 ? this.excessBytes : Infinity);
+    const mayClear = this.memoryAlarm !== null && this.storedBytesMax - storedBytes >= notableBytes;
     const awaitsCache = this.isCacheShrinking && resident <= limit;
     if ((!isDue && !wouldAlarm && !mayClear) || awaitsCache) return resident - workBytes;
     resources.collectGarbage();
@@ -375,25 +435,20 @@ export class Capacity {
     return groups.reduce((sum, group) => sum + bytesOf(this.node.storeOf(group).memory), 0);
   }
 
-  private alarm(cause: AlarmCause, text: string): Alarm {
-    const { id: node } = this.node;
-    return { kind: cause === "disk_low" ? "NOSPACE" : "NOMEMORY", node, message: `node ${node} ${text}`, cause };
+  private alarm(cause: AlarmCause, text: string, suffices = false): Alarm {
+    const [{ id: node }, kind] = [this.node, cause === "disk_low" ? "NOSPACE" : "NOMEMORY"] as const;
+    return { kind, node, message: `node ${node} ${text}`, cause, history_suffices: suffices };
   }
 }
 
-function sumOf(sizes: readonly number[]): number {
-  return sizes.reduce((sum, size) => sum + size, 0);
+/** The history whose removal lets a process of `residentBytes` clear its memory alarm. Bytes. */
+export function residentExcessBytes(residentBytes: number, limitBytes: number): number {
+  return (residentBytes - clearingShare * residentShares.alarm * limitBytes) / residentFactor;
 }
 
-/** The most that any one group may hold of `totalBytes`. Groups that hold little leave their share to the others. */
-function fairShare(sizes: readonly number[], totalBytes: number): number {
-  const ascending = sizes.toSorted((a, b) => a - b);
-  let restBytes = totalBytes;
-  for (const [at, size] of ascending.slice(0, -1).entries()) {
-    if (size * (sizes.length - at) > restBytes) return Math.floor(restBytes / (sizes.length - at));
-    restBytes -= size;
-  }
-  return Math.floor(restBytes);
+/** Two measurements of one file system differ slightly. */
+function isSameVolume(a: Volume, b: Volume | null): boolean {
+  return a.size === b?.size && Math.abs(a.available - b.available) < 4 * mebibyte;
 }
 
 function bytesForNewFiles(volume: Volume | null): number {
@@ -410,13 +465,18 @@ function snapshotBytes(memory: StoreMemory): number {
 }
 
 /** The size of the snapshot that a leader sends. */
-function imageBytes({ data, history, keyCount }: StoreMemory): number {
+export function imageBytes({ data, history, keyCount }: StoreMemory): number {
   return data + history + keySnapshotBytes * keyCount;
 }
 
 /** The size of a local snapshot. Below feature level 7 it is the whole image. */
 function checkpointBytes(memory: StoreMemory): number {
   return imageBytes(memory) - memory.evictable + referenceBytes * memory.largeCount;
+}
+
+/** The same without the history. */
+function liveCheckpointCost(memory: StoreMemory): number {
+  return checkpointCost(memory) - memory.pinnedHistory;
 }
 
 function checkpointCost(memory: StoreMemory): number {

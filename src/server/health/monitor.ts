@@ -8,16 +8,17 @@ import {
   stopsNode,
 } from "../../lib/alarms.ts";
 import type { Logger } from "../../lib/logger.ts";
-import type { Clock, Node, NodeHealth, Room } from "../../store/groups/mod.ts";
+import type { Clock, Node, NodeHealth, Retention, Room } from "../../store/groups/mod.ts";
 import { type Entry, type GroupId, type HealthReport, membersOf, type Millis, type NodeId } from "../../raft/mod.ts";
 import type { Quarantine } from "../../storage/mod.ts";
+import { isSame, logAlarmChanges, without } from "./alarm_log.ts";
 import { Capacity, type Resources } from "./capacity.ts";
 import { CommitFloor } from "./commit_floor.ts";
 import type { GuardedTransport } from "./guarded_transport.ts";
 import { HashCheck } from "./hash_check.ts";
 import { Incarnations } from "./incarnations.ts";
+import { ReleasedReports } from "./released_reports.ts";
 import { decodeReport, encodeReport, type HashSample, type Report } from "./report.ts";
-import { type Retention } from "../../store/groups/mod.ts";
 
 export interface MonitorOptions extends Resources {
   readonly transport: GuardedTransport;
@@ -63,13 +64,13 @@ const measureEveryBytes = 512 * 1024;
 
 export class HealthMonitor implements NodeHealth {
   outOfService: Alarm | null = null;
-  /** The alarms that this node raised, those that any node raised, and the latter together with manual alarms. */
+  /** The alarms that this node raised, and those of all nodes together with manual alarms. */
   private raised: readonly Alarm[] = [];
-  private detected: readonly Alarm[] = [];
   private alarms: readonly Alarm[] = [];
   private records: Node["records"] | null = null;
   private quarantine: Quarantine | null;
   private readonly capacity: Capacity;
+  private readonly released: ReleasedReports;
   private readonly peers = new Map<NodeId, Peer>();
   private readonly probedAt = new Map<NodeId, Millis>();
   private readonly checks = new Map<GroupId, HashCheck>();
@@ -94,6 +95,7 @@ export class HealthMonitor implements NodeHealth {
     private readonly options: MonitorOptions,
   ) {
     this.capacity = new Capacity(node, options);
+    this.released = new ReleasedReports(node);
     this.startedAt = this.memoryLimitReadAt = options.clock.now();
     this.lastTick = { at: this.startedAt, runningTime: 0 };
     this.startIndexes = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.lastIndex]));
@@ -189,7 +191,8 @@ export class HealthMonitor implements NodeHealth {
     const peers = this.livePeers.filter(([id]) => isChosen(id));
     const least = (name: keyof Room): number =>
       Math.min(own[name], ...peers.map(([, { report }]) => report[name] ?? Infinity));
-    return { historyBytesMax: least("historyBytesMax"), responseBytesMax: least("responseBytesMax") };
+    const [historyBytesMax, diskHistoryBytesMax] = [least("historyBytesMax"), least("diskHistoryBytesMax")];
+    return { historyBytesMax, diskHistoryBytesMax, responseBytesMax: least("responseBytesMax") };
   }
 
   /** An idle space does not check its own history and responses, which other spaces may have left no room for. */
@@ -199,10 +202,8 @@ export class HealthMonitor implements NodeHealth {
     const { historyBytesMax: bytesMax, responseBytesMax } = this.leastRoom((id) => this.isPeer(id));
     for (const group of new Set([0, ...node.ledGroups])) {
       const retention = group === 0 ? (this.options.retention ?? null) : null;
-      const has = (kind: Alarm["kind"]): boolean =>
-        this.detected.some((alarm) => alarm.kind === kind && this.capacityAlarmOf(group, [alarm]) !== null);
-      const alarm = has("NOSPACE") ? "disk" : has("NOMEMORY") ? "memory" : null;
-      node.observePressure(group, { bytesMax, responseBytesMax, alarm, retention });
+      const alarmBytesMax = this.capacity.mustDropNames(group) ? 0 : this.roomOf(group).diskHistoryBytesMax;
+      node.observePressure(group, { bytesMax, responseBytesMax, alarmBytesMax, retention });
     }
   }
 
@@ -272,7 +273,7 @@ export class HealthMonitor implements NodeHealth {
       hashes: this.quarantine === null ? [...this.unsent.slice(-hashesPerReport), ...current] : [],
       leads: node.ledGroups.filter((group) => node.view(group).ready),
       ...(node.catchUpOf(0) === "current" && this.outOfService === null && { policy: node.rules(0).stamp }),
-      ...(this.memoryLimitBytes < Infinity && this.capacity.room()),
+      ...this.capacity.room(),
       rolledBack: this.livePeers.flatMap(([, { report, incarnations }]) => {
         const boot = incarnations.repeatedBoot;
         return boot === null ? [] : [[report.process, boot] as const];
@@ -311,7 +312,8 @@ export class HealthMonitor implements NodeHealth {
     const incarnations = known?.directory === directory ? known.incarnations : new Incarnations();
     const wasTruncated = incarnations.truncatedLogs.length > 0;
     const isNew = incarnations.add(report, options.clock.now());
-    this.peers.set(from, { directory, incarnations, report, heardAt: this.runningTime });
+    const completed = this.released.complete(from, report, options.clock.now());
+    this.peers.set(from, { directory, incarnations, report: completed, heardAt: this.runningTime });
     if (isNew) this.schedule(0);
     if ((isNew || !wasTruncated) && incarnations.truncatedLogs.length > 0)
       options.logger.log("error", rollbackOf(from).message);
@@ -344,14 +346,11 @@ export class HealthMonitor implements NodeHealth {
     const raised = this.quarantine === null ? found : [this.quarantine.alarm];
     if (raised.length !== this.raised.length || without(raised, this.raised).length > 0) this.schedule(0);
     this.raised = raised;
-    this.detected = [...raised, ...this.livePeers.flatMap(([, { report }]) => report.alarms)];
+    const reported = this.livePeers.flatMap(([, { report }]) => report.alarms);
     this.records = node.records;
-    const all = [...this.detected, ...node.records.list(manualAlarmPrefix).map(manualAlarm)];
+    const all = [...raised, ...reported, ...node.records.list(manualAlarmPrefix).map(manualAlarm)];
     const alarms = all.filter((alarm, at) => all.findIndex((other) => isSame(alarm, other)) === at);
-    for (const { kind, message } of without(alarms, this.alarms))
-      options.logger.log("error", `alarm ${kind} raised: ${message}`, { hint: "run proa doctor" });
-    for (const { kind, node: id } of without(this.alarms, alarms))
-      options.logger.log("info", `alarm ${kind} of node ${id} cleared`);
+    logAlarmChanges(options.logger, this.alarms, alarms);
     this.alarms = alarms.sort((a, b) => a.node - b.node);
     this.outOfService = alarms.find((alarm) => alarm.node === node.id && stopsNode(alarm)) ?? null;
     options.transport.isQuarantined = this.quarantine !== null;
@@ -405,10 +404,10 @@ export class HealthMonitor implements NodeHealth {
   }
 
   /** The disk or memory alarm of any member of the group, if this node leads the group. */
-  private capacityAlarmOf(group: GroupId, alarms = this.alarms): Alarm | null {
+  private capacityAlarmOf(group: GroupId): Alarm | null {
     const { role, membership } = this.node.inspect(group);
     if (role.kind !== "leader") return null;
-    return alarms.find((alarm) => blocksSpace(alarm, membersOf(membership))) ?? null;
+    return this.alarms.find((alarm) => blocksSpace(alarm, membersOf(membership))) ?? null;
   }
 
   private sample(group: GroupId): HashSample {
@@ -472,14 +471,6 @@ function manualAlarm({ name }: { readonly name: string }): Alarm {
   const message =
     "an operator activated this alarm, or --quota-backend-bytes was exceeded; clear it with etcdctl alarm disarm";
   return { kind: "NOSPACE", node: Number(name.slice(manualAlarmPrefix.length)), message, cause: "manual_alarm" };
-}
-
-function isSame(a: Alarm, b: Alarm): boolean {
-  return a.kind === b.kind && a.node === b.node;
-}
-
-function without(alarms: readonly Alarm[], others: readonly Alarm[]): readonly Alarm[] {
-  return alarms.filter((alarm) => !others.some((other) => isSame(alarm, other)));
 }
 
 /**

@@ -31,15 +31,19 @@ export interface Report extends Incarnation {
   readonly policy?: number;
   /** The most history of one group that fits into the sender's memory. Bytes. Compatibility (0.2.0): nodes omit it. */
   readonly historyBytesMax?: number;
-  /** The same for the stored responses of one group, and of all groups. Compatibility (0.4.0): nodes omit them. */
+  /** The same for the sender's disk, during its alarm. Compatibility (0.5.0): nodes omit it. */
+  readonly diskHistoryBytesMax?: number;
+  /** The memory for the stored responses of one group, and of all groups. Compatibility (0.4.0): nodes omit them. */
   readonly responseBytesMax?: number;
   readonly allResponsesBytesMax?: number;
   /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
   readonly rolledBack: readonly (readonly [process: number, boot: number])[];
 }
 
+/** A limit of Infinity is omitted. */
 export function encodeReport(report: Report): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(report));
+  const fields = Object.entries(report).filter(([, value]) => value !== Infinity);
+  return new TextEncoder().encode(JSON.stringify(Object.fromEntries(fields)));
 }
 
 /** Returns null for a malformed report. Alarms of unknown kinds are dropped. */
@@ -48,7 +52,13 @@ export function decodeReport(bytes: Uint8Array): Report | null {
   return isReport(value) ? { ...value, alarms: value.alarms.filter(({ kind }) => alarmKinds.includes(kind)) } : null;
 }
 
-const optionalNumbers = ["policy", "historyBytesMax", "responseBytesMax", "allResponsesBytesMax"];
+const optionalNumbers = [
+  "policy",
+  "historyBytesMax",
+  "diskHistoryBytesMax",
+  "responseBytesMax",
+  "allResponsesBytesMax",
+];
 
 function isReport(value: unknown): value is Report {
   if (!isRecord(value)) return false;

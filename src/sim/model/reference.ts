@@ -228,7 +228,6 @@ export class Reference {
       revision <= this.store.revision - (settings.history_bytes === bytesMax ? settings.history_revisions : 0);
     check(
       this.requestedCompactions.some(({ from, to }) => from <= revision && revision <= to) ||
-        this.plan.faults.has("alarms") ||
         this.states.findLast(isAllowed) !== undefined,
       "compaction",
       () => `compacted to ${revision} of ${this.store.revision}, which retains less than the settings require`,

@@ -5,13 +5,14 @@
  * |---|---|
  * | memory | the history, without its values on disk, does not fit into the memory of every member |
  * | settings | it exceeds the cluster settings; this policy alone respects their minimum age and open listings |
- * | alarm | the disk or the memory is full, because deleting a key only moves its value into the history |
+ * | alarm | a shorter history clears a member's alarm; deleting a key only moves its value into the history |
  * | retention | etcd's `--auto-compaction-retention` says so |
  *
  * The compactor has no timer and reads no monotonic clock, so it is deterministic in the simulator.
  */
 import type { Propose } from "../../driver/mod.ts";
 import { written } from "../../lib/byte_writer.ts";
+import type { Logger } from "../../lib/logger.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { featureLevels, secondOf, writeCompact } from "../../wire/mod.ts";
@@ -25,8 +26,8 @@ export type Retention = { readonly revisions: number } | { readonly ms: number }
 export interface HistoryPressure {
   /** A lower bound of {@link Compactor.historyBytesMax} that is cheap to compute. */
   readonly bytesMax: number;
-  /** What a member lacks. If it lacks both, the disk. */
-  readonly alarm: "disk" | "memory" | null;
+  /** The most history at which an alarm clears; Infinity if none would. Bytes. */
+  readonly alarmBytesMax: number;
   readonly retention: Retention | null;
 }
 
@@ -34,14 +35,13 @@ interface CompactorPorts {
   readonly propose: Propose;
   /** Milliseconds since 1970. */
   readonly wallTime: () => number;
+  readonly logger: Logger;
 }
 
 /** The samples per `history_age`. More samples make each compaction smaller. */
 const ageSamplesMax = 1000;
-/** During an alarm, watchers have this long to receive recent events. */
-const alarmAgeMs = 1000;
-/** During an alarm, a smaller history is kept: compacting it would cancel watches and free almost nothing. */
-const alarmBytesMin = 256 * 1024;
+/** Low memory shortens the history again and again, which is logged at this interval. */
+const logIntervalMs = 60_000;
 /** As in etcd. */
 const retentionIntervalMsMax = 300_000;
 
@@ -54,9 +54,10 @@ export class Compactor {
   /** The first sample of this leadership, with a time that both the log and this node's clock had reached by then. */
   private origin: (Sample & { readonly second: number }) | null = null;
   private readonly ageSamples = new Samples();
-  private alarmSamples: Samples | null = null;
   private readonly retentionSamples = new Samples();
-  private readonly targets = { alarm: 0, retention: 0 };
+  private retentionTarget = 0;
+  private alarmBytesMax = Infinity;
+  private loggedAt: Millis = -Infinity;
   private isInFlight = false;
 
   constructor(
@@ -70,45 +71,52 @@ export class Compactor {
   /** An empty store has no readers to wait for. */
   onLeadershipWon(now: Millis): void {
     this.postponedUntil = this.store.revision > 1 ? now + this.limits.firstPageHoldMs : -Infinity;
-    [this.origin, this.alarmSamples, this.targets.alarm] = [null, null, 0];
+    [this.origin, this.alarmBytesMax] = [null, Infinity];
   }
 
   /**
    * Returns whether a leader should {@link run} although it is idle. Call about once a second, with a retention also on
    * followers, so that a new leader continues without a gap.
    */
-  observe(now: Millis, { bytesMax, alarm, retention }: HistoryPressure): boolean {
+  observe(now: Millis, { bytesMax, alarmBytesMax, retention }: HistoryPressure): boolean {
     const { revision, compactedRevision, memory } = this.store;
     const isOn = this.limits.autoCompaction !== false;
-    this.alarmSamples = isOn && alarm !== null ? (this.alarmSamples ?? new Samples()) : null;
-    const settled =
-      this.alarmSamples?.record({ at: now, revision }, { ageMs: alarmAgeMs, intervalMs: alarmAgeMs }) ?? 0;
-    const [history, data] =
-      alarm === "memory" ? [memory.pinnedHistory, memory.pinnedData] : [memory.history, memory.data];
-    this.targets.alarm = history < Math.max(alarmBytesMin, data / 20) ? 0 : settled;
+    this.alarmBytesMax = alarmBytesMax;
     if (retention !== null) {
       const [ageMs, kept] = "ms" in retention ? [retention.ms, 0] : [0, retention.revisions];
       const intervalMs = Math.min(retentionIntervalMsMax, ageMs / 10 || Infinity);
       const oldest = this.retentionSamples.record({ at: now, revision }, { ageMs, intervalMs }) - kept;
-      this.targets.retention = oldest > 1 ? oldest : 0; // revision 1 is the empty store
+      this.retentionTarget = oldest > 1 ? oldest : 0; // revision 1 is the empty store
     }
-    const isTooLarge = isOn && memory.pinnedHistory > bytesMax;
-    return isTooLarge || Math.max(this.targets.alarm, this.targets.retention) > compactedRevision;
+    const isTooLarge = isOn && (memory.pinnedHistory > bytesMax || memory.history > alarmBytesMax);
+    return isTooLarge || this.retentionTarget > compactedRevision;
   }
 
   /** Called after applying entries, on a leader that has committed in its term. Cheap when there is nothing to do. */
   run(now: Millis): void {
-    const { store, targets } = this;
+    const { store, alarmBytesMax } = this;
     const isOn = this.limits.autoCompaction !== false;
     const expiredRevision = isOn ? this.newestExpired(now) : 0;
     if (this.isInFlight) return;
     const heldRevision = now < this.postponedUntil ? 0 : this.holds.oldest(now);
-    const due = isOn ? store.compactionDue({ bytesMax: this.historyBytesMax(), heldRevision, expiredRevision }) : null;
-    const revision = Math.max(due ?? 0, targets.alarm, targets.retention);
+    const bytesMax = this.historyBytesMax();
+    const due = isOn ? store.compactionDue({ bytesMax, alarmBytesMax, heldRevision, expiredRevision }) : null;
+    const revision = Math.max(due ?? 0, this.retentionTarget);
     if (revision <= store.compactedRevision) return;
+    if (due !== null) this.logShortening(now, revision, bytesMax);
     this.isInFlight = true;
     const commands = written(writeCompact, { revision, retain: store.level >= featureLevels.etcd });
     this.ports.propose({ commands, count: 1 }, () => (this.isInFlight = false));
+  }
+
+  /** Logs a compaction that overrides the settings. */
+  private logShortening(now: Millis, revision: number, bytesMax: number): void {
+    const { history, pinnedHistory } = this.store.memory;
+    const isForAlarm = history > this.alarmBytesMax;
+    if (!isForAlarm && (pinnedHistory <= bytesMax || now - this.loggedAt < logIntervalMs)) return;
+    this.loggedAt = now;
+    const reason = isForAlarm ? "to clear an alarm" : "to fit into the memory of every member";
+    this.ports.logger.log("warn", `history shortened ${reason}`, { oldest_revision: revision });
   }
 
   /**

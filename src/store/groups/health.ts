@@ -11,6 +11,8 @@ export type WorkInFlight = Pick<MemoryBudget, "usedBytes" | "peakBytes">;
 /** The most pinned history, and the most stored responses, that any one group may hold. */
 export interface Room {
   readonly historyBytesMax: number;
+  /** The most history, with its values on disk, at which a disk alarm clears. */
+  readonly diskHistoryBytesMax: number;
   readonly responseBytesMax: number;
 }
 
@@ -39,7 +41,7 @@ export interface NodeHealth {
    * how many more bytes the process has room for.
    */
   onWork(work: WorkInFlight): number;
-  /** What fits into the memory of every member of the group. */
+  /** What fits into the memory and the disk of every member of the group. */
   roomOf(group: GroupId): Room;
   /** Whether the disk has room for another snapshot of the group. */
   hasRoomForSnapshot(group: GroupId): boolean;
@@ -60,7 +62,7 @@ export const noopHealth: NodeHealth = {
   onWork: () => Infinity,
   snapshotBytes: 0,
   isAboveMemoryLimit: false,
-  roomOf: () => ({ historyBytesMax: Infinity, responseBytesMax: Infinity }),
+  roomOf: () => ({ historyBytesMax: Infinity, diskHistoryBytesMax: Infinity, responseBytesMax: Infinity }),
   hasRoomForSnapshot: () => true,
   diskReserveBytes: () => 0,
 };

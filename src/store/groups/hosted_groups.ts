@@ -236,6 +236,7 @@ export class HostedGroups {
     const clusterLevel = (): number => this.zero.group.machine.store.level;
     const isZero = id === groupZero;
     const nameOf = (): string => this.directory.byId(id)?.name ?? `${id}`; // not known before the directory is replayed
+    const logger = isZero ? ports.logger : loggerOf(nameOf, ports.logger);
     const { id: node } = config;
     const { boot } = restored;
     const events = isZero
@@ -254,10 +255,10 @@ export class HostedGroups {
         snapshots,
         snapshotSlots: isZero ? undefined : this.snapshotSlots,
         newMachine: (context) =>
-          new StoreMachine(ports.newMachine(id), config.limits, { ...context, wallTime, clusterLevel }),
+          new StoreMachine(ports.newMachine(id), config.limits, { ...context, wallTime, clusterLevel, logger }),
         random: ports.random,
         now: () => clock.now(),
-        logger: isZero ? ports.logger : loggerOf(nameOf, ports.logger),
+        logger,
         events,
         onChange: () => ports.onChange(id),
         wake: () => ports.wake(hosted),

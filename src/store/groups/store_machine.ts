@@ -39,6 +39,7 @@ import { AuthorRecorder } from "./author_recorder.ts";
 import { LeaseExpiryManager } from "./lease_expiry.ts";
 import type { NodeLimits } from "./options.ts";
 import { TimeRecorder } from "./time_recorder.ts";
+import type { Logger } from "../../lib/logger.ts";
 import { Compactor, type HistoryPressure } from "./compactor.ts";
 import { ResponseEvictor } from "./response_evictor.ts";
 import { ChangeRetention } from "./change_retention.ts";
@@ -76,6 +77,7 @@ export interface StoreMachineContext extends MachineContext {
   readonly wallTime: () => number;
   /** The feature level that this node has applied in `default`. */
   readonly clusterLevel: () => number;
+  readonly logger: Logger;
 }
 
 export class StoreMachine implements ReplicatedMachine {
@@ -122,7 +124,7 @@ export class StoreMachine implements ReplicatedMachine {
     this.wake = context.wake;
     // With the current stamp, the leader's own commands can share an entry with client commands.
     const propose: Propose = (request, done) => context.propose({ ...request, stamp: store.rules.stamp }, done);
-    this.compactor = new Compactor(store, limits, { propose, wallTime: context.wallTime });
+    this.compactor = new Compactor(store, limits, { ...context, propose });
     const hasLevel = (level: number): boolean => Math.max(store.level, context.clusterLevel()) >= level;
     this.evictor = new ResponseEvictor(store, { propose, isAgreed: () => hasLevel(featureLevels.eviction) });
     this.timeRecorder = new TimeRecorder(store, { ...context, isAgreed: () => hasLevel(featureLevels.time) });

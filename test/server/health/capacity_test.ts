@@ -10,6 +10,8 @@ import { MemoryDisk } from "../../storage/memory_disk.ts";
 
 const mebibyte = 2 ** 20;
 
+const clock = { now: () => 0, defer() {} };
+
 const unmeasuredDisk = {
   measure: () => null,
   usage: () => ({ log: 0, snapshots: 0, partialSnapshots: 0 }),
@@ -36,6 +38,7 @@ class Machine {
     };
     this.capacity = new Capacity(node, {
       cache,
+      clock,
       disk: {
         measure: () => ({ available: this.diskBytes - segments.bytes - this.snapshotBytes, size: 1024 * mebibyte }),
         usage: () => ({ log: 0, snapshots: this.snapshotBytes, partialSnapshots: 0 }),
@@ -301,7 +304,9 @@ test("recent work raises no alarm, and a small node discards its compiled code b
 });
 
 test("the history yields to other resident memory before that raises the alarm", () => {
-  const store = { memory: { pinnedData: 1e7, pinnedHistory: 3e8, names: 0, cached: 0, keyCount: 0, largeCount: 0 } };
+  const store = {
+    memory: { pinnedData: 1e7, pinnedHistory: 3e8, names: 0, deletedNames: 0, cached: 0, keyCount: 0, largeCount: 0 },
+  };
   const historyAllowedAt = (residentBytes: number) => {
     const capacity = new Capacity(
       { id: 1, hostedGroups: [0], snapshottingGroups: [], storeOf: () => store, compactLog: () => false },
@@ -330,6 +335,7 @@ function capacityOf(memory, volumes = {}, more = {}): Capacity {
     { id: 1, hostedGroups: [0, 1], snapshottingGroups: [1], storeOf },
     {
       disk: { ...unmeasuredDisk, measure },
+      clock,
       cache: new ValueCache(),
       readMemoryLimit: () => 1e9,
       residentBytes: () => 0,
@@ -379,6 +385,15 @@ test("each memory alarm counts every group, and clears 5% below its threshold", 
     const capacity = capacityOf((group) => (group === 1 ? used : {}), {}, { residentBytes: () => used.resident });
     expectHysteresis(capacity, cause, 0.05 * limit, (spare) => (used[field] = limit - spare));
   }
+});
+
+test("only the space whose deleted key names clear the alarm drops its history", () => {
+  const mustDrop = (deletedNames: number) => {
+    const capacity = capacityOf((group) => ({ names: group * 1800 * mebibyte, deletedNames: group * deletedNames }));
+    capacity.measure();
+    return [0, 1].map((group) => capacity.mustDropNames(group));
+  };
+  expect([...mustDrop(90 * mebibyte), ...mustDrop(100 * mebibyte)]).toEqual([false, false, false, true]);
 });
 
 test("a snapshot needs room in both folders, beside the snapshots in progress", () => {

@@ -7,6 +7,7 @@ import { apply, encodeCommands, nextEntry, put } from "../driver.ts";
 import { TestCluster } from "./cluster.ts";
 import { Compactor, type HistoryPressure } from "../../../src/store/groups/compactor.ts";
 import { decodeCompact, payloadVersion } from "../../../src/wire/mod.ts";
+import { silentLogger } from "../../../src/lib/logger.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
 import { happens, pick } from "../../../src/sim/run/random_draws.ts";
 
@@ -24,7 +25,7 @@ test("a leader compacts the history only if automatic compaction is on", () => {
 /** Writes one revision a second, from 2 on. Returns the first compaction as `[second, revision]`; null if none is proposed. */
 function firstCompaction(
   pressure: Partial<HistoryPressure>,
-  { autoCompaction = true, valueBytes = 1, store = new Store() } = {},
+  { autoCompaction = true, valueBytes = 1, store = new Store(), logger = silentLogger } = {},
 ) {
   const targets: number[] = [];
   const compactor = new Compactor(
@@ -33,12 +34,14 @@ function firstCompaction(
     {
       propose: ({ commands }) => void targets.push(decodeCompact(commands.subarray(-8)).revision),
       wallTime: () => 0,
+      logger,
     },
   );
   for (let second = 0; second < 400; second++) {
     apply(store, put("a", "v".repeat(valueBytes)));
     const now = 1000 * second;
-    if (compactor.observe(now, { bytesMax: Infinity, alarm: null, retention: null, ...pressure })) compactor.run(now);
+    if (compactor.observe(now, { bytesMax: Infinity, alarmBytesMax: Infinity, retention: null, ...pressure }))
+      compactor.run(now);
     if (targets.length > 0) return [second, ...targets];
   }
   return null;
@@ -49,16 +52,12 @@ test("etcd's retention compacts by age or every five minutes by count, even with
   expect(firstCompaction({ retention: { revisions: 10 } }, { autoCompaction: false })).toEqual([300, 292]);
 });
 
-test("an alarm compacts a large history up to the revision of the previous second", () => {
-  expect(firstCompaction({ alarm: "disk" }, { valueBytes: 100_000 })).toEqual([3, 4]);
-  expect(firstCompaction({ alarm: "disk" })).toBe(null);
-  expect(firstCompaction({ alarm: "disk" }, { valueBytes: 5000, autoCompaction: false })).toBe(null);
-});
-
-test("a memory alarm keeps the history that is on disk", () => {
-  expect(firstCompaction({ alarm: "memory" }, { valueBytes: 100_000 })).toEqual([3, 4]);
-  expect(firstCompaction({ alarm: "memory" }, { valueBytes: 100_000, store: new DiskStore().store })).toBe(null);
-  expect(firstCompaction({ alarm: "disk" }, { valueBytes: 100_000, store: new DiskStore().store })).toEqual([3, 4]);
+test("an alarm compacts the history with its values on disk to the limit, and logs why", () => {
+  const [pressure, valueBytes, log] = [{ alarmBytesMax: 250_000 }, 100_000, []];
+  const logger = { log: (...line) => log.push(line) };
+  expect(firstCompaction(pressure, { valueBytes, store: new DiskStore().store, logger })).toEqual([3, 3]);
+  expect(log).toEqual([["warn", "history shortened to clear an alarm", { oldest_revision: 3 }]]);
+  expect(firstCompaction(pressure, { valueBytes: 5000, autoCompaction: false })).toBe(null);
 });
 
 test("history_age holds while the setting, the leader and its clock change, and while proposals fail", () => {

@@ -1,0 +1,23 @@
+/** Compares two lists of alarms, and logs what has changed. */
+import type { Alarm } from "../../lib/alarms.ts";
+import type { Logger } from "../../lib/logger.ts";
+
+export function logAlarmChanges(logger: Logger, before: readonly Alarm[], after: readonly Alarm[]): void {
+  for (const { kind, message } of without(after, before))
+    logger.log("error", `alarm ${kind} raised: ${message}`, { hint: "run proa doctor" });
+  for (const { kind, node } of without(before, after)) logger.log("info", `alarm ${kind} of node ${node} cleared`);
+  for (const { kind, node } of without(after.filter(keepsHistory), before.filter(keepsHistory)))
+    logger.log("info", `history kept: dropping it would not clear the ${kind} alarm of node ${node}`);
+}
+
+function keepsHistory(alarm: Alarm): boolean {
+  return alarm.history_suffices === false;
+}
+
+export function isSame(a: Alarm, b: Alarm): boolean {
+  return a.kind === b.kind && a.node === b.node;
+}
+
+export function without(alarms: readonly Alarm[], others: readonly Alarm[]): readonly Alarm[] {
+  return alarms.filter((alarm) => !others.some((other) => isSame(alarm, other)));
+}
