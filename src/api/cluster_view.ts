@@ -6,7 +6,7 @@
  * closed ports do not look like a lost quorum.
  */
 import { type NodeReport, type PeerReport, keyOf } from "./node_status.ts";
-import { type Alarm, blocksSpace, stopsNode } from "../lib/alarms.ts";
+import { type Alarm, blocksSpace, type StalledDisk, stopsNode } from "../lib/alarms.ts";
 import type { Attempt } from "../lib/errors.ts";
 import { attemptOf, type EndpointFailure } from "./endpoints.ts";
 
@@ -32,9 +32,16 @@ export function roleLines(reports: Survey["reports"]): readonly string[] {
  * - `replicating`: its client port does not respond, but the leader hears from it, and the quorum depends on it.
  * - `joining`: it is a member of the space, but does not host the space yet.
  * - `cut_off`: it responds to clients but not to the leader.
+ * - `stalled`: it responds, but its disk completes no write.
  * - `out_of_service`: its data cannot be trusted, or its build is too old.
  */
-export type NodeState = (typeof activeStates)[number] | "joining" | "cut_off" | "out_of_service" | "unreachable";
+export type NodeState =
+  | (typeof activeStates)[number]
+  | "joining"
+  | "cut_off"
+  | "stalled"
+  | "out_of_service"
+  | "unreachable";
 
 /** The states in which a voter counts towards the quorum. */
 const activeStates = ["ok", "catching_up", "snapshot", "replicating"] as const;
@@ -201,7 +208,13 @@ export function toleratedFailures(
 ): number | null {
   if (status.role !== "leader") return null;
   const peers = status.peers.filter((peer) => isReplicating(peer) && !isStopped(peer.id, status.health?.alarms ?? []));
-  return Math.max(0, spareVoters(status.members, [status.node_id, ...peers.map(({ id }) => id)]));
+  const active = [status.node_id, ...peers.map(({ id }) => id)].filter((id) => stallOf(id, [status]) === null);
+  return Math.max(0, spareVoters(status.members, active));
+}
+
+/** What these nodes know about a stall of the disk of node `id`; null if none of them knows of one. */
+export function stallOf(id: number, reports: readonly Pick<NodeReport, "health">[]): StalledDisk | null {
+  return reports.flatMap(({ health }) => health?.stalled_disks ?? []).find(({ node }) => node === id) ?? null;
 }
 
 /** Why the leader ignores a peer, by its state, as a phrase that follows "node N". Such a peer does not recover by itself. */
@@ -221,6 +234,7 @@ export function unavailableText(names: readonly string[]): string {
 export function problemOf({ id, state, service }: NodeRow, silent: Survey["silent"]): string | null {
   if (state === "out_of_service") return `node ${id} is out of service; run proa doctor`;
   if (state === "cut_off") return `node ${id} responds to clients but not to the leader`;
+  if (state === "stalled") return `node ${id} cannot store entries: its disk is stalled`;
   if (state === "joining") return `node ${id} does not host the space yet`;
   if (state !== "unreachable" && state !== "replicating") return null;
   const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
@@ -253,7 +267,7 @@ function rowsOf({ authority, leader, reports, alarms }: RowSources): readonly No
       applied: hosted?.applied_index ?? null,
       lag: peer?.lag ?? null,
       rtt_ms: peer?.rtt_ms ?? null,
-      state: isStopped(id, alarms) ? "out_of_service" : stateOf(report, peer),
+      state: isStopped(id, alarms) ? "out_of_service" : stateOf(report, peer, stallOf(id, reports) !== null),
       version: report?.version ?? null,
       ...(report?.scrub?.last && { scrubbed_at: report.scrub.last.ended_at }),
     };
@@ -261,15 +275,19 @@ function rowsOf({ authority, leader, reports, alarms }: RowSources): readonly No
   if (spareVoters(authority.members, activeIn(rows)) >= 0) return rows;
   // Closed client ports do not stop replication, so they must not pass for a lost quorum.
   return rows.map((row) =>
-    row.state === "unreachable" && isInContact(peerOf(row.id)) ? { ...row, state: "replicating" } : row,
+    row.state === "unreachable" && isInContact(peerOf(row.id)) && stallOf(row.id, reports) === null
+      ? { ...row, state: "replicating" }
+      : row,
   );
 }
 
-function stateOf(report: NodeReport | null, peer: PeerReport | null): NodeState {
+function stateOf(report: NodeReport | null, peer: PeerReport | null, isStalled: boolean): NodeState {
   if (peer?.active === true && isExcluded(peer)) return "out_of_service";
   if (report === null) return "unreachable";
   if (report.role === "none") return "joining";
-  if (peer?.active === false) return "cut_off";
+  // A node that cannot store a new term does not respond to the leader either. Only the node itself can tell that from a partition.
+  if (peer?.active === false) return stallOf(report.node_id, [report]) === null ? "cut_off" : "stalled";
+  if (isStalled) return "stalled";
   if (peer?.state === "snapshot") return "snapshot";
   return report.catching_up === true || peer?.state === "probe" || (peer?.lag ?? 0) > lagMax ? "catching_up" : "ok";
 }

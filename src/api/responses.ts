@@ -175,6 +175,10 @@ export const status = z.object({
         }),
       ),
       unavailable_spaces: z.array(text),
+      stalled_disks: z
+        .array(z.object({ node: number, stalled_ms: number }))
+        .optional()
+        .describe("the nodes that run, but whose disks complete no write"),
     })
     .optional(),
   scrub: z

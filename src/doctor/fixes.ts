@@ -6,6 +6,12 @@ import { andThen, forShell, quoteLine } from "../lib/shell_quote.ts";
 /** Restarts the node of the default data directory. It can never found a cluster. */
 const existingNodeCommand = "proa node start --existing";
 
+/** Shows why a disk is stalled. */
+export const kernelLogCommand = "dmesg | tail";
+
+/** Shows whether a node runs, and what it waits for. */
+export const processCommand = "ps -C proa -o pid,stat,wchan,args";
+
 /** The command that starts nodes that have stopped. */
 export function startCommand({ isDemo, reports }: Examination): string {
   if (reports.some(isReplica)) return "start the program of the replica";
@@ -33,11 +39,19 @@ export function restartCommandWith(examination: Examination, id: number, change:
   return [stop, move, `${existingNodeCommand} --data ${change.moveTo}`].join(andThen);
 }
 
-const restartAdvice = "run this on the node's host, or its usual command under systemd or proa etcd";
+const adviceOfCommand = new Map([
+  [existingNodeCommand, "run this on the node's host, or its usual command under systemd or proa etcd"],
+  [kernelLogCommand, "look for errors of the disk on the node's host"],
+  [
+    processCommand,
+    "its host may be down or cut off, or its process blocked: on that host, state D is a wait for the disk",
+  ],
+]);
 
-/** Nodes do not report how they were started. */
+/** Says where and how to run the command. Nodes do not report how they were started. */
 export function withFlagsReminder(finding: Finding): Finding {
-  if (finding.command === existingNodeCommand) return { ...finding, message: `${finding.message}; ${restartAdvice}` };
+  const known = adviceOfCommand.get(finding.command);
+  if (known !== undefined) return { ...finding, message: `${finding.message}; ${known}` };
   if (!/^proa node stop .*proa node start /.test(finding.command)) return finding;
   const advice = "keep the node's other flags when you restart it, and repeat proa node install for a service";
   return { ...finding, message: `${finding.message}; ${advice}` };

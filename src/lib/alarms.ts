@@ -1,4 +1,5 @@
 /** Alarms as nodes exchange them and as `GET /api/status` lists them. See docs/operating/alarms.md. */
+import { durationText } from "./duration.ts";
 import { releasedAlarmCause } from "./released_texts.ts";
 
 export const alarmKinds = ["NOSPACE", "NOMEMORY", "CORRUPT", "MISMATCH", "ROLLBACK", "CLONE"] as const;
@@ -34,6 +35,19 @@ export interface HealthStatus {
   readonly alarms: readonly Alarm[];
   /** Spaces other than `default` that have no working leader. */
   readonly unavailable_spaces: readonly string[];
+  /** Omitted if there are none. */
+  readonly stalled_disks?: readonly StalledDisk[] | undefined;
+}
+
+/** A node that runs, but whose disk completes no write. */
+export interface StalledDisk {
+  readonly node: number;
+  readonly stalled_ms: number;
+}
+
+/** A sentence without a full stop. */
+export function stalledDiskText({ node, stalled_ms: ms }: StalledDisk): string {
+  return `the disk of node ${node} is stalled: it has completed no write for ${durationText(ms, "rounded")}`;
 }
 
 /** The cause of an alarm from a node of any version. */

@@ -174,7 +174,12 @@ export class RaftState {
    */
   get isDiskStalled(): boolean {
     const hasPendingWrite = this.persistedSeq < this.persistSeq;
-    return hasPendingWrite && this.now - this.diskProgressAt >= diskStallTimeouts * this.campaignMs;
+    return hasPendingWrite && this.now - this.diskProgressAt >= this.diskStallMs;
+  }
+
+  /** How long a disk may take for a write before it counts as stalled. It grows after slow writes. */
+  get diskStallMs(): Millis {
+    return diskStallTimeouts * this.campaignMs;
   }
 
   /** Whether applying is paused, so that the snapshot that repairs this replica is not older than its state (rule S9). */

@@ -62,6 +62,30 @@ test("recovery is mentioned if a majority is down, but not if only its certifica
   expect(finding?.command).toBe("proa cert show h2:5001");
 });
 
+test("a node that times out may be waiting for its disk, so only a node that refuses connections is to be started", () => {
+  const commandFor = (cause: string): string | undefined => {
+    const nodes = [{ id: 3, state: "unreachable", service: "h3:5001" }];
+    const view = { nodes, quorum: 2, voters: 3, voters_active: 2, leader: 1 };
+    const reports = [{ key_count: 0, members: { voters: [1, 2, 3] } }];
+    const silent = [{ endpoint: "h3:5001", reason: "failed", cause }];
+    return quorumFindings({ view, reports, silent, authority: reports[0], spare: 0 })[0]?.command;
+  };
+  expect(commandFor("timeout")).toStartWith("ps ");
+  expect(commandFor("connection_refused")).toBe("proa node start --existing");
+});
+
+test("two voters with a working learner are advised to promote it", () => {
+  const commandFor = (state: string): string | undefined => {
+    const view = { nodes: [{ id: 3, state }], quorum: 2, voters: 2, voters_active: 2, leader: 1 };
+    const servers = [1, 2, 3].map((id) => ({ id, replicate: `h${id}:4001` }));
+    const reports = [{ key_count: 0, members: { voters: [1, 2], learners: [3], retired: [] }, servers }];
+    return quorumFindings({ view, reports, silent: [], authority: reports[0], spare: 0 })[0]?.command;
+  };
+  expect(commandFor("ok")).toBe("proa cluster promote 3");
+  expect(commandFor("catching_up")).toBe("proa cluster promote 3");
+  expect(commandFor("unreachable")).toBe("proa cluster add 4 HOST:PORT");
+});
+
 test("nodes that only lack their client ports are neither restarted nor recovered from", () => {
   const adviceFor = (state: string, leader: number | null, spare: number): string => {
     const nodes = [2, 3].map((id) => ({ id, state, service: `h${id}:5001` }));

@@ -1,6 +1,7 @@
 /** The two text forms of `proa node status`: a summary for a terminal, and every field for a pipe. */
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import { fieldLines, table } from "../../output/table.ts";
+import { stalledDiskText } from "../../../src/lib/alarms.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 
 /** One line for each fact that an operator looks for, and on a leader one for each peer. */
@@ -32,6 +33,7 @@ export function statusSummary(status: NodeReport): string {
     ...(health?.alarms ?? []).map(
       ({ kind, node, message }) => ["alarm", `${kind} on node ${node}: ${message}`] as const,
     ),
+    ...(health?.stalled_disks ?? []).map((stall) => ["stalled", stalledDiskText(stall)] as const),
     ["unavailable", health?.unavailable_spaces.join(", ") || null],
   ]);
 }

@@ -1,5 +1,5 @@
 /** Followers that lag or cannot catch up. */
-import { exclusionTexts } from "../../api/cluster_view.ts";
+import { exclusionTexts, stallOf } from "../../api/cluster_view.ts";
 import type { PeerReport } from "../../api/node_status.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
@@ -10,7 +10,7 @@ export function followerFindings({ leader, lagging, reports, view }: Examination
   const hasAlarm = (id: number): boolean => view.alarms.some(({ kind, node }) => kind === "ROLLBACK" && node === id);
   const stuck = (leader?.peers ?? []).filter(({ id }) => !hasAlarm(id)).flatMap((peer) => stuckFinding(peer, reports));
   const stuckIds = new Set(stuck.flatMap(({ nodes }) => nodes));
-  const behind = lagging.filter(({ id }) => !stuckIds.has(id));
+  const behind = lagging.filter(({ id }) => !stuckIds.has(id) && stallOf(id, reports) === null);
   const known = new Set([...stuckIds, ...behind.map(({ id }) => id)]);
   const loading = reports.filter(
     (report) => report.catching_up === true && report.leader !== null && !known.has(report.node_id),

@@ -1,10 +1,11 @@
 /** Whether the cluster has a quorum, and how many more failures it tolerates. */
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import type { ProaError } from "../../lib/errors.ts";
-import type { NodeRow } from "../../api/cluster_view.ts";
+import { type NodeRow, stallOf } from "../../api/cluster_view.ts";
 import { type Examination, isReplica } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { restartCommandWith, startCommand, unusedId } from "../fixes.ts";
+import { kernelLogCommand, processCommand, restartCommandWith, startCommand, unusedId } from "../fixes.ts";
+import { durationText } from "../../lib/duration.ts";
 import { andThen, joinCommand } from "../../lib/shell_quote.ts";
 
 const check = "quorum";
@@ -86,7 +87,12 @@ function tooFewVotersFinding(examination: Examination): Finding {
 }
 
 function growCommand(examination: Examination): string {
-  const { reports, isManaged, isDemo } = examination;
+  const { reports, isManaged, isDemo, view, authority } = examination;
+  const learner = view.nodes.find(
+    ({ id, state }) =>
+      authority?.members.learners.includes(id) === true && !isMissing(state) && state !== "out_of_service",
+  );
+  if (learner !== undefined) return `proa cluster promote ${learner.id}`;
   const join = `on a new host: ${joinCommand("TOKEN", ["HOST"])}`;
   if (isManaged) return `proa token create; ${join}`;
   const id = unusedId(reports);
@@ -98,13 +104,16 @@ function growCommand(examination: Examination): string {
 }
 
 function isMissing(state: NodeRow["state"]): boolean {
-  return state === "unreachable" || state === "cut_off" || state === "replicating";
+  return state === "unreachable" || state === "cut_off" || state === "replicating" || state === "stalled";
 }
 
 function reasonOf(examination: Examination, node: NodeRow): string {
   const [{ silent }, { state, service }] = [examination, node];
   const tlsError = tlsErrorOf(examination, node);
   if (tlsError !== undefined) return `runs, but fails the TLS handshake (${tlsError.message})`;
+  const stall = state === "stalled" ? stallOf(node.id, examination.reports) : null;
+  if (stall !== null)
+    return `runs, but its disk is stalled and has completed no write for ${durationText(stall.stalled_ms, "rounded")}`;
   if (state === "cut_off") return "responds to clients but not to the leader";
   const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
   return `does not respond at ${service}${reason === undefined ? "" : ` (${reason})`}`;
@@ -115,7 +124,9 @@ function missingLearnerFinding(examination: Examination, node: NodeRow): Finding
   return { ...common, severity: "warning", nodes: [node.id], message, command: fixForMissing(examination, [node]) };
 }
 
-function fixForMissing(examination: Examination, missing: readonly NodeRow[]): string {
+function fixForMissing(examination: Examination, nodes: readonly NodeRow[]): string {
+  const missing = nodes.filter(({ state }) => state !== "stalled");
+  if (missing.length === 0) return kernelLogCommand;
   const untrusted = missing.find((node) => tlsErrorOf(examination, node) !== undefined);
   if (untrusted !== undefined) return `proa cert show ${untrusted.service}`;
   const areAllCutOff = missing.every(({ state }) => state === "cut_off");
@@ -125,9 +136,17 @@ function fixForMissing(examination: Examination, missing: readonly NodeRow[]): s
       : "proa demo up";
   const [first] = missing;
   if (missing.every(({ state }) => state === "replicating")) return probeCommand(first?.service);
-  if (!areAllCutOff) return startCommand(examination);
+  const unreachable = missing.filter(({ state }) => state === "unreachable").map(({ service }) => service);
+  const failures = examination.silent.filter(({ endpoint }) => unreachable.includes(endpoint));
+  if (!areAllCutOff) return fixForSilent(examination, failures);
   const server = examination.reports[0]?.servers.find(({ id }) => id === first?.id);
   return probeCommand(server?.replicate); // run on the leader's machine
+}
+
+/** The host of a stopped node refuses connections. After a timeout, the process may run and wait for its disk. */
+function fixForSilent(examination: Examination, failures: Examination["silent"]): string {
+  const mayRun = !examination.isDemo && failures.length > 0 && failures.every(({ cause }) => cause === "timeout");
+  return mayRun ? processCommand : startCommand(examination);
 }
 
 /** For a node that runs: the fault is in the network. */
@@ -144,7 +163,13 @@ function isUnresponsive({ silent }: Examination, { service }: NodeRow): boolean 
 function noResponseFinding(examination: Examination): Finding {
   const reasons = examination.silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`).join("; ");
   const message = `no node responds (${reasons})`;
-  return { ...common, severity: "critical", nodes: [], message, command: startCommand(examination) };
+  return {
+    ...common,
+    severity: "critical",
+    nodes: [],
+    message,
+    command: fixForSilent(examination, examination.silent),
+  };
 }
 
 function conflictFindings({ view, reports }: Examination): readonly Finding[] {

@@ -1,4 +1,5 @@
 /** Unusable files, slow disks, low disk space, a full memory budget, and too few file descriptors. */
+import { stallOf } from "../../api/cluster_view.ts";
 import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
@@ -20,9 +21,11 @@ type NodeMachine = readonly [id: number, machine: MachineReport];
 
 export function resourceFindings(examination: Examination): readonly Finding[] {
   const machines = [...examination.machines];
+  // The check of the quorum reports a stalled disk.
+  const slow = machines.filter((each) => isSlow(each) && stallOf(each[0], examination.reports) === null);
   return [
     ...machines.flatMap((each) => groupByMachine(examination, [each])).flatMap(fileFindings),
-    ...groupByMachine(examination, machines.filter(isSlow)).map((group) => slowDiskFinding(examination, group)),
+    ...groupByMachine(examination, slow).map((group) => slowDiskFinding(examination, group)),
     ...groupByMachine(
       examination,
       machines.filter((each) => shortagesOf(examination, each).length > 0),

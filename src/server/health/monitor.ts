@@ -14,7 +14,9 @@ import type { Quarantine } from "../../storage/mod.ts";
 import { isSame, logAlarmChanges, without } from "./alarm_log.ts";
 import { Capacity, type Resources } from "./capacity.ts";
 import { CommitFloor } from "./commit_floor.ts";
+import { DiskStalls } from "./disk_stalls.ts";
 import type { GuardedTransport } from "./guarded_transport.ts";
+import { transferGroupsIfStalled, transferSpacesIfStale } from "./handovers.ts";
 import { HashCheck } from "./hash_check.ts";
 import { Incarnations } from "./incarnations.ts";
 import { ReleasedReports } from "./released_reports.ts";
@@ -71,6 +73,7 @@ export class HealthMonitor implements NodeHealth {
   private quarantine: Quarantine | null;
   private readonly capacity: Capacity;
   private readonly released: ReleasedReports;
+  private readonly stalls: DiskStalls;
   private readonly peers = new Map<NodeId, Peer>();
   private readonly probedAt = new Map<NodeId, Millis>();
   private readonly checks = new Map<GroupId, HashCheck>();
@@ -96,6 +99,7 @@ export class HealthMonitor implements NodeHealth {
   ) {
     this.capacity = new Capacity(node, options);
     this.released = new ReleasedReports(node);
+    this.stalls = new DiskStalls(node, options.logger);
     this.startedAt = this.memoryLimitReadAt = options.clock.now();
     this.lastTick = { at: this.startedAt, runningTime: 0 };
     this.startIndexes = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.lastIndex]));
@@ -139,7 +143,13 @@ export class HealthMonitor implements NodeHealth {
     const isAvailable = (group: GroupId): boolean =>
       ledGroups.has(group) || (node.hosts(group) ? node.view(group).ready : node.locate(group).some(isOlderBuild));
     const unavailable = node.spaces.list.filter(({ id }) => !isAvailable(id));
-    return { alarms: this.alarms, unavailable_spaces: unavailable.map(({ name }) => name) };
+    const stalled = [...this.stalls.all].map(([id, ms]) => ({ node: id, stalled_ms: ms }));
+    const status = { alarms: this.alarms, unavailable_spaces: unavailable.map(({ name }) => name) };
+    return stalled.length === 0 ? status : { ...status, stalled_disks: stalled };
+  }
+
+  stalledMs(id: NodeId): Millis {
+    return this.stalls.all.get(id) ?? 0;
   }
 
   storage(): ReturnType<NodeHealth["storage"]> {
@@ -244,12 +254,14 @@ export class HealthMonitor implements NodeHealth {
     this.rooms.clear();
     this.capacity.measure();
     this.scheduleMemoryCheck();
+    this.stalls.measure(this.runningTime);
     this.update();
     this.send();
     this.dueAt = Infinity;
     this.schedule(this.capacity.isCacheShrinking ? changeDelayMs : reportIntervalMs);
     if (this.quarantine !== null) return; // leave the evidence as it is
     transferSpacesIfStale(this.node, this.policies);
+    transferGroupsIfStalled(this.node);
     this.capacity.reclaimDisk();
     this.reportPressure();
   }
@@ -270,6 +282,7 @@ export class HealthMonitor implements NodeHealth {
         return [group, this.startIndexes.get(group) ?? 0, Math.min(commitIndex, stableIndex)];
       }),
       alarms: this.raised,
+      stalls: this.stalls.measured,
       hashes: this.quarantine === null ? [...this.unsent.slice(-hashesPerReport), ...current] : [],
       leads: node.ledGroups.filter((group) => node.view(group).ready),
       ...(node.catchUpOf(0) === "current" && this.outOfService === null && { policy: node.rules(0).stamp }),
@@ -314,6 +327,7 @@ export class HealthMonitor implements NodeHealth {
     const isNew = incarnations.add(report, options.clock.now());
     const completed = this.released.complete(from, report, options.clock.now());
     this.peers.set(from, { directory, incarnations, report: completed, heardAt: this.runningTime });
+    this.stalls.onReport(from, report, this.runningTime);
     if (isNew) this.schedule(0);
     if ((isNew || !wasTruncated) && incarnations.truncatedLogs.length > 0)
       options.logger.log("error", rollbackOf(from).message);
@@ -353,6 +367,7 @@ export class HealthMonitor implements NodeHealth {
     logAlarmChanges(options.logger, this.alarms, alarms);
     this.alarms = alarms.sort((a, b) => a.node - b.node);
     this.outOfService = alarms.find((alarm) => alarm.node === node.id && stopsNode(alarm)) ?? null;
+    this.stalls.update(this.livePeers);
     options.transport.isQuarantined = this.quarantine !== null;
   }
 
@@ -471,20 +486,4 @@ function manualAlarm({ name }: { readonly name: string }): Alarm {
   const message =
     "an operator activated this alarm, or --quota-backend-bytes was exceeded; clear it with etcdctl alarm disarm";
   return { kind: "NOSPACE", node: Number(name.slice(manualAlarmPrefix.length)), message, cause: "manual_alarm" };
-}
-
-/**
- * A node whose access policy is out of date serves no request, so it hands the spaces that it leads to other voters.
- * `policies` has the policy stamp of each reachable peer that has caught up.
- */
-function transferSpacesIfStale(node: Node, policies: ReadonlyMap<NodeId, number>): void {
-  const newest = Math.max(0, ...policies.values());
-  const isIsolated = node.view(0).leader === null && newest > node.rules(0).revision;
-  if (node.catchUpOf(0) === "current" && !isIsolated) return;
-  for (const group of node.ledGroups) {
-    const { role, membership } = node.inspect(group);
-    if (group === 0 || role.kind !== "leader" || role.transfer !== null) continue;
-    const to = membership.voters.find((id) => policies.get(id) === newest && role.progress.get(id)?.isLost === false);
-    if (to !== undefined) node.transferLeader(group, to, () => undefined); // the next report repeats a failed transfer
-  }
 }

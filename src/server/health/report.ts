@@ -1,12 +1,15 @@
 /** The payload of a HealthReport message: JSON, so that a newer build can add fields. */
 import { type Alarm, alarmKinds } from "../../lib/alarms.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
-import type { GroupId, Index } from "../../raft/mod.ts";
+import type { GroupId, Index, Millis, NodeId } from "../../raft/mod.ts";
 
 export type HashSample = readonly [group: GroupId, index: Index, hash: string];
 
 /** The end of a group's log at startup, and the last committed entry that is on the node's disk. */
 export type LogExtent = readonly [group: GroupId, startIndex: Index, durableIndex: Index];
+
+/** A node whose disk completes no write, and for how long that has been so. */
+export type Stall = readonly [node: NodeId, stalledMs: Millis];
 
 /** Identifies one process of a node. */
 export interface Incarnation {
@@ -21,6 +24,8 @@ export interface Incarnation {
 export interface Report extends Incarnation {
   /** The alarms that the sender raised itself. */
   readonly alarms: readonly Alarm[];
+  /** The stalls that the sender has measured itself. Compatibility (0.5.0): nodes omit them. */
+  readonly stalls?: readonly Stall[];
   readonly hashes: readonly HashSample[];
   /** The groups that the sender leads and can serve. */
   readonly leads: readonly GroupId[];
@@ -70,6 +75,7 @@ function isReport(value: unknown): value is Report {
     every("logs", (extent) => hasTypes(extent, ["number", "number", "number"])) &&
     every("alarms", (alarm) => isRecord(alarm) && hasTypes([alarm["node"], alarm["message"]], ["number", "string"])) &&
     every("hashes", (sample) => hasTypes(sample, ["number", "number", "string"])) &&
+    (value["stalls"] === undefined || every("stalls", (stall) => hasTypes(stall, ["number", "number"]))) &&
     every("leads", (group) => typeof group === "number") &&
     every("rolledBack", (pair) => hasTypes(pair, ["number", "number"]))
   );

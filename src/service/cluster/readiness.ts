@@ -1,4 +1,5 @@
 /** Whether this node can serve linearizable requests, for the probes of every protocol. */
+import { stalledDiskText } from "../../lib/alarms.ts";
 import type { ServiceContext } from "../context.ts";
 import { removedReason } from "../errors.ts";
 import { groupZero } from "../group.ts";
@@ -25,6 +26,9 @@ function localReason({ node, group, router, access }: ReadinessContext): string 
   if (router.isStopping) return "this node is stopping";
   if (removed) return removedReason;
   if (alarm !== null) return `alarm ${alarm.kind}: ${alarm.message}`;
+  // The leader soon stops sending entries to such a node, whose reads then wait.
+  const stalledMs = node.health.stalledMs(node.id);
+  if (stalledMs > 0) return stalledDiskText({ node: node.id, stalled_ms: stalledMs });
   const hasCaughtUp = access.freshness.hasCaughtUp(group);
   if (ready && hasCaughtUp) return null;
   if (!hasCaughtUp && (leader !== null || node.view(groupZero).appliedIndex < node.status(groupZero).commit_index))

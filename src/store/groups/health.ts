@@ -1,7 +1,7 @@
 /** The interface between a node and its health monitor (`src/server/health`). */
 import type { Json } from "../../api/types.ts";
 import type { Alarm, HealthStatus } from "../../lib/alarms.ts";
-import type { Entry, GroupId } from "../../raft/mod.ts";
+import type { Entry, GroupId, Millis, NodeId } from "../../raft/mod.ts";
 import type { MemoryBudget } from "../../lib/memory/mod.ts";
 import type { StoreMemory } from "../mod.ts";
 
@@ -28,6 +28,8 @@ export interface NodeHealth {
   /** The alarm that forbids proposing `commands` on this node now. */
   blocking(group: GroupId, commands: Uint8Array): Alarm | null;
   status(): HealthStatus;
+  /** For how long the disk of a member has completed no write; 0 unless it is known to be stalled. */
+  stalledMs(id: NodeId): Millis;
   /** The data of all groups in memory and on disk. */
   storage(): Json<"status">["storage"];
   /** The highest revision of the access policy that a reachable peer enforces. */
@@ -55,6 +57,7 @@ export const noopHealth: NodeHealth = {
   memoryLimitBytes: null,
   blocking: () => null,
   status: () => ({ alarms: [], unavailable_spaces: [] }),
+  stalledMs: () => 0,
   storage: () => undefined,
   reportedPolicyRevision: () => 0,
   onApplied: () => undefined,

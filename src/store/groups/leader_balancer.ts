@@ -40,7 +40,7 @@ export interface LeaderBalancerPorts {
   readonly random: Random;
   readonly groups: HostedGroups;
   readonly wake: (hosted: HostedGroup) => void;
-  /** Whether a heartbeat from the node arrived recently. */
+  /** Whether a heartbeat from the node arrived recently, and its disk works. */
   readonly isAlive: (id: NodeId) => boolean;
 }
 

@@ -143,7 +143,7 @@ export class Node implements NodeService {
     this.balancer = new LeaderBalancer({
       ...{ self: this.id, clock, random: ports.random, groups: this.groups },
       wake,
-      isAlive: (id) => this.heartbeats.isAlive(id),
+      isAlive: (id) => this.heartbeats.isAlive(id) && this.health.stalledMs(id) === 0,
     });
     this.reconciler = new SpaceReconciler({ clock, groups: this.groups, wake });
     this.remover = new NodeRemover({

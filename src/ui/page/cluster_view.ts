@@ -133,7 +133,9 @@ export function staleReason({ nodes, asked }: Sample): string | null {
   if (view.leader === null || view.health === "no_quorum") return "no leader is reachable";
   const state = view.nodes.find(({ id }) => id === asked)?.state; // a node that forwards requests for this space has no row
   if (state === "snapshot") return `node ${asked} is catching up`;
-  return state === "cut_off" || state === "out_of_service" ? `node ${asked} does not replicate from the leader` : null;
+  return state === "cut_off" || state === "stalled" || state === "out_of_service"
+    ? `node ${asked} does not replicate from the leader`
+    : null;
 }
 
 function withAlarms(node: NodeView, alarms: readonly Alarm[]): NodeView {
@@ -177,6 +179,9 @@ function nodeOf(
   if (status.removed)
     return { ...shared, state: "removed", label: "removed", note: "Removed from the cluster. Stop the process." };
   if (status.role === "leader") return leaderOf(status, leaderStatus, shared);
+  const state = isVoter ? "follower" : "learner";
+  if (view.nodes.find((row) => row.id === id)?.state === "stalled")
+    return { ...shared, state, label: "disk stalled", note: "Runs, but its disk completes no write." };
   if (status.role === "candidate" || status.role === "preCandidate") {
     const leaderNote = leaderStatus === null ? "" : ` Leader ${leaderStatus.node_id} cannot reach it.`;
     const note =
@@ -187,7 +192,6 @@ function nodeOf(
   }
   if (status.role === "none")
     return { ...shared, state: "learner", label: "joining", note: "Does not host the space yet." };
-  const state = isVoter ? "follower" : "learner";
   return { ...shared, state, label: state, note: peer === null ? null : peerWarningOf(peer) };
 }
 
@@ -302,6 +306,7 @@ const stateTexts: Readonly<Record<model.NodeState, string | null>> = {
   replicating: "does not respond to clients",
   joining: "does not host the space yet",
   cut_off: "is partitioned from the leader",
+  stalled: "has a stalled disk",
   out_of_service: "is out of service",
   unreachable: "is unreachable",
 };
