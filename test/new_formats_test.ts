@@ -10,7 +10,7 @@ import { issuedIn, revocationOf } from "../src/service/access/certificate_record
 import { certificateIdsOf } from "../src/service/access/revoked_certificates.ts";
 import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
 import { hasCertificate } from "../src/service/join/ca_adoption.ts";
-import { lineageField } from "../src/service/cluster/lineage.ts";
+import { lineageField, recoveredFromField } from "../src/service/cluster/lineage.ts";
 import { replaceVoterAfterMs } from "../src/service/cluster/spare_setting.ts";
 import { x509Cryptography } from "../src/service/join/cryptography.ts";
 import { isInheritedCa } from "../src/service/join/inherited_ca.ts";
@@ -81,6 +81,10 @@ test("the records of a rotation name the members that have new certificates, or 
 test("a cluster record holds the certificate of an inherited CA", () => {
   const records = recordsWith("cluster/inherited_ca", "first");
   expect(["first", "second"].map((cert) => isInheritedCa(records, cert))).toEqual([true, false]);
+});
+
+test("a cluster record lists the clusters that recoveries have replaced", () => {
+  expect(recoveredFromField(recordsWith("cluster/recovered_from", "cd,ab"))).toEqual({ recovered_from: ["cd", "ab"] });
 });
 
 test("a cluster record holds the lineage", () => {

@@ -3,7 +3,7 @@ import { type Context, timeoutMsDefault } from "../context.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { Admin } from "../../src/client/admin.ts";
-import { ClusterChoice } from "../../src/client/cluster_choice.ts";
+import { type ChoiceListener, ClusterChoice } from "../../src/client/cluster_choice.ts";
 import type { ClusterAccess } from "../../src/recovery/cluster_source.ts";
 
 /**
@@ -36,9 +36,16 @@ const choices = new Map<string, ClusterChoice>();
 /** All requests of a command go to one cluster. */
 export function clusterChoiceOf(context: Context): ClusterChoice {
   const [{ output }, endpoints] = [context, endpointsOf(context)];
-  const warn = (endpoint: string): void =>
-    output.note(`proa: warning: ${endpoint} belongs to another cluster, and is not used unless most endpoints do`);
-  const choice = choices.get(endpoints.join()) ?? new ClusterChoice(endpoints, warn);
+  const listener: ChoiceListener = {
+    onForeign: (endpoint, isOutdated) =>
+      output.note(
+        isOutdated
+          ? `proa: warning: ${endpoint} belongs to the cluster from before a recovery, and is not used`
+          : `proa: warning: ${endpoint} belongs to another cluster, and is not used unless most endpoints do`,
+      ),
+    onRecovery: (endpoint) => output.note(`proa: continuing in the cluster that was recovered at ${endpoint}`),
+  };
+  const choice = choices.get(endpoints.join()) ?? new ClusterChoice(endpoints, listener);
   choices.set(endpoints.join(), choice);
   return choice;
 }

@@ -80,8 +80,13 @@ export async function surveyDirectly(client: HttpClient, endpoints: readonly str
 }
 
 /** Reports the nodes of other clusters as silent, so that they cannot pass for members. */
-function withoutOtherClusters({ clusters }: HttpClient, replies: readonly Reply[]): readonly Reply[] {
-  for (const { endpoint, report } of replies) if (report !== null) clusters?.record(endpoint, report.cluster_id);
+function withoutOtherClusters({ clusters, platform }: HttpClient, replies: readonly Reply[]): readonly Reply[] {
+  for (const { endpoint, report } of replies) if (report !== null) clusters?.record(endpoint, report);
+  clusters?.choose();
+  const now = platform.clock.now();
+  if (replies.some(({ report }) => report !== null && report.leader !== null && clusters?.isChosen(report.cluster_id)))
+    clusters?.onServed();
+  else clusters?.onFailed({ startedAt: now, now });
   return replies.map((reply) => {
     const failure = reply.report === null ? null : clusters?.failureOf(reply.endpoint);
     return failure ? { ...reply, ...failure, report: null } : reply;

@@ -133,6 +133,10 @@ export const status = z.object({
     .nullable()
     .optional()
     .describe("the same in a cluster and in its restores; null until a new node has applied the first entries"),
+  recovered_from: z
+    .array(text)
+    .optional()
+    .describe("the ids of the clusters that recoveries have replaced, the newest first"),
   cluster: text,
   node_id: z.int(),
   boot: number.describe("how often the data directory was opened"),

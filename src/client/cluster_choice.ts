@@ -1,11 +1,30 @@
-/** Decides which cluster a client belongs to if its endpoints lead to several, so that it never mixes their data. */
+/**
+ * Decides which cluster a client belongs to if its endpoints lead to several, so that it never mixes their data. A client
+ * follows a recovery of its cluster once that cluster has stopped serving, and never returns to it.
+ */
 import { proa, ProaError } from "../lib/errors.ts";
 import type { EndpointFailure } from "../api/endpoints.ts";
+import type { NodeReport } from "../api/node_status.ts";
 
 /** Identifies the cluster in every HTTP response. Compatibility (0.2.0): nodes omit it. */
 export const clusterHeader = "x-proa-cluster";
+/** Lists the status field `recovered_from` in the response to `GET /livez`. */
+export const recoveredFromHeader = "x-proa-recovered-from";
 
 export const otherCluster: EndpointFailure = { cause: "other_cluster", reason: "it belongs to another cluster" };
+
+/** What a response says about its cluster. */
+export type ClusterReport = Pick<NodeReport, "cluster_id" | "lineage" | "recovered_from">;
+
+export interface ChoiceListener {
+  /** Called once for each endpoint that is excluded. `isOutdated`: the chosen cluster was recovered from its cluster. */
+  onForeign(endpoint: string, isOutdated: boolean): void;
+  /** Called when the client follows a recovery to `endpoint`. */
+  onRecovery(endpoint: string): void;
+}
+
+/** A cluster that serves no request for a shorter time may only be electing a leader. Milliseconds. */
+const lostAfterMs = 3000;
 
 export class ClusterChoice {
   /** Whether all endpoints have had a chance to respond. */
@@ -14,23 +33,56 @@ export class ClusterChoice {
   private readonly reported = new Map<string, string>();
   private readonly endpoints: ReadonlySet<string>;
   private readonly memberCounts = new Map<string, number>();
+  private readonly lineages = new Map<string, string>();
+  /** For each recovered cluster, the ids of the clusters that it continues. */
+  private readonly origins = new Map<string, readonly string[]>();
+  /** The cluster id of each endpoint that responded with a recovery since the chosen cluster last served. */
+  private readonly recoveries = new Map<string, string>();
+  /** Recoveries beside which the chosen cluster has served. They lack its later writes. */
+  private readonly forks = new Set<string>();
   private readonly named = new Set<string>();
   private chosen: string | null = null;
+  private hasFollowedRecovery = false;
+  private failingSince: number | null = null;
 
-  /** `onForeign` is called once for each endpoint that is excluded. */
   constructor(
     endpoints: readonly string[],
-    private readonly onForeign: (endpoint: string) => void = () => undefined,
+    private readonly listener: ChoiceListener | null = null,
   ) {
     this.endpoints = new Set(endpoints);
   }
 
-  record(endpoint: string, clusterId: string): void {
-    if (this.endpoints.has(endpoint)) this.reported.set(endpoint, clusterId);
+  /** Only a configured endpoint counts towards a majority. A recovery is also followed to an address that a node listed. */
+  record(endpoint: string, { cluster_id: id, lineage, recovered_from: origins }: ClusterReport): void {
+    if (this.endpoints.has(endpoint)) this.reported.set(endpoint, id);
+    if (lineage) this.lineages.set(id, lineage);
+    if (origins !== undefined) this.origins.set(id, origins);
+    if (this.origins.has(id)) this.recoveries.set(endpoint, id);
+    else this.recoveries.delete(endpoint);
+    if (this.isOutdated(id)) this.nameForeign(endpoint, true);
   }
 
   recordMembers(clusterId: string, count: number): void {
     this.memberCounts.set(clusterId, count);
+  }
+
+  /** Records that the chosen cluster has a node that serves. */
+  onServed(): void {
+    this.failingSince = null;
+    for (const id of this.recoveries.values()) if (this.continuesChosen(id)) this.forks.add(id);
+    this.recoveries.clear();
+  }
+
+  /** Records that no node of the chosen cluster has served between two times. Returns whether the choice has changed. */
+  onFailed({ startedAt, now }: { readonly startedAt: number; readonly now: number }): boolean {
+    this.failingSince ??= startedAt;
+    const successors = [...this.recoveries].filter(([, id]) => this.continuesChosen(id) && !this.forks.has(id));
+    const [[endpoint, id] = []] = successors;
+    if (endpoint === undefined || id === undefined || now - this.failingSince < lostAfterMs) return false;
+    if (successors.some(([, other]) => other !== id)) return false; // two nodes were recovered, and only one may stay
+    [this.chosen, this.hasFollowedRecovery, this.failingSince] = [id, true, null];
+    this.listener?.onRecovery(endpoint);
+    return true;
   }
 
   /** Whether no further response can change the choice. */
@@ -70,10 +122,33 @@ export class ClusterChoice {
     }
     if (this.chosen === null || this.hasMajority || this.isReplaced) this.chosen = first[0]?.[1] ?? null;
     for (const [address, id] of this.reported) {
-      if (id === this.chosen || this.named.has(address)) continue;
-      this.named.add(address);
-      this.onForeign(address);
+      const mayFollow = this.continuesChosen(id) && !this.forks.has(id);
+      if (id !== this.chosen && !mayFollow && !this.isOutdated(id)) this.nameForeign(address, false);
     }
+  }
+
+  private nameForeign(endpoint: string, isOutdated: boolean): void {
+    if (!this.named.has(endpoint)) this.listener?.onForeign(endpoint, isOutdated);
+    this.named.add(endpoint);
+  }
+
+  /** The lineage is compared too, because empty nodes derive the id of an earlier cluster again. */
+  private continuesChosen(id: string): boolean {
+    const { chosen } = this;
+    if (chosen === null || this.origins.get(id)?.includes(chosen) !== true) return false;
+    const [own, other] = [this.lineages.get(chosen), this.lineages.get(id)];
+    return own === undefined || other === undefined || own === other;
+  }
+
+  private isOutdated(id: string): boolean {
+    return this.origins.get(this.chosen ?? "")?.includes(id) === true;
+  }
+
+  /** After a recovery, most endpoints may be those of the lost site. Only a restore there can replace the chosen cluster. */
+  private isEligible(id: string): boolean {
+    if (this.isOutdated(id)) return false;
+    if (!this.hasFollowedRecovery || id === this.chosen) return true;
+    return this.lineages.has(id) && this.lineages.get(id) === this.lineages.get(this.chosen ?? "");
   }
 
   /**
@@ -81,14 +156,14 @@ export class ClusterChoice {
    * endpoints may never have had a node, as two of the three default endpoints with a single node.
    */
   private get isReplaced(): boolean {
-    const [id = "", ...others] = new Set(this.reported.values());
+    const [group = [], ...others] = this.groups;
     const members = this.memberCounts.get(this.chosen ?? "") ?? Infinity;
-    return others.length === 0 && this.memberCounts.has(id) && 2 * this.reported.size > members;
+    return others.length === 0 && this.memberCounts.has(group[0]?.[1] ?? "") && 2 * group.length > members;
   }
 
-  /** The endpoints of each cluster, the largest group first. */
+  /** The endpoints of each cluster that can be chosen, the largest group first. */
   private get groups(): readonly (readonly (readonly [endpoint: string, clusterId: string])[])[] {
-    const ids = [...new Set(this.reported.values())];
+    const ids = [...new Set(this.reported.values())].filter((id) => this.isEligible(id));
     return ids.map((id) => [...this.reported].filter(([, other]) => other === id)).sort((a, b) => b.length - a.length);
   }
 }

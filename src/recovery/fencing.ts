@@ -2,7 +2,7 @@
  * Keeps a restored or recovered cluster from issuing the revisions, lease ids and terms that its predecessor issued after
  * the saved state. Clients may still hold those. The lineage tells them that the cluster continues their own.
  */
-import { lineageChange } from "../service/cluster/lineage.ts";
+import { lineageChange, recoveryChange } from "../service/cluster/lineage.ts";
 import type { Store } from "../store/mod.ts";
 import { defaultRevisionBump, featureLevels, type Space } from "../wire/mod.ts";
 import type { Survivor } from "./survivor.ts";
@@ -77,6 +77,13 @@ function fencingNotes(stores: readonly Store[], revisionBump: number, origin: Ne
         ]
       : []),
   ];
+}
+
+/** Lets running clients of the cluster `clusterId` follow its recovery, and keeps them from returning. */
+export function recordRecovery(store: Store, clusterId: string): void {
+  const records = [recoveryChange(store.records, clusterId)];
+  if (store.level >= featureLevels.records && typeof store.records.after(records) !== "string")
+    store.amend({ records });
 }
 
 /** Gives a restored store that has no lineage the one that the cluster `clusterId` reported. Returns whether it did. */

@@ -22,7 +22,7 @@ import { endSavedRotation, markCaInherited } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
-import { fencedGroups, inheritLineage } from "./fencing.ts";
+import { fencedGroups, inheritLineage, recordRecovery } from "./fencing.ts";
 import { defaultRevisionBump } from "../wire/mod.ts";
 import { scratchDirectory } from "./scratch_directory.ts";
 import { quoteAlways } from "../lib/shell_quote.ts";
@@ -88,6 +88,7 @@ export async function recoverDirectory(
     endSavedRotation(store);
     if (hadOtherMembers(survivor)) markCaInherited(store);
     inheritLineage(store, survivor.identity.clusterId);
+    recordRecovery(store, survivor.identity.clusterId);
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
     const revisionBump = replica === null ? (request.revisionBump ?? defaultRevisionBump) : 0;

@@ -137,6 +137,41 @@ test("proa run ignores a new cluster and its restore, and follows a restore and 
     expect(run.stdout).toBe("first\nsaved\nrecovered\n");
   }, 1));
 
+test("running clients follow the recovery of one of their three endpoints, and stay when the other nodes return", () =>
+  withCluster(async (cluster) => {
+    using client = clientOf(cluster);
+    using administrator = clientOf(cluster);
+    await client.put("app/a", "old");
+    await administrator.admin.settings();
+    const states = client.prefix("app/").follow();
+    await states.next();
+    const lock = await client.lock("job", { ttlMs });
+    await using wait = startCommand(cluster, "wait", "key", "app/b", "--timeout", "5m");
+    await using batch = startCommand(cluster, "kv", "batch", "--timeout", "30s");
+    batch.stdin.write("put ready 1\n");
+    await until(() => batch.stdout !== "");
+    await cluster.caughtUp();
+
+    for (const id of cluster.ids) await cluster.kill(id);
+    await succeed(cluster, "node", "recover", "--data", cluster.data(3), "--yes");
+    cluster.start(3);
+    await cluster.statusOf(3);
+    batch.stdin.write("put app/b new\n");
+    await Promise.all([client.put("app/a", "new"), administrator.admin.changeSettings({ history_revisions: 7 })]);
+    expect(await wait.status).toBe(0);
+    expect(batch.stderr).toContain(`continuing in the cluster that was recovered at ${cluster.endpoint(3)}`);
+    await until(async () => (await states.next()).value.get("a") === "new");
+    await until(() => lock.lost.aborted);
+
+    await cluster.kill(3);
+    for (const id of [1, 2]) cluster.start(id);
+    await until(async () => (await cluster.status(1))?.leader ?? false);
+    await cluster.statusOf(2);
+    const calls = [client.get("app/a"), administrator.admin.settings()];
+    cluster.start(3);
+    expect(await Promise.all(calls)).toMatchObject([{ text: "new" }, { history_revisions: 7 }]);
+  }));
+
 nightlyTest("a new cluster removes no written file, whether the watch keeps running or is started again", () =>
   withCluster(async (cluster) => {
     using client = clientOf(cluster);

@@ -50,6 +50,7 @@ test("a restore and a recovery of a released cluster have its id as their lineag
       expect(status.lineage).toBe(clusterId);
       expect(status.cluster_id).not.toBe(clusterId);
     }
+    expect([restored.recovered_from, recovered.recovered_from]).toEqual([undefined, [clusterId]]);
   }));
 
 test("the backup of another space is restored as an unrelated cluster", () =>

@@ -12,7 +12,7 @@ import { exchange, endpointFailureOf, type Exchange, type HttpResponse, type Htt
 import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
 import type { Security } from "../security.ts";
-import { type ClusterChoice, clusterHeader } from "../cluster_choice.ts";
+import { type ClusterChoice, clusterHeader, recoveredFromHeader } from "../cluster_choice.ts";
 import type { RouteName, AnyRouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
@@ -219,7 +219,7 @@ export class HttpClient {
     const discovery = new Discovery(this.options.endpoints, this.platform.clock, this.options.closing);
     const response = await discovery.search({
       attemptMs: kind === "read" ? readAttemptMs : probeAttemptMs,
-      round: (attemptMs) => this.tryEndpoints(state, discovery, attemptMs),
+      round: (attemptMs) => this.round(state, discovery, attemptMs),
       remainingMs: (rounds) => (rounds > 1 && discovery.allFailedPermanently ? 0 : this.remainingMs()),
     });
     if (response !== null) return response;
@@ -239,6 +239,16 @@ export class HttpClient {
     });
     await pause(this.platform.clock, limitMs, { until: Promise.race([isSettled, Promise.allSettled(probes)]) });
     clusters.hasSurveyed = true;
+  }
+
+  private async round(state: RequestState, discovery: Discovery, attemptMs: number): Promise<HttpResponse | null> {
+    const { clusters } = this.options;
+    const startedAt = this.platform.clock.now();
+    const response = await this.tryEndpoints(state, discovery, attemptMs);
+    if (response !== null) clusters?.onServed();
+    else if (clusters?.onFailed({ startedAt, now: this.platform.clock.now() }) === true)
+      return this.round(state, discovery, attemptMs);
+    return response;
   }
 
   private async tryEndpoints(
@@ -277,7 +287,8 @@ export class HttpClient {
 
   private recordCluster(endpoint: string, headers: Headers): void {
     const cluster = headers.get(clusterHeader);
-    if (cluster !== null) this.options.clusters?.record(endpoint, cluster);
+    const origins = headers.get(recoveredFromHeader)?.split(",");
+    if (cluster !== null) this.options.clusters?.record(endpoint, { cluster_id: cluster, recovered_from: origins });
   }
 
   private foreignFailure(endpoint: string): EndpointFailure | null {

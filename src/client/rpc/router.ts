@@ -166,6 +166,7 @@ export class EndpointRouter {
   /** Searches until a node is found, no request waits any more, or every endpoint rejects this client. */
   private async search(): Promise<void> {
     this.searching = true;
+    const { clock, clusters } = this.options;
     const { failures } = this.discovery;
     // Earlier verdicts may be outdated. Until an endpoint responds in this search, it counts as silent.
     for (const [endpoint, failure] of failures)
@@ -174,8 +175,11 @@ export class EndpointRouter {
     const found = await this.discovery.search({
       attemptMs: roundTimeoutMs.first,
       round: async (attemptMs) => {
-        const startedAt = this.options.clock.now();
-        const best = await this.survey(Math.min(attemptMs, roundTimeoutMs.longest)).catch(asProaError);
+        const startedAt = clock.now();
+        const survey = () => this.survey(Math.min(attemptMs, roundTimeoutMs.longest)).catch(asProaError);
+        let best = await survey();
+        if (best === null && this.current === null && clusters.onFailed({ startedAt, now: clock.now() }))
+          best = await survey();
         if (best === null || best instanceof ProaError) this.onRoundFailed(startedAt, best);
         return best;
       },
@@ -222,6 +226,7 @@ export class EndpointRouter {
       this.connections.set(found.endpoint, connection);
     }
     this.current = { ...found, connection };
+    this.options.clusters.onServed();
     this.report(null);
     this.outage = null;
     this.lastAppliedIndex = found.report.applied_index;
@@ -339,7 +344,7 @@ export class EndpointRouter {
     const report = parseNodeReport(outcome.response.body);
     if (report === null) return { cause: "not_proa", reason: "its status cannot be read" };
     const { clusters } = this.options;
-    clusters.record(endpoint, report.cluster_id);
+    clusters.record(endpoint, report);
     // Without a lineage, nothing would keep running work out of an unrelated cluster.
     if (report.lineage) clusters.recordMembers(report.cluster_id, report.servers.length);
     if (report.role === "leader" && clusters.isChosen(report.cluster_id)) this.learned.clear();

@@ -9,10 +9,28 @@ import { featureLevels, type RecordChange } from "../../wire/mod.ts";
 import { groupZero } from "../group.ts";
 
 const lineageRecord = "cluster/lineage";
+/** The ids of the clusters that recoveries have replaced, the newest first, separated by commas. */
+const recoveredFromRecord = "cluster/recovered_from";
+/** A client that has missed more recoveries than this does not follow them. */
+const recoveriesMax = 8;
+
+type Records = Pick<NodeService["records"], "get">;
 
 /** Sets the lineage unless the cluster has one. A new cluster writes this change in the entry that sets its level. */
 export function lineageChange(lineage: string): RecordChange {
   return { name: lineageRecord, ifRevision: 0, value: lineage };
+}
+
+/** Notes that the cluster with these records is recovered from the cluster `clusterId`. */
+export function recoveryChange(records: Records, clusterId: string): RecordChange {
+  const ids = [clusterId, ...(recoveredFromField(records).recovered_from ?? [])];
+  return { name: recoveredFromRecord, value: ids.slice(0, recoveriesMax).join() };
+}
+
+/** The field of a status; absent unless the cluster was recovered. Compatibility (0.5.0): a recovery records nothing. */
+export function recoveredFromField(records: Records): { readonly recovered_from?: string[] } {
+  const record = records.get(recoveredFromRecord);
+  return record ? { recovered_from: record.value.split(",") } : {};
 }
 
 /** The field of a status. It is null until the node has applied the first entries, and absent at a level without records. */

@@ -6,7 +6,7 @@ import type { Router } from "../routing/router.ts";
 import type { Json } from "../../api/types.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { snakeCase } from "../../lib/snake_case.ts";
-import { lineageField } from "./lineage.ts";
+import { lineageField, recoveredFromField } from "./lineage.ts";
 
 /**
  * Transport counters appear under two names, such as `messages_sent`. Compatibility (0.3.0): programs also read
@@ -23,7 +23,7 @@ type StatusSources = ServedGroup & { readonly router: Router; readonly access: A
 export function spaceStatus(sources: StatusSources): Json<"status"> {
   const { node, group, access, platform } = sources;
   const time = new Date(platform.wallTime()).toISOString();
-  const full = { ...fullStatus(sources), ...lineageField(node) };
+  const full = { ...fullStatus(sources), ...lineageField(node), ...recoveredFromField(node.records) };
   // The store of another space knows only the level that its image format needs.
   const level = { ...full.level, agreed: node.view(groupZero).level };
   const status = { ...full, level, time, policy_revision: access.rules.revision, storage: node.health.storage() };

@@ -2,6 +2,8 @@
 import type { Exchange } from "../request/exchange.ts";
 import { jsonResponse, bytesResponse } from "../request/responses.ts";
 import { unreadyReason } from "../../../service/cluster/readiness.ts";
+import { recoveredFromField } from "../../../service/cluster/lineage.ts";
+import { recoveredFromHeader } from "../../../client/cluster_choice.ts";
 import { otherEndpoints } from "../../../service/errors.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import { spaceStatus } from "../../../service/cluster/status_json.ts";
@@ -17,7 +19,11 @@ const noStore = { status: 200, headers: { "cache-control": "no-store" } };
 export const nodeHandlers = routeHandlers({
   "GET /livez"({ context }) {
     // Tools that manage local processes have no credentials, but need to know which process responds.
-    const headers = { "x-proa-pid": String(context.node.pid) };
+    const { recovered_from: origins } = recoveredFromField(context.node.records);
+    const headers = {
+      "x-proa-pid": String(context.node.pid),
+      ...(origins && { [recoveredFromHeader]: origins.join() }),
+    };
     return jsonResponse(context, { status: 200, headers }, { ok: true });
   },
   /** Whether a linearizable request could be served now. */
