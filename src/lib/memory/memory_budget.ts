@@ -1,4 +1,5 @@
 /** Decides which work may take memory now, and in which order the other work follows. mod.ts has the rules. */
+import { assert } from "../assert.ts";
 import type { Timers } from "../deadlines.ts";
 import { mark } from "../simulation.ts";
 import { Accounts, type RecentUse, type Use } from "./accounts.ts";
@@ -200,6 +201,8 @@ export class MemoryBudget {
     if (use !== "running") return;
     this.running[work.kind] += sign * bytes;
     if (bytes <= shares.small * this.bytesMax) this.running.small += sign * bytes;
+    assert(this.running[work.kind] >= 0, "running work returned more memory than it had taken");
+    assert(this.running.small >= 0, "small work returned more memory than it had taken");
   }
 
   private queueOf(reservation: Reservation, bytes: number): FairQueue<Waiter> {
