@@ -19,4 +19,19 @@ export const spareMutants: readonly Mutant[] = [
     find: "return hasQuorum ?",
     replace: "return false ?",
   }),
+  wholeMutant("spares: a voter whose disk hangs keeps its vote", {
+    file: decisions,
+    find: " || peer.stalledMs >= afterMs",
+    replace: "",
+  }),
+  wholeMutant("spares: the disk of a spare is not tested", {
+    file: "src/server/spares/spare_keeper.ts",
+    find: "if (!(await this.canStore(call, replacement.spare))) return;",
+    replace: "",
+  }),
+  wholeMutant("spares: a replacement is reported before the spaces have moved", {
+    file: "src/server/spares/replacement_report.ts",
+    find: "if (left.length === 0) break;",
+    replace: "if (left.length >= 0) break;",
+  }),
 ];

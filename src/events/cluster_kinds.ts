@@ -1,10 +1,14 @@
 /** The events about nodes and the cluster that they form: starts, members, silent peers, faults. */
-import { flag, integer, integers, kind, millis, string } from "./facts.ts";
+import { choice, flag, integer, integers, kind, millis, string } from "./facts.ts";
 import { logEndText } from "./phrases.ts";
 import { durationText } from "../lib/duration.ts";
 import { listText, nodesText } from "../lib/phrases.ts";
 
 const peer = integer("the other node");
+const exchanged = {
+  voter: integer("the failed voter, which becomes a learner"),
+  spare: integer("the learner that becomes a voter"),
+};
 
 export const memberKinds = {
   "members-changed": kind({
@@ -27,15 +31,20 @@ export const memberKinds = {
     text: ({ index, nodes }) =>
       `registers the data ${nodes.length === 1 ? "directory" : "directories"} of ${nodesText(nodes)} at ${index}`,
   }),
-  "voter-replaced": kind({
-    description: "a leader starts to replace a silent voter by a spare",
+  "replacement-started": kind({
+    description: "a leader starts to replace a failed voter by a spare",
     facts: {
-      voter: integer("the silent voter, which becomes a learner"),
-      spare: integer("the learner that becomes a voter"),
-      silentMs: millis("for how long this leader has observed the silence"),
+      ...exchanged,
+      failure: choice("whether the voter does not respond, or cannot store entries", ["silent", "stalled"]),
+      failedMs: millis("for how long this leader has observed the failure"),
     },
-    text: ({ voter, spare, silentMs }) =>
-      `replaces node ${voter}, which has been silent for ${durationText(silentMs, "rounded")}, by the spare node ${spare}`,
+    text: ({ voter, spare, failure, failedMs }) =>
+      `starts to replace node ${voter}, which has been ${failure} for ${durationText(failedMs, "rounded")}, by the spare node ${spare}`,
+  }),
+  "voter-replaced": kind({
+    description: "a spare has replaced a failed voter in every space",
+    facts: { ...exchanged, silentMs: millis("for how long the voter had been silent or stalled at the start") },
+    text: ({ voter, spare }) => `replaces node ${voter} by the spare node ${spare}`,
   }),
   removed: kind({
     description: "a node learns that it was removed from the cluster",

@@ -135,7 +135,7 @@ export const clusterSettings = {
     max: 30 * 86_400,
     level: 8,
     description:
-      "a duration; a learner that has caught up takes the place of a voter that has been silent for that long",
+      "a duration; a learner that has caught up takes the place of a voter that has been silent or stalled for that long",
   },
 } as const satisfies Record<string, ClusterSetting>;
 

@@ -33,6 +33,7 @@ const facts: { readonly [K in EventKind]: FactsOf<K> } = {
   "corruption-found": { problem: "the value at offset 0 of 0-1.segment: missing" },
   "members-changed": { index: 44, voters: [1, 2, 3], learners: [4], outgoing: [] },
   "voters-bound": { index: 2, nodes: [1, 2] },
+  "replacement-started": { voter: 3, spare: 4, failure: "stalled", failedMs: 60_000 },
   "voter-replaced": { voter: 3, spare: 4, silentMs: 60_000 },
   removed: {},
   "peer-lost": { peer: 3, silentMs: 406 },

@@ -1,11 +1,13 @@
 /** The replacement of a silent voter by a spare, and the copies that a spare holds. */
 import { expect, test } from "bun:test";
+import { asProaError } from "../../src/lib/errors.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { memberRecordPrefix } from "../../src/service/cluster/member_record.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { serverOf } from "../../src/sim/world/incarnation.ts";
 import { sparesIn } from "../../src/store/groups/mod.ts";
 import { featureLevels } from "../../src/wire/mod.ts";
+import { hideStallReports } from "../cluster/older_reports.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
 
@@ -28,6 +30,13 @@ async function addSpare(scene: Scene): Promise<VirtualNode> {
   const spare = await addLearner(scene, 4);
   await until(() => sparesIn(scene.leader.node.records).includes(4));
   return spare;
+}
+
+/** The kinds of the events about replacements that the nodes record from now on. */
+function replacementEvents({ cluster }: Scene): readonly string[] {
+  const kinds: string[] = [];
+  for (const { node } of cluster.nodes) node.events.onEvent(({ kind }) => kind.includes("replace") && kinds.push(kind));
+  return kinds;
 }
 
 test("the setting is off by default, and a learner then replaces no voter", () =>
@@ -228,4 +237,105 @@ test("with the setting, a learner that stays replicates every space, unlike a jo
     await until(() => standby.node.hosts(1) && standby.node.status(1).key_count === 1 && standby.node.hosts(2));
     await world.sleep(afterMs);
     expect([joiner.node.hosts(1), dedicated.node.hosts(1)]).toEqual([false, false]);
+  }));
+
+test.each([
+  ["follower", "default", "this build"],
+  ["follower", "busy", "this build"],
+  ["leader", "default", "this build"],
+  ["leader", "busy", "this build"],
+  ["follower", "default", "0.5.0"],
+  ["follower", "busy", "0.5.0"],
+  ["leader of busy", "busy", "0.5.0"],
+])("the %s is replaced in every space if its disk hangs at a write to %s (%s)", (role, space, build) =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { cluster, client, world, leader, follower, other, newSession } = scene;
+    await client.admin.createSpace({ name: "busy", voters: [1, 2, 3] });
+    if (build !== "0.5.0") for (const name of ["a", "b", "c"]) await client.admin.createSpace({ name });
+    const spare = await addSpare(scene);
+    const hung = role === "leader" ? leader : follower;
+    const busyLeader = role === "leader of busy" ? hung : other;
+    await newSession({ space: "busy" }).library.admin.transferLeadership(busyLeader.id).catch(asProaError);
+    if (build === "0.5.0") for (const node of cluster.nodes) hideStallReports(node, hung.id);
+    await world.sleep(afterMs);
+    const events = replacementEvents(scene);
+    hung.disk.hang();
+    await newSession({ space }).library.put("k", "v");
+    await until(() => events.includes("voter-replaced"));
+    const voters = [1, 2, 3, 4].filter((id) => id !== hung.id);
+    await until(() => spare.node.hostedGroups.every((group) => votersAt(spare, group).join() === voters.join()));
+    expect(events).toEqual(["replacement-started", "voter-replaced"]);
+  }),
+);
+
+test("a spare whose disk hangs in an idle cluster is passed over", () =>
+  inVirtualTime({ joiners: 2 }, async (scene) => {
+    const { cluster, client, world, leader, follower, other } = scene;
+    await client.admin.createSpace({ name: "placed", voters: [1, 2, 3] });
+    const hung = await addSpare(scene);
+    await addLearner(scene, 5);
+    world.network.rates.set(5, 20);
+    await until(() => sparesIn(leader.node.records).length === 2);
+    await world.sleep(afterMs);
+    hung.disk.hang();
+    cluster.kill(follower.id);
+    await until(() => [0, 1].every((group) => !votersAt(leader, group).includes(follower.id)));
+    const voters = ascending(leader.id, other.id, 5);
+    expect([votersAt(leader, 0), votersAt(leader, 1)]).toEqual([voters, voters]);
+  }));
+
+test("a voter whose writes each take seconds keeps its vote", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { client, world, leader, follower } = scene;
+    await addSpare(scene);
+    for (let round = 0; round < 5; round++) {
+      follower.disk.hang();
+      await client.put("k", String(round));
+      await world.sleep(afterMs - 1000);
+      follower.disk.release();
+    }
+    expect(votersAt(leader)).toEqual([1, 2, 3]);
+  }));
+
+test("no voter is replaced while the disks of most voters hang", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { client, world, leader, follower, other, newSession } = scene;
+    await client.admin.createSpace({ name: "busy" });
+    await addSpare(scene);
+    for (const { disk } of [follower, other]) disk.hang();
+    const write = newSession({ space: "busy", timeoutMs: 60_000 }).library.put("k", "v");
+    await world.sleep(longMs);
+    other.disk.release();
+    await write;
+    await world.sleep(2000);
+    follower.disk.release();
+    await world.sleep(longMs);
+    expect(votersAt(leader)).toEqual([1, 2, 3]);
+  }));
+
+test("a voter that is out of service is replaced", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { leader, follower, other } = scene;
+    await addSpare(scene);
+    const alarm = { kind: "CORRUPT", node: follower.id, message: "its state differs" };
+    scene.world.stateOf(follower).quarantine = { alarm, group: 0, boot: 0 };
+    scene.cluster.kill(follower.id);
+    scene.cluster.start(follower.id);
+    await until(() => follower.node.health.outOfService !== null);
+    await until(() => votersAt(leader).join() === ascending(leader.id, other.id, 4).join());
+  }));
+
+test("a replacement is reported only when the last space has moved", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { cluster, client, world, leader, follower, other } = scene;
+    await client.admin.createSpace({ name: "following" });
+    await addSpare(scene);
+    await client.admin.createSpace({ name: "listed", voters: [1, 2, 3, 4] });
+    const events = replacementEvents(scene);
+    cluster.kill(follower.id);
+    await until(() => events.length > 0);
+    await world.sleep(longMs);
+    expect(events).toEqual(["replacement-started"]);
+    await client.admin.changeSpace("listed", { voters: [leader.id, other.id, 4] });
+    await until(() => events.includes("voter-replaced"));
   }));

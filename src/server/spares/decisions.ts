@@ -1,5 +1,6 @@
 /** Decides which learners are spares, and which spare replaces which voter. Pure. */
-import { majority, type Membership, type Millis, type NodeId } from "../../raft/mod.ts";
+import { assert } from "../../lib/assert.ts";
+import { isJoint, majority, type Membership, type Millis, type NodeId } from "../../raft/mod.ts";
 import type { Space, SpaceChange } from "../../wire/mod.ts";
 import type { PeerObservation } from "./peer_observer.ts";
 
@@ -20,7 +21,10 @@ export interface Situation {
 export interface Replacement {
   readonly voter: NodeId;
   readonly spare: NodeId;
-  readonly silentMs: Millis;
+  /** `stalled`: the voter responds, but stores nothing. */
+  readonly failure: "silent" | "stalled";
+  /** For how long the leader has observed that failure. */
+  readonly failedMs: Millis;
   /** The voters of the cluster afterwards, ascending. */
   readonly voters: readonly NodeId[];
   /** For the spaces that list the voter. The other spaces follow the cluster's voters by themselves. */
@@ -44,29 +48,43 @@ export function wantedSpares({ membership, spaces, spares, joining, peers, after
 }
 
 /**
- * The replacement that is due, if any. The spare must have responded for as long as the voter must have been silent, so
+ * The replacement that is due, if any. The spare must have responded for as long as the voter must have failed, so
  * no node changes its role twice within that time. The nearest spare goes first, so a standby in another site is last.
  */
 export function dueReplacement({ self, membership, spaces, spares, peers, afterMs }: Situation): Replacement | null {
+  assert(!isJoint(membership), "a replacement is considered during a change of members");
+  assert(!peers.has(self), "the leader observes itself");
   if (afterMs === null) return null;
   const observed = [...peers].map(([id, peer]) => ({ id, ...peer }));
-  const silent = observed.find(
-    ({ id, isLost, silentMs }) => membership.voters.includes(id) && isLost && silentMs >= afterMs,
+  const isSilent = ({ isLost, silentMs }: PeerObservation): boolean => isLost && silentMs >= afterMs;
+  const failed = observed.find(
+    (peer) => membership.voters.includes(peer.id) && (isSilent(peer) || peer.stalledMs >= afterMs),
   );
   const [nearest] = observed
     .filter(({ id }) => membership.learners.includes(id) && spares.includes(id))
     .filter(({ steadyMs, caughtUpMs }) => steadyMs >= afterMs && caughtUpMs !== null)
     .sort((a, b) => a.rttMs - b.rttMs);
-  if (silent === undefined || nearest === undefined) return null;
-  const [voter, spare] = [silent.id, nearest.id];
-  const replaceIn = (ids: readonly NodeId[]): readonly NodeId[] =>
-    ids.map((id) => (id === voter ? spare : id)).sort((a, b) => a - b);
-  const isUp = (id: NodeId): boolean => id === self || peers.get(id)?.isLost === false;
+  if (failed === undefined || nearest === undefined) return null;
+  const [voter, spare] = [failed.id, nearest.id];
+  assert(spare !== voter, "the failed voter is its own spare");
+  assert(!nearest.isLost, "a silent spare was chosen");
+  assert(!nearest.isStalled, "a stalled spare was chosen");
+  const replaceIn = (ids: readonly NodeId[]): readonly NodeId[] => {
+    const replaced = new Set(ids.map((id) => (id === voter ? spare : id)));
+    assert(replaced.size === ids.length, "a replacement changes the number of voters");
+    assert(!replaced.has(voter), "a replacement keeps the failed voter");
+    return [...replaced].sort((a, b) => a - b);
+  };
+  const isUp = (id: NodeId): boolean =>
+    id === self || observed.some((peer) => peer.id === id && !peer.isLost && !peer.isStalled);
   const spaceChanges = spaces.flatMap(({ id, voters }): SpaceChange[] => {
     if (voters === null || !voters.includes(voter) || voters.includes(spare)) return [];
-    // A space without a quorum cannot move, and needs the silent voter back.
+    // A space without a quorum cannot move, and needs the failed voter back.
     const hasQuorum = voters.filter((each) => each !== voter && isUp(each)).length >= majority(voters.length);
     return hasQuorum ? [{ kind: "change", id, voters: replaceIn(voters) }] : [];
   });
-  return { voter, spare, silentMs: silent.silentMs, voters: replaceIn(membership.voters), spaceChanges };
+  const [failure, failedMs] = isSilent(failed)
+    ? ["silent" as const, failed.silentMs]
+    : ["stalled" as const, failed.stalledMs];
+  return { voter, spare, failure, failedMs, voters: replaceIn(membership.voters), spaceChanges };
 }

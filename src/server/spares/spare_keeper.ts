@@ -1,19 +1,21 @@
 /**
- * On the leader of `default`: maintains the list of spares, and replaces a silent voter by a spare.
+ * On the leader of `default`: maintains the list of spares, and replaces a silent or stalled voter by a spare.
  *
- * A replacement has two steps. One entry adds the silent voter to the spares, and changes the spaces that list their own
- * voters. Then the voters of the cluster change. Raft completes a joint configuration under any leader, and each space
- * follows by itself, so nothing depends on this leader afterwards. If it fails between the steps, the next leader
- * observes the silence again.
+ * A replacement has three steps. The spare stores a new entry, which proves that its disk works. One entry adds the failed
+ * voter to the spares, and changes the spaces that list their own voters. Then the voters of the cluster change. Raft
+ * completes a joint configuration under any leader, and each space follows by itself, so nothing depends on this leader
+ * afterwards. If it fails between the steps, the next leader observes the failure again.
  */
+import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { durationText } from "../../lib/duration.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { pause } from "../../lib/sleep.ts";
+import { detach } from "../../net/http/failure_boundary.ts";
 import { isJoint, type NodeId, sameIds } from "../../raft/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
 import { auditChange } from "../../service/access/audit.ts";
-import { awaitApplied, type Call } from "../../service/call.ts";
+import { awaitApplied, type Call, remainingMs } from "../../service/call.ts";
 import { promotesItself } from "../../service/cluster/member_record.ts";
 import { replaceVoterAfterMs } from "../../service/cluster/spare_setting.ts";
 import { groupZero } from "../../service/group.ts";
@@ -22,9 +24,13 @@ import { featureLevels, type SpaceChange, writeRecordChanges, writeSpaceChange }
 import type { BackgroundTask } from "../background_task.ts";
 import { dueReplacement, type Replacement, type Situation, wantedSpares } from "./decisions.ts";
 import { PeerObserver, sampleIntervalMs } from "./peer_observer.ts";
+import { reportEnd, reportStart } from "./replacement_report.ts";
+
+/** How often the leader looks whether the spare has stored an entry. */
+const storedPollMs = 10;
 
 export class SpareKeeper implements BackgroundTask {
-  readonly failure = "cannot replace a silent voter by a spare";
+  readonly failure = "cannot replace a failed voter by a spare";
   readonly intervalMs = sampleIntervalMs;
   private readonly observer = new PeerObserver();
 
@@ -52,7 +58,7 @@ export class SpareKeeper implements BackgroundTask {
     const spares = sparesIn(records);
     const hasWork = raft.role.kind === "leader" && membership.learners.length + spares.length > 0;
     const alarmed = hasWork ? node.health.status().alarms.map((alarm) => alarm.node) : [];
-    const peers = this.observer.observe(raft, alarmed, clock.now());
+    const peers = this.observer.observe(raft, { alarmed, stalledMs: (id) => node.health.stalledMs(id) }, clock.now());
     if (!hasWork || !node.isEstablishedLeader(groupZero) || node.health.outOfService !== null) return null;
     if (node.view(groupZero).level < featureLevels.spares) return null;
     if (isJoint(membership) || log.memberships.changedIndex > log.commitIndex) return null;
@@ -63,17 +69,33 @@ export class SpareKeeper implements BackgroundTask {
 
   private async replace(call: Call, replacement: Replacement): Promise<void> {
     const { node } = this;
+    if (!(await this.canStore(call, replacement.spare))) return;
     await this.ifStillDue(call, replacement, async ({ voter, spare, spaceChanges }) => {
       // The spare stays in the list until its promotion is committed.
       await this.record([...sparesIn(node.records), voter], spaceChanges);
       const spaces = spaceChanges.length;
-      if (spaces > 0)
-        this.logger.log("info", `node ${spare} replaces node ${voter} in the spaces that list it`, { spaces });
+      if (spaces > 0) this.logger.log("info", `moving the spaces that list node ${voter} to node ${spare}`, { spaces });
     });
     await this.ifStillDue(call, replacement, async (due) => {
       if (sparesIn(node.records).includes(due.voter) && due.spaceChanges.length === 0)
         await this.changeVoters(call, due);
     });
+  }
+
+  /** In an idle cluster, a spare whose disk hangs looks caught up. Any entry tests it, so this one repeats the list of spares. */
+  private async canStore(call: Call, spare: NodeId): Promise<boolean> {
+    const { node } = this;
+    const raft = node.inspect(groupZero);
+    const { term, log } = raft;
+    const index = log.lastIndex + 1;
+    await this.record(sparesIn(node.records), []);
+    for (;;) {
+      const progress = raft.term === term && raft.role.kind === "leader" ? raft.role.progress.get(spare) : undefined;
+      if (progress === undefined || progress.isLost || node.health.stalledMs(spare) > 0) return false;
+      if (progress.matchIndex >= index) return true;
+      if (remainingMs(call) <= storedPollMs || call.context.router.isStopping) return false;
+      await pause(call.context.clock, storedPollMs);
+    }
   }
 
   /**
@@ -101,22 +123,24 @@ export class SpareKeeper implements BackgroundTask {
   }
 
   /** Appends the joint configuration before it returns. */
-  private async changeVoters({ context }: Call, { voter, spare, silentMs, voters }: Replacement): Promise<void> {
-    const { node } = this;
+  private async changeVoters(call: Call, replacement: Replacement): Promise<void> {
+    const { node, logger } = this;
+    const { voter, spare, voters } = replacement;
+    const before = node.inspect(groupZero).membership;
+    assert(before.voters.includes(voter), "the failed node is not a voter");
+    assert(before.learners.includes(spare), "the spare is not a learner");
     const request = { kind: "set", voters, demote: true } as const;
     const ended = new Promise((done) =>
       node.changeMembership(groupZero, request, { plan: false, isChecked: true }, done),
     );
-    if (sameIds(node.inspect(groupZero).membership.voters, voters)) {
-      node.emit({ kind: "voter-replaced", facts: { voter, spare, silentMs: Math.round(silentMs) } });
-      const silence = durationText(silentMs, "rounded");
-      this.logger.log(
-        "warn",
-        `node ${voter} has been silent for ${silence}: the spare, node ${spare}, takes its place`,
-      );
-      auditChange(context.access.audit, ownCaller, { event: "members", change: request });
-    }
+    const after = node.inspect(groupZero).membership;
+    if (!sameIds(after.voters, voters)) return;
+    assert(sameIds(after.learnersNext, [voter]), "the failed voter does not become a learner");
+    assert(sameIds(after.retired, before.retired), "a replacement removes a node");
+    reportStart(node, logger, replacement);
+    auditChange(call.context.access.audit, ownCaller, { event: "members", change: request });
     await ended;
+    detach(reportEnd(call, node, logger, replacement));
   }
 
   /** Proposes one entry on this leader. A forwarded write could carry the outdated view of a deposed leader. */

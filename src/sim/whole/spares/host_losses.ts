@@ -1,5 +1,5 @@
 /**
- * The fault "spares": a cluster with spares and two more spaces loses hosts for about as long as `replace_voter_after`,
+ * The fault "spares": a cluster with spares and two more spaces loses hosts or their disks for about as long as `replace_voter_after`,
  * while other faults strike and the operator moves a space. The cluster is separate from that of the other clients of a seed, because a
  * replacement takes longer than their whole run.
  */
@@ -34,6 +34,8 @@ const sharedFaults: readonly FaultName[] = [
   "transfers",
 ];
 const spaceNames = [defaultSpace, "following", "placed"];
+/** The mean latency of a disk that lags, but must keep its vote. */
+const slowWriteMs = 400;
 
 /** Three voters, or five, and one or two spares. */
 export function sparePlanOf(plan: Plan): Plan {
@@ -59,6 +61,11 @@ const outages = {
     if (host.isUp) host.sleep();
     return () => host.wakeUp();
   },
+  "has a hung disk": (cluster, host) => cluster.hangDisk(host),
+  "has a slow disk"({ plan }, { disk }) {
+    disk.latencyFactor = slowWriteMs / Math.max(1, plan.writeMs);
+    return () => (disk.latencyFactor = 1);
+  },
 } satisfies Record<string, (cluster: SpareCluster, host: Host) => () => void>;
 
 export class HostLosses {
@@ -78,6 +85,7 @@ export class HostLosses {
     await this.setUp();
     await Promise.all([this.loseHosts(), this.loseHosts(), this.disturb()]);
     await this.checkSettled();
+    if (happens(this.random, 0.3)) await this.checkSharedDisk();
     await this.checkReplacement();
   }
 
@@ -109,7 +117,7 @@ export class HostLosses {
     const durationMs = replaceAfterMs * between(random, 0.5, 3);
     cluster.trace.note(host.id, () => `fault: n${host.id} ${name} for ${Math.round(durationMs)} ms`);
     const end = outages[name](cluster, host);
-    await cluster.sleep(durationMs);
+    await Promise.all([cluster.sleep(durationMs), this.tryWrite(pick(random, spaceNames))]);
     end();
   }
 
@@ -127,8 +135,10 @@ export class HostLosses {
       wholeFaults(() => undefined),
     );
     const voters = sample(random, cluster.membership.voters, 3);
+    if (happens(random, 0.3)) cluster.movedByOperator.add("placed");
     const moving =
-      happens(random, 0.3) && this.operator.library.admin.changeSpace("placed", { voters }).catch(asProaError);
+      cluster.movedByOperator.has("placed") &&
+      this.operator.library.admin.changeSpace("placed", { voters }).catch(asProaError);
     await Promise.all([moving, cluster.sleep(plan.faultsMs)]);
     endFaults();
     cluster.network.conditions = healthyConditions(plan.delayMs);
@@ -143,6 +153,7 @@ export class HostLosses {
       "U25",
       () => "a space lacks a voter or a spare",
     );
+    cluster.movedByOperator.clear();
     const { replacements } = cluster;
     await cluster.sleep(replaceAfterMs + 1000);
     check(cluster.replacements === replacements, "U24", () => "a voter was replaced although all nodes are up");
@@ -151,31 +162,56 @@ export class HostLosses {
     check(isComplete, "U22", () => `the voters are ${voters.join()}, and the learners ${learners.join()}`);
   }
 
-  /** A voter is lost for good. All spaces get the spare, and then tolerate the loss of another voter. */
+  /** All voters share a disk that hangs. The spares have their own, but no voter is worse than another. */
+  private async checkSharedDisk(): Promise<void> {
+    const { cluster } = this;
+    const { replacements, membership } = cluster;
+    const ends = membership.voters.map((id) => cluster.hangDisk(cluster.host(id)));
+    await Promise.all([cluster.sleep(2 * replaceAfterMs), ...spaceNames.map((space) => this.tryWrite(space))]);
+    for (const end of ends) end();
+    await this.checkSettled();
+    check(cluster.replacements === replacements, "U24", () => "a voter was replaced although all disks hung");
+  }
+
+  /** A voter or its disk is lost for good. All spaces get the spare, and then tolerate the loss of another voter. */
   private async checkReplacement(): Promise<void> {
     const { cluster, random } = this;
     const lost = pick(random, cluster.membership.voters);
     const placed = this.placedVoters();
-    cluster.failPermanently(cluster.host(lost));
-    if (happens(random, 0.4)) await this.checkReturningSpares();
+    const { completions } = cluster;
+    const isHung = happens(random, 0.5);
+    if (isHung) cluster.hangDisk(cluster.host(lost));
+    else cluster.failPermanently(cluster.host(lost));
+    await Promise.all([
+      happens(random, 0.5) && this.checkReturningSpares(),
+      isHung && this.tryWrite(pick(random, placed.includes(lost) ? spaceNames : spaceNames.slice(0, -1))),
+    ]);
     // The spare cannot vote twice in a space that has it already.
     const mayKeep = placed.some((id) => cluster.membership.learners.includes(id));
     const isReplaced = (): boolean =>
       !cluster.membership.voters.includes(lost) && (mayKeep || !this.placedVoters().includes(lost)) && this.isSettled();
     await cluster.eventually(isReplaced, "U25", () => `no spare has replaced n${lost} in every space`);
+    const isReported = (): boolean => mayKeep || cluster.completions > completions;
+    await cluster.eventually(isReported, "U26", () => `the replacement of n${lost} was not reported`);
     if (!mayKeep) cluster.failPermanently(cluster.host(pick(random, cluster.membership.voters)));
     await this.write();
   }
 
-  /** While a voter is silent, the spares fail and return. They must prove stable before one of them is promoted. */
+  /** While a voter is lost, the spares or their disks fail and return. They must prove stable before one of them is promoted. */
   private async checkReturningSpares(): Promise<void> {
     const { cluster } = this;
     const { replacements, membership } = cluster;
-    const ends = membership.learners.map((id) => outages["is cut off"](cluster, cluster.host(id)));
-    await cluster.sleep(replaceAfterMs);
+    const name = pick(this.random, ["is cut off", "has a hung disk"] as const);
+    const ends = membership.learners.map((id) => outages[name](cluster, cluster.host(id)));
+    // An idle spare notices its disk only when the leader tests it.
+    await cluster.sleep(name === "is cut off" ? replaceAfterMs : 3 * replaceAfterMs);
     for (const end of ends) end();
-    await cluster.sleep(replaceAfterMs - 500);
-    check(cluster.replacements === replacements, "U24", () => "a spare was promoted right after its own outage");
+    if (name === "is cut off") await cluster.sleep(replaceAfterMs - 500);
+    check(
+      cluster.replacements === replacements,
+      "U24",
+      () => "a spare was promoted during or right after its own outage",
+    );
   }
 
   private placedVoters(): readonly NodeId[] {
@@ -198,6 +234,12 @@ export class HostLosses {
     const put = ({ library, space }: Session): Promise<void> =>
       this.insist(`write in ${space}`, () => library.put("k", "v"));
     await Promise.all(this.sessions.map(put));
+  }
+
+  /** A disk shows that it hangs only when it is written to. The write may fail. */
+  private async tryWrite(name: string): Promise<void> {
+    const session = this.sessions.find(({ space }) => space === name);
+    await session?.library.put("k", "v").catch(asProaError);
   }
 
   private async insist(description: string, run: () => Promise<unknown>): Promise<void> {

@@ -6,6 +6,7 @@ import type { NodeEvent } from "../../../events/mod.ts";
 import { majority, type Membership, type Message, type Millis, type NodeId } from "../../../raft/mod.ts";
 import type { Node, NodeConfig, NodePorts } from "../../../store/groups/mod.ts";
 import type { ValueCache } from "../../../store/mod.ts";
+import { defaultSpace } from "../../../wire/mod.ts";
 import { check } from "../../run/violation.ts";
 import type { Host } from "../../world/host.ts";
 import { WholeCluster } from "../world/whole_cluster.ts";
@@ -25,12 +26,20 @@ interface Leadership {
   readonly responses: Map<NodeId, Millis[]>;
 }
 
+type Exchange = Readonly<Record<"voter" | "spare", NodeId>>;
+
 export class SpareCluster extends WholeCluster {
   /** The number of replacements that leaders have begun. */
   replacements = 0;
   readonly firstReplacement = Promise.withResolvers<null>();
   /** The machines that stay down for now. */
   readonly switchedOff = new Set<Host>();
+  /** The number of replacements that were reported as complete. */
+  completions = 0;
+  /** The spaces whose voters the operator is changing, and may give back to a replaced voter. */
+  readonly movedByOperator = new Set<string>();
+  /** When each disk was made to hang, and until when. */
+  private readonly hangs: { readonly id: NodeId; readonly from: Millis; to: Millis }[] = [];
   private readonly leaderships = new Map<Node, Leadership>();
   /** When the last replacement that involved a node began. */
   private readonly lastChanges = new Map<NodeId, Millis>();
@@ -54,6 +63,17 @@ export class SpareCluster extends WholeCluster {
     if (!this.switchedOff.has(host)) super.restart(host);
   }
 
+  /** Returns the function that releases the disk. */
+  hangDisk({ id, disk }: Host): () => void {
+    const hang = { id, from: this.timeline.now, to: Infinity };
+    this.hangs.push(hang);
+    disk.hang();
+    return () => {
+      hang.to = this.timeline.now;
+      disk.release();
+    };
+  }
+
   private onMessage(node: Node, message: Message): void {
     const leadership = this.leaderships.get(node);
     if (message.kind !== "HeartbeatResponse" || message.group !== 0 || message.term !== leadership?.term) return;
@@ -64,17 +84,17 @@ export class SpareCluster extends WholeCluster {
   private onNodeEvent(node: Node, event: NodeEvent): void {
     if (event.kind === "elected")
       this.leaderships.set(node, { term: event.term, electedAt: this.timeline.now, responses: new Map() });
-    if (event.kind !== "voter-replaced") return;
-    this.replacements++;
-    this.firstReplacement.resolve(null);
     try {
-      this.checkReplacement(node, event.facts);
+      if (event.kind === "replacement-started") this.checkReplacement(node, event.facts);
+      if (event.kind === "voter-replaced") this.checkCompletion(node, event.facts);
     } catch (error) {
       this.fail(error); // the node would contain the exception
     }
   }
 
-  private checkReplacement(leader: Node, { voter, spare }: { readonly voter: NodeId; readonly spare: NodeId }): void {
+  private checkReplacement(leader: Node, { voter, spare, failure }: Exchange & { readonly failure: string }): void {
+    this.replacements++;
+    this.firstReplacement.resolve(null);
     const { now } = this.timeline;
     const { membership, term } = leader.inspect(0);
     const { voters, outgoing, learnersNext } = membership;
@@ -85,7 +105,10 @@ export class SpareCluster extends WholeCluster {
     const isUp = (id: NodeId): boolean => id === leader.id || responsesOf(id).some((at) => at > now - recentMs);
 
     const hasResponded = responsesOf(voter).some((at) => at > now - replaceAfterMs && at < now - unreadMs);
-    require(!hasResponded && voter !== leader.id, "U22", "the voter has not been silent");
+    const hangs = this.hangs.filter(({ id, to }) => id === voter && to > now - replaceAfterMs);
+    const hasHung = hangs.some(({ from }) => now - from >= replaceAfterMs);
+    require((failure === "silent" ? !hasResponded : hasHung) &&
+      voter !== leader.id, "U22", `the voter has not been ${failure}`);
     require(isUp(spare), "U22", "the spare does not respond");
     const others = (ids: readonly NodeId[]): string => ids.filter((id) => id !== voter && id !== spare).join();
     const isExchange = others(voters) === others(outgoing) && voters.length === outgoing.length;
@@ -99,6 +122,18 @@ export class SpareCluster extends WholeCluster {
       const last = this.lastChanges.get(id);
       require(last === undefined || now - last >= replaceAfterMs, "U24", `n${id} has just changed its role`);
       this.lastChanges.set(id, now);
+    }
+  }
+
+  /** A node that was paused may report an earlier state, so the check ends when the voter could have returned. */
+  private checkCompletion(node: Node, { voter, spare }: Exchange): void {
+    this.completions++;
+    if (this.timeline.now - (this.lastChanges.get(voter) ?? 0) >= replaceAfterMs) return;
+    for (const { id, name } of [{ id: 0, name: defaultSpace }, ...node.spaces.list]) {
+      if (this.movedByOperator.has(name)) continue;
+      const { voters, outgoing } = this.groups.of(id).safety.configurations.current.membership;
+      const problem = (): string => `n${node.id} reports that n${spare} has replaced n${voter}, which votes in ${name}`;
+      check(![...voters, ...outgoing].includes(voter), "U26", problem);
     }
   }
 }
