@@ -178,7 +178,11 @@ export const exceptions: readonly Exception[] = [
         find: '"limit_bytes":"disk"',
         replace: '"limit_bytes":"work":"used_bytes":"limit_bytes":"waits":"largest":"disk"',
       },
-      { path: "test/e2e/routes.txt", find: '"/v1/compact":{', replace: '"/v1/compact":{\n"/v1/erase":{' },
+      {
+        path: "test/e2e/routes.txt",
+        find: '"/v1/compact":{',
+        replace: '"/v1/compact":{\n"/v1/erase":{\n"/v1/digest":{',
+      },
       {
         path: "test/e2e/routes.txt",
         find: '"/v1/level":{',

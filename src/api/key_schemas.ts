@@ -27,6 +27,15 @@ export const page = z.object({
   next: text.optional().describe("the percent-encoded start of the page that follows"),
 });
 
+export const digest = z.object({
+  node_id: z.int(),
+  revision: number,
+  count: number,
+  sha256: text.describe("of the keys, mod revisions and values of the page"),
+  last: text.nullable().describe("the percent-encoded last key of the page"),
+  more: z.boolean(),
+});
+
 const time = text.optional().describe("the second of the write, in RFC 3339; absent if unknown");
 const authorText = "the user who wrote it, or lease:expiry if a lease expired";
 const noAuthorText = "without users, or before feature level 8";

@@ -2,7 +2,7 @@
  * The route table of the service port, keyed by method and path. Dispatch, the OpenAPI document and the types of all
  * handlers and clients are derived from it.
  */
-import { choice, consistency, flag, positive, text, integer } from "./parameters.ts";
+import { bytes, choice, consistency, flag, positive, text, integer } from "./parameters.ts";
 import type { RouteDefinition } from "./route_definition.ts";
 import { keyRoutes } from "./key_routes.ts";
 
@@ -87,6 +87,17 @@ export const spaceRoutes = {
     body: "fileTask",
     response: "fileTaskResult",
     errors: [409, 413, 503, 504],
+  },
+  "GET /v1/digest": {
+    summary: "Hash one page of the keys and values on this node, to compare it with other replicas",
+    needs: "root",
+    query: {
+      start: bytes("the start of the page, inclusive"),
+      limit: positive("the maximum number of keys", 0xffff_ffff),
+      revision: positive("read at this revision; default: the newest on this node"),
+    },
+    response: "digest",
+    errors: [404, 410, 503],
   },
   "GET /api/status": {
     summary: "Get this node's status; never blocks",

@@ -82,6 +82,7 @@ const clusterSamples = (backups: string) =>
     "POST /v1/leader/transfer": change({ body: {} }),
     "POST /v1/compact": change({ body: { revision: 2 } }),
     "POST /v1/erase": change({ body: {} }),
+    "GET /v1/digest": local("root"),
     "GET /api/status": probe("user"),
     "GET /readyz": probe(),
     "GET /livez": probe(),

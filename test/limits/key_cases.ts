@@ -52,6 +52,10 @@ export const keyCases: Table = {
     },
   ],
   "DELETE /v1/kv/{key}": [{ request: () => ({ name: longestKey, headers: { "if-none-match": tags } }) }],
+  "GET /v1/digest": [
+    { what: "a page of small keys", user: "root", request: () => ({ query: "start=k/" }) },
+    { what: "a page of large values", user: "root", request: () => ({ query: "start=kv/" }) },
+  ],
   "GET /v1/kv": [
     {
       what: "a page of small keys",

@@ -8,7 +8,9 @@ const doctor = command({
     "Queries every node and prints one line per finding, most severe first, with a suggested command. Needs no " +
     "leader or quorum and changes no data; each node writes a small temporary file to measure its disk. Exits with " +
     "7 if there is a finding other than advice, even if the cluster is healthy as proa cluster status defines it.",
-  options: { scrub: flag("first make every node verify and repair all its files, and wait for that") },
+  options: {
+    scrub: flag("first make every node verify and repair all its files, and compare the values of the replicas"),
+  },
   examples: [
     { command: "proa doctor", description: "check the default cluster" },
     {

@@ -1,6 +1,7 @@
 /** `proa doctor`: examines the cluster, runs each check, and prints the findings. */
-import type { Context } from "../../context.ts";
+import { type Context, timeoutMsDefault } from "../../context.ts";
 import { commandsInLine, connectedText } from "../../client/suggested_commands.ts";
+import { compareSpaces } from "./comparison.ts";
 import { examine } from "./examination.ts";
 import { diagnose } from "../../../src/doctor/diagnose.ts";
 import {
@@ -16,6 +17,7 @@ import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 import { lastScrubsText } from "../../../src/api/scrub_text.ts";
 import { unfinishedScrubFindings } from "../../../src/doctor/checks/scrubs.ts";
+import { replicaValueFindings } from "../../../src/doctor/checks/replica_values.ts";
 import { sizeText } from "../../../src/lib/size.ts";
 import { adminOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
@@ -24,8 +26,16 @@ import type { RequestOf } from "../index.ts";
 export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context): Promise<void> {
   const { output } = context;
   const scrubs = scrub ? (await adminOf(context).scrub()).nodes : null;
-  const examination = await examine(context);
-  const findings = sortBySeverity([...diagnose(examination), ...unfinishedScrubFindings(scrubs ?? [])]);
+  // Without --timeout, a long scrub must not use up the time of the other checks.
+  const isRenewed = scrub && context.globals.timeoutMs === null;
+  const examination = await examine(
+    isRenewed ? { ...context, deadline: performance.now() + timeoutMsDefault } : context,
+  );
+  const findings = sortBySeverity([
+    ...diagnose(examination),
+    ...unfinishedScrubFindings(scrubs ?? []),
+    ...(scrub ? replicaValueFindings(examination, await compareSpaces(examination, context)) : []),
+  ]);
   const ok = !findings.some(needsAttention);
   const { view, reports } = examination;
   const lastPasses = reports.flatMap(({ node_id, scrub: status }) =>

@@ -10,6 +10,7 @@ import { changeMembers, type MemberChange } from "../../../service/cluster/membe
 import { transferLeadership } from "../../../service/cluster/leadership.ts";
 import { eraseDeleted, scrubNodes } from "../../../service/cluster/file_tasks.ts";
 import { compactHistory } from "../../../service/keys/compaction.ts";
+import { digestPage } from "../../../service/keys/digest.ts";
 import { agreeOnLevel } from "../../../service/cluster/level.ts";
 import { backupStatus } from "../../../service/backup/schedule.ts";
 import type { Json } from "../../../api/types.ts";
@@ -41,6 +42,7 @@ export const clusterHandlers = routeHandlers({
   "POST /v1/leader/transfer": (exchange, { body }) => transferLeadership(exchange, body.to ?? null),
   "POST /v1/compact": (exchange, { body }) => compactHistory(exchange, body.revision),
   "POST /v1/erase": (exchange, { body }) => eraseDeleted(exchange, body),
+  "GET /v1/digest": (exchange, { query }) => digestPage(exchange, query),
   "POST /v1/scrub": (exchange, { body }) => scrubNodes(exchange, body),
   async "POST /v1/level"(exchange, { body: { level } }) {
     await agreeOnLevel(exchange, level);

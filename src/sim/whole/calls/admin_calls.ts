@@ -84,6 +84,7 @@ export const adminRouteCalls = {
   "DELETE /v1/spaces/{space}": (draw) => plainRoute(draw, "DELETE /v1/spaces/{space}", { name: temporarySpace }),
   "POST /v1/members": (draw) => plainRoute(draw, "POST /v1/members", { body: { remove: draw.host.id, plan: true } }),
   "POST /v1/scrub": (draw) => ({ ...plainRoute(draw, "POST /v1/scrub", { body: {} }), isStale: true }),
+  "GET /v1/digest": (draw) => ({ ...plainRoute(draw, "GET /v1/digest"), isStale: true }),
   "POST /v1/erase": (draw) => plainRoute(draw, "POST /v1/erase", { body: {} }),
   "POST /v1/level": (draw) => ({
     ...plainRoute(draw, "POST /v1/level", { body: { level: draw.random.integer(1, supportedLevel) } }),

@@ -295,6 +295,13 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
     [9999, 404],
   ] as const)
     expect((await ask("POST /v1/compact", json({ revision }))).status).toBe(status);
+  for (const [query, status] of [
+    ["start=a&limit=1&revision=3", 200],
+    ["start=%FF", 200],
+    ["revision=2", 410],
+    ["revision=9999", 404],
+  ] as const)
+    expect((await ask(`GET /v1/digest?${query}`)).status).toBe(status);
   await ask("GET /v1/settings");
   await ask("GET /v1/backup");
   await ask("PATCH /v1/settings", json({ history_bytes: 1 << 20, request_bytes: 1 << 20 }));
@@ -474,6 +481,7 @@ async function askWithoutMajority(api: DescribedApi, cluster: VirtualCluster): P
     "/v1/watch",
     "/v1/settings",
     "/v1/snapshot",
+    "/v1/digest?revision=9999",
     "/v1/spaces",
     "/v1/spaces/a",
   ])
