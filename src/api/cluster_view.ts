@@ -9,6 +9,7 @@ import { type NodeReport, type PeerReport, keyOf } from "./node_status.ts";
 import { type Alarm, blocksSpace, type StalledDisk, stopsNode } from "../lib/alarms.ts";
 import type { Attempt } from "../lib/errors.ts";
 import { attemptOf, type EndpointFailure } from "./endpoints.ts";
+import { sparesOf, statusNotes } from "./status_notes.ts";
 
 /** The responses of all queried nodes. */
 export interface Survey {
@@ -68,6 +69,8 @@ export interface NodeRow {
   readonly version: string | null;
   /** When the node's last complete scrub ended; absent before the first, and in the view of another space. */
   readonly scrubbed_at?: string;
+  /** Set for a learner that may replace a voter. Its `role` is `follower`. */
+  readonly spare?: true;
 }
 
 /** The JSON of `proa cluster status`: field names are a contract. */
@@ -87,6 +90,8 @@ export interface ClusterView {
   readonly health: Health;
   /** The problems, one sentence each. */
   readonly problems: readonly string[];
+  /** What does not affect the verdict, such as a setting that cannot act. One sentence each; absent if there is none. */
+  readonly notes?: readonly string[];
   readonly alarms: readonly Alarm[];
   /** Only in the view of `default`, which stands for the whole cluster. */
   readonly unavailable_spaces: readonly string[];
@@ -135,6 +140,7 @@ export function assessHealth({ reports, silent }: Survey, space = "default"): As
   ];
   const effects = unavailable.length === 0 ? [] : [unavailableText(unavailable)];
   const problems = [...causes, ...nodes.flatMap((node) => problemOf(node, silent) ?? []), ...effects];
+  const notes = statusNotes(reports, space);
   const verdict = (): Health => {
     if (authority === null) return "unreachable";
     if (conflicts.length > 0) return "conflict";
@@ -154,6 +160,7 @@ export function assessHealth({ reports, silent }: Survey, space = "default"): As
     voters_active: members.voters.filter((id) => active.includes(id)).length,
     health: verdict(),
     problems,
+    ...(notes.length > 0 && { notes }),
     alarms,
     unavailable_spaces: unavailable,
     nodes,
@@ -270,6 +277,7 @@ function rowsOf({ authority, leader, reports, alarms }: RowSources): readonly No
       state: isStopped(id, alarms) ? "out_of_service" : stateOf(report, peer, stallOf(id, reports) !== null),
       version: report?.version ?? null,
       ...(report?.scrub?.last && { scrubbed_at: report.scrub.last.ended_at }),
+      ...(sparesOf(reports).includes(id) && { spare: true }),
     };
   });
   if (spareVoters(authority.members, activeIn(rows)) >= 0) return rows;

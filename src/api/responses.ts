@@ -102,6 +102,7 @@ export const memberChangeResult = z.object({
   changed: z.boolean(),
   before: memberSets,
   after: memberSets,
+  removed: ids.optional().describe("for set: the unlisted voters, which leave permanently"),
   needs_ca_rotation: z.boolean().optional().describe("set if a removed member still has the key of the cluster's CA"),
   unverified,
 });
@@ -185,6 +186,26 @@ export const status = z.object({
         .describe("the nodes that run, but whose disks complete no write"),
     })
     .optional(),
+  spares: ids.optional().describe("on the leader of default: the learners that may replace a voter"),
+  moving_spaces: z.array(text).optional().describe("the spaces that this node leads, and whose voters are changing"),
+  inactive_settings: z
+    .array(
+      z.object({
+        name: text,
+        space: text,
+        cause: z.enum([
+          "no_spare",
+          "spare_failed",
+          "too_few_voters",
+          "no_backup_target",
+          "paused",
+          "no_auto_compaction",
+        ]),
+        reason: text,
+      }),
+    )
+    .optional()
+    .describe("the cluster settings that cannot act, in the spaces that this node leads"),
   scrub: z
     .object({
       last: scrubPass.nullable().describe("the last complete pass over the files of all spaces"),

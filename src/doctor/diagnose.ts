@@ -7,6 +7,7 @@ import { certificateFindings, rotationFindings } from "./checks/certificates.ts"
 import { checklistFindings } from "./checks/checklist.ts";
 import { clockFindings } from "./checks/clocks.ts";
 import { followerFindings } from "./checks/followers.ts";
+import { inactiveSettingFindings } from "./checks/inactive_settings.ts";
 import { quorumFindings } from "./checks/quorum.ts";
 import { replicaStateFindings } from "./checks/replica_states.ts";
 import { resourceFindings } from "./checks/resources.ts";
@@ -33,6 +34,7 @@ const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
   backupFindings,
   scrubFindings,
   levelFindings,
+  inactiveSettingFindings,
   checklistFindings,
 ];
 

@@ -65,12 +65,13 @@ export interface ListeningNode {
 export function assembleNode(assembly: Assembly, running: Disposals): AssembledNode {
   const { config, ports, health, founding } = assembly;
   const { clock, logger } = ports;
+  const { autoCompaction } = config.limits;
   const transport = new GuardedTransport(ports.transport);
   running.defer(() => transport.close());
   const node = new Node(config, { ...ports, transport });
   running.defer(() => node.stop());
   // The monitor must exist before the node's first turn.
-  const monitor = new HealthMonitor(node, { ...health, transport, clock, logger });
+  const monitor = new HealthMonitor(node, { ...health, transport, clock, logger, autoCompaction });
   node.health = monitor;
   running.defer(() => monitor.stop());
   const peers = Promise.withResolvers<PeerApi>();

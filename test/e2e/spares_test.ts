@@ -36,6 +36,7 @@ test.skipIf(reason !== null)(
         expect(await c.ok("proa cluster set replace_voter_after=5s")).toContain("replace_voter_after=5s");
         expect(await c.ok("script -qc 'proa cluster status' /dev/null")).toMatch(/^4 +learner /m);
         expect(await c.ok("proa cluster status")).toMatch(/^4\s+follower\s/m);
+        await until(async () => (await c.run("proa cluster status --check")).stderr === "note: node 4 is a spare\n");
 
         await a.wipe();
         await until("the spare votes in every space", () =>

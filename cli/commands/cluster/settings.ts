@@ -19,6 +19,7 @@ import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { stdoutIsTerminal, warn } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
+import { noteInactiveSettings } from "./status.ts";
 
 type JsonSettings = Readonly<Record<string, unknown>>;
 
@@ -67,6 +68,8 @@ export async function set(
     noteCommand(["no backups are scheduled; to start them: ", proa`cluster set backup_to=ADDRESS`], context);
   if ("backup_to" in changes && "backup_to" in settings)
     noteCommand(["the first backup starts now; see its result with ", proa`backup status`], context);
+  const dependsOnNodes = (name: string): boolean => name === "replace_voter_after" || name.startsWith("history_");
+  await noteInactiveSettings(Object.keys(changes).filter(dependsOnNodes), context);
 }
 
 /** Throws USAGE. An unknown name with a number is left to the node, which may be newer, unless it looks mistyped. */

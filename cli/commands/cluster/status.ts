@@ -12,6 +12,7 @@ import type { RequestOf } from "../index.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { byCause, inactiveSettingsOf, inactiveText } from "../../../src/api/status_notes.ts";
 import { lastScrubsText } from "../../../src/api/scrub_text.ts";
 
 export async function status(request: RequestOf<"cluster status">, context: Context): Promise<void> {
@@ -23,6 +24,7 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
   const { view, authority } = assessHealth(surveyResult, context.globals.space ?? undefined);
   if (view.health === "unreachable") throw unreachableError(surveyResult, request.check);
   context.output.result(view, () => statusText(view, context.output, authority?.members.learners));
+  printNotes(view, context.output);
   if (isShortTimeout(context.globals.timeoutMs) && surveyResult.silent.some(({ cause }) => cause === "timeout"))
     context.output.note("the timeout was too short to get a response from every node");
   if (request.check && view.health !== "healthy") {
@@ -30,6 +32,23 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
       hint: ["run ", proa`doctor`, " for causes and fixes"],
     });
   }
+}
+
+/** On stderr, because scripts take each further line of stdout for a node. */
+function printNotes({ notes = [] }: ClusterView, output: Output): void {
+  for (const note of notes) output.note(`note: ${note}`);
+}
+
+/** Says which of the settings `names` cannot act in the selected space. */
+export async function noteInactiveSettings(names: readonly string[], context: Context): Promise<void> {
+  if (names.length === 0 || context.output.mode !== "table") return;
+  const { reports } = await surveyCluster(context).catch((error: unknown) => {
+    if (error instanceof ProaError) return { reports: [] }; // the change has succeeded
+    throw error;
+  });
+  const space = context.globals.space ?? "default";
+  const inactive = inactiveSettingsOf(reports).filter((each) => each.space === space && names.includes(each.name));
+  for (const group of byCause(inactive)) context.output.note(`note: ${inactiveText(group)}`);
 }
 
 /** The human-readable status: one line for the cluster, one per node, and one per problem. */
@@ -79,6 +98,7 @@ async function watch(intervalMs: number, context: Context): Promise<never> {
       out(
         `${redraws ? clearScreen : ""}${statusText(view, context.output, authority?.members.learners)}${redraws ? "" : "\n"}`,
       );
+    if (redraws) printNotes(view, context.output);
     await sleep(Math.max(0, intervalMs - (performance.now() - startedAt)));
   }
 }

@@ -86,7 +86,8 @@ function tooFewVotersFinding(examination: Examination): Finding {
   };
 }
 
-function growCommand(examination: Examination): string {
+/** The command that adds a voter. */
+export function growCommand(examination: Examination): string {
   const { reports, isManaged, isDemo, view, authority } = examination;
   const learner = view.nodes.find(
     ({ id, state }) =>

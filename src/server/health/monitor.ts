@@ -20,6 +20,7 @@ import { transferGroupsIfStalled, transferSpacesIfStale } from "./handovers.ts";
 import { HashCheck } from "./hash_check.ts";
 import { Incarnations } from "./incarnations.ts";
 import { ReleasedReports } from "./released_reports.ts";
+import { healthNotes } from "./notes.ts";
 import { decodeReport, encodeReport, type HashSample, type Report } from "./report.ts";
 
 export interface MonitorOptions extends Resources {
@@ -28,6 +29,7 @@ export interface MonitorOptions extends Resources {
   readonly logger: Logger;
   /** The history that etcd's flags retain in the space `default`. */
   readonly retention?: Retention | null | undefined;
+  readonly autoCompaction?: boolean | undefined;
   /** A random number that identifies this process. */
   readonly process: number;
   /** The quarantine recorded in the data directory. */
@@ -146,6 +148,10 @@ export class HealthMonitor implements NodeHealth {
     const stalled = [...this.stalls.all].map(([id, ms]) => ({ node: id, stalled_ms: ms }));
     const status = { alarms: this.alarms, unavailable_spaces: unavailable.map(({ name }) => name) };
     return stalled.length === 0 ? status : { ...status, stalled_disks: stalled };
+  }
+
+  notes(): ReturnType<NodeHealth["notes"]> {
+    return healthNotes(this.node, this.options.autoCompaction !== false);
   }
 
   stalledMs(id: NodeId): Millis {

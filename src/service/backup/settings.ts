@@ -57,7 +57,7 @@ export function readBackupSettings({ context: { node, group, access }, caller }:
   const running = scheduleIn(node.records);
   return {
     ...(running !== null && { backup_to: running.to }),
-    ...settingsOf(running ?? stoppedScheduleIn(node.records)),
+    ...settingsOfSchedule(running ?? stoppedScheduleIn(node.records)),
     backup_recipients: recipientsIn(node.records).join() || "none",
   };
 }
@@ -90,7 +90,7 @@ export const changeBackupSettings = operation<SettingValues>({
       const isEncrypted = recipients !== undefined && recipients !== "none";
       if (isEncrypted || (recipients === "none" && records.get(recipientsRecord) !== null))
         changes.push({ name: recipientsRecord, value: isEncrypted ? recipients : null });
-      const level = levelOfSettings({ ...settingsOf(next), ...settings });
+      const level = levelOfSettings({ ...settingsOfSchedule(next), ...settings });
       if (level > 0) await agreeOnLevel(call, level);
       if (changes.length === 0 || (await changeRecords(call, changes))) return;
     }
@@ -120,6 +120,7 @@ function fieldsOf(values: Readonly<Record<string, unknown>>): Readonly<Record<st
   return Object.fromEntries(scheduleFields.flatMap(([name, field]) => (name in values ? [[field, values[name]]] : [])));
 }
 
-function settingsOf(schedule: Readonly<Record<string, unknown>> | null): SettingValues {
+/** The settings that are fields of `schedule`. */
+export function settingsOfSchedule(schedule: Readonly<Record<string, unknown>> | null): SettingValues {
   return Object.fromEntries(schedule === null ? [] : scheduleFields.map(([name, field]) => [name, schedule[field]]));
 }

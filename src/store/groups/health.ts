@@ -16,6 +16,9 @@ export interface Room {
   readonly responseBytesMax: number;
 }
 
+/** The fields of a status that do not affect the verdict. */
+export type HealthNotes = Pick<Json<"status">, "spares" | "moving_spaces" | "inactive_settings">;
+
 export interface NodeHealth {
   /** The alarm that has taken this node out of service. */
   readonly outOfService: Alarm | null;
@@ -28,6 +31,7 @@ export interface NodeHealth {
   /** The alarm that forbids proposing `commands` on this node now. */
   blocking(group: GroupId, commands: Uint8Array): Alarm | null;
   status(): HealthStatus;
+  notes(): HealthNotes;
   /** For how long the disk of a member has completed no write; 0 unless it is known to be stalled. */
   stalledMs(id: NodeId): Millis;
   /** The data of all groups in memory and on disk. */
@@ -57,6 +61,7 @@ export const noopHealth: NodeHealth = {
   memoryLimitBytes: null,
   blocking: () => null,
   status: () => ({ alarms: [], unavailable_spaces: [] }),
+  notes: () => ({}),
   stalledMs: () => 0,
   storage: () => undefined,
   reportedPolicyRevision: () => 0,

@@ -26,7 +26,7 @@ export type {
 } from "../../driver/mod.ts";
 export type { Retention } from "./compactor.ts";
 export type { NodeConfig } from "./config.ts";
-export type { NodeHealth, Room, WorkInFlight } from "./health.ts";
+export type { HealthNotes, NodeHealth, Room, WorkInFlight } from "./health.ts";
 export { defaultScrubTimes, type ScrubRecord, type ScrubSchedule } from "./scrub_schedule.ts";
 export { Node } from "./node.ts";
 export { defaultLimits, type NodeLimits, smallMemoryLimits } from "./options.ts";
