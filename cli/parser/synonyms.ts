@@ -81,6 +81,9 @@ export function adviceFor(typed: readonly string[]): string | null {
     case "expire":
     case "kv expire":
       return `write the key with a time to live: proa kv put ${argument("KEY")} VALUE --ttl DURATION`;
+    case "demote":
+    case "cluster demote":
+      return "no command turns a voter into a learner; to move leadership away from a node: proa leader transfer";
     case "node join":
       return `set PROA_JOIN_TOKEN, then run: proa node start --join ${argument("HOST")}`;
     default:

@@ -9,6 +9,7 @@ for (const [line, advice] of [
   ["kv exists app/a", "proa kv get app/a -q"],
   ["login", "proa context import FILE"],
   ["ttl session/a", "proa kv get session/a --json, then run: proa lease ttl LEASE"],
+  ["cluster demote 4", "no command turns a voter into a learner"],
   ["ttl 12", "proa lease ttl 12"],
   ["lock -w 5 job ls", "proa lock NAME --timeout 5s -- PROGRAM"],
   ["lock job -c 'ls | wc'", "proa lock NAME -- sh -c LINE"],
