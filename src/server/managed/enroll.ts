@@ -92,6 +92,10 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
     address: own.replicate,
     ...(replaces !== null && { replaces }),
   });
+  if (replaces !== null)
+    logger.log("info", `node ${replaces}, which had this address, was removed permanently`, {
+      hint: "its old disk holds the CA key: unless that disk was destroyed, run proa cert rotate",
+    });
   if (grant.unverified !== undefined)
     logger.log("warn", `node ${replaces} was replaced, but ${unverifiedText(grant.unverified)}`, {
       hint: "if its old disk still exists, keep it until proa doctor --scrub succeeds",

@@ -7,6 +7,8 @@ import { isMemberName, memberSubject, certificateLifetimeMsDefault } from "../..
 import type { NodeService, Node } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
+import { spacesNamed } from "../../service/cluster/membership_errors.ts";
+import { awaitSpaceVoters } from "../../service/spaces/space_voters.ts";
 import { changeRecords, newestRecords } from "../../service/cluster/records.ts";
 import { isOwnAddress, resolveHost } from "../../service/join/host_lookup.ts";
 import {
@@ -317,7 +319,13 @@ export class PkiMaintenance {
         }
         if (inheritedSpaces(records, service) !== null) await finishReplacement(call, service);
         pki.writeMember({ ...member, self: this.recorded, wantsPromotion: false });
-        this.logger.log("info", `node ${id} has caught up and is a voter`);
+        // The promotion may have timed out while it waited for the spaces.
+        const lagging = await awaitSpaceVoters(call, ({ voters }) => voters?.includes(id) ?? true);
+        if (lagging.length === 0) this.logger.log("info", `node ${id} has caught up and is a voter`);
+        else
+          this.logger.log("warn", `node ${id} is a voter, but not yet in ${spacesNamed(lagging)}`, {
+            hint: "stop no other voter, and run proa doctor",
+          });
         return true;
       },
     };
