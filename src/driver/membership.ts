@@ -25,7 +25,7 @@ export type MembershipRequest =
 export type MembershipOutcome =
   /** The change is committed. */
   | { readonly kind: "changed"; readonly before: Membership; readonly after: Membership }
-  /** The result of a dry run. */
+  /** The result of a dry run, or of a promotion that an earlier request has made. */
   | { readonly kind: "planned"; readonly before: Membership; readonly after: Membership }
   | {
       readonly kind: "refused";

@@ -69,6 +69,8 @@ export class MembershipChanges {
     const result = options.plan ? plan : raft.changeMembership(target, now);
     if (!result.ok) {
       if (result.reason === "notLeader") done(rejectAsNonLeader(raft.view));
+      else if (result.reason === "unchanged" && isRepeatedPromotion(raft, options.request))
+        done({ kind: "planned", before, after: before });
       else done({ kind: "refused", reason: result.reason, nodes: result.nodes });
     } else if ("after" in result) done({ kind: "planned", before, after: result.after });
     else this.waiting.push({ id: result.id, before, done });
@@ -131,4 +133,10 @@ export class MembershipChanges {
       else change.done(outcome);
     }
   }
+}
+
+/** A client repeats a promotion whose outcome it missed. Promoting a node that the log knows only as a voter is a mistake. */
+function isRepeatedPromotion({ view: { log } }: Raft, request: MembershipRequest): boolean {
+  if (request.kind !== "promote") return false;
+  return log.memberships.since(log.compacted.index).some(({ learners }) => learners.includes(request.id));
 }

@@ -22,7 +22,7 @@ export { type GroupMetrics, type PeerLoad, peerLoads } from "./group_metrics.ts"
 export { HostedGroup } from "./hosted_group.ts";
 export { assertLimits, defaultReplicaLimits, type ReplicaLimits } from "./limits.ts";
 export type * from "./state_machine.ts";
-export { AddressBook, type MembershipOutcome, type MembershipRequest } from "./membership.ts";
+export { AddressBook, type MembershipOutcome, type MembershipRequest, targetOf } from "./membership.ts";
 export type * from "./outcomes.ts";
 export type { ReplicaPorts } from "./ports.ts";
 export type { ReadRequest } from "./read_queue.ts";

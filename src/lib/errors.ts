@@ -123,6 +123,7 @@ export const errorReasons = [
   "key_taken",
   "log_conflict",
   "member_data_lost",
+  "members_unchanged",
   "no_endpoint",
   "open_peer_port",
   "peer_certificate_refused",

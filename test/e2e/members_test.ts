@@ -136,7 +136,7 @@ test(
     expect(await cluster.ok("cluster", "set", "4,5,6", "--plan")).toBe(
       "would change   voters 1,2,3 → 4,5,6   quorum 2/3 → 2/3   learners 4,5,6 → none\n",
     );
-    await cluster.ok("cluster", "set", "4,5,6");
+    expect(await cluster.ok("cluster", "set", "4,5,6")).toEndWith("   nodes 1, 2 and 3 removed permanently\n");
     await cluster.ok("wait", "members", "4,5,6");
     await until("all that left say so", async () => {
       const statuses = await Promise.all([1, 2, 3].map((id) => cluster.status(id)));

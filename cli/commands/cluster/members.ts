@@ -3,6 +3,7 @@ import { parseOrThrow } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
 import { isTypedCommand } from "../../input/typed_command.ts";
 import { canAsk, requireConfirmation } from "../../input/confirmation.ts";
+import { stdoutIsTerminal } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
@@ -123,14 +124,19 @@ export async function setVoters(
   if (!plan) await confirmRemoval(() => apply(true), yes, context);
   const isBeingUpgraded = await hasOldLevel(context);
   const change = await apply(plan);
+  const removed = removedIn(change);
+  const removal = removed.length === 0 ? "" : `   ${nodesText(removed)} removed permanently`;
   if (plan) showPlan(change, context);
-  else printChange(context, change, changeText(change));
+  else printChange(context, change, changeText(change) + removal);
+  // Scripts compare the whole output of a dry run, whose JSON has the field `removed`.
+  if (plan && removed.length > 0 && stdoutIsTerminal())
+    context.output.note(`${nodesText(removed)} would be removed permanently`);
   warnIfUnverified(change, isBeingUpgraded, context);
   const { learners } = change.after;
   if (!plan && !change.changed && learners.length > 0)
     noteCommand(
       [
-        `still members, as learners: ${learners.join(",")}; to remove one: `,
+        `still members, as learners: ${learners.join(",")}; to remove one permanently: `,
         proa`cluster remove ${learners.slice(0, 1).map(String)}`,
       ],
       context,

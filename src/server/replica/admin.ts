@@ -6,7 +6,7 @@ import type { MachineNode } from "../../raft_app/mod.ts";
 import type { MembershipOutcome, TransferOutcome } from "../../driver/mod.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
 import type { TransferResult } from "../../service/cluster/leadership.ts";
-import { checkServer, type MemberChangeResult, setsOf, checkMove } from "../../service/cluster/members.ts";
+import { checkServer, type MemberChangeResult, changeResult, checkMove } from "../../service/cluster/members.ts";
 import { membershipError } from "../../service/cluster/membership_errors.ts";
 import { otherLeaderError, transferError } from "../../service/errors.ts";
 import type { Server } from "../../raft/mod.ts";
@@ -81,7 +81,7 @@ export class ReplicaAdmin {
     if (leader !== undefined) return this.forward(leader, "POST /v1/members", { body }, attempt);
     const outcome = await before<MembershipOutcome>(attempt, (done) => this.node.changeMembership(change, done));
     if (outcome.kind !== "changed" && outcome.kind !== "planned") throw membershipError(outcome, this.node);
-    return { changed: outcome.kind === "changed", before: setsOf(outcome.before), after: setsOf(outcome.after) };
+    return changeResult(change.request, outcome);
   }
 
   private leaderToAsk({ mayForward }: AdminAttempt): Server | undefined {

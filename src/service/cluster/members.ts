@@ -2,7 +2,8 @@
 import { type Hint, invalidRequest, proa, ProaError, unlessFailed } from "../../lib/errors.ts";
 import { parseServers, addressPattern } from "../../api/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
-import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../store/groups/mod.ts";
+import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../store/groups/mod.ts";
+import { stalledDiskText } from "../../lib/alarms.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";
 import { reauthorize, type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
@@ -44,21 +45,21 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
     if ("server" in request) checkServer(request.server);
     if (request.kind === "move") await checkMove(request.server, plan, call.context.followMember);
     if (request.kind === "set") checkMajorityRetained(call, request.voters);
+    checkDisks(call, request);
     const unverified = await verifyBeforeRemoval(call, desired);
 
     const outcome = await changeWithRetries(call, desired);
     if (outcome.kind === "blocked") throw blockedError(outcome, node);
     if (outcome.kind === "demoted") await removeDemoted(call, outcome.leaving);
     // A repeated request waits too: the first one may have been interrupted before the spaces had followed.
-    const isApplied = outcome.kind === "changed" || (outcome.kind === "refused" && outcome.reason === "unchanged");
+    const isApplied =
+      outcome.kind === "changed" ||
+      outcome.kind === "planned" ||
+      (outcome.kind === "refused" && outcome.reason === "unchanged");
     if (isApplied && !plan && (request.kind === "promote" || request.kind === "set"))
       await awaitFollowers(call, "they keep trying: repeat the command to wait, and keep all nodes running until then");
     if (!("after" in outcome)) throw membershipError(outcome, node);
-    const result = {
-      changed: outcome.kind !== "planned",
-      before: setsOf(outcome.before),
-      after: setsOf(outcome.after),
-    };
+    const result = changeResult(request, outcome);
     if (unverified.length === 0) return result;
     if (!plan) node.integrity.onUnverifiedRemoval(unverifiedText(unverified));
     return { ...result, unverified };
@@ -133,6 +134,25 @@ function checkMajorityRetained({ context: { node } }: Call, desired: readonly No
   });
 }
 
+/** The core counts every voter that responds, but a voter whose disk is stalled cannot commit the change. */
+function checkDisks({ context: { node } }: Call, request: MembershipRequest): void {
+  const { role, members, peers, health } = node.status(groupZero);
+  const target = role === "leader" ? targetOf(members, request, node.servers) : null;
+  if (target === null || "reason" in target) return;
+  if (target.voters.toSorted((a, b) => a - b).join() === members.voters.join()) return;
+  const stalled = (health?.stalled_disks ?? []).filter((stall) => target.voters.includes(stall.node));
+  const isDown = (id: NodeId): boolean =>
+    stalled.some((stall) => stall.node === id) || peers.some((peer) => peer.id === id && !peer.active);
+  const hasMajority = 2 * target.voters.filter((id) => !isDown(id)).length > target.voters.length;
+  const obstacle = stalled.find((stall) => !hasMajority || !members.voters.includes(stall.node));
+  if (obstacle === undefined) return;
+  const effect = hasMajority ? "it cannot become a voter" : "without it there would be no majority";
+  throw new ProaError("MEMBERSHIP_REFUSED", `Cannot ${action}: ${stalledDiskText(obstacle)}, and ${effect}`, {
+    hint: ["repair that disk first, or remove its node: ", proa`doctor`],
+    passing: true,
+  });
+}
+
 function operandOf(request: MembershipRequest): unknown {
   if ("server" in request) return request.server;
   return "voters" in request ? request.voters : request.id;
@@ -153,7 +173,17 @@ export function checkServer({ id, replicate, service }: Server): void {
     throw invalidRequest(action, `${replicate} and ${service} are not two different, valid addresses`);
 }
 
-export function setsOf({ voters, learners }: Membership): MemberSets {
+/** The response to a request that has succeeded. Only `set` removes nodes that it does not name. */
+export function changeResult(
+  request: MembershipRequest,
+  { kind, before, after }: Extract<GuardedOutcome, { readonly after: Membership }>,
+): MemberChangeResult {
+  const removed = request.kind === "set" ? before.voters.filter((id) => !after.voters.includes(id)) : [];
+  const result = { changed: kind !== "planned", before: setsOf(before), after: setsOf(after) };
+  return removed.length === 0 ? result : { ...result, removed };
+}
+
+function setsOf({ voters, learners }: Membership): MemberSets {
   return { voters, learners };
 }
 

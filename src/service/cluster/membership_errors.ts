@@ -86,7 +86,10 @@ function rejectedError(
         proa`cluster members`,
       ]);
     case "unchanged":
-      return reject("MEMBERSHIP_REFUSED", "the membership is already as requested", ["see ", proa`cluster members`]);
+      return reject("MEMBERSHIP_REFUSED", "the membership is already as requested", [
+        "if this repeats an earlier request, that request has succeeded: see ",
+        proa`cluster members`,
+      ]).with({ reason: "members_unchanged" });
     case "noVoters":
       return reject("MEMBERSHIP_REFUSED", "no voter would be left", [
         "add another voter first: ",

@@ -38,3 +38,4 @@ export { sparesChange, sparesIn } from "./spares_record.ts";
 export type { NodeStatus } from "./status.ts";
 export type { PolicyFloor } from "./store_machine.ts";
 export { countReadable, firstReadOnly, firstUnwritable, hasHiddenKey, isAttached, mayRenew, mayScan } from "../mod.ts";
+export { targetOf } from "../../driver/mod.ts";

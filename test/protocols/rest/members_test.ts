@@ -66,6 +66,33 @@ test("a node can be added, promoted and removed through a follower", () =>
     expectFields(await shown(next), { retired: [leader.id], leader: next.id });
   }));
 
+test("a repeated promotion succeeds without a change, and a set names the voters that it removes", () =>
+  inVirtualTime({ joiners: 1 }, async ({ cluster, client, leader, follower, other }) => {
+    await client.admin.createSpace({ name: "following" });
+    await cluster.join(4);
+    await done(follower, { add: serverOf(4) });
+    const { after } = await done(follower, { promote: 4 });
+    expect(await done(follower, { promote: 4 })).toEqual({ changed: false, before: after, after });
+    for (const plan of [true, false])
+      expectFields(await done(follower, { set: [leader.id, follower.id, 4], plan }), { removed: [other.id] });
+    expectFields(await errorOf(await post(leader, { remove: other.id })), { reason: "members_unchanged" });
+  }));
+
+test("a change neither promotes a node whose disk is stalled, nor relies on it for a majority", () =>
+  inVirtualTime({ joiners: 1 }, async ({ cluster, leader, follower, other }) => {
+    const learner = await cluster.join(4);
+    await done(leader, { add: serverOf(4) });
+    await until(() => learner.node.view(0).ready);
+    for (const { disk } of [follower, learner]) disk.hang();
+    await fetch(`${leader.url}/v1/kv/k`, { method: "PUT", body: "v" });
+    await until(() => leader.node.health.status().stalled_disks?.length === 2);
+    expect((await refusal(leader, { remove: other.id })).join()).toMatch(/is stalled.*no majority/);
+    follower.disk.release();
+    await until(() => leader.node.health.stalledMs(follower.id) === 0);
+    expect((await refusal(leader, { promote: 4 })).join()).toMatch(/node 4 is stalled.*cannot become a voter/);
+    expectFields(await done(leader, { remove: 4 }), { changed: true });
+  }));
+
 test("a plan reports the resulting membership without changing it", () =>
   inVirtualTime(async ({ leader, follower }) => {
     const before = await shown(leader);
