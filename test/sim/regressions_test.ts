@@ -1,4 +1,4 @@
-/** Mistakes that the simulator itself has made. Each has a mutant in scripts/mutants/regressions.ts. */
+/** Mistakes that the simulator has made or found. Each has a mutant in scripts/mutants/regressions.ts. */
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProbeWriter } from "../../src/sim/checks/healed_cluster.ts";
@@ -6,6 +6,7 @@ import { checkLiveness, dropStaleMessages } from "../../src/sim/checks/liveness.
 import { operationsByKey } from "../../src/sim/checks/registers.ts";
 import type { Plan } from "../../src/sim/run/plan.ts";
 import { drawPlan } from "../../src/sim/run/swarm.ts";
+import { valueBytes } from "../../src/sim/workload/versions.ts";
 import { Cluster } from "../../src/sim/world/cluster.ts";
 import { defaultSegmentLimits } from "../../src/storage/mod.ts";
 import { defaultLimits } from "../../src/store/groups/mod.ts";
@@ -126,4 +127,31 @@ test("the liveness check allows for a scrub that waits for a space without a maj
     if (name.startsWith("1-")) disk.corruptRange(name, { offset: 0, length });
   checkLiveness(cluster);
   expect(cluster.host(1).node?.integrity.status().last?.unrepaired).toBeGreaterThan(0);
+});
+
+test("a node survives a corrupt value in a snapshot that began before segments were allowed", () => {
+  const cluster = newCluster({
+    limits: { ...defaultLimits, snapshotSliceBytes: 1 },
+    values: { limits: { ...defaultSegmentLimits, valueBytesMin: 1 }, cacheBytes: 0, loadMs: 0, loadWeight: 1 },
+    turnMs: 1,
+  });
+  settle(cluster);
+  const leader = cluster.host(cluster.leader?.id ?? 0);
+  leader.propose((writer) => {
+    for (let key = 100; key < 400; key++)
+      wire.writePut(writer, {
+        key: wire.keyBytes(`${key}`),
+        value: valueBytes({ value: key, length: 4 }),
+        ifRevision: null,
+      });
+    return 300;
+  });
+  settle(cluster);
+  leader.node?.compactLog(0);
+  cluster.raiseLevel(wire.featureLevels.segments);
+  cluster.runUntil(() => leader.node?.storeOf(0).files?.large.cachedBytes === 0, cluster.timeline.now + 5000);
+  expect(leader.state.snapshot).toBeNull();
+  leader.disk.failReads("EIO");
+  cluster.runUntil(() => !leader.isUp || leader.state.snapshot !== null, cluster.timeline.now + 60_000);
+  expect([leader.isUp, leader.state.boot, leader.state.snapshot === null]).toEqual([true, 1, false]);
 });
