@@ -74,6 +74,28 @@ export const repairMutants: readonly Mutant[] = [
     find: "ids.some(isLeaving)",
     replace: "ids.every(isLeaving)",
   }),
+  {
+    name: "the checksum chooses between two combinations",
+    edits: [
+      {
+        file: `${integrity}/merged_copies.ts`,
+        find: "other === undefined ? combine(intact) : null",
+        replace: "combine(intact)",
+      },
+    ],
+    scenario: { file: "test/store/groups/merged_copies_test.ts", title: "fits two different combinations" },
+  },
+  {
+    name: "a corrupt value ends a snapshot with an error",
+    edits: [
+      {
+        file: "src/driver/snapshotter.ts",
+        find: "if (!(error instanceof CorruptSegmentError)) throw",
+        replace: "throw",
+      },
+    ],
+    scenario: { file: "test/sim/regressions_test.ts", title: "began before segments were allowed" },
+  },
   mutant("a copy is selected by its checksum", {
     file: `${integrity}/copy_supplier.ts`,
     find: "compareBytes(large.versionOf(each).key, item.key) === 0",

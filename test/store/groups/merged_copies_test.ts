@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { crc32 } from "../../../src/lib/checksum.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
 import { mergeCopies } from "../../../src/store/groups/integrity/merged_copies.ts";
+import { sealedRecord } from "../../helpers/sealed_record.ts";
 
 const blockBytes = 512;
 const random = seededRandom(1);
@@ -35,10 +36,21 @@ test("two copies are combined, and so are three of which two have the same flip"
   expect(merge([flipped(10), flipped(10), flipped(4000)])).toEqual(original);
 });
 
-test("a byte that is corrupt in every copy is not guessed, and the number of guesses is limited", () => {
+test("a byte that is corrupt in every copy is not guessed, and alternatives that are too many to try all are not tried", () => {
   expect(merge([flipped(10), flipped(10, 500), flipped(10)])).toBeNull();
   let guesses = 0;
   const offsets = Array.from({ length: 40 }, (_, number) => 100 * number);
   expect(mergeCopies([original, flipped(...offsets)], () => ++guesses < 0)).toBeNull();
-  expect(guesses).toBe(256);
+  expect(guesses).toBe(0);
+});
+
+test("copies are not combined if the checksum fits two different combinations", () => {
+  const payloadWith = (name: string): Buffer => Buffer.concat([original, sealedRecord(name), original]);
+  const [right, wrong] = [payloadWith("right"), payloadWith("wrong")];
+  const isOriginal = (bytes: Uint8Array): boolean => crc32(bytes) === crc32(right);
+  const [first, second, third] = [wrong, right, right].map((payload, at) =>
+    Uint8Array.from(payload, (byte, offset) => (offset === 100 * at ? byte ^ 4 : byte)),
+  );
+  expect(mergeCopies([first, second], isOriginal)).toBeNull();
+  expect(mergeCopies([first, second, third], isOriginal)).toEqual(Uint8Array.from(right));
 });

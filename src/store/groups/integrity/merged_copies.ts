@@ -2,6 +2,7 @@
  * Combines copies of a log payload that are all corrupt, but in different places. One entry can hold hundreds of values
  * under a single checksum, so every copy of the entry may be corrupt although each value has an intact copy.
  */
+import { assert } from "../../../lib/assert.ts";
 
 /** A run of bytes in which the same copies differ from each other. */
 interface Region {
@@ -20,6 +21,9 @@ interface Choice {
   readonly isTie: boolean;
 }
 
+/** The rank of the copy to take for some regions. The other regions follow the most probable copy. */
+type Guess = ReadonlyMap<Choice, number>;
+
 /** Each guess passes a 32-bit checksum by chance once in four billion times, so there must be few. */
 const guessesMax = 256;
 /** Copies that differ in more places are beyond guessing. */
@@ -27,23 +31,35 @@ const regionsMax = 4096;
 /** From this length on, zeros are taken for a lost block, even if most copies have them. */
 const lostBlockBytesMin = 16;
 
-/** All `copies` have the same length. Returns the first combination that `isOriginal` accepts, or null. */
+/**
+ * All `copies` have the same length. The copies decide by majority, and `isIntact` verifies the result. Where they cannot
+ * decide, every alternative is tried, and the result is null unless exactly one is intact. A checksum alone must not choose,
+ * because different records can have the same checksum.
+ */
 export function mergeCopies(
   copies: readonly Uint8Array[],
-  isOriginal: (bytes: Uint8Array) => boolean,
+  isIntact: (bytes: Uint8Array) => boolean,
 ): Uint8Array | null {
+  const [first] = copies;
+  assert(
+    copies.every(({ length }) => length === first?.length),
+    "copies of different lengths are combined",
+  );
   const regions = regionsOf(copies);
-  if (copies[0] === undefined || regions === null || regions.length === 0) return null;
+  if (first === undefined || regions === null || regions.length === 0) return null;
   const choices = regions.map((region) => choiceOf(region, copies));
-  const merged = Uint8Array.from(copies[0]);
-  let guesses = 0;
-  for (const ranks of guessesFor(choices)) {
+  const merged = Uint8Array.from(first);
+  const combine = (guess: Guess): Uint8Array => {
     for (const choice of choices) {
       const { start, end } = choice.region;
-      merged.set(choice.copies[ranks.get(choice) ?? 0]?.subarray(start, end) ?? [], start);
+      merged.set(choice.copies[guess.get(choice) ?? 0]?.subarray(start, end) ?? [], start);
     }
-    if (isOriginal(merged)) return merged;
-    if (++guesses === guessesMax) break;
+    return merged;
+  };
+  for (const guesses of [tieBreaks(choices), singleMinorities(choices)]) {
+    if (guesses === null) return null;
+    const [intact, other] = guesses.filter((guess) => isIntact(combine(guess)));
+    if (intact !== undefined) return other === undefined ? combine(intact) : null;
   }
   return null;
 }
@@ -82,18 +98,24 @@ function choiceOf(region: Region, copies: readonly Uint8Array[]): Choice {
   return { region, copies: ranked.map(({ copy }) => copy), isTie: ranked[0]?.votes === ranked[1]?.votes };
 }
 
-/** Each guess has the rank of the copy for some regions: first all ways to break the ties, then one minority at a time. */
-function* guessesFor(choices: readonly Choice[]): Iterable<ReadonlyMap<Choice, number>> {
+/** All ways to break the ties; null if there are too many. */
+function tieBreaks(choices: readonly Choice[]): readonly Guess[] | null {
   const ties = choices.filter(({ isTie }) => isTie);
-  const combinations = ties.reduce((product, { copies }) => product * copies.length, 1);
-  for (let number = 0; number < combinations; number++) {
+  const length = ties.reduce((product, { copies }) => product * copies.length, 1);
+  if (length > guessesMax) return null;
+  return Array.from({ length }, (_, number) => {
     const ranks = new Map<Choice, number>();
     let rest = number;
     for (const tie of ties) {
       ranks.set(tie, rest % tie.copies.length);
       rest = Math.floor(rest / tie.copies.length);
     }
-    yield ranks;
-  }
-  for (const choice of choices) if (!choice.isTie) yield new Map([[choice, 1]]);
+    return ranks;
+  });
+}
+
+/** All ways to follow the minority in one region; null if there are too many. */
+function singleMinorities(choices: readonly Choice[]): readonly Guess[] | null {
+  const decided = choices.filter(({ isTie }) => !isTie);
+  return decided.length > guessesMax ? null : decided.map((choice) => new Map([[choice, 1]]));
 }
