@@ -1,4 +1,5 @@
 /** Asks the other members of a group for one value or entry, one member after another, so that it is transferred once. */
+import { assert } from "../../../lib/assert.ts";
 import { crc32 } from "../../../lib/checksum.ts";
 import { encode } from "../../../lib/codec.ts";
 import { compareBytes } from "../../../lib/key_order.ts";
@@ -53,6 +54,7 @@ export class CopyFetcher {
 
   /** A value that `done` receives matches its checksum. Its bytes belong to the caller. */
   fetch(replica: Replica, item: NamedItem, done: Search["done"]): void {
+    assert(item.kind === "entry" || item.key.length > 0, "a value is requested without its key");
     const cancelTimer = (): void => undefined;
     this.queued.push({
       replica,
@@ -138,6 +140,7 @@ export class CopyFetcher {
   }
 
   private end(search: Search, fetched: Fetched): void {
+    assert(this.active.has(search), "a search for a copy ended twice");
     search.cancelTimer();
     this.active.delete(search);
     search.done(fetched);

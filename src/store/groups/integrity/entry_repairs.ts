@@ -1,4 +1,5 @@
 /** Replaces the corrupt log entries of one replica. `group_repairs.ts` has the overview. */
+import { assert } from "../../../lib/assert.ts";
 import { entryChecksum } from "../../../lib/checksum.ts";
 import { CorruptError } from "../../../lib/errors.ts";
 import { displayKey } from "../../../lib/key_text.ts";
@@ -59,6 +60,9 @@ export class EntryRepairs {
       const entry = this.entryFrom(fetched, id, repairs);
       if (entry === null)
         return this.onUnavailable(index, problem, fetched.from === null ? fetched.failure : "corrupt");
+      assert(entry.index === index, "a repair would write an entry at another index");
+      assert(entry.term === log.termAt(index), "a repair would write an entry of another term");
+      assert(entryChecksum(entry) === entry.checksum, "a repair would write an entry that does not match its checksum");
       repairs.restore(replica.id, entry, (isRestored) => {
         if (!isCorrupt()) return void this.pending.delete(index);
         // The only voter cannot be sent a snapshot, and a snapshot of its own would not cover the entry.

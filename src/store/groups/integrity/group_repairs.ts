@@ -9,6 +9,7 @@
  *
  * `lost_segments.ts` replaces a file that is lost or cannot be written.
  */
+import { assert } from "../../../lib/assert.ts";
 import { crc32 } from "../../../lib/checksum.ts";
 import { displayKey } from "../../../lib/key_text.ts";
 import { mark } from "../../../lib/simulation.ts";
@@ -71,7 +72,9 @@ export class GroupRepairs implements ValueRepairs {
   }
 
   repair(...[large, value, { waitsForPeers }, done]: Parameters<ValueRepairs["repair"]>): void {
+    if (this.replica.isStopped) return done(null);
     const running = this.values.get(keyOf(value));
+    assert(running === undefined || running.value.checksum === value.checksum, "two values have one position");
     const { segments } = large.storage;
     const repair: ValueRepair = running ?? {
       large,
@@ -136,10 +139,13 @@ export class GroupRepairs implements ValueRepairs {
 
   /** The replica has stopped. An entry that waits for a value is abandoned with it. */
   stop(): void {
+    assert(this.replica.isStopped, "the repairs of a running replica were stopped");
     for (const cancel of this.timers) cancel();
     this.timers.clear();
     this.lostSegments.stop();
     for (const repair of this.values.values()) this.fail(repair, { isFinal: true });
+    assert(this.values.size === 0, "a repair keeps its waiters and its segment after the stop");
+    assert(this.timers.size === 0, "a repair keeps a timer after the stop");
   }
 
   private get large(): LargeValues | undefined {
@@ -207,6 +213,8 @@ export class GroupRepairs implements ValueRepairs {
   private restoreValue(repair: ValueRepair, bytes: Uint8Array, source: NodeId | "memory"): void {
     const { large, value } = repair;
     if (this.replica.isStopped) return;
+    assert(bytes.length === value.length, "a repair would write a value of another length");
+    assert(crc32(bytes) === value.checksum, "a repair would write bytes that do not match the checksum");
     large.storage.segments.restore(value, bytes, (isRestored) => {
       if (this.replica.isStopped) return;
       if (isRestored) {
@@ -229,6 +237,7 @@ export class GroupRepairs implements ValueRepairs {
     const extent = bytes === null || large.corrupt.size === 0 ? 0 : large.extentAt(value);
     if (extent !== 0 && !repair.isMissing) this.forgetCorrupt(large, extent);
     for (const { done } of repair.waiters.splice(0)) done(bytes);
+    assert(repair.waiters.length === 0, "a reader has joined a repair that has ended");
     repair.releaseSegment();
   }
 

@@ -2,6 +2,7 @@
  * Replaces the lost segments of a replica. With another voter, a snapshot from the leader does that. The only voter cannot
  * be sent a snapshot, so it copies each value to a new segment: from a descriptor that is still open, or from a learner.
  */
+import { assert } from "../../../lib/assert.ts";
 import { type BackgroundSteps, onClock, runSteps, until, untilStopped } from "../../../lib/background_steps.ts";
 import { mark } from "../../../lib/simulation.ts";
 import { isRepairable } from "../../../raft/mod.ts";
@@ -74,6 +75,10 @@ export class LostSegments {
       this.large?.storage.segments.seal();
       const failure = yield* untilStopped(replica, retireSegments(replica, ports, new Set(lost)));
       if (failure !== null || replica.isStopped) break;
+      assert(
+        lost.every((number) => this.large?.liveBytes.has(number) !== true),
+        "a replaced segment still holds values",
+      );
       this.reportRepair(this.problemOf(lost));
     }
     this.cancel = null;
