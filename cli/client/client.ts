@@ -4,6 +4,8 @@ import { endpointsOf } from "./endpoints.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { Admin } from "../../src/client/admin.ts";
 import { type ChoiceListener, ClusterChoice } from "../../src/client/cluster_choice.ts";
+import { raisedLevelText } from "../../src/wire/mod.ts";
+import { warn } from "../output/output.ts";
 import type { ClusterAccess } from "../../src/recovery/cluster_source.ts";
 
 /**
@@ -22,6 +24,7 @@ export function clientOf(
     deadline,
     space: context.globals.space,
     ...(endpoints.join() === endpointsOf(context).join() && { clusters: clusterChoiceOf(context) }),
+    onLevelRaised: (level) => warn(raisedLevelText(level)),
     trace: (line) => context.output.trace(line),
   });
 }

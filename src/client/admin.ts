@@ -13,7 +13,7 @@ import { throwIfAborted, unlessAborted } from "../lib/sleep.ts";
 import { outcomeError } from "./outcomes.ts";
 import { servicePortOffset } from "../api/server_list.ts";
 import { type Platform, randomHex, systemPlatform } from "../runtime/platform.ts";
-import { supportedLevel } from "../wire/mod.ts";
+import { raisedLevelText, supportedLevel } from "../wire/mod.ts";
 import { mapSettings, readSetting, settingsJson } from "../lib/cluster_settings.ts";
 
 /** A member's id, name, host or address. */
@@ -332,6 +332,11 @@ export class Admin {
     const limits = { signal, closing: this.closing, operationName: "administer the cluster" };
     return runOverHttp(limits, (stopped) => work({ timeoutMs, signal: stopped }));
   }
+}
+
+/** Reports a rise of the feature level to `listener`, unless {@link Admin.raiseLevel} has asked for it. */
+export function levelListener(listener = (level: number): void => console.warn(`proa: ${raisedLevelText(level)}`)) {
+  return (level: number, path: string): void => void (path === "/v1/level" || listener(level));
 }
 
 let backupDownload: Promise<typeof BackupDownload> | null = null;

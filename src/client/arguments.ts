@@ -43,6 +43,7 @@ export const shapes = {
     timeoutMs: "number",
     repeatUnknown: "boolean",
     onConnectionChange: "function",
+    onLevelRaised: "function",
   },
   tls: { ca: "checked", cert: "checked", key: "checked", mode: "checked", clientCertificates: "checked" },
   put: { ...call, ifAbsent: "boolean", ifRevision: "number", lease: "number", ttlMs: "number", large: "boolean" },

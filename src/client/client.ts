@@ -74,7 +74,7 @@ import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
 import { type Update, View } from "./views/view.ts";
-import { Admin, runOverHttp } from "./admin.ts";
+import { Admin, runOverHttp, levelListener } from "./admin.ts";
 import { ClusterChoice } from "./cluster_choice.ts";
 import { HttpClient, type HttpClientOptions } from "./http/client.ts";
 import { revisionAt } from "./http/kv_requests.ts";
@@ -136,7 +136,7 @@ export class Client {
       space: checkedSpace(options.space),
       closing: this.closing.signal,
     };
-    this.httpOptions = target;
+    this.httpOptions = { ...target, onLevelRaised: levelListener(options.onLevelRaised) };
     this.router = new EndpointRouter({ ...target, clock, onConnectionChange: options.onConnectionChange });
     this.sessions = new LeaseSessions(this, platform, this.timeoutMs, this.router);
     this.lease = new ClientLeases(this.sessions);

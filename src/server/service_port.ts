@@ -24,6 +24,8 @@ import { checkClient, checkRevocation, type ServiceTls, tlsHeader } from "../ser
 import { BackupScheduler } from "../service/backup/scheduler.ts";
 import { deny } from "../service/call.ts";
 import { EventStreams } from "../service/cluster/event_streams.ts";
+import { levelRaisedHeader } from "../api/http.ts";
+import type { Caller } from "../service/access/caller.ts";
 import { agreeOnLevel } from "../service/cluster/level.ts";
 import { NodeSurveys } from "../service/cluster/node_survey.ts";
 import { SnapshotStreams } from "../service/cluster/snapshot_streams.ts";
@@ -184,6 +186,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     events,
     snapshots,
     surveys,
+    logger,
     clock,
     platform,
     limits,
@@ -242,9 +245,10 @@ export async function createService(options: ServiceOptions): Promise<Service> {
 /** One password check takes less than this, so a request with a very short timeout still reaches its route. */
 const identifyMsMin = 1000;
 
-/** The metrics label of a request: the path of its route, once that is known. */
+/** What is known about a request once it is routed: the path of its route, as the label of its metrics, and its client. */
 interface RouteLabel {
   route: string | null;
+  caller?: Caller;
 }
 
 interface RequestEnvironment {
@@ -264,7 +268,9 @@ async function serve(
   const matched: RouteLabel = { route: null };
   const { status, headers, body } = await handleRequest(environment, matched, request, upgrade);
   environment.context.requests.addHttp({ route: matched.route, method: request.method, code: status });
-  const allHeaders = { ...headers, ...environment.originCheck.headersFor(request.headers) };
+  const allHeaders: Record<string, string> = { ...headers, ...environment.originCheck.headersFor(request.headers) };
+  const raisedLevel = matched.caller?.raisedLevel ?? null;
+  if (raisedLevel !== null) allHeaders[levelRaisedHeader] = String(raisedLevel);
   const advertisesTls = environment.tls !== null && !request.client.isEncrypted;
   return new ServerResponse(body, {
     status,
@@ -300,7 +306,7 @@ async function handleRequest(
     const inSpace = spaceTargetOf(target.path);
     const route = routeOf(routes, target.path, inSpace);
     matched.route = route === undefined ? null : inSpace === null ? route.path : pathInSpaces(route.path);
-    const caller = context.access.callerOf(request);
+    const caller = (matched.caller = context.access.callerOf(request));
     const label = `${request.method} ${matched.route ?? "other"}`;
     const forwardedTo = forwardTargetOf(request.headers);
     memory = context.memory.open(new ClientWork(caller, request.client));

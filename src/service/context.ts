@@ -1,4 +1,5 @@
 /** The parts of the service layer that an operation may use. */
+import type { Logger } from "../lib/logger.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
 import type { GroupId, Server } from "../raft/mod.ts";
 import type { HostStatistics } from "../runtime/host_statistics.ts";
@@ -33,6 +34,7 @@ export interface ServiceContext {
   readonly events: EventStreams;
   readonly snapshots: SnapshotStreams;
   readonly surveys: NodeSurveys;
+  readonly logger: Logger;
   readonly bodies: BodyReceiver;
   /** The budget for all work in flight. */
   readonly memory: MemoryBudget;

@@ -56,6 +56,14 @@ const descriptions = [
   "stored responses that fit the memory of every member, revoked certificates, spares, the repair of single values, and authors in the history",
 ];
 
+/** What a user is told when a request has raised the level. */
+export function raisedLevelText(level: number): string {
+  return (
+    `the feature level was raised to ${level}, which cannot be undone: ` +
+    "builds without that level can no longer run in this cluster or read its new backups"
+  );
+}
+
 /** Describes the features above level `before`, up to level `after`. */
 export function featuresBetween(before: number, after: number): readonly string[] {
   return Array.from({ length: after - before }, (_, at) => descriptions[before + at] ?? `level ${before + at + 1}`);

@@ -89,7 +89,9 @@ test("get, ls, diff and revert take a time once history_age has raised the featu
     async ({ client, sh }) => {
       await client.put("app/a", "old");
       expect(await sh("proa get app/a --at 1m")).toMatch(/: proa cluster upgrade\nexit 5$/);
-      expect(await sh("proa cluster set history_age=36h")).toContain("history_age=36h\n");
+      expect(await sh("proa cluster set history_age=36h")).toMatch(
+        /^(?=[^]*history_age=36h\n)[^]*warning: the feature level was raised to 6, which cannot be undone/,
+      );
       const at = new Date();
       await until("the next second", () => Promise.resolve(Date.now() >= at.getTime() - at.getMilliseconds() + 1050));
       await client.txn({ then: ["app/a", "app/b"].map((put) => ({ put, value: "new" })) });
@@ -102,6 +104,9 @@ test("get, ls, diff and revert take a time once history_age has raised the featu
       );
       expect(await sh("proa get app/a --at 1h")).toMatch(/: proa kv get app\/a --rev 2\nexit 5$/);
       expect(await sh("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
+      expect(await sh("proa cluster compact --erase --json")).toContain(
+        '{"warning":"the feature level was raised to 8',
+      );
     },
     { level: 0 },
   ));

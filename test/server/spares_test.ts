@@ -1,5 +1,6 @@
 /** The replacement of a silent voter by a spare, and the copies that a spare holds. */
 import { expect, test } from "bun:test";
+import { connect } from "../../src/connect.ts";
 import { asProaError } from "../../src/lib/errors.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { memberRecordPrefix } from "../../src/service/cluster/member_record.ts";
@@ -53,14 +54,17 @@ test("the setting is off by default, and a learner then replaces no voter", () =
   }));
 
 test("only turning the setting on raises the feature level", () =>
-  inVirtualTime({ level: 0 }, async ({ client: { admin }, leader }) => {
+  inVirtualTime({ level: 0 }, async ({ leader }) => {
+    const raised = [];
+    using client = connect({ endpoints: [leader.endpoint], onLevelRaised: (level) => raised.push(level) });
+    const { admin } = client;
     await admin.changeSettings({ replace_voter_after: "none" });
     expect(leader.node.view(0).level).toBe(0);
     expect(await admin.changeSettings({ ...setting, history_revisions: 7 })).toMatchObject({
       ...setting,
       history_revisions: 7,
     });
-    expect(leader.node.view(0).level).toBe(featureLevels.spares);
+    expect([leader.node.view(0).level, raised]).toEqual([featureLevels.spares, [featureLevels.spares]]);
   }));
 
 test("a replaced voter returns as the spare, even if etcdctl added it as a voter", () =>

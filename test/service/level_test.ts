@@ -25,6 +25,31 @@ describe("the cluster feature level", () => {
       expect((await errorOf(await post(follower.url, supportedLevel + 1)))["code"]).toBe("INVALID_REQUEST");
     }));
 
+  test("is reported by each request that raises it on a follower, even if that request then fails", () =>
+    inVirtualTime({ level: 0 }, async ({ follower }) => {
+      const reported = [];
+      for (const [method, path, body] of [
+        ["POST", "spaces", { name: "team" }],
+        ["POST", "spaces", { name: "other" }],
+        ["PATCH", "settings", { history_age: "1h" }],
+        ["POST", "spaces/team/erase", {}],
+      ]) {
+        const { ok, headers } = await fetch(`${follower.url}/v1/${path}`, { method, body: JSON.stringify(body) });
+        reported.push([ok, headers.get("x-proa-level-raised")]);
+      }
+      expect(reported).toEqual([
+        [true, "2"],
+        [true, null],
+        [true, "6"],
+        [true, "8"],
+      ]);
+    }).then(() =>
+      inVirtualTime({ level: 0 }, async ({ follower }) => {
+        const { status, headers } = await fetch(`${follower.url}/v1/users/missing`, { method: "DELETE" });
+        expect([status, headers.get("x-proa-level-raised")]).toEqual([404, "1"]);
+      }),
+    ));
+
   test("does not make a node that is behind reject a forwarded change of users as invalid", () =>
     inVirtualTime({ level: 0 }, async ({ cluster, world, leader, other }) => {
       await cluster.isolate(other.id);

@@ -14,7 +14,9 @@ export async function compact({ revision, erase, yes }: RequestOf<"cluster compa
   try {
     await confirmAtTerminal({ yes }, context.output, async () => {
       if (revision !== undefined && !erase) await checkRevision(revision, context);
-      return question;
+      const level = erase ? (await adminOf(context).status().catch(failAs("erase"))).level?.agreed : undefined;
+      if (level === undefined || level >= featureLevels.eviction) return question;
+      return `The erasure raises the feature level, after which nodes cannot run an older build. ${question}`;
     });
     if (erase) return await compactAndErase(revision, context);
     const result = await adminOf(context).compact(revision);

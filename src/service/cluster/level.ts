@@ -4,7 +4,7 @@
  */
 import { written } from "../../lib/byte_writer.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
-import { supportedLevel, readResult, writeLevel } from "../../wire/mod.ts";
+import { raisedLevelText, supportedLevel, readResult, writeLevel } from "../../wire/mod.ts";
 import { ownCaller } from "../access/access.ts";
 import { auditChange } from "../access/audit.ts";
 import { authorize, reauthorize, awaitApplied, type Call, catchUp, inDefaultSpace, submitHere } from "../call.ts";
@@ -17,6 +17,7 @@ const action = "set the feature level";
 
 /**
  * Resolves once the cluster has agreed on `level` and this node has applied that. Works on any node and in any space.
+ * Notes a rise in the caller, so that the response reports it.
  * Rejects with UPGRADE_NEEDED if a member is too old or is down.
  */
 export async function agreeOnLevel(call: Call, level: number): Promise<void> {
@@ -33,10 +34,12 @@ export async function agreeOnLevel(call: Call, level: number): Promise<void> {
   try {
     await raiseLevel(raiseCall, level);
   } catch (error) {
+    if (node.view(groupZero).level >= level) call.caller.raisedLevel = level; // only the response was lost
     // Compatibility (0.2.0): a leader rejects the route or the level. Name the members that need the upgrade instead.
     if (error instanceof ProaError && error.code === "INVALID_REQUEST") await rejectOldMembers(raiseCall, level);
     throw error;
   }
+  call.caller.raisedLevel = level;
   auditChange(access.audit, call.caller, { event: "level", level });
   await awaitApplied(raiseCall);
 }
@@ -49,6 +52,7 @@ const raiseLevel = operation<number, unknown>({
     requireLeader(call);
     await rejectOldMembers(call, level);
     await submitHere(call, written(writeLevel, level), readResult);
+    call.context.logger.log("warn", raisedLevelText(level));
   },
 });
 

@@ -3,11 +3,13 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import type { Json } from "../../api/types.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
+import { featureLevels } from "../../wire/level.ts";
 import { AccessList } from "./access_list.tsx";
 import { certificates, joinTokens, policy, policyStaleness, readCredentials } from "./access_state.ts";
 import * as api from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { ErrorNotice, useFormFocus } from "./form.tsx";
+import { view } from "./state.ts";
 import { dateTime } from "./texts.ts";
 
 interface Revocation {
@@ -63,9 +65,12 @@ export function CertificatesPanel(): JSX.Element {
 
 function certificateRevocation({ serial, name, node }: Json<"clientCertificate">): Revocation {
   const replacement = ` Node ${node} replaces the certificate on its host, but exported copies stay revoked.`;
+  const levels = view.value?.nodes.flatMap(({ status }) => status?.level?.agreed ?? []) ?? [];
+  const raisesLevel = levels.length > 0 && Math.max(...levels) < featureLevels.revocation;
+  const rise = ` This raises the feature level to ${featureLevels.revocation}, after which older builds cannot run.`;
   return {
     subject: `the certificate ${serial}${name === null ? "" : ` of ${name}`}`,
-    consequence: `Every node will reject the certificate and close its connections.${node === null ? "" : replacement}`,
+    consequence: `Every node will reject the certificate and close its connections.${node === null ? "" : replacement}${raisesLevel ? rise : ""}`,
     command: ["proa", "cert", "revoke", serial],
     send: () => api.call("POST /v1/certificates/revocations", { body: { serial: `0x${serial}` } }),
   };

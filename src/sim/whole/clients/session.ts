@@ -72,7 +72,7 @@ export class Session {
     const { credentials, space, endpoints } = this;
     const { timeoutMs, repeatUnknown = true } = this.options;
     const options = { endpoints, space, timeoutMs, repeatUnknown, ...(credentials && { credentials }) };
-    return (this.client ??= new Client(options, this.machine.platform));
+    return (this.client ??= new Client({ ...options, onLevelRaised: () => undefined }, this.machine.platform));
   }
 
   /** The model of the session's space. A restore replaces it. */
