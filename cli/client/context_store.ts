@@ -4,7 +4,13 @@ import { basename, dirname, join, resolve } from "node:path";
 import type { Environment } from "../context.ts";
 import { contextsFile, contextsVersion, readContexts } from "../../src/client/contexts.ts";
 import type { ConnectionSettings, Contexts, SavedContext } from "../../src/client/contexts.ts";
-import { createPrivateDirectory, type FileContent, ownerForFilesIn, replaceFiles } from "../../src/lib/atomic_file.ts";
+import {
+  createPrivateDirectory,
+  type FileContent,
+  ownerForFilesIn,
+  replaceFiles,
+  syncUserDirectory,
+} from "../../src/lib/atomic_file.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { canonicalPath, isSameFile } from "../../src/lib/same_file.ts";
 import { orNull, wrapWriteErrors } from "../../src/lib/system_errors.ts";
@@ -40,7 +46,10 @@ export function changeContexts({ env, runtime }: ContextStore, change: (before: 
     write(path, after);
     for (const [name, former] of before.contexts) {
       const unused = importedDirectories(env, name, former).filter((directory) => !isUsed(directory, after));
-      for (const directory of unused) rmSync(directory, { recursive: true, force: true });
+      for (const directory of unused) {
+        rmSync(directory, { recursive: true, force: true });
+        syncUserDirectory(dirname(directory)); // a power failure must not bring a private key back
+      }
     }
     return after;
   } finally {

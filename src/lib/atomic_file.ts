@@ -238,7 +238,7 @@ export async function streamToFile(
 
 /**
  * Fills a new or empty directory with what `write` creates in a temporary one. A new directory appears with all of its
- * content, and an error leaves nothing. Nothing is synced. Throws LOCAL_RESOURCE.
+ * content, and an error leaves nothing. The content is durable when this returns. Throws LOCAL_RESOURCE.
  */
 export function fillDirectory(directory: string, write: (temporary: string) => void): void {
   wrapWriteErrors(directory, () => {
@@ -251,12 +251,29 @@ export function fillDirectory(directory: string, write: (temporary: string) => v
     removeAtExit(temporary);
     try {
       write(temporary);
-      if (!exists) return fs.renameSync(temporary, resolve(directory));
-      for (const name of fs.readdirSync(temporary)) fs.renameSync(join(temporary, name), join(directory, name));
+      syncTree(temporary);
+      if (!exists) fs.renameSync(temporary, resolve(directory));
+      else for (const name of fs.readdirSync(temporary)) fs.renameSync(join(temporary, name), join(directory, name));
+      for (const changed of exists ? [parent, temporary] : [parent]) syncUserDirectory(changed);
     } finally {
       removeTemporary(temporary);
     }
   });
+}
+
+/** Files that are all written before the first sync share the commits of the file system's journal. */
+function syncTree(directory: string): void {
+  for (const entry of fs.readdirSync(directory, { withFileTypes: true })) {
+    const path = join(directory, entry.name);
+    if (entry.isDirectory()) syncTree(path);
+    else syncPath(path, "r+");
+  }
+  syncUserDirectory(directory);
+}
+
+/** Like {@link syncDirectory}, for a directory that the user has chosen, and that may not allow it. */
+export function syncUserDirectory(directory: string): void {
+  orNull(() => syncDirectory(directory), "EACCES", ...toleratedSyncCodes);
 }
 
 /** Creates a directory that only its owner can use, and its missing parents. False if it exists. */
@@ -294,8 +311,11 @@ function syncsDirectory({ path }: Target, { isVolatile, isInternal }: FileOption
 
 /** A rename is durable only after its directory is synced. */
 export function syncDirectory(directory: string): void {
-  if (!canSyncDirectories) return;
-  const handle = fs.openSync(directory, "r");
+  if (canSyncDirectories) syncPath(directory, "r");
+}
+
+function syncPath(path: string, flags: "r" | "r+"): void {
+  const handle = fs.openSync(path, flags);
   try {
     fs.fsyncSync(handle);
   } finally {

@@ -1,11 +1,21 @@
 /** Every operation that promises durability. As a program, runs the scenarios in `argv[3]` under the directory `argv[2]`. */
-import { appendFileSync, closeSync, fsyncSync, ftruncateSync, openSync, readFileSync, renameSync } from "node:fs";
+import {
+  appendFileSync,
+  closeSync,
+  fsyncSync,
+  ftruncateSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { promisify } from "node:util";
 import { assert } from "../../src/lib/assert.ts";
-import { replaceFile, replaceFiles, streamToFile } from "../../src/lib/atomic_file.ts";
+import { fillDirectory, replaceFile, replaceFiles, streamToFile } from "../../src/lib/atomic_file.ts";
 import { saveToDirectory, saveToFile } from "../../src/recovery/backup.ts";
 import { DirectoryTarget } from "../../src/service/backup/directory_target.ts";
 import { unlinkLargeFile } from "../../src/storage/large_file_removal.ts";
@@ -42,6 +52,13 @@ export const scenarios: Record<string, (context: Context) => Promise<void> | voi
       () => storage.writeStateFiles({ [at("pki/node.key")]: "key", [at("pki/node.crt")]: "certificate" }),
       () => streamToFile(at("a/b/file"), [new Uint8Array(4 * mebibyte), new Uint8Array(1)]),
       () => saveToFile(at("backup"), sourceOf({ team: "saved" }), { space: null, stream: null, note() {} }),
+      ...["new", "a/b"].map(
+        (name) => () =>
+          fillDirectory(at(name), (staging) => {
+            mkdirSync(join(staging, "folder"));
+            writeFileSync(join(staging, "folder/key"), "value");
+          }),
+      ),
       () => saveToDirectory(at("a"), sourceOf({ team: "saved" }), () => undefined),
     ]) {
       await write();
