@@ -123,6 +123,7 @@ export const fileTaskResult = z.object({
         .enum(["done", "running", "failed"])
         .describe("running: repeat the request with the same id to keep waiting"),
       reason: text.optional().describe("why it has failed"),
+      disk_full: z.boolean().optional().describe("set if an erasure has failed for lack of disk space"),
       pass: scrubPass.optional().describe("the result of a scrub"),
     }),
   ),

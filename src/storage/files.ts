@@ -239,3 +239,10 @@ export function closingAfter<R extends { close(): void }, T>(resource: R, work: 
 
 /** The log in a data directory. */
 export const databaseFile = "raft.db";
+
+/** Throws the error of the sync of a folder (rule P7). A folder that does not exist has no file to bring back. */
+export function checkFolderSync(path: string, error: Error | null): void {
+  wrapFileErrors(`sync ${path}`, () => {
+    if (error !== null && !(isFileError(error) && error.code === "ENOENT")) throw error;
+  });
+}

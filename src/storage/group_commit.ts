@@ -116,6 +116,9 @@ export class GroupCommitStorage implements Storage, RepairableLog {
   purge(): void {
     this.flush();
     this.store.shrink(null);
+    // SQLite does not sync the truncation, so the old frames could return.
+    const error = this.log.syncNow();
+    if (error !== null) this.store.fail(error);
   }
 
   loadAll(groups: readonly NewGroup[]): readonly Restored[] {

@@ -82,8 +82,10 @@ export class LogRepairs {
     return state;
   }
 
-  purge(): void {
+  /** Calls `done` once no power failure can bring back a compacted entry or a removed segment. */
+  purge(done: () => void): void {
     this.log.purge();
+    this.segments.disk.syncRemovals(done);
   }
 
   /** Null if the row has its own payload, or is corrupt. */

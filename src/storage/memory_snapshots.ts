@@ -103,6 +103,10 @@ export class MemorySnapshots implements SnapshotStore {
     return groupsOf(this.list());
   }
 
+  syncRemovals(done: () => void): void {
+    done();
+  }
+
   removeAllBut(group: GroupId, names: readonly string[]): void {
     for (const name of this.list()) {
       if (parseSnapshotName(name)?.group !== group || names.includes(name)) continue;

@@ -16,6 +16,10 @@ export class DiscardedSegments implements SegmentDisk {
 
   enable(): void {}
 
+  syncRemovals(done: () => void): void {
+    done();
+  }
+
   list(): ReadonlyMap<string, number> {
     return new Map();
   }

@@ -15,6 +15,6 @@ export interface RepairableLog {
    * reads bypass what the log has cached so far.
    */
   verifyState(group: GroupId): "intact" | "repaired" | "corrupt";
-  /** Rewrites the files, so that they contain no trace of compacted entries. */
+  /** Rewrites the files, so that they contain no trace of compacted entries, even after a power failure. */
   purge(): void;
 }

@@ -12,7 +12,15 @@ import { syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { hasCode, orNull } from "../lib/system_errors.ts";
 import { TaskQueue } from "../lib/task_queue.ts";
-import { createDirectory, wrapFileErrors, namesIn, closingAfter, closingOnError, readFully } from "./files.ts";
+import {
+  checkFolderSync,
+  createDirectory,
+  wrapFileErrors,
+  namesIn,
+  closingAfter,
+  closingOnError,
+  readFully,
+} from "./files.ts";
 import {
   directorySyncer,
   isLargeFile,
@@ -141,6 +149,13 @@ class SnapshotFiles implements SnapshotStore {
 
   get isRemoving(): boolean {
     return this.setAsideCount > 0;
+  }
+
+  syncRemovals(done: () => void): void {
+    this.syncNames((error) => {
+      checkFolderSync(this.directory, error);
+      done();
+    });
   }
 
   private trackFile(name: string): void {

@@ -40,6 +40,8 @@ export interface SnapshotStore {
 
   /** Whether a removed snapshot still has a file. */
   readonly isRemoving?: boolean;
+  /** Calls `done` once no removed snapshot can reappear after a power failure. */
+  syncRemovals(done: () => void): void;
   /** Removes all snapshots of `group` except `names`, and unfinished files left by a crash. Active writers continue. */
   removeAllBut(group: GroupId, names: readonly string[]): void;
 }

@@ -213,5 +213,12 @@ test.skipIf(noEtcdctl !== null)(
     expect(holders("swordfish", [a])).not.toEqual([]);
     await a.ok(`${etcdctl} defrag`);
     expect(holders("swordfish", [a])).toEqual([]);
+
+    await a.ok("proa put note first && proa put note second && proa space rm app --yes");
+    await a.ok(`proa cluster set backup_to=${join(a.home, "backups")}`);
+    expect((await a.run("proa cluster compact 1 --erase")).stderr).toMatch(
+      /backups are not erased: those in .*backups/,
+    );
+    expect([holders("visible"), await a.ok("proa kv history note")]).toEqual([[], expect.stringContaining("first")]);
   }),
 );

@@ -21,7 +21,7 @@ import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers
 import { openSqlite } from "../helpers/runtime.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { type CrashState, crashStatesDuring, writeImage } from "./traced_process.ts";
+import { type CrashState, crashStatesDuring, type Image, writeImage } from "./traced_process.ts";
 import { threeVoters } from "./writes.ts";
 import { MemoryDisk } from "./memory_disk.ts";
 
@@ -177,6 +177,34 @@ export function crashTests(statesMax: number): void {
         expect(letters).toMatch(/^[^w]*w[^lL]*f[^lL]*d[^w]*l/); // segment, directory, row
         expect(letters).toMatch(/w.*f[^w]*c[^w]*r[^u]*D[^u]*l[^u]*L.*u/); // segments, checkpoint, record, unlink
         await scenario.check(chosen(states));
+      }),
+    timeoutMs,
+  );
+
+  test.skipIf(noStrace !== null)(
+    `no power cut after an erasure brings a value back, not even of a removed space${leftOut(noStrace)}`,
+    () =>
+      withScenario(1, {}, async (scenario) => {
+        const { client, cluster } = scenario;
+        await client.admin.createSpace({ name: "removed" });
+        await using inSpace = connect({ endpoints: [cluster.endpoint(1)], space: "removed", timeoutMs: 60_000 });
+        for (const bytes of [10, medium, large])
+          for (const each of [client, inSpace]) await each.put(`secret/${bytes}`, "hunter2".padEnd(bytes, "."));
+        await client.admin.erase(); // moves the values into snapshots
+        const holders = (image: Image): string[] =>
+          [...image.keys()].filter((path) => image.get(path).includes("hunter2"));
+        const { states } = await scenario.record(async () => {
+          await client.put("secret/10", "hunter2");
+          await client.deleteRange({ prefix: "secret/" });
+          await client.admin.removeSpace("removed");
+          await client.admin.compact();
+          expect((await client.admin.erase()).nodes).toEqual([{ id: 1, state: "done" }]);
+          scenario.acknowledged++;
+          await client.put("later", "");
+        });
+        const [before, after] = [0, 1].map((at) => states.filter(({ progress }) => progress === at));
+        expect([before.some(({ image }) => holders(image).length > 0), after.length > 0]).toEqual([true, true]);
+        expect(after.flatMap(({ title, image }) => holders(image).map((path) => `${path} after ${title}`))).toEqual([]);
       }),
     timeoutMs,
   );

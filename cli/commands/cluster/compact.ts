@@ -3,8 +3,9 @@ import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
+import { warn } from "../../output/output.ts";
 import { listKeys } from "../../../src/client/http/kv_requests.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
 import { featureLevels } from "../../../src/wire/mod.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 
@@ -53,12 +54,20 @@ async function compactAndErase(revision: number | undefined, context: Context): 
   const failures = nodes.flatMap(({ id, state, reason = "the erasure is still running" }) =>
     state === "done" ? [] : `node ${id}: ${reason}`,
   );
-  if (failures.length > 0) throw notErased(failures.join("; "));
+  const full = nodes.flatMap(({ id, disk_full: isFull }) => (isFull === true ? id : []));
+  if (failures.length > 0) {
+    const error = notErased(failures.join("; "));
+    if (full.length === 0) throw error;
+    throw error.with({ hint: [`free disk space on ${nodesText(full)}, and repeat the command; see `, proa`doctor`] });
+  }
   const erased = nodes.map(({ id }) => id);
   context.output.confirmation(
     { ...result, erased },
     `ok ${history}, and earlier versions are erased on ${nodesText(erased)}`,
   );
+  const backups = await admin.backupStatus().catch(nullIfFailed);
+  const address = backups?.to ?? backups?.last?.address;
+  if (address !== undefined) warn(`backups are not erased: those in ${address} can still hold the deleted values`);
 }
 
 /** Throws if the revision is compacted or in the future. */

@@ -112,8 +112,12 @@ export async function eraseIfPossible(call: Call): Promise<void> {
 function eraseOn(call: Call, ids: readonly NodeId[], id: string): Promise<readonly NodeResult[]> {
   const { node, group } = call.context;
   return onNodes(call, ids, { route: "POST /v1/erase", id }, (done) =>
-    node.integrity.erase(group, id, (reason) =>
-      done(reason === null ? { state: "done" } : { state: "failed", reason }),
+    node.integrity.erase(group, id, (failure) =>
+      done(
+        failure === null
+          ? { state: "done" }
+          : { state: "failed", reason: failure.reason, ...(failure.isDiskFull && { disk_full: true }) },
+      ),
     ),
   );
 }

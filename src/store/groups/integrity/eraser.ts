@@ -6,10 +6,15 @@ import { type BackgroundSteps, onClock, runSteps, until, untilStopped } from "..
 import type { GroupId } from "../../../raft/mod.ts";
 import { parseSnapshotName } from "../../../storage/snapshots.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
-import { readerTimeouts, replaceLog, retireSegments } from "./retired_segments.ts";
+import { noRoom, readerTimeouts, replaceLog, retireSegments } from "./retired_segments.ts";
 
-/** Receives why the erasure has failed, or null. */
-export type OnErased = (problem: string | null) => void;
+export interface ErasureFailure {
+  readonly reason: string;
+  readonly isDiskFull: boolean;
+}
+
+/** Receives null once the erasure is durable. */
+export type OnErased = (failure: ErasureFailure | null) => void;
 
 export class Eraser {
   private groups = new Set<GroupId>();
@@ -32,25 +37,29 @@ export class Eraser {
 
   private *run(): BackgroundSteps {
     const { ports } = this;
-    const problems: string[] = [];
+    const failures: ErasureFailure[] = [];
+    const note = (replica: Replica, problem: string | null): void => {
+      if (problem === null) return;
+      failures.push({ reason: `${problem} in space ${spaceNameOf(replica, ports)}`, isDiskFull: problem === noRoom });
+    };
+    const isDiskFull = (): boolean => failures.some((failure) => failure.isDiskFull);
     const replicas = [...ports.groups().all].filter(({ id }) => this.groups.has(id));
-    for (const replica of replicas) {
-      const problem = yield* untilStopped(replica, eraseReplica(replica, ports));
-      if (problem !== null) problems.push(`${problem} in space ${spaceNameOf(replica, ports)}`);
+    for (const replica of replicas) note(replica, yield* untilStopped(replica, eraseReplica(replica, ports)));
+    // The purge copies the entries of all groups in memory, and blocks meanwhile. On a full disk it would stop the node.
+    for (const replica of [...ports.groups().all].filter(hasLongLog)) {
+      if (isDiskFull()) break;
+      if ((yield* untilStopped(replica, replaceLog(replica, ports))) === noRoom) note(replica, noRoom);
     }
-    // The purge copies the entries of all groups in memory, and blocks meanwhile.
-    for (const replica of [...ports.groups().all].filter(hasLongLog))
-      yield* untilStopped(replica, replaceLog(replica, ports));
-    ports.storage.repairs?.purge();
-    const [problem = null] = problems;
+    if (!isDiskFull()) yield* purge(ports);
+    const [failure = null] = failures;
     const spaces = replicas.map((replica) => spaceNameOf(replica, ports)).join();
-    if (problem === null) ports.logger.log("info", "deleted data erased", { spaces });
-    else ports.logger.log("error", "deleted data not erased", { reason: problem });
+    if (failure === null) ports.logger.log("info", "deleted data erased", { spaces });
+    else ports.logger.log("error", "deleted data not erased", { reason: failure.reason });
     const { waiting } = this;
     this.groups = new Set();
     this.waiting = [];
     this.cancel = () => undefined; // a generator cannot abandon itself
-    for (const done of waiting) done(problem);
+    for (const done of waiting) done(failure);
   }
 }
 
@@ -82,6 +91,14 @@ function* eraseReplica(replica: Replica, ports: IntegrityPorts): BackgroundSteps
   if (problem !== null) return problem;
   const isRemoving = (): boolean => segments?.isDeleting === true || ports.snapshots.isRemoving === true;
   return (yield* until(() => !isRemoving(), limit)) ? null : "a transfer still reads the old files";
+}
+
+/** Rewrites the log, and waits until the removals of all files are durable. */
+function* purge({ storage, snapshots }: IntegrityPorts): BackgroundSteps {
+  let syncs = storage.repairs === undefined ? 1 : 2;
+  storage.repairs?.purge(() => syncs--);
+  snapshots.syncRemovals(() => syncs--);
+  yield* until(() => syncs === 0);
 }
 
 /** The entries of a shorter log are not worth a snapshot. */

@@ -8,7 +8,7 @@ import { type Copy, type GroupId, membersOf } from "../../../raft/mod.ts";
 import { type CopyPayload, copyPayload, requestedItem } from "../../../wire/mod.ts";
 import { CopyFetcher } from "./copy_fetcher.ts";
 import { type Supplied, supplyCopy, without } from "./copy_supplier.ts";
-import { Eraser, type OnErased } from "./eraser.ts";
+import { Eraser, type ErasureFailure, type OnErased } from "./eraser.ts";
 import { GroupRepairs } from "./group_repairs.ts";
 import { NamedTasks } from "./named_tasks.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
@@ -28,7 +28,7 @@ export class Integrity {
   private readonly eraser: Eraser;
   private readonly repairs = new Map<HostedGroup, GroupRepairs>();
   private readonly scrubs = new NamedTasks<ScrubPass>();
-  private readonly erasures = new NamedTasks<string | null>();
+  private readonly erasures = new NamedTasks<ErasureFailure | null>();
   private isStopped = false;
 
   constructor(private readonly ports: IntegrityPorts & { readonly scrubSchedule?: ScrubSchedule }) {

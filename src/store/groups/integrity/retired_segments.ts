@@ -4,6 +4,10 @@ import type { IntegrityPorts, Replica } from "./ports.ts";
 
 /** A reader of an old file, such as a slow transfer, is awaited for this many election timeouts. */
 export const readerTimeouts = 60;
+/** The space of removed files counts after the next measurement of the disk, which follows within a second. */
+const roomTimeoutMs = 3000;
+
+export const noRoom = "the disk has no room for the copies";
 
 /**
  * The segments must be sealed. Takes snapshots until none of them is in use and `isComplete` holds. Returns what has
@@ -15,8 +19,7 @@ export function* retireSegments(
   condemned: ReadonlySet<number>,
   isComplete = (): boolean => true,
 ): BackgroundSteps<string | null> {
-  const { machine, snapshotter } = replica.group;
-  const { store } = machine;
+  const { store } = replica.group.machine;
   const { files } = store;
   const segments = files?.large.storage.segments;
   const hasValues = (segment: number): boolean => store.files?.large.liveBytes.has(segment) === true;
@@ -26,25 +29,33 @@ export function* retireSegments(
     files?.reclaimer.lacksDiskSpace === false &&
     segments?.settled().some(({ number }) => condemned.has(number) && hasValues(number)) === true;
   const isBlocked = (): boolean => [...(files?.large.corruptSegments() ?? [])].some((number) => condemned.has(number));
+  // While the copies do not fit, another snapshot helps only if it releases a segment.
+  const canProgress = (): boolean => {
+    ports.wake(replica);
+    const isReleasable = segments?.all().some(({ number }) => condemned.has(number) && !hasValues(number)) === true;
+    return isReleasable || files?.reclaimer.lacksDiskSpace !== true;
+  };
   files?.reclaimer.condemn(condemned);
   // The first snapshot frees the segments from the log, and the second from the checkpoint.
   for (let attempt = 0; attempt < readerTimeouts; attempt++) {
     if (attempt > 1) yield ports.electionTimeoutMs;
-    if (!(yield* replaceLog(replica, ports))) return "no snapshot could be written";
+    const problem = yield* replaceLog(replica, ports);
+    if (problem !== null) return problem;
     if (!isInUse() && isComplete()) return null;
     yield* until(() => !isCopying() || isBlocked());
     if (isCopying()) return "a corrupt value cannot be copied";
-    if (!snapshotter.hasRoom()) break;
+    if (!(yield* until(canProgress, { clock: ports.clock, timeoutMs: roomTimeoutMs }))) return noRoom;
   }
-  const isDiskFull = files?.reclaimer.lacksDiskSpace === true || !snapshotter.hasRoom();
-  return isDiskFull ? "the disk has no room for the copies" : "the log or a transfer still needs the old files";
+  return files?.reclaimer.lacksDiskSpace === true ? noRoom : "the log or a transfer still needs the old files";
 }
 
-/** Takes a snapshot that replaces the applied log. Returns false if it cannot begin. */
-export function* replaceLog(replica: Replica, ports: IntegrityPorts): BackgroundSteps<boolean> {
+/** Takes a snapshot that replaces the applied log. Returns why it cannot begin, or null. */
+export function* replaceLog(replica: Replica, ports: IntegrityPorts): BackgroundSteps<string | null> {
   const { snapshotter } = replica.group;
   const limit = { clock: ports.clock, timeoutMs: readerTimeouts * ports.electionTimeoutMs };
+  if (!(yield* until(() => snapshotter.hasRoom(), { ...limit, timeoutMs: roomTimeoutMs }))) return noRoom;
   snapshotter.force();
   ports.wake(replica);
-  return yield* until(() => snapshotter.isSettled, { ...limit, isProgressing: () => snapshotter.isTaking });
+  if (yield* until(() => snapshotter.isSettled, { ...limit, isProgressing: () => snapshotter.isTaking })) return null;
+  return snapshotter.hasRoom() ? "no snapshot could be written" : noRoom;
 }

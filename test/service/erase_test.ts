@@ -1,0 +1,19 @@
+/** An erasure on a disk that has too little room. */
+import { expect, test } from "bun:test";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+
+for (const [lacking, freeBytes] of Object.entries({ "a snapshot": 100_000, "the copies of values": 3e6 })) {
+  test(`an erasure without room for ${lacking} fails soon, and succeeds with room`, () =>
+    inVirtualTime({ nodes: 1 }, async ({ world, leader, client }) => {
+      for (const key of ["secret", "public"]) await client.put(key, "v".repeat(50_000));
+      await client.delete("secret");
+      await client.admin.compact();
+      const machine = Object.assign(world.stateOf(leader), { isDiskFull: true, freeBytes });
+      await world.sleep(2000);
+      const { nodes } = await client.admin.erase({ timeoutMs: 6000 });
+      const reason = "the disk has no room for the copies in space default";
+      expect(nodes).toEqual([{ id: 1, state: "failed", reason, disk_full: true }]);
+      machine.isDiskFull = false;
+      expect((await client.admin.erase()).nodes).toEqual([{ id: 1, state: "done" }]);
+    }));
+}
