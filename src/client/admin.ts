@@ -335,8 +335,12 @@ export class Admin {
 }
 
 /** Reports a rise of the feature level to `listener`, unless {@link Admin.raiseLevel} has asked for it. */
-export function levelListener(listener = (level: number): void => console.warn(`proa: ${raisedLevelText(level)}`)) {
-  return (level: number, path: string): void => void (path === "/v1/level" || listener(level));
+export function levelListener(
+  listener = (level: number): void => console.warn(`proa: ${raisedLevelText(level)}`),
+): (level: number, path: string) => void {
+  return (level, path) => {
+    if (path !== "/v1/level") listener(level);
+  };
 }
 
 let backupDownload: Promise<typeof BackupDownload> | null = null;
