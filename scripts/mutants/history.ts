@@ -13,7 +13,7 @@ export const historyMutants: readonly Mutant[] = [
     replace: "if (state.modRevision <= compactedRevision) break;",
   }),
   mutant("the leader compacts twice as much", {
-    file: "src/store/store.ts",
+    file: "src/store/compaction_due.ts",
     find: "isLong ? revisionBefore(keys, retained) : 0;",
     replace: "isLong ? revisionBefore(keys, Math.floor(retained / 2)) : 0;",
   }),

@@ -15,7 +15,7 @@ export const waitMutants: readonly Mutant[] = [
   ),
   mutant(
     "a restore gets a new lineage",
-    { file: "src/recovery/fencing.ts", find: "store.amend({ records });", replace: "" },
+    { file: "src/recovery/fencing.ts", find: "store.amend({ records });\n  return true;", replace: "return true;" },
     { file: "test/recovery/lineage_test.ts", title: "have its id as their lineage" },
   ),
   mutant(

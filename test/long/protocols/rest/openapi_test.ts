@@ -43,7 +43,10 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   const errorFacts = /\.error\.(?:attempts|permission)/;
   // An erasure has no pass. Its outcome is unknown only if the quorum is lost between its read and its write.
   const erasure = /POST \/v1\/erase (?:200: \$\.nodes\[\]\.pass|never answered 504)/;
-  const isExempt = (missing: string): boolean => [elsewhere, errorFacts, erasure].some((each) => each.test(missing));
+  // These nodes were not recovered, and their disks have room. The tests of recoveries, alarms and erasures cover that.
+  const incidents = /\.(?:recovered_from|history_suffices|disk_full)$/;
+  const isExempt = (missing: string): boolean =>
+    [elsewhere, errorFacts, erasure, incidents].some((each) => each.test(missing));
   expect(api.unseen().filter((missing) => !isExempt(missing))).toEqual([]);
 });
 
