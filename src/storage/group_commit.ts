@@ -6,10 +6,11 @@
 import { join } from "node:path";
 import { closeSync, fdatasync, fdatasyncSync, openSync } from "node:fs";
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
+import { DatabaseFiles } from "./database_files.ts";
 import { payloadRangeOf } from "./payload_reference.ts";
 import type { SqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./files.ts";
-import type { EntryRange, RepairableLog } from "./repairable_log.ts";
+import type { ComparedBlocks, EntryRange, LogFile, RepairableLog } from "./repairable_log.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalPreallocator } from "./wal_preallocator.ts";
 import { changesDisk } from "./write_rules.ts";
@@ -38,6 +39,7 @@ export class GroupCommitStorage implements Storage, RepairableLog {
   onError = (error: unknown): void => {
     throw error;
   };
+  readonly files: DatabaseFiles;
   private readonly log: FileSync;
   private readonly database: FileSync;
   private readonly preallocator: WalPreallocator;
@@ -59,6 +61,14 @@ export class GroupCommitStorage implements Storage, RepairableLog {
     this.log = new FileSync(join(directory, `${databaseFile}-wal`), (work) => this.inBackground(work));
     this.database = new FileSync(join(directory, databaseFile), (work) => this.inBackground(work));
     this.preallocator = new WalPreallocator(join(directory, `${databaseFile}-wal`));
+    this.files = new DatabaseFiles(directory, (name) => {
+      const file = name === databaseFile ? this.database : this.log;
+      const sync = (): void => {
+        const error = file.syncNow();
+        if (error !== null) store.fail(error);
+      };
+      return { descriptor: file.descriptor, sync };
+    });
     if (!canSyncInBackground) store.onSynced = (elapsedMs) => this.recordSyncLatency(elapsedMs);
   }
 
@@ -108,9 +118,20 @@ export class GroupCommitStorage implements Storage, RepairableLog {
   }
 
   verifyState(group: GroupId): ReturnType<RepairableLog["verifyState"]> {
-    if (this.store.isStateIntact(group)) return "intact";
+    const { store, files } = this;
+    const isIntact = (): boolean => store.isStateIntact(group) && (group !== 0 || files.areComplete(store.walFrames()));
+    if (isIntact()) return "intact";
     this.flush();
-    return this.store.rewrite(group, null) && this.store.isStateIntact(group) ? "repaired" : "corrupt";
+    // The checkpoint may have filled the gap of a truncated file with zeros.
+    return store.rewrite(group, null) && isIntact() && store.isStructureIntact(Infinity) ? "repaired" : "corrupt";
+  }
+
+  compareBlocks(file: LogFile, position: number, done: (compared: ComparedBlocks) => void): void {
+    this.files.compare(file, position, done);
+  }
+
+  isStructureIntact(bytesMax: number): boolean {
+    return this.store.isStructureIntact(bytesMax);
   }
 
   purge(): void {
@@ -172,6 +193,7 @@ export class GroupCommitStorage implements Storage, RepairableLog {
       this.store.close();
       this.log.close();
       this.database.close();
+      this.files.close();
     }
   }
 
@@ -296,6 +318,11 @@ class FileSync {
     fdatasync(this.open().background, (error) => {
       if (this.inFlight === done) this.inBackground(() => this.end(error));
     });
+  }
+
+  /** For reads and writes on the event loop. */
+  get descriptor(): number {
+    return this.open().inline;
   }
 
   /** Blocks until the sync begun by {@link start} is complete. */

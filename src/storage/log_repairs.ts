@@ -5,7 +5,7 @@ import type { Entry, GroupId, Index } from "../raft/mod.ts";
 import { fittingEntries, payloadRangeOf } from "./payload_reference.ts";
 import { afterCalls, type SegmentStore } from "./segments.ts";
 import { databaseFile } from "./files.ts";
-import type { EntryRange, RepairableLog } from "./repairable_log.ts";
+import type { ComparedBlocks, EntryRange, LogFile, RepairableLog } from "./repairable_log.ts";
 
 /** The result of verifying the first entries of a range. */
 export interface VerifiedEntries {
@@ -15,9 +15,14 @@ export interface VerifiedEntries {
   readonly corrupt: readonly Index[];
 }
 
+/** The structure of a database is verified in one step, which takes about 20 ms for this size. Bytes. */
+const structureBytesMax = 32 * 1024 * 1024;
+
 export class LogRepairs {
   /** Set if the database is corrupt in a way that the node cannot repair. It may keep running, but cannot start again. */
   isDatabaseCorrupt = false;
+  /** Whether a row was found corrupt since the structure was last verified. */
+  private hasCorruptRow = false;
 
   constructor(
     private readonly log: RepairableLog,
@@ -29,6 +34,7 @@ export class LogRepairs {
     const segments = this.segments.of(group);
     const entries = fittingEntries(this.log.intactEntries(group, range), range.bytesMax);
     const corrupt = entries.length === 0 ? [range.from] : [];
+    this.hasCorruptRow ||= entries.length === 0;
     const bytes = entries.reduce((sum, entry) => sum + (payloadRangeOf(entry) ?? entry.payload).length, 0);
     const releaseSegments = segments.hold();
     const onVerified = afterCalls(entries.length, () => {
@@ -80,6 +86,22 @@ export class LogRepairs {
     const state = this.log.verifyState(group);
     this.isDatabaseCorrupt ||= state === "corrupt";
     return state;
+  }
+
+  /** See {@link RepairableLog.compareBlocks}. */
+  compareBlocks(file: LogFile, position: number, done: (compared: ComparedBlocks) => void): void {
+    if (this.log.compareBlocks === undefined) return done({ bytes: 0, state: "intact" });
+    this.log.compareBlocks(file, position, (compared) => {
+      this.isDatabaseCorrupt ||= compared.state === "corrupt";
+      done(compared);
+    });
+  }
+
+  /** A snapshot may have replaced an entry whose page is corrupt. A later write would meet that page, and stop the node. */
+  verifyStructure(): void {
+    this.isDatabaseCorrupt ||=
+      this.log.isStructureIntact?.(this.hasCorruptRow ? Infinity : structureBytesMax) === false;
+    this.hasCorruptRow = false;
   }
 
   /** Calls `done` once no power failure can bring back a compacted entry or a removed segment. */

@@ -48,7 +48,7 @@ export {
   segmentDescriptorsMax,
   segmentsDirectory,
 } from "./segment_files.ts";
-export type { RepairableLog } from "./repairable_log.ts";
+export type { ComparedBlocks, RepairableLog } from "./repairable_log.ts";
 export type { LogRepairs, VerifiedEntries } from "./log_repairs.ts";
 export { payloadRangeOf } from "./payload_reference.ts";
 export { SegmentedLog } from "./segmented_log.ts";
@@ -76,3 +76,4 @@ export * from "./permissions.ts";
 export { HeldDirectory } from "./held_directory.ts";
 export type { VerifiedLog } from "./sqlite_entries.ts";
 export * from "./start_check.ts";
+export { bypassesCacheIn, readFileUncached } from "./uncached_reads.ts";

@@ -7,13 +7,13 @@ import { assert } from "../lib/assert.ts";
 import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Restored } from "../raft/mod.ts";
 import { SqliteError, type SqliteDatabase } from "../runtime/runtime.ts";
 import { CommitFile, decodeNote, encodeNote, readCommitFile } from "./commit_note.ts";
+import { DatabaseCheck } from "./database_check.ts";
 import { lockDirectory, type DirectoryLock } from "./directory_lock.ts";
 import { DroppedLogCleaner } from "./dropped_log_cleaner.ts";
 import { loadedState, newGroupState, readIntact } from "./log_reading.ts";
 import { decodeGroup, encodeEntry, encodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
 import {
   asCorruption,
-  checkSmallTables,
   type DatabaseLocation,
   diskError,
   formatWithSegments,
@@ -26,7 +26,6 @@ import { SqliteEntries, type VerifiedLog } from "./sqlite_entries.ts";
 import type { EntryRange } from "./repairable_log.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { WalGauge } from "./wal_gauge.ts";
-import { readWal } from "./wal_scan.ts";
 import { assertBootstrap, changesDisk, positionAfter, type Position } from "./write_rules.ts";
 import { closeDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
 import { prepareAll, type Statements } from "./sqlite_statements.ts";
@@ -90,6 +89,7 @@ export class SqliteStorage implements Storage {
   private commitFile: CommitFile | null = null;
   private readonly walGauge: WalGauge;
   private readonly cleaner: DroppedLogCleaner;
+  private readonly check: DatabaseCheck;
   /** The level of the last write. Changing it costs about as much as inserting a small entry. */
   private syncLevel: SyncLevel = "full";
   private confirming = false;
@@ -110,6 +110,7 @@ export class SqliteStorage implements Storage {
     this.entries = new SqliteEntries(this.statements);
     this.cleaner = new DroppedLogCleaner(this.statements);
     keepWalOnExit(this.database, this.path);
+    this.check = this.use("read", () => new DatabaseCheck(database, this.statements));
     this.hasSegments =
       this.use("read", () => this.statements.selectMeta.get("format"))?.["value"] === `${formatWithSegments}`;
   }
@@ -127,12 +128,12 @@ export class SqliteStorage implements Storage {
 
   /** Durably records the owner of the store. */
   claim(owner: string): void {
-    this.use("write to", () => this.statements.replaceMeta.run("owner", owner));
+    this.use("write to", () => this.check.setMeta("owner", owner));
   }
 
   /** Durably allows segments. This cannot be undone. */
   enableSegments(): void {
-    this.use("write to", () => this.statements.replaceMeta.run("format", `${formatWithSegments}`));
+    this.use("write to", () => this.check.setMeta("format", `${formatWithSegments}`));
     this.hasSegments = true;
   }
 
@@ -164,7 +165,7 @@ export class SqliteStorage implements Storage {
       this.statements.begin.run();
       for (const group of groups) this.statements.deleteGroup.run(group);
       this.cleaner.add(groups);
-      this.statements.replaceMeta.run("dropped_at", `${at}`);
+      this.check.setMeta("dropped_at", `${at}`);
       this.commit();
     });
     for (const group of groups) {
@@ -238,10 +239,23 @@ export class SqliteStorage implements Storage {
       this.database.exec("PRAGMA shrink_memory");
       decodeGroup(group, this.statements.selectGroup.get(group) ?? {});
       this.statements.lastRowKey.get(...rowKeyRange(group)); // the pages that an append needs, even in an empty log
-      if (group === 0) checkSmallTables(this.database, this.path);
+      if (group === 0) this.check.verifySmallTables();
     };
-    const isWalIntact = group !== 0 || readWal(`${this.path}-wal`).corruptFrame() === null;
-    return this.use("read", () => isIntact(verify)) && isWalIntact;
+    return this.use("read", () => isIntact(verify));
+  }
+
+  /** See {@link RepairableLog.isStructureIntact}. */
+  isStructureIntact(bytesMax: number): boolean {
+    const verify = (): void => {
+      this.database.exec("PRAGMA shrink_memory");
+      if (Number(this.statements.pages.get()?.["total"]) <= bytesMax) this.check.verifyStructure();
+    };
+    return this.use("read", () => isIntact(verify));
+  }
+
+  /** See {@link DatabaseCheck.walFrames}. */
+  walFrames(): number | null {
+    return this.use("read", () => this.check.walFrames());
   }
 
   /**
@@ -252,6 +266,7 @@ export class SqliteStorage implements Storage {
     const write = (): void => {
       if (entry !== null) this.statements.replaceEntry.run(...encodeEntry(group, entry, null));
       this.saveRow(this.loadedGroup(group));
+      this.check.restoreMeta();
     };
     const isWritten = this.use("write to", () => isIntact(write));
     if (isWritten) this.truncateWal();
@@ -333,6 +348,7 @@ export class SqliteStorage implements Storage {
       const free = Number(pages?.["free"]);
       if (copyBytesMax !== null && Number(pages?.["total"]) - free > Math.min(free, copyBytesMax)) return;
       this.database.exec("VACUUM");
+      this.check.onVacuumed();
       this.truncateWal();
     });
   }

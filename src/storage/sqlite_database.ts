@@ -170,15 +170,6 @@ export function asCorruption<T>(work: () => T): T {
   }
 }
 
-/** Throws {@link CorruptError} if the file is gone, or if a table other than `entries` is corrupt. */
-export function checkSmallTables(database: SqliteDatabase, path: string): void {
-  if (!existsSync(path)) throw new CorruptError("missing");
-  for (const table of ["sqlite_schema", "meta", "groups"]) {
-    const result = database.prepare(`PRAGMA quick_check(${table})`).get()?.["quick_check"];
-    if (result !== "ok") throw new CorruptError(String(result));
-  }
-}
-
 /** Whether `work` meets no corruption. */
 export function isIntact(work: () => void): boolean {
   try {

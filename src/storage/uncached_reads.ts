@@ -74,6 +74,20 @@ export function loadUncached(
   read(descriptor, blocks, 0, blocks.length, start, (error, count) => done(error, finish(error === null ? count : 0)));
 }
 
+/** The whole of a small file. Throws the errors of the file system. */
+export function readFileUncached(path: string): Buffer {
+  const descriptor = openUncached(path);
+  try {
+    const bytes = Buffer.alloc(fstatSync(descriptor).size);
+    let filled = 0;
+    for (let count = 1; count > 0 && filled < bytes.length; filled += count)
+      count = readUncached(descriptor, bytes.subarray(filled), filled);
+    return bytes.subarray(0, filled);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
 /** Reads the first block twice, because the first read may have filled a cache. */
 function probe(descriptor: number): DirectAccess {
   const readFirstBlock = (): number => readUncached(descriptor, new Uint8Array(1), 0);
