@@ -71,6 +71,8 @@ export interface NodeRow {
   readonly scrubbed_at?: string;
   /** Set for a learner that may replace a voter. Its `role` is `follower`. */
   readonly spare?: true;
+  /** Set if the node reports that its scrubs cannot bypass the page cache. */
+  readonly scrub_reads_cache?: true;
 }
 
 /** The JSON of `proa cluster status`: field names are a contract. */
@@ -278,6 +280,7 @@ function rowsOf({ authority, leader, reports, alarms }: RowSources): readonly No
       version: report?.version ?? null,
       ...(report?.scrub?.last && { scrubbed_at: report.scrub.last.ended_at }),
       ...(sparesOf(reports).includes(id) && { spare: true }),
+      ...(report?.scrub?.bypasses_cache === false && { scrub_reads_cache: true }),
     };
   });
   if (spareVoters(authority.members, activeIn(rows)) >= 0) return rows;

@@ -94,7 +94,13 @@ export const members = z.object({
   spaces: z.array(z.object({ id: z.int(), voters: ids })).optional(),
 });
 const unverified = z
-  .array(z.object({ id: z.int(), reason: text }))
+  .array(
+    z.object({
+      id: z.int(),
+      reason: text,
+      reads_cache: z.boolean().optional().describe("set if the scrub has passed, but cannot bypass the page cache"),
+    }),
+  )
   .optional()
   .describe("the remaining members whose files were not verified before a removal");
 
@@ -105,13 +111,24 @@ export const memberChangeResult = z.object({
   removed: ids.optional().describe("for set: the unlisted voters, which leave permanently"),
   needs_ca_rotation: z.boolean().optional().describe("set if a removed member still has the key of the cluster's CA"),
   unverified,
+  recent_scrubs: z
+    .array(z.object({ id: z.int(), age_ms: number.describe("how long ago the scrub began") }))
+    .optional()
+    .describe("the remaining members for which an earlier scrub was accepted before a removal"),
 });
+
+const bypassesCache = z
+  .boolean()
+  .optional()
+  .describe(
+    "false if scrubs read the page cache, which can hide a corrupt disk; absent up to 0.5.0, which always does",
+  );
 
 export const scrubPass = z.object({
   started_at: text,
   ended_at: text.describe("for a running pass, the time of its last progress"),
   bytes: number,
-  repaired: number.describe("values, entries and snapshots"),
+  repaired: number.describe("values, entries and files"),
   unrepaired: number,
 });
 
@@ -125,6 +142,8 @@ export const fileTaskResult = z.object({
       reason: text.optional().describe("why it has failed"),
       disk_full: z.boolean().optional().describe("set if an erasure has failed for lack of disk space"),
       pass: scrubPass.optional().describe("the result of a scrub"),
+      age_ms: number.optional().describe("for a pass that began before the request: how long ago"),
+      bypasses_cache: bypassesCache,
     }),
   ),
 });
@@ -211,7 +230,8 @@ export const status = z.object({
     .object({
       last: scrubPass.nullable().describe("the last complete pass over the files of all spaces"),
       running: scrubPass.nullable(),
-      repairs: number.describe("the values, entries and snapshots that the node has repaired since its start"),
+      bypasses_cache: bypassesCache,
+      repairs: number.describe("the values, entries and files that the node has repaired since its start"),
       fetched_bytes: number.describe("the size of the copies that other nodes have sent for those repairs"),
     })
     .optional(),

@@ -14,6 +14,20 @@ export function unverifiedText(unverified: NonNullable<Json<"memberChangeResult"
     .join("; ");
 }
 
+/** For example `accepted a recent scrub of node 1 (began 2 minutes ago)`. */
+export function recentScrubsText(scrubs: NonNullable<Json<"memberChangeResult">["recent_scrubs"]>): string {
+  const ages = scrubs.map(({ id, age_ms }) => `node ${id} (began ${durationText(age_ms, "words")} ago)`);
+  return `accepted a recent scrub of ${ages.join(", ")}`;
+}
+
+/** Names the nodes whose scrubs cannot bypass the page cache; null if there are none. */
+export function cachedScrubsText(nodes: readonly NodeRow[]): string | null {
+  const ids = nodes.flatMap(({ id, scrub_reads_cache }) => (scrub_reads_cache === true ? id : []));
+  return ids.length === 0
+    ? null
+    : `the scrub cannot bypass the page cache on ${nodesText(ids)}, so it misses corrupt blocks that are cached`;
+}
+
 /** The age of each node's last complete pass; null if no node reports one. */
 export function lastScrubsText(nodes: readonly NodeRow[], now: number): string | null {
   if (nodes.every(({ scrubbed_at }) => scrubbed_at === undefined)) return null;

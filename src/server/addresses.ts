@@ -1,5 +1,4 @@
 /** Derives the addresses of a node and its peers from its settings and the membership. */
-import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -7,7 +6,7 @@ import { formatHostPort, parseServers, type ServerAddress, addressesOf } from ".
 import type { Server } from "../raft/mod.ts";
 import type { NodeSettings, StartOptions } from "./settings.ts";
 import type { Member } from "./member.ts";
-import { writeStateFile } from "../storage/mod.ts";
+import { removeStateFile, writeStateFile } from "../storage/mod.ts";
 import type { ListenAddress } from "../api/listen_address.ts";
 import { isLoopback } from "../transport/mod.ts";
 import { allInterfaces } from "../host/interfaces.ts";
@@ -54,7 +53,7 @@ export function parseAddress({ id, replicate, service }: Server): ServerAddress 
 
 /** Stores the members until a start finds this node in its own log. After that, the addresses would only go stale. */
 export function keepJoinedServers({ data, cluster, clusterId, joined }: NodeSettings, isListed: boolean): void {
-  if (isListed) rmSync(joiningPath(data), { force: true });
+  if (isListed) removeStateFile(joiningPath(data));
   else if (joined !== null)
     writeStateFile(joiningPath(data), `${JSON.stringify({ cluster, cluster_id: clusterId, servers: joined })}\n`);
 }

@@ -12,6 +12,7 @@ import { assembleNode, type Assembly } from "./assemble_node.ts";
 import { acceptsConnections } from "./founding.ts";
 import { etcdAddressOf } from "./addresses.ts";
 import {
+  bypassesCacheIn,
   defaultSegmentLimits,
   DiskSpace,
   encodeIdentity,
@@ -23,6 +24,7 @@ import {
   systemFolder,
   segmentsDirectory,
   SegmentStore,
+  snapshotsDirectory,
   writeQuarantine,
 } from "../storage/mod.ts";
 import { checkClientFiles, openClientPorts } from "./client_ports.ts";
@@ -38,6 +40,8 @@ import { threadPoolSize } from "../runtime/thread_pool.ts";
 import { ProaError } from "../lib/errors.ts";
 import { pause, sleep } from "../lib/sleep.ts";
 import type { Disposals } from "../lib/disposals.ts";
+import { RememberedFiles } from "./checks/remembered_files.ts";
+import { throwUncaught } from "../net/http/failure_boundary.ts";
 import { mentionsUsers, readCommitted, storeRules } from "./checks/store_rules.ts";
 import { authorityIn } from "../service/join/join_records.ts";
 import type { FileReport } from "../runtime/host_statistics.ts";
@@ -109,6 +113,17 @@ async function attachStore(
   running.defer(() => files.close());
   const segments = new SegmentStore(files, { ...defaultSegmentLimits, segmentBytes: segmentBytesFor(settings) });
   const cache = new ValueCache();
+  const known = new RememberedFiles(data, managed);
+  running.defer(known.close);
+  const smallFiles = {
+    directory: data,
+    known,
+    storage,
+    logger,
+    renewCertificates: () => managed.renewCertificates(data),
+  };
+  const loadSmallFiles = () => import("./checks/small_files.ts");
+  storage.files.probe();
   const nodePorts: Assembly["ports"] = {
     storage: new SegmentedLog(storage, segments),
     snapshots,
@@ -118,6 +133,15 @@ async function attachStore(
     clock: systemClock,
     random: seededRandom(randomBytes(4).readUInt32BE()),
     scrubSchedule: scrubScheduleOf(data, identity.directoryNumber),
+    directory: {
+      bypassesCache: () =>
+        ["", segmentsDirectory, snapshotsDirectory].every((name) => bypassesCacheIn(join(data, name))),
+      scrubSmallFiles: (done) =>
+        void loadSmallFiles()
+          .then(({ scrubSmallFiles }) => scrubSmallFiles(smallFiles))
+          .then(done)
+          .catch(throwUncaught),
+    },
     newMachine: (group) => new Store(randomBytes(4).readInt32BE(), { segments: segments.of(group), cache }),
   };
   const health: Assembly["health"] = {
@@ -151,7 +175,7 @@ async function attachStore(
       const checkFiles = async (): Promise<FileReport> => {
         const { checkRunningDirectory } = await import("./checks/running_files.ts");
         const owner = encodeIdentity(identity);
-        return checkRunningDirectory({ directory: data, owner, node, storage, snapshots, segments });
+        return checkRunningDirectory({ directory: data, owner, node, storage, snapshots, segments, known });
       };
       const parts = { ...ports, assembled, secure, faultInjection, running, checkFiles };
       const listening = await openClientPorts(settings, parts, environment);
@@ -159,6 +183,7 @@ async function attachStore(
       faultInjection?.control.reload(); // apply faults that were set before the port was open
       const onServing = (): StoreNode => {
         publish(settings, ports, logger);
+        managed.restoreFilesWith(async () => (await loadSmallFiles()).restoreSmallFiles(smallFiles));
         running.defer(() => removeNodeFile(data));
         listening.serve(() => [
           rootResetTask(data, logger),

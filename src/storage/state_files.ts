@@ -1,9 +1,21 @@
 /** Reads and writes the small files that a node keeps in its data directory besides the log and the snapshots. */
+import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { replaceFiles } from "../lib/atomic_file.ts";
 import { ProaError } from "../lib/errors.ts";
 import { parseJson } from "../lib/json.ts";
 import { wrapFileErrors, readTextFile, createDirectory } from "./files.ts";
+
+/** Receives null for a file that was removed. */
+type ChangeListener = (path: string, text: string | null) => void;
+
+const listeners = new Set<ChangeListener>();
+
+/** Reports what this process writes or removes with the functions below, until the returned function is called. */
+export function onStateFileChange(listener: ChangeListener): () => void {
+  listeners.add(listener);
+  return () => void listeners.delete(listener);
+}
 
 /** Null if the file does not exist. */
 export function readStateFile(path: string): string | null {
@@ -39,6 +51,13 @@ export function writeStateFiles(texts: Readonly<Record<string, string>>): void {
       changed.map(([path, content]) => ({ path, content, isInternal: true, isSecret: !path.endsWith(".crt") })),
     );
   });
+  for (const listener of listeners) for (const [path, text] of Object.entries(texts)) listener(path, text);
+}
+
+/** Ignores a missing file. Not durable. */
+export function removeStateFile(path: string): void {
+  rmSync(path, { force: true });
+  for (const listener of listeners) listener(path, null);
 }
 
 /** How the node was last secured. See src/server/recorded_security.ts. */

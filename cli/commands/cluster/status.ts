@@ -13,7 +13,7 @@ import { sleep } from "../../../src/lib/sleep.ts";
 import { isShortTimeout, noEndpointError } from "../../../src/client/call_errors.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { byCause, inactiveSettingsOf, inactiveText } from "../../../src/api/status_notes.ts";
-import { lastScrubsText } from "../../../src/api/scrub_text.ts";
+import { cachedScrubsText, lastScrubsText } from "../../../src/api/scrub_text.ts";
 
 export async function status(request: RequestOf<"cluster status">, context: Context): Promise<void> {
   if (request.watch !== undefined) {
@@ -25,6 +25,8 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
   if (view.health === "unreachable") throw unreachableError(surveyResult, request.check);
   context.output.result(view, () => statusText(view, context.output, authority?.members.learners));
   printNotes(view, context.output);
+  const cachedScrubs = cachedScrubsText(view.nodes);
+  if (cachedScrubs !== null) context.output.note(cachedScrubs);
   if (isShortTimeout(context.globals.timeoutMs) && surveyResult.silent.some(({ cause }) => cause === "timeout"))
     context.output.note("the timeout was too short to get a response from every node");
   if (request.check && view.health !== "healthy") {

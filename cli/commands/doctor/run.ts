@@ -15,7 +15,7 @@ import { summaryText } from "../../../src/doctor/summary.ts";
 import type { Style } from "../../output/output.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
-import { lastScrubsText } from "../../../src/api/scrub_text.ts";
+import { cachedScrubsText, lastScrubsText } from "../../../src/api/scrub_text.ts";
 import { unfinishedScrubFindings } from "../../../src/doctor/checks/scrubs.ts";
 import { replicaValueFindings } from "../../../src/doctor/checks/replica_values.ts";
 import { sizeText } from "../../../src/lib/size.ts";
@@ -39,7 +39,7 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
   const ok = !findings.some(needsAttention);
   const { view, reports } = examination;
   const lastPasses = reports.flatMap(({ node_id, scrub: status }) =>
-    status?.last ? { node: node_id, ...status.last } : [],
+    status?.last ? { node: node_id, ...status.last, bypasses_cache: status.bypasses_cache } : [],
   );
   const json = {
     ok,
@@ -58,7 +58,7 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
         `node ${id} checked ${sizeText(pass.bytes)}: ${pass.repaired} repaired, ${pass.unrepaired} not repaired`,
       );
   const lastScrubs = scrubs === null ? lastScrubsText(view.nodes, Date.now()) : null;
-  if (lastScrubs !== null) output.note(lastScrubs);
+  for (const note of [lastScrubs, cachedScrubsText(view.nodes)]) if (note !== null) output.note(note);
   const machines = [...examination.machines.values()];
   if (examination.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
     output.note("disks, certificates, settings, backups and join tokens were not checked: that needs the role root");

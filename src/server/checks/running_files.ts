@@ -29,6 +29,8 @@ import {
   wrapFileErrors,
 } from "../../storage/mod.ts";
 import type { Node } from "../../store/groups/mod.ts";
+import type { RememberedFiles } from "./remembered_files.ts";
+import { smallFileObstacles } from "./small_files.ts";
 import { auditObstacles, stateFileObstacles } from "./state_files.ts";
 
 export interface RunningDirectory {
@@ -39,6 +41,7 @@ export interface RunningDirectory {
   readonly storage: GroupCommitStorage;
   readonly snapshots: SnapshotStore;
   readonly segments: SegmentStore;
+  readonly known: RememberedFiles;
 }
 
 /** The doctor waits for the report, so contents that take longer to read are skipped. Milliseconds. */
@@ -78,6 +81,8 @@ function* checkFiles(running: RunningDirectory): BackgroundSteps<FileReport> {
   const isAccessible = obstacles.length === 0;
   if (isAccessible && passes(() => checkDatabase(running)))
     for (const obstacle of [...stateFileObstacles(running), ...auditObstacles(running)]) obstacles.push(obstacle);
+  // A start would accept some of this corruption, and its errors say more about the rest.
+  if (obstacles.length === 0) for (const obstacle of smallFileObstacles(running)) obstacles.push(obstacle);
   for (const group of isAccessible ? node.hostedGroups : []) {
     if (node.hosts(group)) passes(() => checkSegments(running, group));
     for (const steps of [readSnapshot(running, group), storage.reverify(group)]) {

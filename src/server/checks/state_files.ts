@@ -1,6 +1,6 @@
 /** Checks the settings and certificates that a restart reads, with the readers of the start. Changes nothing. */
 import { existsSync, statSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { silentLogger } from "../../lib/logger.ts";
 import { NodeTls } from "../../net/tls/node_tls.ts";
 import {
@@ -45,6 +45,16 @@ export function auditObstacles(checked: CheckedDirectory, path?: string): readon
     const auditLog = path ?? inheritedSecurity({ data: checked.directory, servers: [] }).auditLog;
     if (auditLog !== undefined && !descriptorPath.test(auditLog)) rejectObstacles([auditFileError(checked, auditLog)]);
   });
+}
+
+/** The files of the operator that the last start has named. Throws DATA_CORRUPT. */
+export function operatorFilesOf(directory: string): readonly string[] {
+  const { cert, key = null, ca = null, clusterKeyFile } = inheritedSecurity({ data: directory, servers: [] });
+  const config = readStartRecord(directory)?.config;
+  const tls = isOnThisHost(cert) ? completePaths({ cert, key, ca }) : null;
+  return [tls?.cert, tls?.key, tls?.ca, clusterKeyFile, typeof config === "string" ? resolve(directory, config) : null]
+    .filter((path) => path !== null)
+    .filter(isOnThisHost);
 }
 
 function checkRecordedFiles(checked: CheckedDirectory): void {

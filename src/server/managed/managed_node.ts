@@ -78,6 +78,15 @@ export class ManagedNode {
     return settings;
   }
 
+  get isManaged(): boolean {
+    return this.state !== null;
+  }
+
+  /** Runs `restore` before each later change of the certificates. */
+  restoreFilesWith(restore: () => Promise<void>): void {
+    if (this.state !== null) this.state.maintenance.restoreFiles = restore;
+  }
+
   /** Throws if the flags or the certificates do not suit the data. Changes nothing. */
   async check({ id, data, managed, tls, insecure }: NodeSettings, { log, membership }: PlannedStart): Promise<void> {
     const isAlone = membersOf(membership).join() === String(id);

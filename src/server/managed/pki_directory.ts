@@ -9,14 +9,14 @@
  *     root.crt, root.key   the administrator on this host
  *     member.json          the node's id and addresses. Written last: without it the other files do not count
  */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { z } from "zod";
 import { ProaError } from "../../lib/errors.ts";
 import type { KeyPair, Subject } from "../../net/tls/issue.ts";
 import { validFor } from "../../net/tls/member_certificate.ts";
-import { readStateFile, readStateJson, readIdentity, writeStateFiles } from "../../storage/mod.ts";
+import { readStateFile, readStateJson, readIdentity, removeStateFile, writeStateFiles } from "../../storage/mod.ts";
 import type { StartOptions } from "../settings.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import type { Authority } from "../../service/join/join_records.ts";
@@ -61,7 +61,7 @@ const systemPorts: PkiPorts = {
     exists: existsSync,
     read: readStateFile,
     write: writeStateFiles,
-    remove: (path) => rmSync(path, { force: true }),
+    remove: removeStateFile,
   },
   cryptography: x509Cryptography,
   wallTime: () => Date.now(),

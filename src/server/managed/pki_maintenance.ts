@@ -45,6 +45,8 @@ const requestTimeoutMs = 5000;
 
 export class PkiMaintenance {
   caFiles: CaFiles;
+  /** Repairs corrupt files, before a change reads them. */
+  restoreFiles: (() => Promise<void>) | null = null;
   /** The CAs for nodes that the open connections were last checked against. */
   private enforcedCas: string | undefined;
   /** The revision of the CA's record that {@link followApplied} has last handled. */
@@ -96,11 +98,19 @@ export class PkiMaintenance {
       if (isSuperseded && authority.previous !== undefined) pki.supersede(authority.previous.cert);
       await this.renew();
       const wanted = [authority.cert, ...(authority.previous === undefined ? [] : [authority.previous.cert])];
-      // A copy that was signed again for this clock is kept.
-      pki.trustOnly(wanted.map((cert) => pki.trusted().find((one) => this.isSameCa(one, cert)) ?? cert));
+      pki.trustOnly(wanted.map((cert) => this.ownCopyOf(cert) ?? cert));
       this.caFiles = caFilesIn(pki);
       return before.some((cert) => !wanted.some((one) => this.isSameCa(one, cert)));
     });
+  }
+
+  /** A copy that was signed again for this clock is kept. A copy with a flipped bit fails its own signature. */
+  private ownCopyOf(cert: string): string | null {
+    const { pki } = this;
+    const copy = pki.trusted().find((one) => this.isSameCa(one, cert)) ?? null;
+    if (copy === null || copy.trim() === cert.trim() || pki.cryptography.hasSigned(copy, copy)) return copy;
+    this.logger.log("warn", "file repaired", { file: pki.path("ca.crt"), reason: "corrupt", from: "the log" });
+    return null;
   }
 
   /** Compares the keys, because a CA may have been signed again. */
@@ -110,7 +120,7 @@ export class PkiMaintenance {
   }
 
   private inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.writing.then(work);
+    const result = (this.restoreFiles === null ? this.writing : this.writing.then(this.restoreFiles)).then(work);
     this.writing = result.catch(() => undefined);
     return result;
   }

@@ -7,7 +7,7 @@ export interface ScrubPass {
   /** The end of a complete pass, and otherwise the time of the last progress. */
   readonly endedAt: number;
   readonly bytes: number;
-  /** The values, entries and snapshots that the node has repaired during the pass, and those that it could not repair. */
+  /** The values, entries and files that the node has repaired during the pass, and those that it could not repair. */
   readonly repaired: number;
   readonly unrepaired: number;
 }
@@ -26,6 +26,16 @@ export interface ScrubSchedule {
   readonly intervalMs: Millis;
   /** A node that has just started has its log to replay, and its cache to fill. */
   readonly startDelayMs: Millis;
+}
+
+export type SmallFileCounts = Pick<ScrubPass, "repaired" | "unrepaired">;
+
+/** What a scrub needs of a real data directory. */
+export interface ScrubbedDirectory {
+  /** False if the platform or a file system returns cached pages even to a scrub. */
+  bypassesCache(): boolean;
+  /** Verifies and repairs the identity, the settings and the certificates. */
+  scrubSmallFiles(done: (counts: SmallFileCounts) => void): void;
 }
 
 /** Two checks of the same byte are at most two intervals apart, which is less than a week. */

@@ -12,7 +12,7 @@ import { Eraser, type ErasureFailure, type OnErased } from "./eraser.ts";
 import { GroupRepairs } from "./group_repairs.ts";
 import { NamedTasks } from "./named_tasks.ts";
 import { type IntegrityPorts, type Replica, spaceNameOf } from "./ports.ts";
-import { Scrub } from "./scrub.ts";
+import { Scrub, type ScrubResult } from "./scrub.ts";
 import type { ScrubPass, ScrubSchedule } from "../scrub_schedule.ts";
 
 /** A version whose value no member has supplied. */
@@ -22,13 +22,15 @@ export interface CorruptVersion {
   readonly revision: number;
 }
 
+type Scrubbed = Pick<Json<"fileTaskResult">["nodes"][number], "age_ms" | "bypasses_cache">;
+
 export class Integrity {
   private readonly fetcher: CopyFetcher;
   private readonly scrubber: Scrub;
   private readonly eraser: Eraser;
   private readonly repairs = new Map<HostedGroup, GroupRepairs>();
-  private readonly scrubs = new NamedTasks<ScrubPass>();
   private readonly erasures = new NamedTasks<ErasureFailure | null>();
+  private readonly scrubs = new NamedTasks<ScrubResult>();
   private isStopped = false;
 
   constructor(private readonly ports: IntegrityPorts & { readonly scrubSchedule?: ScrubSchedule }) {
@@ -80,13 +82,21 @@ export class Integrity {
     wake(replica); // its own entry may have turned out to be corrupt
   }
 
-  /** Verifies and repairs all files now, or waits for the scrub with this id. `done` is not called if the node stops. */
-  scrub(id: string, done: (pass: Json<"scrubPass">) => void): void {
+  /**
+   * Verifies and repairs all files now, or waits for the scrub with this id. With `acceptsRecent`, a clean pass of the last
+   * minutes suffices. `done` is not called if the node stops.
+   */
+  scrub(id: string, done: (pass: Json<"scrubPass">, facts: Scrubbed) => void, { acceptsRecent = false } = {}): void {
+    const { scrubber } = this;
     if (!this.isStopped)
       this.scrubs.run(
         id,
-        (onEnd) => this.scrubber.request(onEnd),
-        (pass) => done(passJson(pass)),
+        (onEnd) => scrubber.request({ acceptsRecent, done: onEnd }),
+        ({ pass, ageMs }) =>
+          done(passJson(pass), {
+            bypasses_cache: scrubber.bypassesCache,
+            ...(ageMs !== undefined && { age_ms: ageMs }),
+          }),
       );
   }
 
@@ -114,6 +124,7 @@ export class Integrity {
     return {
       last: last && passJson(last),
       running: running && passJson(running),
+      bypasses_cache: this.scrubber.bypassesCache,
       repairs: repairCount,
       fetched_bytes: this.fetcher.receivedBytes,
     };

@@ -1,7 +1,7 @@
 /**
  * Keeps the files of a node intact, and free of erased data.
  *
- *     Scrub          reads all values, snapshots and entries in the background
+ *     Scrub          reads all files from the disk in the background
  *     GroupRepairs   replaces a value or an entry that a read or the scrub has found corrupt
  *     CopyFetcher    obtains its bytes from the peers, which respond with `supplyCopy`
  *     Eraser         rewrites the files that may hold deleted data

@@ -2,12 +2,14 @@
 import type { HostedGroup, ReplicaPorts } from "../../../driver/mod.ts";
 import type { Millis } from "../../../raft/mod.ts";
 import type { HostedGroups } from "../hosted_groups.ts";
+import type { ScrubbedDirectory } from "../scrub_schedule.ts";
 import type { StoreMachine } from "../store_machine.ts";
 
 export type Replica = HostedGroup<StoreMachine>;
 
 export interface IntegrityPorts extends ReplicaPorts {
   readonly electionTimeoutMs: Millis;
+  readonly directory?: ScrubbedDirectory;
   /** Not available while the node opens its first groups. */
   readonly groups: () => HostedGroups;
   /** Schedules a turn of the group. */

@@ -1,9 +1,11 @@
-/** Decides when a node verifies its files, and how fast. `replica_scrub.ts` does the reading. */
+/** Decides when a node verifies its files, and how fast. `replica_scrub.ts` and `node_scrub.ts` do the reading. */
 import { type BackgroundSteps, onClock, runSteps, untilStopped } from "../../../lib/background_steps.ts";
 import type { Millis } from "../../../raft/mod.ts";
 import type { ScrubPass, ScrubRecord, ScrubSchedule } from "../scrub_schedule.ts";
 import type { LostSegments } from "./lost_segments.ts";
+import { scrubDatabaseBlocks, scrubRemainder } from "./node_scrub.ts";
 import type { IntegrityPorts, Replica } from "./ports.ts";
+import { RecentPass } from "./recent_pass.ts";
 import { scrubReplica } from "./replica_scrub.ts";
 
 /**
@@ -23,14 +25,28 @@ const timerMsMax = 3_600_000;
 
 type Running = { -readonly [Name in keyof NonNullable<ScrubRecord["running"]>]: number };
 
+/** `ageMs` is set if the pass began before the request, and says how long ago. */
+export interface ScrubResult {
+  readonly pass: ScrubPass;
+  readonly ageMs?: Millis;
+}
+
+interface Request {
+  readonly acceptsRecent: boolean;
+  readonly done: (result: ScrubResult) => void;
+}
+
 export class Scrub {
   last: ScrubPass | null;
   running: Running | null;
   /** All repairs since the start, also those outside a pass. */
   repairCount = 0;
+  /** Updated after each pass, which may have met another file system. */
+  bypassesCache: boolean;
+  private recent: RecentPass | null = null;
   private pace: keyof typeof paces = "scheduled";
   /** The callers of {@link request} that wait for the next pass to begin. */
-  private readonly waiting: ((pass: ScrubPass) => void)[] = [];
+  private waiting: Request[] = [];
   private cancel: () => void = () => undefined;
   private savedAt: Millis;
   /** Whether what the last pass could not repair must be looked for again. A restart forgets which values are corrupt. */
@@ -43,6 +59,7 @@ export class Scrub {
   ) {
     const { last = null, running = null } = schedule?.record ?? {};
     this.last = last;
+    this.bypassesCache = ports.directory?.bypassesCache() ?? true;
     this.running = running && { ...running };
     this.savedAt = ports.clock.now();
     this.isOverdue = last !== null && last.unrepaired > 0;
@@ -51,10 +68,12 @@ export class Scrub {
 
   /**
    * Calls `done` after a pass that begins after this call. A requested pass that is running ends first, because frequent
-   * requests would otherwise keep every pass from ending.
+   * requests would otherwise keep every pass from ending. With `acceptsRecent`, a {@link RecentPass} suffices.
    */
-  request(done: (pass: ScrubPass) => void): void {
-    this.waiting.push(done);
+  request(request: Request): void {
+    const recent = request.acceptsRecent ? (this.recent?.accepted ?? null) : null;
+    if (recent !== null) return request.done(recent);
+    this.waiting.push(request);
     if (this.pace === "scheduled") this.next();
   }
 
@@ -95,6 +114,8 @@ export class Scrub {
       }
     }
     this.isOverdue = false;
+    const recent =
+      this.running === null ? new RecentPass(this.ports, () => this.repairCount, waiting.length > 0) : null;
     this.running ??= {
       startedAt: timeOfDay,
       endedAt: timeOfDay,
@@ -104,10 +125,10 @@ export class Scrub {
       group: 0,
       segment: 0,
     };
-    this.cancel = runSteps(onClock(clock), this.pass(this.running, waiting));
+    this.cancel = runSteps(onClock(clock), this.pass(this.running, recent, waiting));
   }
 
-  private *pass(running: Running, waiting: readonly ((pass: ScrubPass) => void)[]): BackgroundSteps {
+  private *pass(running: Running, recent: RecentPass | null, waiting: readonly Request[]): BackgroundSteps {
     const { ports } = this;
     const replicas = [...ports.groups().all].filter(({ id }) => id >= running.group).sort((a, b) => a.id - b.id);
     const totalBytes = replicas.reduce((sum, { group }) => sum + group.machine.store.memory.segments, 0);
@@ -124,24 +145,32 @@ export class Scrub {
       if (ports.clock.now() - this.savedAt >= saveIntervalMs) this.save();
       return pauseMs;
     };
-    const onRepaired = (): void => this.onRepaired();
+    const shared = { progress: running, pauseAfter, onRepaired: (): void => this.onRepaired() };
+    yield* scrubDatabaseBlocks(ports, shared);
     for (const replica of replicas) {
       if (replica.id !== running.group) running.segment = 0;
       running.group = replica.id;
-      const context = { progress: running, pauseAfter, onRepaired, lostSegments: this.lostSegmentsOf(replica) };
+      const context = { ...shared, lostSegments: this.lostSegmentsOf(replica) };
       yield* untilStopped(replica, scrubReplica(replica, ports, context));
     }
-    if (ports.storage.repairs?.isDatabaseCorrupt === true) running.unrepaired++;
+    yield* scrubRemainder(ports, shared);
     const { startedAt, bytes, repaired, unrepaired } = running;
     const pass = { startedAt, endedAt: this.timeOfDay, bytes, repaired, unrepaired };
     this.last = pass;
+    this.bypassesCache = ports.directory?.bypassesCache() ?? true;
+    this.recent = recent;
+    recent?.onEnd(pass);
     this.running = null;
     this.isOverdue &&= unrepaired > 0;
     this.save();
     ports.logger.log(repaired + unrepaired > 0 ? "warn" : "info", "scrub complete", { bytes, repaired, unrepaired });
     this.cancel = () => undefined; // a generator cannot abandon itself
+    const accepted = this.waiting.length > 0 ? (recent?.accepted ?? null) : null;
+    const satisfied = accepted === null ? [] : this.waiting.filter(({ acceptsRecent }) => acceptsRecent);
+    this.waiting = this.waiting.filter((request) => !satisfied.includes(request));
     this.next();
-    for (const done of waiting) done(pass);
+    for (const { done } of waiting) done({ pass });
+    for (const { done } of satisfied) done(accepted ?? { pass });
   }
 
   private pauseMs(step: { readonly bytes: number; readonly totalBytes: number; readonly stepMs: Millis }): Millis {

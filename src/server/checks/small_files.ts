@@ -1,0 +1,165 @@
+/**
+ * Scrubs the identity, the settings and the certificates of a running node. These files have no checksums, so they are
+ * compared with what the node remembers. Corruption is overwritten, but a valid change by an operator never is.
+ */
+import { existsSync } from "node:fs";
+import { basename, dirname } from "node:path";
+import { replaceFile } from "../../lib/atomic_file.ts";
+import { CorruptError, nullIfFailed, unlessFailed } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { quoteWord } from "../../lib/shell_quote.ts";
+import { orNull } from "../../lib/system_errors.ts";
+import { parseCertificates, parseKey } from "../../net/tls/inspect.ts";
+import {
+  createDirectory,
+  databaseFile,
+  type GroupCommitStorage,
+  type Obstacle,
+  obstaclesOf,
+  readFileUncached,
+  readTextFile,
+  wrapFileErrors,
+} from "../../storage/mod.ts";
+import type { SmallFileCounts } from "../../store/groups/mod.ts";
+import { readJoinedServers } from "../join.ts";
+import { managedMember } from "../managed/pki_directory.ts";
+import { checkRecordedSecurity } from "../recorded_security.ts";
+import { readStartRecord } from "../start_record.ts";
+import { type RememberedFile, type RememberedFiles, stampOf } from "./remembered_files.ts";
+import { operatorFilesOf, stateFileObstacles } from "./state_files.ts";
+
+export interface SmallFiles {
+  readonly directory: string;
+  readonly known: RememberedFiles;
+  readonly storage: GroupCommitStorage;
+  readonly logger: Logger;
+  /** Issues the keys and certificates that are missing. */
+  readonly renewCertificates: () => Promise<void>;
+}
+
+interface Damage {
+  readonly file: RememberedFile;
+  readonly reason: "missing" | "unreadable" | "truncated" | "corrupt";
+}
+
+/** Another key or certificate differs in hundreds of bits. A single character of a setting may be an edit. */
+const flippedBitsMax = { pem: 64, text: 1 };
+
+export async function scrubSmallFiles(files: SmallFiles): Promise<SmallFileCounts> {
+  const { directory, known, logger } = files;
+  const found = damageIn(files);
+  const lostKeys = found.filter(isLostKey);
+  if (lostKeys.length > 0 && isOwnDirectory(files)) await files.renewCertificates().catch(nullIfFailed);
+  for (const { file } of lostKeys) if (existsSync(file.path)) logger.log("warn", "key replaced", { file: file.path });
+  // A renewal restores the other files first.
+  for (const damage of lostKeys.length > 0 ? damageIn(files) : found) restore(files, damage);
+  const remaining = found.length === 0 ? [] : damageIn({ directory, known }).map(errorOf);
+  const problems = remaining.length > 0 ? remaining : startObstacles(directory);
+  const reasons = new Set(problems.map(({ message }) => message));
+  const hint = `restore the file, or stop the node and run: proa node repair --data ${quoteWord(directory)}`;
+  for (const reason of reasons) logger.log("error", "file not repaired", { reason, hint });
+  return { repaired: Math.max(0, found.length - remaining.length), unrepaired: reasons.size };
+}
+
+/** Call it before the certificates change, so that no new file is derived from a corrupt one. */
+export function restoreSmallFiles(files: SmallFiles): void {
+  for (const damage of damageIn(files, readTextFile)) if (!isLostKey(damage)) restore(files, damage);
+}
+
+/** For the doctor. Changes no file. */
+export function smallFileObstacles(files: Pick<SmallFiles, "directory" | "known">): readonly Obstacle[] {
+  return damageIn(files).map(errorOf);
+}
+
+/** Also remembers each valid change. */
+function damageIn(
+  { directory, known }: Pick<SmallFiles, "directory" | "known">,
+  read: (path: string) => string | null = (path) => readFileUncached(path).toString(),
+): readonly Damage[] {
+  return known.all().flatMap((file): Damage | [] => {
+    const { path } = file;
+    const text = orNull(() => read(path));
+    if (text === file.text) return [];
+    if (text === null) return { file, reason: existsSync(path) ? "unreadable" : "missing" };
+    if (file.text.startsWith(text)) return { file, reason: "truncated" };
+    if (!isEdit(file, text) || !isValid(directory, path, text)) return { file, reason: "corrupt" };
+    known.set(path, text);
+    return [];
+  });
+}
+
+function isEdit({ path, text: before, stamp }: RememberedFile, text: string): boolean {
+  const now = stampOf(path);
+  const isSameFile = now?.ino === stamp?.ino;
+  const hasDecayed = (isSameFile && now?.mtimeMs === stamp?.mtimeMs) || orNull(() => readTextFile(path)) === before;
+  if (hasDecayed) return false;
+  if (/\.(crt|key)$/.test(path)) return flippedBits(before, text) > flippedBitsMax.pem;
+  return !isSameFile || flippedBits(before, text) > flippedBitsMax.text;
+}
+
+function flippedBits(a: string, b: string): number {
+  if (a.length !== b.length) return Infinity;
+  let count = 0;
+  for (let at = 0; at < a.length; at++)
+    for (let bits = a.charCodeAt(at) ^ b.charCodeAt(at); bits !== 0; bits &= bits - 1) count++;
+  return count;
+}
+
+/** Uses the readers of a start. */
+function isValid(directory: string, path: string, text: string): boolean {
+  const name = basename(path);
+  const check = (): boolean => {
+    if (name.endsWith(".crt")) return parseCertificates(text, path).length > 0;
+    if (name.endsWith(".key")) return parseKey(text, path).type === "private";
+    if (name === "member.json") return managedMember(directory) !== null;
+    if (name === "joining.json") return readJoinedServers(directory) !== null;
+    if (name === "security.json") for (const read of [checkRecordedSecurity, readStartRecord]) read(directory);
+    return name !== "identity.json"; // the identity never changes
+  };
+  const isText = !text.includes("\0") && !text.includes("\uFFFD");
+  return isText && unlessFailed(() => wrapFileErrors(`read ${path}`, check)) === true;
+}
+
+/** An operator deletes a key to get a new one, so the old key returns only if no key can be issued. */
+function isLostKey({ file, reason }: Damage): boolean {
+  return reason === "missing" && ["node.key", "root.key"].includes(basename(file.path));
+}
+
+/** False if the directory was emptied or replaced under the running node. */
+function isOwnDirectory({ storage }: SmallFiles): boolean {
+  return storage.files.isInPlace(databaseFile);
+}
+
+/** Leaves a file alone that the node may not read. The doctor names its owner. */
+function restore(files: SmallFiles, { file: { path, text }, reason }: Damage): void {
+  const isDenied =
+    reason === "unreadable" && orNull(() => orNull(() => readTextFile(path), "EACCES") === null) === true;
+  if (isDenied || !isOwnDirectory(files)) return;
+  const write = (): void => {
+    createDirectory(dirname(path));
+    replaceFile(path, text, { isInternal: true, isSecret: !path.endsWith(".crt") });
+  };
+  if (obstaclesOf(() => wrapFileErrors(`write ${path}`, write)).length > 0) return;
+  files.known.set(path, text);
+  files.logger.log("warn", "file repaired", { file: path, reason, from: "memory" });
+}
+
+function startObstacles(directory: string): readonly Obstacle[] {
+  let found: readonly Obstacle[] = [];
+  const check = (): unknown => (found = [...stateFileObstacles({ directory }), ...decayedOperatorFiles(directory)]);
+  return [...obstaclesOf(() => wrapFileErrors(`read ${directory}`, check)), ...found];
+}
+
+/** The checks of a start read these files through the page cache. The node never writes them. */
+function decayedOperatorFiles(directory: string): readonly Obstacle[] {
+  return (unlessFailed(() => operatorFilesOf(directory)) ?? []).flatMap((path) => {
+    const cached = orNull(() => readTextFile(path));
+    const onDisk = orNull(() => readFileUncached(path).toString());
+    const isIntact = cached === null || cached === onDisk || cached !== orNull(() => readTextFile(path));
+    return isIntact ? [] : new CorruptError("corrupt on the disk, but intact in the page cache", { location: path });
+  });
+}
+
+function errorOf({ file, reason }: Damage): Obstacle {
+  return new CorruptError(reason, { location: file.path });
+}
