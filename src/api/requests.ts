@@ -21,6 +21,9 @@ export const fileTask = z.strictObject({
   id: z.string().min(1).max(64).optional().describe("chosen by the caller; a request with a known id only waits"),
   local: z.boolean().optional().describe("only on the node that receives the request"),
 });
+export const scrubTask = fileTask.extend({
+  recent: z.boolean().optional().describe("a node may respond with a clean pass of the last five minutes"),
+});
 export const compaction = z.strictObject({ revision: z.int().positive() });
 export const level = z.strictObject({ level: z.int().positive() });
 export const settingsChange = z.strictObject(settingFields("request")) as z.ZodType<SettingsChange>;

@@ -278,7 +278,7 @@ export const apiRoutes = {
     needs: "root",
     action: "scrub",
     example: '{"id":"7f3a"}',
-    body: "fileTask",
+    body: "scrubTask",
     response: "fileTaskResult",
     errors: [413],
   },

@@ -231,7 +231,7 @@ test("V8 members are removed down to one that was silently corrupt, and no value
     corrupt(follower, "a");
     const client = connect({ endpoints: [leader.endpoint] });
     expect(await client.admin.removeMember(other.id)).not.toHaveProperty("unverified");
-    corrupt(leader, "b");
+    corrupt(leader, "b"); // the last scrub had to repair a value, so it does not count
     expect(await client.admin.setVoters([leader.id])).not.toHaveProperty("unverified");
     for (const key of keys) expect(await get(scene, leader, key)).toBe(valueOf(key));
     await client.close();
@@ -250,6 +250,7 @@ test("V8 a removal names the remaining members that are down or cannot be repair
     cluster.pause(down.id);
     expect(await unverified()).toEqual([{ id: down.id, reason: "no response" }]);
     for (const host of [leader, leaving, ...others]) corrupt(host, "a");
+    await get(scene, leader, "a"); // otherwise its last scrub would count
     expect(await unverified()).toContainEqual({
       id: leader.id,
       reason: "corrupt data is not repaired",
@@ -360,3 +361,69 @@ for (const { situation, names, isCompacted, isExchanged } of unnamedCopies)
       expect(await getBytes(scene, follower, "y")).toEqual(sealedRecord("y"));
       expect(hasInstalled(follower)).toBe(!isExchanged);
     }));
+
+/** Lets time pass without heartbeats, which would take long to simulate. */
+async function pauseAll({ cluster, world }: Scene, durationMs: number): Promise<void> {
+  for (const id of cluster.ids) cluster.pause(id);
+  await world.sleep(durationMs);
+  for (const id of cluster.ids) cluster.resume(id);
+  await cluster.agreedLeader();
+}
+
+/** The members for which a dry run has accepted an earlier scrub. */
+async function recentScrubs({ client, other }: Scene): Promise<readonly number[]> {
+  const { recent_scrubs = [], unverified } = await client.admin.removeMember(other.id, { plan: true });
+  expect(unverified).toBeUndefined();
+  return recent_scrubs.map(({ id }) => id);
+}
+
+test("V8 a removal accepts a clean scrub for five minutes, and reports its age", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { client, leader, follower, other, world } = scene;
+    await store(scene);
+    const { nodes } = await client.admin.scrub();
+    await pauseAll(scene, 290_000);
+    const { recent_scrubs } = await client.admin.removeMember(other.id, { plan: true });
+    expect(recent_scrubs.map(({ id }) => id)).toEqual([leader.id, follower.id].sort());
+    for (const { age_ms } of recent_scrubs) expect(age_ms).toBeWithin(290_000, 295_000);
+    expect(leader.node.integrity.status().last).toEqual(nodes.find(({ id }) => id === leader.id).pass);
+    await world.sleep(11_000);
+    expect(await recentScrubs(scene)).toEqual([]);
+  }));
+
+test("V8 a removal scrubs again after a member has found corruption, lost a segment or restarted", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, client, leader, follower } = scene;
+    await store(scene);
+    await client.admin.scrub();
+    corrupt(follower, "a");
+    await get(scene, follower, "a");
+    expect(await recentScrubs(scene)).toEqual([leader.id]);
+    expect(await recentScrubs(scene)).toContain(follower.id);
+    follower.disk.folder.truncate(positionOf(follower, "a")[0], null);
+    expect(await recentScrubs(scene)).toEqual([leader.id]);
+    await client.admin.scrub();
+    cluster.kill(follower.id);
+    cluster.start(follower.id);
+    await cluster.caughtUp();
+    expect(await recentScrubs(scene)).toEqual([leader.id]);
+  }));
+
+test("V8 a slow scrub counts for a removal only if it was requested", () =>
+  inVirtualTime({ values, scrubs: true }, async (scene) => {
+    const { follower } = scene;
+    const { integrity } = follower.node;
+    const slowDown = async (): Promise<void> => {
+      await until("the scrub runs", () => integrity.status().running !== null);
+      await pauseAll(scene, 360_000);
+      await until("the scrub has ended", () => integrity.status().running === null);
+    };
+    await store(scene);
+    follower.disk.stallMs = () => 1000;
+    await pauseAll(scene, 50_000);
+    await slowDown();
+    expect(await recentScrubs(scene)).not.toContain(follower.id);
+    integrity.scrub("slow", () => undefined);
+    await slowDown();
+    expect(await recentScrubs(scene)).toEqual([follower.id]);
+  }));

@@ -12,7 +12,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
-import { unverifiedText } from "../../../src/api/scrub_text.ts";
+import { recentScrubsText, unverifiedText } from "../../../src/api/scrub_text.ts";
 import { nodesText } from "../../../src/lib/phrases.ts";
 import { featureLevels } from "../../../src/wire/mod.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -173,12 +173,16 @@ async function hasOldLevel(context: Context): Promise<boolean> {
 
 function warnIfUnverified(change: Change, isBeingUpgraded: boolean, context: Context): void {
   const removed = removedIn(change);
+  if (change.recent_scrubs !== undefined) context.output.note(recentScrubsText(change.recent_scrubs));
   if (removed.length === 0 || (change.unverified === undefined && !isBeingUpgraded)) return;
   const problem =
     change.unverified === undefined
       ? `below feature level ${featureLevels.copies}, the remaining nodes may not have been verified`
       : unverifiedText(change.unverified);
   const risk = `${nodesText(removed)} may have the only intact copy of a value`;
+  // Another scrub would read the same cache.
+  if (change.unverified?.every(({ reads_cache }) => reads_cache === true) === true)
+    return context.output.note(`proa: warning: ${problem}, so ${risk}; keep the removed data, or save a backup`);
   const advice = change.changed ? "keep the removed data until this command succeeds" : "first run";
   noteCommand([`proa: warning: ${problem}, so ${risk}; ${advice}: `, proa`doctor --scrub`], context);
 }

@@ -26,40 +26,59 @@ type NodeResult = TaskResult["nodes"][number];
 const inactiveTimeoutMs = 1000;
 const unrepaired = "corrupt data is not repaired";
 
-export const scrubNodes = operation<FileTask, TaskResult>({
+export const scrubNodes = operation<Json<"scrubTask">, TaskResult>({
   action: "scrub",
   need: "root",
-  async run(call, { id = newTaskId(call), local = false }) {
+  async run(call, { id = newTaskId(call), local = false, recent = false }) {
     const { node } = call.context;
-    return { nodes: await scrubOn(call, local ? [node.id] : memberIds(node.status(groupZero).members), id) };
+    return {
+      nodes: await scrubOn(call, local ? [node.id] : memberIds(node.status(groupZero).members), { id, recent }),
+    };
   },
 });
 
 /**
  * Scrubs the members that will remain after a removal, while those that leave can still supply values (rule V8). Returns
- * the members that may have a corrupt copy. Waits for a third of the remaining time, because the removal needs the rest.
+ * the members that may have a corrupt copy, and those for which a recent pass was accepted. Waits for a third of the
+ * remaining time, because the removal needs the rest.
  */
 export async function verifyRemaining(
   call: Call,
   remaining: readonly NodeId[],
-): Promise<NonNullable<Json<"memberChangeResult">["unverified"]>> {
+): Promise<Pick<Json<"memberChangeResult">, "unverified" | "recent_scrubs">> {
   const deadline = call.context.clock.now() + remainingMs(call) / 3;
-  const results = await scrubOn({ ...call, deadline }, remaining, newTaskId(call));
+  const results = await scrubOn({ ...call, deadline }, remaining, { id: newTaskId(call), recent: true });
   const corrupt = call.context.node.health
     .status()
     .alarms.flatMap(({ kind, node }) => (kind === "CORRUPT" ? node : []));
-  return results.flatMap(({ id, state, reason }) => {
+  const unverified = results.flatMap(({ id, state, reason, bypasses_cache }) => {
+    // Compatibility (0.5.0): the field is absent, and the scrub reads the cache.
+    if (state === "done" && bypasses_cache !== true)
+      return { id, reason: "the scrub cannot bypass the page cache", reads_cache: true };
     // A scrub that has found a value without an intact copy still waits for the members that are down.
     const delay = corrupt.includes(id) ? unrepaired : "the scrub has not finished in time";
     return state === "done" ? [] : { id, reason: reason ?? delay };
   });
+  const recent = results.flatMap(({ id, age_ms }) => (age_ms === undefined ? [] : { id, age_ms }));
+  return { ...(unverified.length > 0 && { unverified }), ...(recent.length > 0 && { recent_scrubs: recent }) };
 }
 
-function scrubOn(call: Call, ids: readonly NodeId[], id: string): Promise<readonly NodeResult[]> {
+function scrubOn(
+  call: Call,
+  ids: readonly NodeId[],
+  { id, recent }: { readonly id: string; readonly recent: boolean },
+): Promise<readonly NodeResult[]> {
   const { node } = call.context;
-  return onNodes(call, ids, { route: "POST /v1/scrub", id }, (done) =>
-    node.integrity.scrub(id, (pass) =>
-      done(pass.unrepaired === 0 ? { state: "done", pass } : { state: "failed", reason: unrepaired, pass }),
+  return onNodes(call, ids, { route: "POST /v1/scrub", id, recent }, (done) =>
+    node.integrity.scrub(
+      id,
+      (pass, facts) =>
+        done({
+          ...(pass.unrepaired === 0 ? { state: "done" } : { state: "failed", reason: unrepaired }),
+          pass,
+          ...facts,
+        }),
+      { acceptsRecent: recent },
     ),
   );
 }
@@ -126,13 +145,13 @@ function eraseOn(call: Call, ids: readonly NodeId[], id: string): Promise<readon
 function onNodes(
   call: Call,
   ids: readonly NodeId[],
-  task: { readonly route: "POST /v1/scrub" | "POST /v1/erase"; readonly id: string },
+  task: { readonly route: "POST /v1/scrub" | "POST /v1/erase"; readonly id: string; readonly recent?: boolean },
   runHere: (done: (result: Omit<NodeResult, "id">) => void) => void,
 ): Promise<readonly NodeResult[]> {
   const { node, clock, router, space } = call.context;
   const waitMs = nodeTimeoutMs(remainingMs(call));
   const { peers } = node.status(groupZero);
-  const resultOf = async (id: NodeId): Promise<NodeResult> => {
+  const resultOf = async (id: NodeId, recent = task.recent === true): Promise<NodeResult> => {
     if (id === node.id) {
       const result = await within<Omit<NodeResult, "id">>(clock, waitMs, (done) => runHere(catchInternalErrors(done)));
       return { id, ...(result ?? { state: "running" }) };
@@ -143,14 +162,16 @@ function onNodes(
     const timeoutMs = Math.ceil(isInactive ? Math.min(waitMs, inactiveTimeoutMs) : waitMs);
     // The peer responds early, so that a distant or busy node that is still working is not taken for a silent one.
     const headers = { "x-proa-timeout-ms": String(Math.ceil(0.75 * timeoutMs)) };
-    const input = { body: { id: task.id, local: true }, headers };
+    const input = { body: { id: task.id, local: true, ...(recent && { recent }) }, headers };
     const { value, failure, error } = await router.http.call(server, task.route, input, { timeoutMs, space });
+    // Compatibility (0.5.0): the field is rejected, and the node scrubs again.
+    if (recent && error?.code === "INVALID_REQUEST") return resultOf(id, false);
     const isOlderBuild = error?.code === "NOT_FOUND" || error?.code === "INVALID_REQUEST";
     const silence = failure === "no response" ? failure : `no response: ${failure}`;
     const reason = isOlderBuild ? "the build is too old" : (error?.message ?? silence);
     return value?.nodes.find((result) => result.id === id) ?? { id, state: "failed", reason };
   };
-  return Promise.all(ids.toSorted((a, b) => a - b).map(resultOf));
+  return Promise.all(ids.toSorted((a, b) => a - b).map((id) => resultOf(id)));
 }
 
 function newTaskId({ context: { platform } }: Call): string {

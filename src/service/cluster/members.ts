@@ -46,7 +46,7 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
     if (request.kind === "move") await checkMove(request.server, plan, call.context.followMember);
     if (request.kind === "set") checkMajorityRetained(call, request.voters);
     checkDisks(call, request);
-    const unverified = await verifyBeforeRemoval(call, desired);
+    const verification = await verifyBeforeRemoval(call, desired);
 
     const outcome = await changeWithRetries(call, desired);
     if (outcome.kind === "blocked") throw blockedError(outcome, node);
@@ -59,20 +59,19 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
     if (isApplied && !plan && (request.kind === "promote" || request.kind === "set"))
       await awaitFollowers(call, "they keep trying: repeat the command to wait, and keep all nodes running until then");
     if (!("after" in outcome)) throw membershipError(outcome, node);
-    const result = changeResult(request, outcome);
-    if (unverified.length === 0) return result;
-    if (!plan) node.integrity.onUnverifiedRemoval(unverifiedText(unverified));
-    return { ...result, unverified };
+    const { unverified } = verification;
+    if (unverified !== undefined && !plan) node.integrity.onUnverifiedRemoval(unverifiedText(unverified));
+    return { ...changeResult(request, outcome), ...verification };
   },
 });
 
-/** A leaving member may hold the only intact copy of a value. Returns the remaining members that could not rule that out. */
+/** A leaving member may hold the only intact copy of a value. Returns whether the remaining members have ruled that out. */
 async function verifyBeforeRemoval(
   call: Call,
   { request, isFollowUp }: MemberChange,
 ): ReturnType<typeof verifyRemaining> {
   const { role, members } = call.context.node.status(groupZero);
-  if (role !== "leader" || isFollowUp === true) return [];
+  if (role !== "leader" || isFollowUp === true) return {};
   const isLeaving = (id: NodeId): boolean =>
     request.kind === "remove"
       ? id === request.id
@@ -83,7 +82,7 @@ async function verifyBeforeRemoval(
         call,
         ids.filter((id) => !isLeaving(id)),
       )
-    : [];
+    : {};
 }
 
 /** The second half of a removal. If this node has demoted itself, the requests go to the next leader. */
