@@ -32,7 +32,7 @@ export const healthMetrics: readonly Metric[] = [
   {
     name: "proa_scrub_unrepaired",
     type: "gauge",
-    help: "Corrupt values, entries and snapshots that the last complete scrub could not repair",
+    help: "Corrupt values, entries and files that the last complete scrub could not repair",
     read: ({ status: { scrub } }) => (scrub === undefined ? null : (scrub.last?.unrepaired ?? 0)),
   },
   {
