@@ -15,7 +15,7 @@ export interface VerifiedEntries {
   readonly corrupt: readonly Index[];
 }
 
-/** The structure of a database is verified in one step, which takes about 20 ms for this size. Bytes. */
+/** The structure of a database is verified in one step, which takes about 30 ms for this size. Bytes. */
 const structureBytesMax = 32 * 1024 * 1024;
 
 export class LogRepairs {

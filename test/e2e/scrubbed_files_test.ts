@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import {
   closeSync,
-  existsSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -12,6 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
+import { orNull } from "../../src/lib/system_errors.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { type LocalHost, pki, withHosts } from "./host.ts";
 
@@ -50,7 +50,7 @@ test.skipIf(noMount !== null)(
       const paths = readdirSync(data, { recursive: true, withFileTypes: true })
         .filter((entry) => entry.isFile())
         .map(({ parentPath, name }) => join(parentPath, name));
-      const reader = setInterval(() => paths.filter(existsSync).map((path) => readFileSync(path)), 20); // keeps the pages cached
+      const reader = setInterval(() => paths.map((path) => orNull(() => readFileSync(path))), 20); // keeps the pages cached
       const marks = ["<large>", "<small>", "<late>", "CREATE TABLE groups", '"wantsPromotion"'];
       const offsets = await a.ok(`grep -aboF ${marks.map((mark) => `-e '${mark}'`).join(" ")} image | cut -d: -f1`);
       const descriptor = openSync(image, "r+");
@@ -122,9 +122,11 @@ test(
     expect(textOf("pki/node.key")).not.toBe(key);
 
     await a.kill();
+    const member = textOf("pki/member.json");
     flipSignature();
+    flipBit(pathOf("pki/member.json"), member.indexOf('"proa"') + 1);
     await a.start("proa node start --existing", "file repaired");
-    expect([await scrub(a), textOf("pki/ca.crt")]).toEqual([[0, 0], ca]);
+    expect([await scrub(a), textOf("pki/ca.crt"), textOf("pki/member.json")]).toEqual([[1, 0], ca, member]);
 
     rmSync(pathOf("raft.db-wal"));
     expect(await scrub(a)).toEqual([0, 1]);

@@ -14,6 +14,10 @@ export interface RememberedFile {
 
 const pkiNames = ["member.json", "ca.crt", "ca.key", "cross.crt", "ca.history", "ca.superseded", "README"];
 const leafNames = ["node.crt", "node.key", "root.crt", "root.key"];
+/** What `proa etcd --auto-tls` creates. */
+const fixtureNames = ["client", "peer"].flatMap((side) =>
+  ["cert.pem", "key.pem"].map((name) => join("fixtures", side, name)),
+);
 
 export class RememberedFiles {
   /** Stops following the writes of the node. */
@@ -23,7 +27,9 @@ export class RememberedFiles {
   /** Unless the node `isManaged`, a folder `pki` belongs to the operator. */
   constructor(directory: string, { isManaged }: { readonly isManaged: boolean }) {
     const pki = isManaged ? [...pkiNames, ...leafNames].map((name) => join("pki", name)) : [];
-    const paths = ["identity.json", securityFile, "joining.json", ...pki].map((name) => join(directory, name));
+    const paths = ["identity.json", securityFile, "joining.json", ...fixtureNames, ...pki].map((name) =>
+      join(directory, name),
+    );
     for (const path of paths)
       this.set(
         path,

@@ -17,12 +17,13 @@ import {
   type Obstacle,
   obstaclesOf,
   readFileUncached,
+  readIdentity,
   readTextFile,
   wrapFileErrors,
 } from "../../storage/mod.ts";
 import type { SmallFileCounts } from "../../store/groups/mod.ts";
 import { readJoinedServers } from "../join.ts";
-import { managedMember } from "../managed/pki_directory.ts";
+import { managedMember, PkiDirectory } from "../managed/pki_directory.ts";
 import { checkRecordedSecurity } from "../recorded_security.ts";
 import { readStartRecord } from "../start_record.ts";
 import { type RememberedFile, type RememberedFiles, stampOf } from "./remembered_files.ts";
@@ -54,11 +55,12 @@ export async function scrubSmallFiles(files: SmallFiles): Promise<SmallFileCount
   // A renewal restores the other files first.
   for (const damage of lostKeys.length > 0 ? damageIn(files) : found) restore(files, damage);
   const remaining = found.length === 0 ? [] : damageIn({ directory, known }).map(errorOf);
+  const corrected = remaining.length === 0 && correctMember(files) ? 1 : 0;
   const problems = remaining.length > 0 ? remaining : startObstacles(directory);
   const reasons = new Set(problems.map(({ message }) => message));
   const hint = `restore the file, or stop the node and run: proa node repair --data ${quoteWord(directory)}`;
   for (const reason of reasons) logger.log("error", "file not repaired", { reason, hint });
-  return { repaired: Math.max(0, found.length - remaining.length), unrepaired: reasons.size };
+  return { repaired: Math.max(0, found.length - remaining.length) + corrected, unrepaired: reasons.size };
 }
 
 /** Call it before the certificates change, so that no new file is derived from a corrupt one. */
@@ -93,7 +95,7 @@ function isEdit({ path, text: before, stamp }: RememberedFile, text: string): bo
   const isSameFile = now?.ino === stamp?.ino;
   const hasDecayed = (isSameFile && now?.mtimeMs === stamp?.mtimeMs) || orNull(() => readTextFile(path)) === before;
   if (hasDecayed) return false;
-  if (/\.(crt|key)$/.test(path)) return flippedBits(before, text) > flippedBitsMax.pem;
+  if (/\.(crt|key|pem)$/.test(path)) return flippedBits(before, text) > flippedBitsMax.pem;
   return !isSameFile || flippedBits(before, text) > flippedBitsMax.text;
 }
 
@@ -109,8 +111,8 @@ function flippedBits(a: string, b: string): number {
 function isValid(directory: string, path: string, text: string): boolean {
   const name = basename(path);
   const check = (): boolean => {
-    if (name.endsWith(".crt")) return parseCertificates(text, path).length > 0;
-    if (name.endsWith(".key")) return parseKey(text, path).type === "private";
+    if (name.endsWith(".crt") || name === "cert.pem") return parseCertificates(text, path).length > 0;
+    if (name.endsWith(".key") || name === "key.pem") return parseKey(text, path).type === "private";
     if (name === "member.json") return managedMember(directory) !== null;
     if (name === "joining.json") return readJoinedServers(directory) !== null;
     if (name === "security.json") for (const read of [checkRecordedSecurity, readStartRecord]) read(directory);
@@ -142,6 +144,20 @@ function restore(files: SmallFiles, { file: { path, text }, reason }: Damage): v
   if (obstaclesOf(() => wrapFileErrors(`write ${path}`, write)).length > 0) return;
   files.known.set(path, text);
   files.logger.log("warn", "file repaired", { file: path, reason, from: "memory" });
+}
+
+/** A start accepts another name of the cluster, so the node may remember a file that was corrupt already. */
+function correctMember(files: SmallFiles): boolean {
+  const { directory, logger } = files;
+  const correct = (): boolean => {
+    const [member, identity] = [managedMember(directory), readIdentity(directory)];
+    if (member === null || identity === null || member.cluster === identity.cluster) return false;
+    const pki = new PkiDirectory(directory);
+    pki.writeMember({ ...member, cluster: identity.cluster });
+    logger.log("warn", "file repaired", { file: pki.path("member.json"), reason: "corrupt", from: "the identity" });
+    return true;
+  };
+  return isOwnDirectory(files) && unlessFailed(() => wrapFileErrors(`read ${directory}`, correct)) === true;
 }
 
 function startObstacles(directory: string): readonly Obstacle[] {
