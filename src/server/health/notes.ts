@@ -7,9 +7,11 @@ import { nodesText } from "../../lib/phrases.ts";
 import { type GroupId, isJoint, type NodeId, sameIds } from "../../raft/mod.ts";
 import { scheduleIn, stoppedScheduleIn } from "../../service/backup/schedule.ts";
 import { settingsOfSchedule } from "../../service/backup/settings.ts";
+import { promotesItself } from "../../service/cluster/member_record.ts";
 import { replaceVoterAfterMs } from "../../service/cluster/spare_setting.ts";
 import { type HealthNotes, type Node, sparesIn } from "../../store/groups/mod.ts";
 import { defaultSpace } from "../../wire/mod.ts";
+import { eligibleLearners } from "../spares/decisions.ts";
 
 type InactiveSetting = NonNullable<HealthNotes["inactive_settings"]>[number];
 
@@ -22,7 +24,7 @@ export function healthNotes(node: Node, autoCompaction: boolean): HealthNotes {
   const spares = hasSetting ? sparesIn(node.records).filter((id) => learners.includes(id)) : [];
   const moving = node.spaces.list.filter(({ id }) => led.includes(id) && isMoving(node, id)).map(({ name }) => name);
   const inactive = [
-    ...(hasSetting ? inactiveReplacement(node, spares) : []),
+    ...(hasSetting ? inactiveReplacement(node) : []),
     ...(leadsCluster ? inactiveBackups(node) : []),
     ...(autoCompaction ? [] : led.flatMap((group) => inactiveRetention(node, group))),
   ];
@@ -39,8 +41,10 @@ function isMoving(node: Node, group: GroupId): boolean {
   return isJoint(committed) || !sameIds(committed.voters, wanted);
 }
 
-function inactiveReplacement(node: Node, spares: readonly NodeId[]): readonly InactiveSetting[] {
+function inactiveReplacement(node: Node): readonly InactiveSetting[] {
   const { membership, role } = node.inspect(0);
+  const joining = membership.learners.filter((id) => promotesItself(node, id));
+  const spares = eligibleLearners({ membership, spaces: node.spaces.list, spares: sparesIn(node.records), joining });
   const { alarms } = node.health.status();
   const inactive = (cause: InactiveSetting["cause"], reason: string): readonly InactiveSetting[] => [
     { name: "replace_voter_after", space: defaultSpace, cause, reason },
@@ -59,7 +63,7 @@ function inactiveReplacement(node: Node, spares: readonly NodeId[]): readonly In
   if (spares.length === 0)
     return inactive(
       "no_spare",
-      "no learner is a spare yet; one that is joining, leaving or listed by a space never is",
+      "the cluster has no spare, because each learner is joining, leaving, or listed by a space",
     );
   if (spares.some(works)) return [];
   return inactive("spare_failed", `no spare works; check ${nodesText(spares)}`);

@@ -35,16 +35,28 @@ export interface Replacement {
 const settleMs = 5000;
 
 /** The spares that the record should list, ascending. While the setting is off, no space gets a replica that it lacks. */
-export function wantedSpares({ membership, spaces, spares, joining, peers, afterMs }: Situation): readonly NodeId[] {
+export function wantedSpares(situation: Situation): readonly NodeId[] {
+  const { spares, peers, afterMs } = situation;
+  const hasSettled = (id: NodeId): boolean => afterMs !== null && (peers.get(id)?.caughtUpMs ?? 0) >= settleMs;
+  return eligibleLearners(situation).filter((id) => spares.includes(id) || hasSettled(id));
+}
+
+/** The spares, and the learners that become spares once they have caught up. */
+export function eligibleLearners({
+  membership,
+  spaces,
+  spares,
+  joining,
+}: Pick<Situation, "membership" | "spaces" | "spares" | "joining">): readonly NodeId[] {
   const named = spaces.flatMap(({ voters }) => voters ?? []);
   const qualifies = (id: NodeId): boolean => {
     // Only voters are bound to their directories. A former voter that no spare has replaced is being removed.
     const isLeaving = membership.directories.some((binding) => binding.id === id);
     // A learner that the operator has made a voter of some spaces may have no room for the others.
     const isDedicated = named.includes(id);
-    return !isLeaving && !isDedicated && !joining.includes(id) && (peers.get(id)?.caughtUpMs ?? 0) >= settleMs;
+    return !isLeaving && !isDedicated && !joining.includes(id);
   };
-  return membership.learners.filter((id) => spares.includes(id) || (afterMs !== null && qualifies(id)));
+  return membership.learners.filter((id) => spares.includes(id) || qualifies(id));
 }
 
 /**

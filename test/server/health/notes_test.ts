@@ -30,6 +30,8 @@ test("replace_voter_after is noted while the cluster has no working spare", () =
     });
     await client.admin.addLearner(serverOf(4));
     await cluster.join(4);
+    await until(() => cluster.at(4).node.view(0).ready);
+    expect(await examine(scene)).not.toHaveProperty("notes");
     await untilNotes(scene, "node 4 is a spare");
     expect(await examine(scene)).toMatchObject({ advice: [], nodes: [{}, {}, {}, { role: "follower", spare: true }] });
     cluster.kill(4);
