@@ -38,7 +38,7 @@ export async function reportEnd(call: Call, node: Node, logger: Logger, replacem
       (space) => listsVoter(space) || (space.voters?.includes(spare) !== false && !moved.has(space.id)),
     );
   for (let hasWarned = false; ;) {
-    if (!unmoved().every(listsVoter)) {
+    if (!router.isStopping && !unmoved().every(listsVoter)) {
       const confirmed = await surveySpaceVoters({ ...call, deadline: clock.now() + surveyTimeoutMs }, unmoved());
       for (const [group, voters] of confirmed) if (voters.includes(spare) && !voters.includes(voter)) moved.add(group);
     }
@@ -53,7 +53,6 @@ export async function reportEnd(call: Call, node: Node, logger: Logger, replacem
       logger.log("warn", message, { hint: "stop no other voter, and run proa doctor" });
     }
     await pause(clock, Math.min(surveyPauseMs + waitedMs / 10, pauseMsMax));
-    if (router.isStopping) return;
   }
   node.emit({ kind: "voter-replaced", facts: { voter, spare, silentMs: Math.round(failedMs) } });
   logger.log("warn", `${failureText(replacement)}: the spare, node ${spare}, takes its place in every space`);
