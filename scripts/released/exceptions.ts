@@ -67,6 +67,17 @@ function forNewLevel(file: string, ...titles: readonly string[]): readonly Excep
 }
 
 export const exceptions: readonly Exception[] = [
+  ...Object.entries({
+    "a follower's full disk blocks puts until keys are deleted": 'await until("node 3 has given space back"',
+    "deleting scattered keys on a nearly full disk clears the alarm and frees their space":
+      'await until("the garbage is reclaimed"',
+  }).map(([title, find]) => ({
+    file: "test/long/alarms_test.ts",
+    title,
+    corrects: "A disk that another program had filled cost the history, although that could not clear the alarm.",
+    runsOnlyCorrected: true,
+    edits: [{ find, replace: `await succeed(cluster, "cluster", "compact"); ${find}` }],
+  })),
   {
     file: "test/client/once_per_test.ts",
     title: "after the duration has changed, a period runs unless the last run began in it",
