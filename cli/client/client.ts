@@ -1,7 +1,7 @@
 /** The HTTP client of a command: its endpoints, its deadline and its `--verbose` trace. */
 import { type Context, timeoutMsDefault } from "../context.ts";
 import { endpointsOf } from "./endpoints.ts";
-import { HttpClient } from "../../src/client/http/client.ts";
+import { HttpClient, type HttpClientOptions } from "../../src/client/http/client.ts";
 import { Admin } from "../../src/client/admin.ts";
 import { type ChoiceListener, ClusterChoice } from "../../src/client/cluster_choice.ts";
 import { raisedLevelText } from "../../src/wire/mod.ts";
@@ -17,14 +17,15 @@ export function clientOf(
   {
     endpoints = endpointsOf(context),
     deadline = context.globals.timeoutMs === null ? performance.now() + timeoutMsDefault : context.deadline,
-  }: { readonly endpoints?: readonly string[]; readonly deadline?: number } = {},
+    onLevelRaised = (level) => warn(raisedLevelText(level)),
+  }: Partial<Pick<HttpClientOptions, "endpoints" | "deadline" | "onLevelRaised">> = {},
 ): HttpClient {
   return new HttpClient({
     endpoints,
     deadline,
     space: context.globals.space,
     ...(endpoints.join() === endpointsOf(context).join() && { clusters: clusterChoiceOf(context) }),
-    onLevelRaised: (level) => warn(raisedLevelText(level)),
+    onLevelRaised,
     trace: (line) => context.output.trace(line),
   });
 }

@@ -1,15 +1,16 @@
 /** `proa cluster upgrade`: raises the feature level to the highest that a node supports. */
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, isInteractive } from "../../input/confirmation.ts";
-import { adminOf, clientOf } from "../../client/client.ts";
+import { clientOf } from "../../client/client.ts";
 import { survey } from "../../client/survey.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import type { RequestOf } from "../index.ts";
+import { Admin } from "../../../src/client/admin.ts";
 import { featuresBetween, supportedLevel } from "../../../src/wire/mod.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 
 export async function upgrade({ dryRun: plan, yes }: RequestOf<"cluster upgrade">, context: Context): Promise<void> {
-  const admin = adminOf(context);
+  const admin = new Admin(() => clientOf(context, { onLevelRaised: () => undefined })); // the result names the rise
   const own = await admin.status();
   const { reports } = await survey(clientOf(context), endpointsOf(context));
   const before = Math.max(...[own, ...reports].map(({ level }) => level?.agreed ?? 0));
