@@ -232,8 +232,9 @@ export class MemoryFolder implements SegmentFolder, SegmentFormat {
     const byte = file?.content.peek()[offset];
     assert(file !== undefined && byte !== undefined, "the offset is outside the file");
     if (!file.originals.has(offset)) file.originals.set(offset, byte);
-    if (isCached) file.decayed.set(offset, byte ^ 1);
-    else file.content.peek()[offset] = byte ^ 1;
+    file.decayed.delete(offset); // a second flip must not make the disk better than its cache
+    if (!isCached) file.content.peek()[offset] = byte ^ 1;
+    else if (byte === file.originals.get(offset)) file.decayed.set(offset, byte ^ 1);
   }
 
   /** Loses the end of the file, or with null the whole file. A later append leaves a gap of zeros. */

@@ -43,12 +43,10 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   const errorFacts = /\.error\.(?:attempts|permission)/;
   // An erasure has no pass. Its outcome is unknown only if the quorum is lost between its read and its write.
   const erasure = /POST \/v1\/erase (?:200: \$\.nodes\[\]\.(?:pass|age_ms|bypasses_cache)|never answered 504)/;
-  // These nodes were not recovered, and their disks have room. The tests of recoveries, alarms and erasures cover that.
-  const incidents = /\.(?:recovered_from|history_suffices|disk_full)$/;
-  // The scrubs of simulated nodes always read the disk. The test on tmpfs covers the other case.
-  const cachedScrub = /\.reads_cache$/;
+  // These nodes were not recovered, their disks have room, and their scrubs bypass the cache. Other tests cover that.
+  const incidents = /\.(?:recovered_from|history_suffices|disk_full|reads_cache)$/;
   const isExempt = (missing: string): boolean =>
-    [elsewhere, errorFacts, erasure, incidents, cachedScrub].some((each) => each.test(missing));
+    [elsewhere, errorFacts, erasure, incidents].some((each) => each.test(missing));
   expect(api.unseen().filter((missing) => !isExempt(missing))).toEqual([]);
 });
 
