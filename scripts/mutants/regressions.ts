@@ -243,6 +243,15 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "test/server/spares_test.ts", title: "a replacement keeps its spare" },
   ),
   regression(
+    "the disk of a spare is not tested",
+    {
+      file: "src/server/spares/spare_keeper.ts",
+      find: "!(await this.canStore(call, replacement.spare))",
+      replace: "false",
+    },
+    { file: "test/server/spares_test.ts", title: "a spare whose disk hangs in an idle cluster" },
+  ),
+  regression(
     "the revision of a remote space goes back",
     { file: "src/service/routing/group_views.ts", find: "this.remote.get(group)?.revision ?? 0", replace: "0" },
     { file: "test/service/spaces_test.ts", title: "does not lower the revision of a remote space" },

@@ -24,11 +24,6 @@ export const spareMutants: readonly Mutant[] = [
     find: " || peer.stalledMs >= afterMs",
     replace: "",
   }),
-  wholeMutant("spares: the disk of a spare is not tested", {
-    file: "src/server/spares/spare_keeper.ts",
-    find: "if (!(await this.canStore(call, replacement.spare))) return;",
-    replace: "",
-  }),
   wholeMutant("spares: a replacement is reported before the spaces have moved", {
     file: "src/server/spares/replacement_report.ts",
     find: "if (left.length === 0) break;",

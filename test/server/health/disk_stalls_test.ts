@@ -76,22 +76,19 @@ test.each([false, true])("a slow disk under constant load is not stalled (older 
   }),
 );
 
-test("the leader finds the stall of a node that does not report it, but takes no pause for a stall", () =>
-  inVirtualTime(async ({ cluster, world, leader, follower }) => {
-    hideStallReports(leader, follower.id);
+test("the leader of a space finds the stall of a node that does not report it, but counts no pause", () =>
+  inVirtualTime(async ({ cluster, client, world, leader, follower, other, newSession }) => {
+    await client.admin.createSpace({ name: "other", voters: [other.id] });
+    await client.admin.changeSpace("other", { voters: [1, 2, 3] });
+    for (const node of [leader, other]) hideStallReports(node, follower.id);
+    await world.sleep(1100);
+    follower.disk.hang();
+    await newSession({ space: "other" }).library.put("k", "v");
+    await world.sleep(1100);
     cluster.pause(follower.id);
-    await newWrite();
     await world.sleep(4000);
     cluster.resume(follower.id);
-    for (let round = 0; round < 100; round++) {
-      expect(leader.node.health.stalledMs(follower.id)).toBe(0);
-      await world.sleep(20);
-    }
-    follower.disk.hang();
-    await newWrite();
+    await world.sleep(1500);
+    expect(leader.node.health.stalledMs(follower.id)).toBe(0);
     await until(() => leader.node.health.stalledMs(follower.id) > 0);
-
-    function newWrite(): Promise<unknown> {
-      return fetch(`${leader.url}/v1/kv/k`, { method: "PUT", body: "v" });
-    }
   }));
