@@ -153,6 +153,7 @@ function recordOf(
     insecure: (flags.insecure ?? piped?.insecure) || undefined,
     has_privileged_port: last?.has_privileged_port,
     backup_to: last?.backup_to,
+    peers: last?.peers,
   };
 }
 

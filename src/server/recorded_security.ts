@@ -1,12 +1,12 @@
 /** `security.json` in a data directory: how the node was last secured, so that no restart weakens it. */
-import { join } from "node:path";
 import type { StartOptions, NodeSettings, EtcdMemberOptions } from "./settings.ts";
 import { isReplaced, type NodeSettingName, type NodeSettingValues, settingNames, settingOf } from "./node_settings.ts";
 import { type SecurityOptions, settingsAs } from "./setting_options.ts";
 import { flagText } from "./setting_types.ts";
 import { ProaError, unlessFailed } from "../lib/errors.ts";
 import { readClusterKey } from "../transport/mod.ts";
-import { writeStateFile, hasIdentity, readStateJson, securityFile } from "../storage/mod.ts";
+import { hasIdentity, securityCopy, securityFile } from "../storage/mod.ts";
+import { isReplacedByCopy, readSecurityFile, withChecksum, writeSecurityFile } from "./security_file.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { restartCommand } from "../host/node_process.ts";
 import { isRecord } from "../lib/json.ts";
@@ -138,14 +138,16 @@ export function recordSecurity(settings: NodeSettings, hasServicePort: boolean, 
     ...(protections.length > 0 && { [protectionsKey]: protections.join() }),
     ...(!hasServicePort && { [servicePortKey]: "closed" }),
   };
-  const write = (start: StartRecord | undefined): void =>
-    writeStateFile(join(data, securityFile), securityRecordOf(settings, etcdFields, start));
+  if (isReplacedByCopy(data))
+    logger.log("warn", `${securityFile} was missing or corrupt`, { restored_from: securityCopy });
   try {
-    write(settings.startRecord);
+    writeSecurityFile(data, withChecksum(securityRecordOf(settings, etcdFields, settings.startRecord)));
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "DISK_FAILED") throw error;
     // A node must start on a full disk. Unless its security has changed, this call has nothing to write.
-    write(unlessFailed(() => readStartRecord(data)) ?? undefined);
+    const start = unlessFailed(() => readStartRecord(data)) ?? undefined;
+    const text = securityRecordOf(settings, etcdFields, start);
+    writeSecurityFile(data, start !== undefined && "checksum" in start ? withChecksum(text) : text);
     logger.log("warn", "cannot remember the settings of this start", { reason: error.message });
   }
 }
@@ -231,8 +233,7 @@ function protectionsIn({ [protectionsKey]: text, "tls.ca": ca }: SecurityRecord)
 
 /** Empty unless the directory holds a node. */
 function readRecord(data: string): SecurityRecord {
-  const safeParse = (json: unknown): { readonly data: SecurityRecord | undefined } => ({
-    data: isRecord(json) && json["format"] === 1 && isRecord(json["settings"]) ? json["settings"] : undefined,
-  });
-  return (hasIdentity(data) ? readStateJson(join(data, securityFile), { safeParse }) : null) ?? {};
+  const parse = ({ settings }: SecurityRecord): SecurityRecord | undefined =>
+    isRecord(settings) ? settings : undefined;
+  return (hasIdentity(data) ? readSecurityFile(data, parse) : null) ?? {};
 }

@@ -2,9 +2,9 @@
  * The field `start` of `security.json`: the settings of the last successful `proa node start`. Every other entry point,
  * and every release without this field, removes it when it starts the node, so the field never describes an older start.
  */
-import { join } from "node:path";
 import { isRecord } from "../lib/json.ts";
-import { hasIdentity, readStateJson, securityFile, writeStateFile } from "../storage/mod.ts";
+import { hasIdentity } from "../storage/mod.ts";
+import { readSecurityFile, withChecksum, writeSecurityFile } from "./security_file.ts";
 
 /** Values in their command-line form, by configuration key. A path inside the data directory is relative to it. */
 export type SettingTexts = Readonly<Record<string, string>>;
@@ -21,30 +21,32 @@ export interface StartRecord {
   readonly insecure?: true | undefined;
   readonly has_privileged_port?: true | undefined;
   readonly backup_to?: string | undefined;
+  /** The service addresses of the other members, for a repair after the loss of `raft.db`. */
+  readonly peers?: readonly string[] | undefined;
 }
 
 /** Null if there is no record. Throws DATA_CORRUPT. */
 export function readStartRecord(data: string): StartRecord | null {
-  const safeParse = (json: unknown): { readonly data: StartRecord | null | undefined } => {
-    const start = isRecord(json) ? (json["start"] ?? null) : undefined;
-    return { data: start === null || isStartRecord(start) ? start : undefined };
-  };
-  return hasIdentity(data) ? readStateJson(join(data, securityFile), { safeParse }) : null;
+  if (!hasIdentity(data)) return null;
+  return readSecurityFile(data, ({ start = null }) => (start === null || isStartRecord(start) ? start : undefined));
 }
 
 /** Requires the lock of the data directory. Throws DATA_CORRUPT or DISK_FAILED. */
-export function updateStartRecord(data: string, change: Partial<StartRecord>): void {
-  const path = join(data, securityFile);
-  const file = readStateJson(path, { safeParse: (json) => ({ data: isRecord(json) ? json : undefined }) });
+export function updateStartRecord(
+  data: string,
+  change: Pick<StartRecord, "has_privileged_port" | "backup_to" | "peers">,
+): void {
+  const file = readSecurityFile(data, (json) => json);
   if (!isRecord(file?.["start"])) return;
-  writeStateFile(path, `${JSON.stringify({ ...file, start: { ...file["start"], ...change } }, null, 2)}\n`);
+  const text = `${JSON.stringify({ ...file, start: { ...file["start"], ...change } }, null, 2)}\n`;
+  writeSecurityFile(data, "checksum" in file["start"] ? withChecksum(text) : text);
 }
 
 function isStartRecord(json: unknown): json is StartRecord {
   if (!isRecord(json)) return false;
-  const { version, settings, config = "", overridden = [], backup_to: backupTo = "" } = json;
+  const { version, settings, config = "", overridden = [], peers = [], backup_to: backupTo = "" } = json;
   const isText = (value: unknown): boolean => typeof value === "string";
   const isTexts = (value: unknown): boolean => isRecord(value) && Object.values(value).every(isText);
-  const isList = Array.isArray(overridden) && overridden.every(isText);
+  const isList = [overridden, peers].every((list) => Array.isArray(list) && list.every(isText));
   return version === 1 && isTexts(settings) && (isText(config) || isTexts(config)) && isList && isText(backupTo);
 }

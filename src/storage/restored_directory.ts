@@ -17,7 +17,7 @@ import { pageSizes } from "./sqlite_database.ts";
 import { quarantineFile } from "./quarantine.ts";
 import { incompleteMarks, markIncomplete, markComplete } from "./incomplete_recovery.ts";
 import { lockOutEtcd } from "./etcd_directory.ts";
-import { codecFile, scrubFile, writeStateFile, securityFile } from "./state_files.ts";
+import { codecFile, scrubFile, writeStateFile, securityCopy, securityFile } from "./state_files.ts";
 import type { SnapshotStore } from "./snapshots.ts";
 
 export interface RestoreOptions extends RestoredGroup {
@@ -126,7 +126,7 @@ export function isStoreFile(name: string): boolean {
 
 /** Whether a node reads or locks this entry of its data directory. */
 export function isNodeFile(name: string): boolean {
-  return isStoreFile(name) || [lockFile, securityFile, codecFile].includes(name);
+  return isStoreFile(name) || [lockFile, securityFile, securityCopy, codecFile].includes(name);
 }
 
 /** Writes the store and the identity to a new directory. `finish` runs while the lock is still held. */

@@ -2,6 +2,7 @@
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { replaceFiles } from "../lib/atomic_file.ts";
+import { crc32 } from "../lib/checksum.ts";
 import { ProaError } from "../lib/errors.ts";
 import { parseJson } from "../lib/json.ts";
 import { wrapFileErrors, readTextFile, createDirectory } from "./files.ts";
@@ -60,8 +61,17 @@ export function removeStateFile(path: string): void {
   for (const listener of listeners) listener(path, null);
 }
 
+/** The checksum for the field `checksum` of a JSON file. It covers all other fields, except for `unchecked`. */
+export function jsonChecksum(json: unknown, unchecked: readonly string[] = []): number {
+  const text = JSON.stringify(json, (name, value: unknown) =>
+    name === "checksum" || unchecked.includes(name) ? undefined : value,
+  );
+  return crc32(Buffer.from(text));
+}
+
 /** How the node was last secured. See src/server/recorded_security.ts. */
 export const securityFile = "security.json";
+export const securityCopy = "security.copy.json";
 
 /** How a replica of `proa/raft` encodes values. See src/server/replica/value_encoding.ts. */
 export const codecFile = "codec.json";

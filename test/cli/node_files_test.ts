@@ -1,5 +1,6 @@
 /** The small files in a data directory, as version 0.2.0 writes them, and the addresses that `node start` accepts. */
 import { expect, test } from "bun:test";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { nodeSettings } from "../../src/server/node_settings.ts";
 import { writeStateFile } from "../../src/storage/mod.ts";
@@ -8,7 +9,9 @@ import { managedMember } from "../../src/server/managed/pki_directory.ts";
 import { startOptionsOf } from "../../src/server/library_options.ts";
 import type { StartOptions } from "../../src/server/settings.ts";
 import type { NodeSettings } from "../../src/server/settings.ts";
-import { enforceRecordedSecurity } from "../../src/server/recorded_security.ts";
+import { unlessFailed } from "../../src/lib/errors.ts";
+import { readStartRecord } from "../../src/server/start_record.ts";
+import { enforceRecordedSecurity, inheritedSecurity } from "../../src/server/recorded_security.ts";
 import { joinCluster } from "../../src/server/join.ts";
 import { tokenFileIn } from "../../src/server/token_file.ts";
 
@@ -37,6 +40,30 @@ test("a restart reads the stored membership and inherits security settings", () 
     expect(() => restart({ transport: "udp" })).toThrow("Cannot switch to UDP");
     writeStateFile(join(data, "security.json"), "{");
     expect(() => restart({})).toThrow("is corrupt");
+  }));
+
+test("no flipped bit changes the settings or the membership that a start reads", () =>
+  inTempDirectory((data) => {
+    const security =
+      '{"format":1,"settings":{"tls.cert":"/n.crt"},"start":{"version":1,"settings":{"etcd_port":"2379"},"peers":["a:5001"],"checksum":2694067874}}';
+    const member = samples["pki/member.json"].replace(/}$/, ',"checksum":3999987228}');
+    const files = { ...samples, "security.copy.json": security, "pki/member.json": member };
+    for (const [name, text] of Object.entries(files)) writeStateFile(join(data, name), text);
+    const readAfterFlips = (name: string, text: string, read: () => unknown): Set<string> =>
+      new Set(
+        Array.from(text, (_, at) => {
+          rmSync(join(data, name)); // ext4 flushes a file that is overwritten
+          writeFileSync(
+            join(data, name),
+            Buffer.from(text).map((byte, index) => byte ^ (index === at ? 1 : 0)),
+          );
+          return JSON.stringify(unlessFailed(read));
+        }),
+      );
+    const settings = () => [inheritedSecurity({ data, servers: [] }).cert, readStartRecord(data)?.settings];
+    expect(readAfterFlips("security.json", security, settings)).toEqual(new Set(['["/n.crt",{"etcd_port":"2379"}]']));
+    const intact = JSON.stringify(managedMember(data));
+    expect(readAfterFlips("pki/member.json", member, () => managedMember(data))).toEqual(new Set(["null", intact]));
   }));
 
 test("--join and --advertise take hosts without ports", () => {

@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { unlessFailed } from "../../lib/errors.ts";
 import { orNull } from "../../lib/system_errors.ts";
-import { onStateFileChange, readStateFile, securityFile } from "../../storage/mod.ts";
+import { onStateFileChange, readStateFile, securityCopy, securityFile } from "../../storage/mod.ts";
 
 export interface RememberedFile {
   readonly path: string;
@@ -27,7 +27,7 @@ export class RememberedFiles {
   /** Unless the node `isManaged`, a folder `pki` belongs to the operator. */
   constructor(directory: string, { isManaged }: { readonly isManaged: boolean }) {
     const pki = isManaged ? [...pkiNames, ...leafNames].map((name) => join("pki", name)) : [];
-    const paths = ["identity.json", securityFile, "joining.json", ...fixtureNames, ...pki].map((name) =>
+    const paths = ["identity.json", securityFile, securityCopy, "joining.json", ...fixtureNames, ...pki].map((name) =>
       join(directory, name),
     );
     for (const path of paths)

@@ -1,5 +1,5 @@
 /**
- * Scrubs the identity, the settings and the certificates of a running node. These files have no checksums, so they are
+ * Scrubs the identity, the settings and the certificates of a running node. Few of these files have a checksum, so they are
  * compared with what the node remembers. Corruption is overwritten, but a valid change by an operator never is.
  */
 import { existsSync } from "node:fs";
@@ -19,12 +19,14 @@ import {
   readFileUncached,
   readIdentity,
   readTextFile,
+  securityCopy,
   wrapFileErrors,
 } from "../../storage/mod.ts";
 import type { SmallFileCounts } from "../../store/groups/mod.ts";
 import { readJoinedServers } from "../join.ts";
 import { managedMember, PkiDirectory } from "../managed/pki_directory.ts";
 import { checkRecordedSecurity } from "../recorded_security.ts";
+import { isReplacedByCopy } from "../security_file.ts";
 import { readStartRecord } from "../start_record.ts";
 import { type RememberedFile, type RememberedFiles, stampOf } from "./remembered_files.ts";
 import { operatorFilesOf, stateFileObstacles } from "./state_files.ts";
@@ -115,6 +117,7 @@ function isValid(directory: string, path: string, text: string): boolean {
     if (name.endsWith(".key") || name === "key.pem") return parseKey(text, path).type === "private";
     if (name === "member.json") return managedMember(directory) !== null;
     if (name === "joining.json") return readJoinedServers(directory) !== null;
+    if (name === securityCopy || (name === "security.json" && isReplacedByCopy(directory))) return false;
     if (name === "security.json") for (const read of [checkRecordedSecurity, readStartRecord]) read(directory);
     return name !== "identity.json"; // the identity never changes
   };

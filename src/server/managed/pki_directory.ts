@@ -16,7 +16,15 @@ import { z } from "zod";
 import { ProaError } from "../../lib/errors.ts";
 import type { KeyPair, Subject } from "../../net/tls/issue.ts";
 import { validFor } from "../../net/tls/member_certificate.ts";
-import { readStateFile, readStateJson, readIdentity, removeStateFile, writeStateFiles } from "../../storage/mod.ts";
+import { isRecord } from "../../lib/json.ts";
+import {
+  jsonChecksum,
+  readStateFile,
+  readStateJson,
+  readIdentity,
+  removeStateFile,
+  writeStateFiles,
+} from "../../storage/mod.ts";
 import type { StartOptions } from "../settings.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import type { Authority } from "../../service/join/join_records.ts";
@@ -37,7 +45,7 @@ const memberFile = z.object({
 
 export type MemberFile = Omit<z.infer<typeof memberFile>, "format">;
 const managedFiles = ["member.json", "ca.crt", "ca.key", "node.crt", "node.key", "root.crt", "root.key"] as const;
-type PkiFile = (typeof managedFiles)[number] | "README" | "cross.crt" | "ca.history" | "ca.superseded";
+export type PkiFile = (typeof managedFiles)[number] | "README" | "cross.crt" | "ca.history" | "ca.superseded";
 
 /** `README` marks the other files as created by proa. */
 export const readmeText = "proa manages the files in this directory. Keep the files that end in .key secret.\n";
@@ -92,11 +100,17 @@ export class PkiDirectory {
   }
 
   readMember(): MemberFile | null {
-    return readStateJson(this.path("member.json"), memberFile, this.ports.files.read);
+    // Compatibility (0.5.0): nodes write no checksum.
+    const isIntact = (json: unknown): boolean =>
+      isRecord(json) && (json["checksum"] ?? jsonChecksum(json)) === jsonChecksum(json);
+    const safeParse = (json: unknown): { readonly data?: MemberFile | undefined } =>
+      isIntact(json) ? memberFile.safeParse(json) : {};
+    return readStateJson(this.path("member.json"), { safeParse }, this.ports.files.read);
   }
 
   writeMember(member: MemberFile): void {
-    this.write("member.json", `${JSON.stringify({ format: 1, ...member })}\n`);
+    const json = { format: 1, ...member };
+    this.write("member.json", `${JSON.stringify({ ...json, checksum: jsonChecksum(json) })}\n`);
   }
 
   /** Replaces the files of an earlier or interrupted setup. */
