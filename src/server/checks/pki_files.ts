@@ -2,61 +2,48 @@
 import { join } from "node:path";
 import { ProaError } from "../../lib/errors.ts";
 import { silentLogger } from "../../lib/logger.ts";
-import { quoteWord } from "../../lib/shell_quote.ts";
-import { parseCertificate, parseKey } from "../../net/tls/inspect.ts";
 import { NodeTls } from "../../net/tls/node_tls.ts";
 import { splitPem } from "../../net/tls/pem.ts";
-import { accessError, type CheckedDirectory, namesIn, readStateFile, rejectObstacles } from "../../storage/mod.ts";
+import { accessError, type CheckedDirectory, namesIn, rejectObstacles } from "../../storage/mod.ts";
+import { corruptPkiError, corruptPkiFiles } from "../managed/corrupt_pki.ts";
 import { PkiDirectory } from "../managed/pki_directory.ts";
 
 const usedFiles = /^(member\.json|ca\.(history|superseded)|(ca|cross|node|root)\.(crt|key))$/;
 
-/** Throws if the node may not read a file, or if its CA is corrupt. */
+/** Throws if the node may not read a file. */
 export function checkPkiAccess(checked: CheckedDirectory): void {
   const folder = join(checked.directory, "pki");
   const names = namesIn(folder).filter((name) => usedFiles.test(name));
   rejectObstacles(names.flatMap((name) => accessError(checked, join(folder, name), "read") ?? []));
-  withHint(caHintFor(folder), () => new PkiDirectory(checked.directory).authority());
+}
+
+/** Throws if a file is inaccessible or corrupt. */
+export function checkPkiFiles(checked: CheckedDirectory): void {
+  checkPkiAccess(checked);
+  const pki = new PkiDirectory(checked.directory);
+  const corrupt = corruptPkiFiles(pki);
+  if (corrupt.length > 0) throw corruptPkiError(pki, corrupt);
 }
 
 /** Throws unless the node has a usable certificate, or can issue one. */
 export function checkPki(checked: CheckedDirectory): void {
-  checkPkiAccess(checked);
-  const folder = join(checked.directory, "pki");
+  checkPkiFiles(checked);
   const pki = new PkiDirectory(checked.directory);
-  const caHint = caHintFor(folder);
-  if (pki.authority() === null) {
-    const paths = pki.pathsOf("node");
-    withHint(caHint, () => new NodeTls({ ...paths, mode: "required", clientCertificates: "required" }, silentLogger));
-    return;
+  if (pki.authority() === null) return checkNodeCertificate(pki);
+  for (const name of ["node", "root"] as const) {
+    const [leaf] = splitPem(pki.read(`${name}.crt`) ?? "");
+    const key = pki.read(`${name}.key`);
+    if (leaf !== undefined && key !== null && pki.cryptography.isKeyOf(key, leaf, pki.path(`${name}.crt`))) continue;
+    rejectObstacles([accessError(checked, join(checked.directory, "pki"), "folder")]); // the renewal replaces both files
   }
-  for (const cert of pki.trusted()) withHint(caHint, () => parseCertificate(cert, pki.path("ca.crt")));
-  const cross = readStateFile(pki.path("cross.crt")) ?? "";
-  if (cross !== "") parseCertificate(cross, pki.path("cross.crt"));
-  for (const paths of [pki.pathsOf("node"), pki.pathsOf("root")]) {
-    const [leaf] = splitPem(readStateFile(paths.cert) ?? "");
-    const key = readStateFile(paths.key);
-    const hint = `the next start issues a new key and certificate after: rm ${quoteWord(paths.key)}`;
-    const isPair =
-      leaf !== undefined &&
-      key !== null &&
-      withHint(hint, () => parseCertificate(leaf, paths.cert).checkPrivateKey(parseKey(key, paths.key)));
-    if (!isPair) rejectObstacles([accessError(checked, folder, "folder")]); // the renewal replaces both files
-  }
-}
-
-function caHintFor(folder: string): string {
-  return (
-    "copy pki/ca.crt and pki/ca.key from another member. If this node is the only member, move " +
-    `${quoteWord(folder)} elsewhere and start the node with --init, which restores the CA from its data`
-  );
 }
 
 /** Replaces the hints of the TLS readers, which assume certificates that the operator manages. */
-function withHint<T>(hint: string, read: () => T): T {
+function checkNodeCertificate(pki: PkiDirectory): void {
   try {
-    return read();
+    new NodeTls({ ...pki.pathsOf("node"), mode: "required", clientCertificates: "required" }, silentLogger);
   } catch (error) {
-    throw error instanceof ProaError ? error.with({ hint }) : error;
+    if (!(error instanceof ProaError)) throw error;
+    throw error.with({ hint: "copy pki/ca.crt and pki/ca.key from another member", reason: "corrupt_file" });
   }
 }

@@ -14,12 +14,12 @@ import {
 } from "../../storage/mod.ts";
 import { readClusterKey } from "../../transport/mod.ts";
 import { readJoinedServers } from "../join.ts";
-import { managedMember } from "../managed/pki_directory.ts";
+import { managedMember, PkiDirectory } from "../managed/pki_directory.ts";
 import { checkRecordedSecurity, inheritedSecurity } from "../recorded_security.ts";
 import { readCodecRecord } from "../replica/value_encoding.ts";
 import { readStartRecord } from "../start_record.ts";
 import { auditFileError } from "./audit_file.ts";
-import { checkPki } from "./pki_files.ts";
+import { checkPki, checkPkiFiles } from "./pki_files.ts";
 import { orNull } from "../../lib/system_errors.ts";
 import { completePaths } from "../../net/tls/files.ts";
 
@@ -33,7 +33,11 @@ export function stateFileObstacles(checked: CheckedDirectory): readonly Obstacle
     checkRecordedSecurity,
     readStartRecord,
     readCodecRecord,
-    () => (managedMember(directory) === null ? readJoinedServers(directory) : checkPki(checked)),
+    () => {
+      if (new PkiDirectory(directory).has("member.json")) checkPkiFiles(checked);
+      if (managedMember(directory) === null) readJoinedServers(directory);
+      else checkPki(checked);
+    },
     () => checkRecordedFiles(checked),
   ];
   return checks.flatMap((check) => obstaclesOf(() => check(directory)));

@@ -13,6 +13,9 @@ import {
 } from "../../storage/mod.ts";
 import { imageHeader, imageHeaderBytes, Store, ValueCache } from "../../store/mod.ts";
 import { payloadCursor, payloadStamp, unsupportedPayloadReason } from "../../wire/mod.ts";
+import { type Authority, authorityIn } from "../../service/join/join_records.ts";
+import { isCurrentAuthority } from "../managed/corrupt_pki.ts";
+import type { PkiDirectory } from "../managed/pki_directory.ts";
 import { isSoleVoter } from "./content_rules.ts";
 
 export const storeRules: ContentRules = {
@@ -60,6 +63,12 @@ export function readCommitted<T>(log: StoredLog, query: (store: Store) => T): T 
   } finally {
     store.close();
   }
+}
+
+/** The CA in the committed state; null if there is none, or if the certificates in `pki` are newer. */
+export function storedAuthority(log: StoredLog, pki: PkiDirectory): Authority | null {
+  const authority = readCommitted(log, ({ records }) => authorityIn(records));
+  return authority !== null && isCurrentAuthority(pki, authority) ? authority : null;
 }
 
 /** Enough to reach past the entries that a leader writes by itself. */

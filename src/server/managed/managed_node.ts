@@ -1,7 +1,8 @@
 /** The steps that a cluster with its own CA adds to the startup sequence: enrolling, certificates and `--init`. */
 import { CertificatePolicy } from "./certificate_policy.ts";
 import { joinCheckTask } from "./join_check.ts";
-import { type MemberFile, PkiDirectory, managedMember, isManaged } from "./pki_directory.ts";
+import { corruptPkiError, corruptPkiFiles, replaceCorruptPki } from "./corrupt_pki.ts";
+import { type MemberFile, PkiDirectory, type PkiFile, managedMember, isManaged } from "./pki_directory.ts";
 import { PkiMaintenance } from "./pki_maintenance.ts";
 import type { Node } from "../../store/groups/mod.ts";
 import { fingerprintOf, type JoinToken } from "../../auth/join_token.ts";
@@ -12,6 +13,7 @@ import {
   wrapFileErrors,
   createDirectory,
   lockDirectory,
+  readIdentity,
   whileHolding,
 } from "../../storage/mod.ts";
 import { selfOf, parseAddress, listenAddresses, isSameAddress } from "../addresses.ts";
@@ -27,7 +29,7 @@ import type { NodeParts, PlannedStart } from "../startup.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { isSameFile } from "../../lib/same_file.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { readCommitted } from "../checks/store_rules.ts";
+import { readCommitted, storedAuthority } from "../checks/store_rules.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
 export class StartAgain extends Error {}
@@ -39,6 +41,8 @@ export class ManagedNode {
   private node: Node | null = null;
   /** Set if this start has initialized the cluster. */
   private token: JoinToken | null = null;
+  /** While there are any, the start only reads the CA from the node's data, and then begins again. */
+  private corruptFiles: readonly PkiFile[] = [];
 
   constructor(private readonly environment: NodeEnvironment) {}
 
@@ -47,6 +51,9 @@ export class ManagedNode {
     const { environment } = this;
     const { data, managed } = given;
     const pki = new PkiDirectory(data);
+    if (pki.has("member.json")) (await import("../checks/pki_files.ts")).checkPkiAccess({ directory: data });
+    this.corruptFiles = hasIdentity(data) ? corruptPkiFiles(pki) : [];
+    if (this.corruptFiles.length > 0) return given;
     const isNew = (): boolean => !hasIdentity(data) && managedMember(data) === null;
     const isRequested = managed?.init === true || (isNew() && isManaged(given));
     if (isRequested || managedMember(data) !== null) rejectConflicts(given, pki);
@@ -60,7 +67,7 @@ export class ManagedNode {
     }
     const stored = managedMember(data);
     if (stored === null) return given;
-    (await import("../checks/pki_files.ts")).checkPkiAccess({ directory: data });
+    if (!hasIdentity(data)) (await import("../checks/pki_files.ts")).checkPkiFiles({ directory: data });
     const settings = memberSettings(stored, given, pki);
     const member = { ...stored, self: addressesOf(selfOf({ servers: [] }, settings)) };
     if (managed?.init === false) rejectForeignToken(pki, managed);
@@ -87,8 +94,11 @@ export class ManagedNode {
     if (this.state !== null) this.state.maintenance.restoreFiles = restore;
   }
 
-  /** Throws if the flags or the certificates do not suit the data. Changes nothing. */
-  async check({ id, data, managed, tls, insecure }: NodeSettings, { log, membership }: PlannedStart): Promise<void> {
+  /** Throws if the flags or the certificates do not suit the data. Changes nothing but corrupt files in `pki`. */
+  async check(settings: NodeSettings, planned: PlannedStart): Promise<void> {
+    if (this.corruptFiles.length > 0) this.replaceCorruptFiles(settings, planned);
+    const { id, data, managed, tls, insecure } = settings;
+    const { log, membership } = planned;
     const isAlone = membersOf(membership).join() === String(id);
     if (this.state !== null) {
       (await import("../checks/pki_files.ts")).checkPki({ directory: data });
@@ -105,13 +115,37 @@ export class ManagedNode {
     else if (managed.token && (tls !== null || insecure === true || lacksCa())) throw foreignDataError(data);
   }
 
+  private replaceCorruptFiles({ data, cluster }: NodeSettings, { log, self }: PlannedStart): never {
+    const pki = new PkiDirectory(data);
+    const clusterId = readIdentity(data)?.clusterId;
+    const authority = log === null ? null : storedAuthority(log, pki);
+    if (authority === null || clusterId === undefined) throw corruptPkiError(pki, this.corruptFiles);
+    const member = { cluster, clusterId, self: addressesOf(self), seeds: [], wantsPromotion: false };
+    wrapFileErrors(`repair ${data}`, () => replaceCorruptPki(pki, authority, member));
+    const remaining = corruptPkiFiles(pki);
+    if (remaining.length > 0) throw corruptPkiError(pki, remaining);
+    for (const name of this.corruptFiles)
+      this.environment.logger.log("warn", "file repaired", {
+        file: pki.path(name),
+        reason: "corrupt",
+        from: "the log",
+      });
+    throw new StartAgain();
+  }
+
   /** Requires the lock of the data directory. */
   async renewCertificates(data: string): Promise<void> {
-    await this.state?.maintenance.renewCertificates().catch((error: unknown) => {
+    if (this.state === null) return;
+    const pki = new PkiDirectory(data);
+    try {
+      await this.state.maintenance.renewCertificates();
+      const member = pki.readMember();
+      if (member !== null) pki.writeMember(member); // Compatibility (0.5.0): adds the checksum
+    } catch (error) {
       // On a full disk the present certificate may still be valid. The renewal task tries again.
       const isDiskFull = error instanceof ProaError && error.code === "DISK_FAILED";
-      if (!isDiskFull || !new PkiDirectory(data).has("node.crt")) throw error;
-    });
+      if (!isDiskFull || !pki.has("node.crt")) throw error;
+    }
   }
 
   async beforeListening(node: Node, settings: NodeSettings, secure: NodeSecurity | null): Promise<void> {
