@@ -57,7 +57,10 @@ export function clusterChoiceOf(context: Context): ClusterChoice {
 /** Each space gets the full timeout, so that one without a quorum does not use up the time of the others. */
 export function clusterAccessOf(context: Context): ClusterAccess {
   const timeoutMs = context.globals.timeoutMs ?? timeoutMsDefault;
-  const clientFor = (space: string): HttpClient =>
-    clientOf({ ...context, globals: { ...context.globals, space } }, { deadline: performance.now() + timeoutMs });
+  const clientFor = (space: string, endpoints = endpointsOf(context)): HttpClient =>
+    clientOf(
+      { ...context, globals: { ...context.globals, space } },
+      { endpoints, deadline: performance.now() + timeoutMs },
+    );
   return { timeoutMs, clientFor };
 }

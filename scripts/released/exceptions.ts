@@ -67,6 +67,12 @@ function forNewLevel(file: string, ...titles: readonly string[]): readonly Excep
 }
 
 export const exceptions: readonly Exception[] = [
+  {
+    file: "test/long/disk_test.ts",
+    title: "P11 mid-log corruption is rejected with exit 9, and a torn tail is recovered",
+    corrects: "The hint for a corrupt log demanded a new host. It now names the command that repairs the node.",
+    edits: [{ find: "hint: the log of this node cannot be trusted", replace: "hint: .*proa node repair --data" }],
+  },
   ...Object.entries({
     "a follower's full disk blocks puts until keys are deleted": 'await until("node 3 has given space back"',
     "deleting scattered keys on a nearly full disk clears the alarm and frees their space":

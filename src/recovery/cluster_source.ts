@@ -10,8 +10,8 @@ const operationName = "save a snapshot";
 
 /** How to reach a running cluster. */
 export interface ClusterAccess {
-  /** A client whose deadline starts now. */
-  readonly clientFor: (space: string) => HttpClient;
+  /** A client whose deadline starts now. With `endpoints`, it uses only those nodes. */
+  readonly clientFor: (space: string, endpoints?: readonly string[]) => HttpClient;
   /** The limit for each request, and for each pause of a transfer. */
   readonly timeoutMs: number;
 }

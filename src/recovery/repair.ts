@@ -1,10 +1,9 @@
-/** Replaces the data of a diverged or rolled-back node by the data of the healthy majority. */
+/** Replaces the data of a corrupt, diverged or rolled-back node by the data of the other voters (rule P17). */
 import { join } from "node:path";
 import {
   type DirectoryLocation,
   type Identity,
-  rejectIncompleteRecovery,
-  readIdentityOrExplain,
+  type KeptLog,
   lockDirectory,
   ReplicaRepair,
   unusedPath,
@@ -19,13 +18,15 @@ import type { NodeReport } from "../api/node_status.ts";
 import { type Hint, proa, ProaError } from "../lib/errors.ts";
 import { defaultSpace, featureLevels } from "../wire/mod.ts";
 import { assessHealth, memberIds, spareVoters } from "../api/cluster_view.ts";
-import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
+import { storeRules } from "../server/checks/store_rules.ts";
+import { resetStartupFiles } from "./startup_files.ts";
+import { repairWithoutCluster, resetLock, identityForRepair } from "./local_repair.ts";
 import { sleep } from "../lib/sleep.ts";
 
 export interface RepairRequest extends DirectoryLocation, ClusterAccess {
   /** The statuses in `space` of all nodes that respond. */
   readonly survey: (space: string) => Promise<readonly NodeReport[]>;
-  /** Stops the node if it runs. Called once the cluster is known to allow a repair. */
+  /** Stops the node if it runs. Called once a repair is known to be possible. */
   readonly stopNode: () => Promise<void>;
 }
 
@@ -34,39 +35,61 @@ export interface Repaired {
   readonly repaired: readonly string[];
   /** The spaces that have no quorum without this node, and were left as they were. */
   readonly kept: readonly string[];
+  /** The kept spaces whose log lacks committed entries. */
+  readonly truncated: readonly string[];
   readonly old_data: string;
+}
+
+/** The result if the cluster allows no repair, and the node's data needs none. */
+export interface RestoredFiles {
+  readonly id: number;
+  readonly files: readonly string[];
+  /** Why the data was not replaced. */
+  readonly reason: string;
 }
 
 interface RepairJob extends RepairRequest {
   readonly identity: Identity;
 }
 
-/** The state of the other replicas of a space. */
-interface RepairSource {
-  readonly leader: NodeReport;
-  /** The highest term among those replicas. */
-  readonly term: number;
+/** The other replicas of a space. */
+interface Replicas {
+  readonly space: string;
+  readonly others: readonly NodeReport[];
+  /** The report of the best informed replica. */
+  readonly known: NodeReport;
+  /** Null if the space has no quorum without this node, or if this node is no member. */
+  readonly leader: NodeReport | null;
+}
+
+/** A replica whose snapshot replaces this node's log: the leader, or the other one of two voters. */
+interface Source extends Replicas {
+  readonly from: NodeReport;
 }
 
 /**
  * Completes, leaves the node's state as it was, or leaves a directory on which no node starts until the repair is
  * repeated. Throws a `ProaError`.
  */
-export async function repairDirectory(request: RepairRequest): Promise<Repaired> {
+export async function repairDirectory(request: RepairRequest): Promise<Repaired | RestoredFiles> {
   const { directory } = request;
-  rejectIncompleteRecovery(directory, "repair");
-  const identity = readIdentityOrExplain(request, "repeat the repair");
-  if (identity === null) throw new ProaError("NOT_FOUND", `Cannot repair ${directory}: it is not a data directory`);
-  const job = { ...request, identity };
-  checkStartupFiles(directory, "repair");
-  const { servers, level } = await checkCluster(job);
+  const job = { ...request, identity: identityForRepair(request) };
+  let status: NodeReport;
+  try {
+    status = await checkCluster(job);
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    const files = await repairWithoutCluster(job);
+    if (files === null) throw error;
+    return { id: job.identity.nodeId, files, reason: error.message };
+  }
   await request.stopNode();
+  resetLock(directory);
   return whileHolding(lockDirectory(request), async () => {
-    const repaired = await replaceData(job, level?.agreed ?? 0);
-    resetStartupFiles(
-      directory,
-      servers.find(({ id }) => id === identity.nodeId),
-    );
+    const repair = new ReplicaRepair(job, job.identity, storeRules);
+    const repaired = await replaceData(job, repair, status).finally(() => repair.close());
+    const self = status.servers.find(({ id }) => id === job.identity.nodeId);
+    resetStartupFiles(directory, self);
     return repaired;
   });
 }
@@ -74,8 +97,8 @@ export async function repairDirectory(request: RepairRequest): Promise<Repaired>
 /** Runs before the node is stopped. Returns the status of the best informed node. */
 async function checkCluster(job: RepairJob): Promise<NodeReport> {
   const others = await peerReports(job, defaultSpace);
-  const { authority, view } = assessHealth({ reports: others, silent: [] });
-  if (authority === null) throw repairError("no other node of its cluster responds", "specify one with --endpoints");
+  const { authority, view, leader } = assessHealth({ reports: others, silent: [] });
+  if (authority === null) throw repairError("no other node of its cluster responds", noPeerHint(job));
   if (authority.cluster !== job.identity.cluster) {
     const reason = `identity.json names the cluster "${job.identity.cluster}" instead of "${authority.cluster}"`;
     throw new ProaError("DATA_CORRUPT", `Cannot repair ${job.directory}: ${reason}`, {
@@ -84,72 +107,119 @@ async function checkCluster(job: RepairJob): Promise<NodeReport> {
   }
   if (view.alarms.some(({ kind }) => kind === "CLONE"))
     throw repairError("a cloned node is running", "stop the clone, and wait until the alarm clears");
-  if (!hasQuorumWithoutNode(job, authority)) throw noQuorumError(defaultSpace);
+  const hasQuorum = hasQuorumWithoutNode(job, authority);
+  if (!hasQuorum && partnerOf(job, others) === null) throw noQuorumError();
   const unresponsive = unresponsiveVoters(job, authority, others);
   if (unresponsive.length > 0)
     throw repairError(`node ${unresponsive.join(" and node ")} must respond`, "start or remove it");
   // Like the downloads, this request needs the role root. A caller without the role must not leave the node stopped.
-  await job.clientFor(defaultSpace).call("GET /v1/users", {}, "repair the node");
+  if (hasQuorum || leader !== null) await job.clientFor(defaultSpace).call("GET /v1/users", {}, "repair the node");
   return authority;
 }
 
-async function replaceData(job: RepairJob, level: number): Promise<Repaired> {
+async function replaceData(job: RepairJob, repair: ReplicaRepair, { level, time }: NodeReport): Promise<Repaired> {
   const { directory, identity } = job;
-  const repair = new ReplicaRepair(job, identity);
-  const copy = unusedPath(join(directory, "before-repair"));
-  const repaired: string[] = [];
+  const first = await replicasOf(job, defaultSpace);
+  if (!isMember(job, first.known)) throw repairError("it is not a member of the cluster", "add it with a new id");
+  const from = first.leader ?? partnerOf(job, first.others);
+  if (from === null) throw noQuorumError();
+  const sources: [Source, ...Source[]] = [{ ...first, from }];
   const kept: string[] = [];
-  repair.backUp(copy);
-  for (const space of [defaultSpace, ...(await clusterSource("linearizable", job).otherSpaces())]) {
-    const source = await sourceOf(job, space);
-    if (source === "indispensable") kept.push(space);
-    if (typeof source === "string") continue;
-    await download(job, { space, source, repair });
-    repaired.push(space);
-    // A leader that has seen the node lose entries ignores it for the rest of its term.
-    if (source.leader.peers.some(({ id, state }) => id === identity.nodeId && state === "reverted"))
-      await job.clientFor(space).call("POST /v1/leader/transfer", { body: {} }, "start a new term");
+  const truncated: string[] = [];
+  for (const space of await snapshotsOf(job, sources[0]).otherSpaces()) {
+    const replicas = await replicasOf(job, space);
+    const plan = planSpace(job, repair, replicas);
+    if (plan === null) continue;
+    if ("from" in plan) sources.push(plan);
+    else kept.push(space);
+    if ("last" in plan && plan.last.index < Math.max(plan.notedIndex, ...replicas.others.map(committedIndexOf)))
+      truncated.push(space);
   }
-  if (!repaired.includes(defaultSpace)) throw repairError("it is not a member of the cluster", "add it with a new id");
-  wrapFileErrors(`repair ${directory}`, () => repair.commit({ allowsSegments: level >= featureLevels.segments }));
-  return { id: identity.nodeId, repaired, kept, old_data: copy };
+
+  const copy = unusedPath(join(directory, "before-repair"));
+  repair.backUp(copy);
+  for (const source of sources) {
+    await download(job, source, repair);
+    // A leader that has seen the node lose entries ignores it for the rest of its term.
+    if (source.leader?.peers.some(({ id, state }) => id === identity.nodeId && state === "reverted") === true)
+      await job.clientFor(source.space).call("POST /v1/leader/transfer", { body: {} }, "start a new term");
+  }
+  const allowsSegments = (level?.agreed ?? 0) >= featureLevels.segments;
+  const wallTime = Math.max(Date.now(), Date.parse(time ?? "") || 0);
+  wrapFileErrors(`repair ${directory}`, () => repair.commit({ allowsSegments, wallTime }));
+  return { id: identity.nodeId, repaired: sources.map(({ space }) => space), kept, truncated, old_data: copy };
 }
 
 /** Waits for a leader. Every other voter must respond, because any of them may hold a vote that this node forgot. */
-async function sourceOf(job: RepairJob, space: string): Promise<RepairSource | "notMember" | "indispensable"> {
-  const { nodeId } = job.identity;
+async function replicasOf(job: RepairJob, space: string): Promise<Replicas> {
   for (const deadline = performance.now() + job.timeoutMs; performance.now() < deadline; await sleep(100)) {
     const others = await peerReports(job, space);
     const { leader, authority: known } = assessHealth({ reports: others, silent: [] });
     if (known === null) continue;
-    if (!memberIds(known.members).includes(nodeId)) return "notMember";
-    if (!hasQuorumWithoutNode(job, known)) {
-      if (known.group === readQuarantine(job.directory, nodeId)?.group) throw noQuorumError(space);
-      return "indispensable";
-    }
+    if (!isMember(job, known) || !hasQuorumWithoutNode(job, known)) return { space, others, known, leader: null };
     if (leader !== null && unresponsiveVoters(job, leader, others).length === 0)
-      return { leader, term: Math.max(...others.map(({ term }) => term)) };
+      return { space, others, known, leader };
   }
   throw repairError(`space ${space} has no leader, or one of its voters does not respond`, ["run ", proa`doctor`]);
 }
 
-async function download(
-  job: RepairJob,
-  { space, source, repair }: { readonly space: string; readonly source: RepairSource; readonly repair: ReplicaRepair },
-): Promise<void> {
+/** Chooses between another replica and the node's own. Null if the node is no member of the space. */
+function planSpace(job: RepairJob, repair: ReplicaRepair, replicas: Replicas): Source | KeptLog | null {
+  const { space, others, known, leader } = replicas;
+  if (leader !== null) return { ...replicas, from: leader };
+  const group = known.group ?? 0;
+  const isDistrusted = group === readQuarantine(job.directory, job.identity.nodeId)?.group;
+  const own = isDistrusted ? new Error("it differs from the other replicas") : repair.keep(group);
+  if (!isMember(job, known)) return null;
+  if (!(own instanceof Error)) return own;
+  const from = partnerOf(job, others);
+  if (from !== null) return { ...replicas, from };
+  const reason = `space ${space} has no quorum without it, and its own copy is lost (${own.message})`;
+  const [other] = otherVoters(job, known);
+  if (other !== undefined) throw repairError(reason, `start node ${other}, and repeat the repair`);
+  throw repairError(reason, [
+    "the node is the only voter of that space. Save what this directory has with ",
+    proa`backup save rescued.snapshot --data ${job.directory}`,
+    ", or what a learner has with ",
+    proa`backup save learner.snapshot --space ${space} --consistency stale`,
+    ". Then give the space up with ",
+    proa`space rm ${space}`,
+    ", and repeat the repair",
+  ]);
+}
+
+/**
+ * The other one of exactly two voters. It belongs to every quorum, so it has every committed entry, and no leader is elected
+ * without it. A change of voters would have reached it as a joint configuration.
+ */
+function partnerOf({ identity: { nodeId } }: RepairJob, others: readonly NodeReport[]): NodeReport | null {
+  const isPartner = ({ node_id: id, role, members: { voters, outgoing } }: NodeReport): boolean =>
+    role !== "none" && outgoing.length === 0 && voters.length === 2 && voters.includes(nodeId) && voters.includes(id);
+  return others.find(isPartner) ?? null;
+}
+
+function snapshotsOf(job: RepairJob, { leader, from }: Source): ReturnType<typeof clusterSource> {
+  if (leader !== null) return clusterSource("linearizable", job);
+  const endpoints = from.servers.flatMap(({ id, service }) => (id === from.node_id ? service : []));
+  return clusterSource("stale", { ...job, clientFor: (space) => job.clientFor(space, endpoints) });
+}
+
+async function download(job: RepairJob, source: Source, repair: ReplicaRepair): Promise<void> {
+  const { space, others, leader, from } = source;
   const action = `download to ${job.directory}`;
+  // A leader may still count this node's acknowledgements for any entry in its log.
+  const indexMin = leader?.last_index ?? from.applied_index;
   for (let attempt = 0; attempt < 3; attempt++) {
     const file = wrapFileErrors(action, () => createUnnamedFile(job.directory));
     try {
-      await clusterSource("linearizable", job).read(space, (bytes) => {
+      await snapshotsOf(job, source).read(space, (bytes) => {
         wrapFileErrors(action, () => file.append(bytes));
         return Promise.resolve();
       });
       const snapshot = new SavedSnapshot(file);
-      // The leader may still count this node's acknowledgements for any entry in its log.
       const { clusterId, index } = snapshot.facts;
-      if (clusterId === job.identity.clusterId && index >= source.leader.last_index)
-        return repair.add(snapshot, source.term);
+      if (clusterId === job.identity.clusterId && index >= Math.max(1, indexMin))
+        return repair.add(snapshot, Math.max(...others.map(({ term }) => term)));
     } finally {
       file.close();
     }
@@ -161,6 +231,14 @@ async function peerReports(job: RepairJob, space: string): Promise<readonly Node
   const reports = await job.survey(space);
   const { clusterId, nodeId } = job.identity;
   return reports.filter(({ cluster_id, node_id }) => cluster_id === clusterId && node_id !== nodeId);
+}
+
+function isMember({ identity }: RepairJob, { members }: NodeReport): boolean {
+  return memberIds(members).includes(identity.nodeId);
+}
+
+function committedIndexOf({ role, commit_index: index }: NodeReport): number {
+  return role === "none" ? 0 : index;
 }
 
 function otherVoters({ identity }: RepairJob, { members }: NodeReport): readonly number[] {
@@ -175,8 +253,13 @@ function unresponsiveVoters(job: RepairJob, report: NodeReport, others: readonly
   return otherVoters(job, report).filter((id) => !others.some(({ node_id }) => node_id === id));
 }
 
-function noQuorumError(space: string): ProaError {
-  return repairError(`space ${space} has no quorum without it`, "run proa node recover on the healthy node");
+function noPeerHint({ directory }: RepairJob): Hint {
+  const save = proa`backup save rescued.snapshot --data ${directory}`;
+  return ["start the other nodes, or specify one with --endpoints. If there are none, save what can be read: ", save];
+}
+
+function noQuorumError(): ProaError {
+  return repairError(`space ${defaultSpace} has no quorum without it`, "run proa node recover on the healthy node");
 }
 
 function repairError(reason: string, hint: Hint): ProaError {

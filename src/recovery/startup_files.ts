@@ -7,6 +7,7 @@ import { parseKey, parseCertificates } from "../net/tls/inspect.ts";
 import type { Server } from "../raft/mod.ts";
 import { copyOwner, isEtcdMemberDirectory, readIdentity, rejectEtcdData, wrapFileErrors } from "../storage/mod.ts";
 import { isSameAddress, joiningPath } from "../server/addresses.ts";
+import { corruptPkiFiles } from "../server/managed/corrupt_pki.ts";
 import { managedMember, PkiDirectory, readmeText } from "../server/managed/pki_directory.ts";
 import { checkRecordedSecurity } from "../server/recorded_security.ts";
 import { readCodecRecord } from "../server/replica/value_encoding.ts";
@@ -33,10 +34,7 @@ export function checkStartupFiles(data: string, operation: "repair" | "recovery"
 export function resetStartupFiles(data: string, self: Server | undefined): void {
   wrapFileErrors(`prepare ${data} for a start`, () => {
     rmSync(joiningPath(data), { force: true }); // the store lists the members
-    for (const side of isEtcdMemberDirectory(data) ? ["client", "peer"] : []) {
-      const [cert, key] = [join(data, "fixtures", side, "cert.pem"), join(data, "fixtures", side, "key.pem")];
-      if (existsSync(cert) && !holds(() => isSignedPair({ ca: cert, cert, key }))) rmSync(cert);
-    }
+    for (const name of corruptFixtures(data)) rmSync(join(data, name));
     const pki = new PkiDirectory(data);
     if (!pki.has("README") && !pki.has("member.json")) return;
     if (!pki.has("README")) pki.write("README", readmeText);
@@ -46,15 +44,22 @@ export function resetStartupFiles(data: string, self: Server | undefined): void 
   });
 }
 
+/** The certificates of etcd's `--auto-tls` that cannot be used. A start creates a missing one again. */
+export function corruptFixtures(data: string): readonly string[] {
+  return (isEtcdMemberDirectory(data) ? ["client", "peer"] : []).flatMap((side) => {
+    const name = join("fixtures", side, "cert.pem");
+    const [cert, key] = [join(data, name), join(data, "fixtures", side, "key.pem")];
+    return existsSync(cert) && !holds(() => isSignedPair({ ca: cert, cert, key })) ? name : [];
+  });
+}
+
 function isUsable(pki: PkiDirectory, data: string, self: Server | undefined): boolean {
   const member = managedMember(data);
   if (member === null) return true; // it is missing, or belongs to the cluster before a recovery
   if (member.cluster !== readIdentity(data)?.cluster || (self && !isSameAddress(member.self, self))) return false;
-  const ca = pki.path("ca.crt");
-  if (pki.has("cross.crt")) certificatesIn(pki.path("cross.crt"));
   return (
+    corruptPkiFiles(pki).length === 0 &&
     pki.authority() !== null &&
-    certificatesIn(ca).every((authority) => hasSigned(authority, authority)) &&
     (["node", "root"] as const).every((name) => isSignedPair(pki.pathsOf(name)))
   );
 }

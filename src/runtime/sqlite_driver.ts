@@ -8,9 +8,12 @@ const codeNames =
     " ",
   );
 
+/** SQLITE_IOERR_SHORT_READ. The disk works, but the file was truncated. */
+const shortRead = 522;
+
 /** The error that callers of the adapters see for a failure with the (extended) result code `resultCode`. */
 export function sqliteError(cause: Error, resultCode: number): SqliteError {
-  const name = codeNames[resultCode & 0xff] ?? "ERROR";
+  const name = resultCode === shortRead ? "CORRUPT" : (codeNames[resultCode & 0xff] ?? "ERROR");
   return new SqliteError(`SQLITE_${name}`, `${cause.message} (SQLite result ${resultCode})`, { cause });
 }
 

@@ -83,7 +83,15 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
 
 /** How many other members this host has recorded for the node in `data`. */
 export function recordedPeersOf(membersDirectory: NodeEnvironment["membersDirectory"], data: string): number {
-  return orNull(() => readHostRecord(membersDirectory, data))?.record?.peers.length ?? 0;
+  return recordedPeerAddresses(membersDirectory, data).length;
+}
+
+/** Where those members serve requests. */
+export function recordedPeerAddresses(
+  membersDirectory: NodeEnvironment["membersDirectory"],
+  data: string,
+): readonly string[] {
+  return orNull(() => readHostRecord(membersDirectory, data))?.record?.peers ?? [];
 }
 
 function readHostRecord(

@@ -28,6 +28,7 @@ import {
   newDirectoryNumber,
   readIdentity,
   rejectForeignDirectory,
+  repairAdvice,
   writeIdentity,
   type Identity,
   type Owner,
@@ -85,8 +86,8 @@ export function checkIdentity(options: DirectoryOptions): void {
   if (isNew && !allowsOtherFiles) rejectUnrelatedFiles(directory);
 }
 
-/** Like `readIdentity`, but the error for a corrupt file includes the copy that `raft.db` holds, and `nextStep`. */
-export function readIdentityOrExplain(location: DirectoryLocation, nextStep = "start the node again"): Identity | null {
+/** Like `readIdentity`, but the error for a corrupt file includes the copy that `raft.db` holds. */
+export function readIdentityOrExplain(location: DirectoryLocation): Identity | null {
   try {
     return readIdentity(location.directory);
   } catch (error) {
@@ -96,7 +97,9 @@ export function readIdentityOrExplain(location: DirectoryLocation, nextStep = "s
     const copy = unlessFailed(() => storedOwner(location));
     if (copy === null) throw error;
     const path = join(location.directory, identityFile);
-    throw error.with({ hint: `${databaseFile} has a copy: put this line into ${path}, and ${nextStep}: ${copy}` });
+    throw error.with({
+      hint: `${databaseFile} has a copy: put this line into ${path}, and start the node again: ${copy}`,
+    });
   }
 }
 
@@ -185,6 +188,8 @@ function assignDirectoryNumber(storage: SqliteStorage, directory: string, found:
 function foreignStoreError(storage: StoreOwner, directory: string): ProaError {
   return new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} belongs to another node`, {
     hint: `it was written for ${storage.owner}: put every file back where it was`,
+    reason: "corrupt_file",
+    subject: databaseFile,
   });
 }
 
@@ -204,6 +209,7 @@ function rejectLostIdentity(storage: StoreOwner, directory: string): void {
       `Cannot open ${directory}: ${databaseFile} exists, but ${identityFile} is missing`,
       {
         hint: `put back the ${identityFile} of this directory: it held ${storage.owner}`,
+        reason: "corrupt_file",
       },
     );
   }
@@ -229,9 +235,8 @@ export function missingStoreError(directory: string): ProaError {
     `Cannot open ${directory}: ${databaseFile} is missing, and with it this node's votes`,
     {
       hint:
-        `${cause}put ${lost} back. If it is lost, keep the directory. With a quorum of other voters, replace the node ` +
-        "by one with a new id and an empty directory. Otherwise, restore a backup, or save the data of this or another " +
-        "member: proa backup save FILE --data DIR",
+        `${cause}put ${lost} back. If it is lost, keep the directory. With a quorum of other voters, ${repairAdvice}. ` +
+        "Otherwise, restore a backup, or save the data of this or another member: proa backup save FILE --data DIR",
     },
   );
 }

@@ -19,7 +19,7 @@ import { decodeNote, readCommitFile, newestCommitted } from "./commit_note.ts";
 import { missingStoreError } from "./data_directory.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
 import { databaseFile, chunksOfFile, openRandomAccessFile, wrapFileErrors, closingAfter } from "./files.ts";
-import { hasIdentity } from "./identity.ts";
+import { hasIdentity, repairAdvice } from "./identity.ts";
 import { OfflineSegments } from "./offline_segments.ts";
 import { payloadRangeOf } from "./payload_reference.ts";
 import { resolveEntry } from "./segmented_log.ts";
@@ -60,6 +60,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
   if (!existsSync(presentPathOf(join(directory, databaseFile)))) {
     throw new ProaError("NOT_FOUND", `Cannot read the log in ${directory}: there is no ${databaseFile}`, {
       hint: hasIdentity(directory) ? missingStoreError(directory).hintParts : "specify the --data directory of a node",
+      reason: hasIdentity(directory) ? "corrupt_file" : undefined,
     });
   }
   const path = join(scratch, `proa-log-${randomUUID()}`);
@@ -82,7 +83,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
     throw new ProaError("DATA_CORRUPT", `Cannot read the log in ${directory}: ${error.message}`, {
       hint:
         "the file is not a database, or too corrupt to open: keep the directory. With a quorum of other voters, " +
-        "replace the node by one with a new id. Otherwise, restore a backup, or save the data of this or another member: " +
+        `${repairAdvice}. Otherwise, restore a backup, or save the data of this or another member: ` +
         "proa backup save FILE --data DIR",
       cause: error,
     });

@@ -39,8 +39,6 @@ export interface LogReport {
   readonly problems: readonly string[];
   /** The errors with which a start would be refused. */
   readonly obstacles: readonly Obstacle[];
-  /** Whether all problems are corrupt values, which leave the log intact. */
-  readonly hasOnlyCorruptValues: boolean;
   readonly losses: LogVerdict["losses"];
 }
 
@@ -62,7 +60,6 @@ export function checkDirectory(
 ): LogReport {
   const { directory } = location;
   const issues: string[] = [];
-  let corruptValues = 0;
   const { groups, obstacles, losses } = inspectDirectory(location, (log) => {
     const { ofDatabase, ofFiles, soleVoterGroups, losses } = checkStoredLog(log, location, location.rules);
     const ofReplay: Obstacle[] = [];
@@ -85,7 +82,6 @@ export function checkDirectory(
     for (const group of log.groups) {
       const failures = obstaclesOf(() => {
         const problems = checkSnapshot(log, group, checkValues);
-        corruptValues += problems.length;
         for (const problem of problems) issues.push(`group ${group}: ${problem}`);
         if (problems.length === 0 || !soleVoterGroups.includes(group)) return;
         for (const obstacle of obstaclesOf(() => checkReplay(log, group))) ofReplay.push(obstacle);
@@ -96,10 +92,9 @@ export function checkDirectory(
     return { groups: checked, obstacles: [...ofDatabase, ...ofFiles, ...ofReplay], losses };
   });
   const snapshots = storedSnapshots(directory).list().length;
-  const hasOnlyCorruptValues = corruptValues === issues.length;
   const more = issues.length - issuesMax;
   if (more > 0) issues.splice(issuesMax, more, `and ${more} more`);
-  return { groups, snapshots, problems: issues, obstacles, hasOnlyCorruptValues, losses };
+  return { groups, snapshots, problems: issues, obstacles, losses };
 }
 
 function identityIssues(directory: string, log: StoredLog): readonly string[] {

@@ -11,6 +11,7 @@ export {
 export {
   directoryInUse,
   lockDirectory,
+  lockFile,
   lockFilesIn,
   lockUsedDirectory,
   tryLockDirectory,
@@ -19,7 +20,7 @@ export {
   reservedNameError,
   whileHolding,
 } from "./directory_lock.ts";
-export { decodeIdentity, encodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
+export * from "./identity.ts";
 export { inspectDirectory, inspectWithoutLog, type InspectedEntry, type StoredLog } from "./inspection.ts";
 export { checkDirectory, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
@@ -63,12 +64,14 @@ export {
   type Segments,
   SegmentStore,
 } from "./segments.ts";
-export { openSnapshotFiles, snapshotDescriptorsMax, snapshotsDirectory } from "./snapshot_files.ts";
+export { openSnapshotFiles, snapshotDescriptorsMax, snapshotsDirectory, storedSnapshots } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
 
 export { dataFolders, DiskSpace, type Volume } from "./disk_space.ts";
 export { type Quarantine, readQuarantine, writeQuarantine } from "./quarantine.ts";
 export { ReplicaRepair } from "./replica_repair.ts";
+export type { KeptLog } from "./former_log.ts";
+export { lostIdentity } from "./identity_copy.ts";
 export * from "./etcd_directory.ts";
 export * from "./state_files.ts";
 export * from "./incomplete_recovery.ts";

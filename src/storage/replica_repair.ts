@@ -1,54 +1,84 @@
-/** Replaces the logs and snapshots of a stopped node by snapshots of healthy replicas. The node keeps its identity. */
-import { existsSync, rmSync } from "node:fs";
+/**
+ * Gives a stopped node a new `raft.db`, with snapshots of healthy replicas in place of its logs. The node keeps its identity.
+ * The old database may be corrupt or lost, and is needed only for the groups that are kept (rule P17).
+ */
+import { existsSync, linkSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { skippedBoots } from "../lib/alarms.ts";
-import { CorruptError, ProaError } from "../lib/errors.ts";
+import { assert } from "../lib/assert.ts";
+import { syncDirectory } from "../lib/atomic_file.ts";
+import { ProaError } from "../lib/errors.ts";
+import { hasCode } from "../lib/system_errors.ts";
 import type { GroupId, Term } from "../raft/mod.ts";
-import { commitFile } from "./commit_note.ts";
-import { missingStoreError } from "./data_directory.ts";
+import { CommitFile, commitFile } from "./commit_note.ts";
 import { type DirectoryLocation, lockFile } from "./directory_lock.ts";
-import { databaseFile, copyDurably, createDirectory, wrapFileErrors, copyOwner, closingAfter } from "./files.ts";
+import { closingAfter, copyDurably, copyOwner, createDirectory, databaseFile } from "./files.ts";
+import { namesIn, syncTree, wrapFileErrors } from "./files.ts";
+import { FormerLog, type KeptLog } from "./former_log.ts";
+import { encodeIdentity, type Identity, identityFile, writeIdentity } from "./identity.ts";
+import { markComplete, markIncomplete } from "./incomplete_recovery.ts";
 import { OfflineSegments } from "./offline_segments.ts";
-import { segmentsDirectory } from "./segment_files.ts";
-import { encodeIdentity, type Identity, identityFile } from "./identity.ts";
-import { StoredLog } from "./inspection.ts";
-import { checkLog, corruptEntryError, releasePayloads } from "./log_reading.ts";
-import { writeRestoredSnapshot } from "./restored_directory.ts";
-import { SqliteEntries } from "./sqlite_entries.ts";
 import { liftQuarantine, readQuarantine } from "./quarantine.ts";
-import { decodeGroup, encodeGroup, rowKeyRange } from "./rows.ts";
+import { writeRestoredSnapshot } from "./restored_directory.ts";
+import { encodeGroup } from "./rows.ts";
 import type { SavedSnapshot } from "./saved_snapshot.ts";
+import { segmentsDirectory } from "./segment_files.ts";
 import { openSnapshotFiles, snapshotsDirectory } from "./snapshot_files.ts";
 import { type SnapshotMeta, snapshotName } from "./snapshots.ts";
-import { finishClose } from "./sqlite_abandon.ts";
-import { corruptHint, diskError, formatWithSegments, openDatabase } from "./sqlite_database.ts";
-import { prepareAll, type Statements } from "./sqlite_statements.ts";
-import { markIncomplete, markComplete } from "./incomplete_recovery.ts";
+import { formatWithSegments, openDatabase, pageSizes, wrapDatabaseErrors } from "./sqlite_database.ts";
+import { prepareAll } from "./sqlite_statements.ts";
+import type { ContentRules, Obstacle } from "./start_check.ts";
 
-/** The caller holds the directory lock. The node's state changes only in {@link commit}, so a repair can be repeated. */
+export interface CommitOptions {
+  /** Lets the node move values to disk while it loads a snapshot, whose feature level comes last. */
+  readonly allowsSegments?: boolean;
+  /** Milliseconds since 1970. Stands in for a lost boot count. */
+  readonly wallTime: number;
+}
+
+/** Holds the new database until it is complete. */
+const buildingDirectory = "repair.new";
+
+/**
+ * The caller holds the directory lock, and must close this. The node's state changes only in {@link commit}, so a repair
+ * can be repeated.
+ */
 export class ReplicaRepair {
+  private readonly former: FormerLog;
   private readonly added: { readonly meta: SnapshotMeta; readonly term: Term }[] = [];
+  private readonly kept: KeptLog[] = [];
 
+  /** Throws DATA_LOCKED if a node still has the database open. */
   constructor(
     private readonly location: DirectoryLocation,
     private readonly identity: Identity,
-  ) {}
+    rules: ContentRules,
+  ) {
+    this.former = new FormerLog(location, identity, rules);
+  }
+
+  /** Carries the node's own replica of `group` over, or returns why it cannot be used. */
+  keep(group: GroupId): KeptLog | Obstacle {
+    const log = this.former.check(group);
+    if (!(log instanceof Error)) this.kept.push(log);
+    return log;
+  }
 
   /** Copies the present data to `path`: a diverged replica may hold the only copy of an acknowledged write. */
   backUp(path: string): void {
     const { directory } = this.location;
-    const files = [databaseFile, `${databaseFile}-wal`, commitFile, identityFile, snapshotsDirectory];
+    const snapshots = namesIn(join(directory, snapshotsDirectory)).map((name) => join(snapshotsDirectory, name));
     wrapFileErrors(`copy the old data to ${path}`, () => {
-      finishClose(join(directory, databaseFile));
-      if (!existsSync(join(directory, databaseFile))) throw missingStoreError(directory);
-      createDirectory(path);
-      copyDurably(directory, path, files);
+      createDirectory(join(path, snapshotsDirectory));
+      for (const name of [...snapshots, databaseFile, `${databaseFile}-wal`, commitFile, identityFile])
+        copyOrLink(directory, path, name);
+      syncDirectory(join(path, snapshotsDirectory));
       if (existsSync(join(directory, segmentsDirectory)))
         closingAfter(new OfflineSegments(directory, directory), (segments) => segments.saveTo(path));
     });
   }
 
-  /** `snapshot` must cover every entry that the node has acknowledged, and `term` every term in which it has voted. */
+  /** `snapshot` must cover every entry that only this node's log has protected, and `term` every term in which it has voted. */
   add(snapshot: SavedSnapshot, term: Term): void {
     const { nodeId, directoryNumber } = this.identity;
     const bound = snapshot.meta.membership.directories.find(({ id }) => id === nodeId)?.directory;
@@ -63,80 +93,110 @@ export class ReplicaRepair {
     this.added.push({ meta: snapshot.meta, term });
   }
 
-  /**
-   * Throws DATA_CORRUPT, and leaves the node's state as it was, if data that is not replaced would prevent a start.
-   * `allowsSegments` lets the node move values to disk while it loads a snapshot, whose feature level comes last.
-   */
-  commit({ allowsSegments = false } = {}): void {
+  /** Replaces the database by one with the groups that were added or kept, and deletes the files of all other groups. */
+  commit(options: CommitOptions): void {
     const { directory } = this.location;
-    const database = openDatabase(this.location);
-    try {
-      const statements = prepareAll(database);
-      statements.begin.run();
-      if (statements.selectGroup.get(0) === null) throw new CorruptError(`${databaseFile} has lost the node's state`);
-      this.replaceLogs(statements);
-      closingAfter(new OfflineSegments(directory, directory), ({ groups }) =>
-        this.verify(new StoredLog(database, directory, null, groups), statements),
-      );
-      if (allowsSegments) statements.replaceMeta.run("format", `${formatWithSegments}`);
-      statements.replaceMeta.run("owner", encodeIdentity(this.identity)); // the cluster has confirmed this copy
-      markIncomplete(directory, "repair");
-      rmSync(join(directory, commitFile), { force: true });
-      statements.commit.run();
-    } catch (cause) {
-      if (!(cause instanceof CorruptError)) throw diskError(`repair ${directory}`, cause);
-      throw new ProaError("DATA_CORRUPT", `Cannot repair ${directory}: ${cause.message}`, { hint: corruptHint, cause });
-    } finally {
-      database.close();
-    }
-    for (const name of [snapshotsDirectory, databaseFile, lockFile])
-      copyOwner(join(directory, identityFile), join(directory, name));
-    const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
-    for (const { meta } of this.added) {
-      rmSync(join(directory, segmentsDirectory, `${meta.group}.corrupt`), { force: true });
-      // A start would keep a snapshot of the replaced state that is ahead of the new log.
-      const names = snapshots.listOf(meta.group);
-      snapshots.removeAllBut(meta.group, names.slice(0, names.indexOf(snapshotName(meta)) + 1));
-    }
+    const [building, path] = [join(directory, buildingDirectory), join(directory, databaseFile)];
+    rmSync(building, { recursive: true, force: true });
+    createDirectory(building);
+    wrapDatabaseErrors(`repair ${directory}`, () => this.build(building, options));
+    syncTree(building);
+    const reference = [identityFile, databaseFile].map((name) => join(directory, name)).find(existsSync) ?? directory;
+    for (const name of [buildingDirectory, snapshotsDirectory, lockFile])
+      if (existsSync(join(directory, name))) copyOwner(reference, join(directory, name));
+
+    markIncomplete(directory, "repair");
+    // SQLite would apply the old write-ahead log to the new database. A repeated repair needs what that log holds.
+    this.former.checkpoint();
+    rmSync(`${path}-wal`, { force: true });
+    syncDirectory(directory);
+    renameSync(join(building, databaseFile), path);
+    for (const folder of [building, directory]) syncDirectory(folder);
+    rmSync(building, { recursive: true });
+    writeIdentity(directory, this.identity);
+    this.noteSnapshots();
+    for (const name of [identityFile, commitFile]) copyOwner(path, join(directory, name));
+    this.removeReplacedFiles();
     liftQuarantine(directory);
     markComplete(directory, "repair");
   }
 
-  private replaceLogs(statements: Statements): void {
-    const { nodeId } = this.identity;
-    const seenBoot = readQuarantine(this.location.directory, nodeId)?.boot ?? 0;
-    for (const { meta, term } of this.added) {
-      const { group, index, membership } = meta;
-      const stored = statements.selectGroup.get(group);
-      const old = stored === null ? null : decodeGroup(group, stored);
-      const snapshot = { index, term: meta.term };
-      // The node may have forgotten a vote in this term. A vote for itself prevents a second one.
-      const hardState = { term: Math.max(term, meta.term, old?.hardState.term ?? 0), vote: nodeId };
-      const boot = Math.max(old?.boot ?? 0, seenBoot) + skippedBoots;
-      const row = { group, hardState, boot, membership, compacted: snapshot, snapshot, lastIndexMin: index };
-      statements.deleteEntries.run(...rowKeyRange(group));
-      statements.replaceGroup.run(...encodeGroup(row));
-    }
+  close(): void {
+    this.former.close();
   }
 
-  /** Reads every group as a start does, including the groups that were kept. Throws {@link CorruptError}. */
-  private verify(log: StoredLog, statements: Statements): void {
+  private build(building: string, { allowsSegments = false, wallTime }: CommitOptions): void {
+    const { former, identity } = this;
+    const hasSegments = allowsSegments || former.hasSegments;
+    const pageBytes = hasSegments ? pageSizes.small : pageSizes.large;
+    const boot = this.lastBoot(wallTime) + skippedBoots;
+    closingAfter(openDatabase({ ...this.location, directory: building, pageBytes }), (database) => {
+      const statements = prepareAll(database);
+      statements.begin.run();
+      for (const { meta, term } of this.added) {
+        const { group, index, membership } = meta;
+        const snapshot = { index, term: meta.term };
+        const formerTerm = former.state(group)?.hardState.term ?? 0;
+        // The node may have forgotten a vote in this term. A vote for itself prevents a second one.
+        const hardState = { term: Math.max(term, meta.term, formerTerm), vote: identity.nodeId };
+        const row = { group, hardState, boot, membership, compacted: snapshot, snapshot, lastIndexMin: index };
+        statements.replaceGroup.run(...encodeGroup(row));
+      }
+      for (const { row, last } of this.kept) {
+        assert(statements.selectGroup.get(row.group) === null, "a group was both kept and replaced");
+        statements.replaceGroup.run(...encodeGroup({ ...row, boot, lastIndexMin: last.index }));
+        for (const entry of former.entryRows({ row, last })) statements.insertEntry.run(...entry);
+      }
+      assert(statements.selectGroup.get(0) !== null, "a repair left out the space default");
+      if (hasSegments) statements.replaceMeta.run("format", `${formatWithSegments}`);
+      statements.replaceMeta.run("owner", encodeIdentity(identity)); // the cluster has confirmed it
+      statements.commit.run();
+      statements.checkpoint.get(); // a close would not report that its checkpoint has failed
+    });
+  }
+
+  /**
+   * At least the highest boot count that a peer can remember. No group has started more often than `default`. A node starts
+   * less than once per millisecond, so the clock is above a lost count, even if that count came from the clock too.
+   */
+  private lastBoot(wallTime: number): number {
+    const quarantine = readQuarantine(this.location.directory, this.identity.nodeId);
+    return Math.max(this.former.state(0)?.boot ?? wallTime, quarantine?.boot ?? 0);
+  }
+
+  /** The notes of the replaced logs may name entries that were never committed. The new notes also confirm the identity. */
+  private noteSnapshots(): void {
     const { directory } = this.location;
-    const [integrityError] = log.integrityErrors();
-    if (integrityError !== undefined) throw new CorruptError(integrityError);
-    const owner = encodeIdentity(this.identity);
-    const isReplaced = (group: GroupId): boolean => this.added.some(({ meta }) => meta.group === group);
+    rmSync(join(directory, commitFile), { force: true });
+    closingAfter(new CommitFile(directory, encodeIdentity(this.identity)), (file) => {
+      for (const { meta } of this.added) file.write(meta.group, meta);
+    });
+  }
+
+  private removeReplacedFiles(): void {
+    const { directory } = this.location;
     const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
-    for (const group of log.groups) {
-      const state = log.state(group);
-      if (state === null) throw new CorruptError(`state of group ${group}: missing`);
-      if (!isReplaced(group) && log.owner !== owner && !log.wasWrittenBy(owner, group))
-        throw new CorruptError(`${databaseFile} was written for ${log.owner ?? "no node"}`);
-      const { first: from, last: to } = log.bounds(group);
-      checkLog(state, releasePayloads(new SqliteEntries(statements).all(group, { from, to }, () => undefined)));
-      for (const found of log.entries(group, { from: state.snapshot.index + 1, to }))
-        if (found.entry === null) throw corruptEntryError(group, found.index, found.problem);
-      if (state.snapshot.index > 0) snapshots.verify(snapshotName({ group, ...state.snapshot }));
+    const isKept = (group: GroupId): boolean => this.kept.some(({ row }) => row.group === group);
+    for (const group of snapshots.groups()) {
+      const names = this.added.flatMap(({ meta }) => (meta.group === group ? snapshotName(meta) : []));
+      if (!isKept(group)) snapshots.removeAllBut(group, names);
     }
+    // A downloaded snapshot holds its values.
+    for (const name of namesIn(join(directory, segmentsDirectory))) {
+      const group = /^\d+(?=[-.])/.exec(name)?.[0];
+      if (group !== undefined && !isKept(Number(group))) rmSync(join(directory, segmentsDirectory, name));
+    }
+    if (existsSync(join(directory, segmentsDirectory))) syncDirectory(join(directory, segmentsDirectory));
+  }
+}
+
+/** A file with a block that the disk cannot read gets a second name instead. */
+function copyOrLink(from: string, to: string, name: string): void {
+  try {
+    copyDurably(from, to, [name]);
+  } catch (error) {
+    if (!hasCode(error, "EIO")) throw error;
+    rmSync(join(to, name), { force: true });
+    linkSync(join(from, name), join(to, name));
   }
 }

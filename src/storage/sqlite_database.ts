@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { SqliteError, type SqliteDatabase, type SqliteValue } from "../runtime/runtime.ts";
 import type { DirectoryLocation } from "./directory_lock.ts";
+import { repairAdvice } from "./identity.ts";
 import { rowKeySql } from "./rows.ts";
 import { readWal } from "./wal_scan.ts";
 import { closingOnError, databaseFile, makePrivate } from "./files.ts";
@@ -193,6 +194,8 @@ export function diskError(action: string, cause: unknown): unknown {
       });
     case "SQLITE_CORRUPT":
     case "SQLITE_NOTADB":
+    case "SQLITE_ERROR": // the statements are fixed, so the schema has changed
+    case "SQLITE_CONSTRAINT":
       return new ProaError("DATA_CORRUPT", message, { hint: corruptHint, cause });
     case "SQLITE_CANTOPEN":
     case "SQLITE_PERM":
@@ -211,9 +214,8 @@ export function diskError(action: string, cause: unknown): unknown {
 
 /** The hint for a log that has lost durable data. */
 export const corruptHint =
-  "the log of this node cannot be trusted any more: keep the directory, and replace the node by one with a new id " +
-  "(proa cluster remove, then add). For details: proa log verify DIR. If the quorum is lost, save what can be " +
-  "read: proa backup save FILE --data DIR";
+  `the log of this node cannot be trusted any more: keep the directory, and ${repairAdvice}. ` +
+  "For details: proa log verify DIR. If the quorum is lost, save what can be read: proa backup save FILE --data DIR";
 
 /** Sets each pragma and reads it back: SQLite ignores what it does not know or cannot do, without an error. */
 function configure(database: SqliteDatabase, directory: string): void {
@@ -225,6 +227,7 @@ function configure(database: SqliteDatabase, directory: string): void {
     const difference = `${name} ${String(found)}, not ${value}`;
     throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} has ${difference}`, {
       hint: `only proa may create ${databaseFile}`,
+      reason: "corrupt_file",
     });
   }
 }
@@ -290,5 +293,10 @@ export function checkFormat(database: SqliteDatabase, directory: string): void {
     found === undefined
       ? `choose another directory. If a node has run on this one, ${corruptHint}`
       : "start it with the version of proa that wrote it";
-  throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} ${reason}`, { hint });
+  const message = `Cannot open ${directory}: ${databaseFile} ${reason}`;
+  throw new ProaError("DATA_FOREIGN", message, {
+    hint,
+    reason: "corrupt_file",
+    subject: found === undefined ? undefined : databaseFile,
+  });
 }

@@ -14,7 +14,7 @@ import { checkOwner, missingStoreError } from "./data_directory.ts";
 import { lockFile } from "./directory_lock.ts";
 import { accessError, type CheckedDirectory, type FileUse, uidOf } from "./permissions.ts";
 import { databaseFile, closingAfter, namesIn, sizeOf } from "./files.ts";
-import { identityFile, readIdentity } from "./identity.ts";
+import { identityFile, readIdentity, repairAdvice } from "./identity.ts";
 import type { StoredLog } from "./inspection.ts";
 import { quarantineFile } from "./quarantine.ts";
 import { segmentsDirectory } from "./segment_files.ts";
@@ -98,9 +98,10 @@ export function checkStoredLog(
   const { directory, corruptFrame } = log;
   const ofDatabase: Obstacle[] = corruptFrame === null ? [] : [corruptFrameError(directory, corruptFrame)];
   const groups = new Map<GroupId, VerifiedLog>();
+  const obstaclesIn = (work: () => void): readonly Obstacle[] =>
+    obstaclesOf(() => wrapDatabaseErrors(`read ${join(directory, databaseFile)}`, work));
   const read = (work: () => void): void => {
-    for (const obstacle of obstaclesOf(() => wrapDatabaseErrors(`read ${join(directory, databaseFile)}`, work)))
-      ofDatabase.push(obstacle);
+    for (const obstacle of obstaclesIn(work)) ofDatabase.push(obstacle);
   };
   let id: NodeId = 0;
   read(() => {
@@ -113,11 +114,13 @@ export function checkStoredLog(
     checkOwner(log.hasTables ? log : { owner: null, hasGroups: false }, directory, identity);
   });
   read(() => {
-    for (const group of log.hasTables ? log.loadedGroups : [])
+    for (const group of log.hasTables ? log.loadedGroups : []) {
+      if (groups.has(group)) throw new CorruptError("stored twice", { location: `state of group ${group}` });
       read(() => groups.set(group, log.verify(group, progress)));
+    }
   });
   const files = new GroupFiles(log, checked, rules);
-  const ofFiles = [...groups.values()].flatMap((verified) => obstaclesOf(() => files.check(verified, id)));
+  const ofFiles = [...groups.values()].flatMap((verified) => obstaclesIn(() => files.check(verified, id)));
   const soleVoterGroups = [...groups].filter(([, verified]) => rules.isSoleVoter(verified, id)).map(([group]) => group);
   const losses = (ofDatabase.length === 0 ? soleVoterGroups : []).flatMap((group) => {
     const last = groups.get(group)?.last.index ?? 0;
@@ -125,6 +128,17 @@ export function checkStoredLog(
     return noted > last ? `the log of group ${group} ends at entry ${last}, but entry ${noted} was committed` : [];
   });
   return { ofDatabase, ofFiles, groups, soleVoterGroups, losses };
+}
+
+/** Throws the first obstacle among the files that one verified log refers to. */
+export function checkGroupFiles(log: StoredLog, verified: VerifiedLog, id: NodeId, rules: ContentRules): void {
+  new GroupFiles(log, log, rules).check(verified, id);
+}
+
+/** Whether the error means that a file in the directory is lost or corrupt, rather than inaccessible or out of space. */
+export function isDamage(error: unknown): boolean {
+  if (error instanceof CorruptError) return true;
+  return error instanceof ProaError && (error.code === "DATA_CORRUPT" || error.reason === "corrupt_file");
 }
 
 /** The error that `check` throws, if any. A bug propagates. */
@@ -237,7 +251,7 @@ class GroupFiles {
       {
         hint:
           `put the current ${databaseFile} and ${databaseFile}-wal back. If they are lost, and members that joined later have a ` +
-          "quorum, replace this node by one with a new id and an empty directory. Otherwise, run proa backup save rescued.snapshot " +
+          `quorum, ${repairAdvice}. Otherwise, run proa backup save rescued.snapshot ` +
           `--data ${quoteWord(directory)} and restore that file. To discard the newer writes instead, move ${newer} elsewhere`,
       },
     );

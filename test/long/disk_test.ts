@@ -117,7 +117,7 @@ test(
     cluster.start(rotten);
     expect(await cluster.exitOf(rotten)).toBe(9);
     expect(cluster.log(rotten)).toMatch(
-      /proa: error: Cannot open .*: frame \d+ of raft\.db-wal is corrupt\nhint: the log of this node cannot be trusted/,
+      /proa: error: Cannot open .*: frame \d+ of raft\.db-wal is corrupt\nhint: .*proa node repair --data/,
     );
     const verified = await cluster.proa(["log", "verify", cluster.data(rotten)]);
     expect([verified.status, verified.stdout]).toEqual([7, expect.stringContaining("raft.db-wal: frame")]);

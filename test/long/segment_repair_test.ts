@@ -381,7 +381,7 @@ test("a scrub replaces lost folders, and raises the alarm for a database that it
     expect(stderr).toMatch(/node 3 checked .* 0 repaired, 1 not repaired/);
     await until("node 3 raises the alarm", async () => (await alarmsOf(cluster, 1)) === "CORRUPT 3 segment_corrupt");
     const { stdout } = await cluster.proa(["doctor"]);
-    expect(stdout).toMatch(/corrupt raft.db, and cannot start again; it may exit.*proa cluster remove 3/);
+    expect(stdout).toMatch(/corrupt raft.db, and cannot start again; it may exit.*proa node repair --data/);
     expect(await (await cluster.fetch(2, "/metrics")).text()).toMatch(/^proa_repairs_total [12]$/m);
     await space.restart(2);
     expect(await space.get(2, "kv/b?consistency=stale")).toBe(valueOf("b"));

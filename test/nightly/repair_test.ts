@@ -20,18 +20,15 @@ test(
     };
 
     const repair = `proa node repair --data ${c.home}/data`;
-    for (const [corrupt, message] of [
-      [() => c.ok("rm data/raft.db"), "raft.db is missing"],
-      [() => c.ok(": > data/raft.db"), "lost the node's state"],
-      [() => c.ok(": > data/security.json"), "or delete it, and repeat the repair"],
-      [() => c.ok(": > data/identity.json"), "identity.json, and repeat the repair: {"],
-      [() => c.ok(": > data/codec.json"), "codec.json is corrupt"],
-      [() => flipAfter("raft.db", "only-"), "of group 1"],
-      [() => flipAfter("identity.json", '"cluster":"'), "names the cluster"],
-      [() => c.ok("sed -i 's/[0-9]*}/7}/' data/identity.json"), "directory_number"],
+    for (const [corrupt, exit, message] of [
+      [() => c.ok("rm data/raft.db"), 3, "space own has no quorum without it"],
+      [() => c.ok(": > data/raft.db"), 3, "space own has no quorum without it"],
+      [() => flipAfter("raft.db", "only-"), 3, "of group 1"],
+      [() => c.ok(": > data/security.json; : > data/security.copy.json"), 9, "or delete it, and repeat the repair"],
+      [() => c.ok(": > data/codec.json"), 9, "codec.json is corrupt"],
     ] as const) {
       await corrupt();
-      await a.fails(repair, 9, message);
+      await a.fails(repair, exit, message);
       await c.ok("test ! -e data/repair.incomplete && rm -r data && cp -a intact data");
     }
 

@@ -1,9 +1,11 @@
 /** A repaired node must not vote twice in a term, or lack an entry that it has acknowledged. */
 import { expect, test } from "bun:test";
+import { rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { skippedBoots } from "../../src/lib/alarms.ts";
 import { repairDirectory } from "../../src/recovery/repair.ts";
+import { storeRules } from "../../src/server/checks/store_rules.ts";
 import {
   closingAfter,
   fileOfBytes,
@@ -43,11 +45,17 @@ function writeQuarantined(directory: string, seenBoot = 0): void {
   writeQuarantine(directory, { alarm: { kind: "ROLLBACK", node: 3, message: "" }, group: 0, boot: seenBoot });
 }
 
-/** Repairs the groups 0 and 1. */
-function repair(directory: string, meta, peerTerm = 1): void {
-  const job = new ReplicaRepair({ runtime, directory }, readIdentity(directory));
-  for (const group of [0, 1]) job.add(new SavedSnapshot(fileOfBytes(savedSnapshot({ ...meta, group }))), peerTerm);
-  job.commit();
+const wallTime = 1_800_000_000_000;
+const rules = { ...storeRules, checkSnapshot: () => undefined };
+
+/** Replaces the groups 0 and 1. Returns the result of keeping group 2. */
+function repair(directory: string, meta, peerTerm = 1) {
+  return closingAfter(new ReplicaRepair({ runtime, directory }, readIdentity(directory), rules), (job) => {
+    const kept = job.keep(2);
+    for (const group of [0, 1]) job.add(new SavedSnapshot(fileOfBytes(savedSnapshot({ ...meta, group }))), peerTerm);
+    job.commit({ wallTime });
+    return kept;
+  });
 }
 
 test.each([
@@ -60,7 +68,7 @@ test.each([
     inTempDirectory((directory) => {
       writeQuarantined(directory, seenBoot);
       repair(directory, { index, term }, peerTerm);
-      expect([readQuarantine(directory, 3), inspect(directory, (log) => log.notedIndex(0))]).toEqual([null, 0]);
+      expect([readQuarantine(directory, 3), inspect(directory, (log) => log.notedIndex(0))]).toEqual([null, index]);
       const { storage, snapshots } = open(directory);
       const loaded = closingAfter(storage, () => [0, 1, 2].map((group) => storage.load(group, threeVoters)));
       const hardState = { term: Math.max(5, term, peerTerm), vote: 3 };
@@ -70,16 +78,57 @@ test.each([
     }),
 );
 
-test("a repair leaves a foreign directory, or a corrupt group that it would keep, in quarantine", () =>
+test.each([
+  ["is missing", (directory) => rmSync(join(directory, "raft.db"))],
+  ["is empty", (directory) => truncateSync(join(directory, "raft.db"))],
+  ["is no database", (directory) => writeFileSync(join(directory, "raft.db"), "x".repeat(5000))],
+  ["has corrupt votes", (directory) => runSql(directory, "UPDATE groups SET vote = 1")],
+  ["has a corrupt schema", (directory) => runSql(directory, "ALTER TABLE groups RENAME TO grouqs")],
+  ["belongs to another node", (directory) => runSql(directory, "UPDATE meta SET value = 'x' WHERE name = 'owner'")],
+])(
+  "P17 if raft.db %s, the node gets the term of its peers, no free vote, and a boot count from the clock",
+  (_, damage) =>
+    inTempDirectory((directory) => {
+      writeQuarantined(directory);
+      damage(directory);
+      expect(repair(directory, { index: 11, term: 4 }, 7)).toBeInstanceOf(Error);
+      const { storage, snapshots } = open(directory);
+      const [groups, loaded] = closingAfter(storage, () => [
+        storage.storedGroups().groups,
+        storage.load(1, threeVoters),
+      ]);
+      expect([groups, snapshots.listOf(2)]).toEqual([[0, 1], []]);
+      expect(loaded).toMatchObject({
+        hardState: { term: 7, vote: 3 },
+        lastIndex: 11,
+        boot: wallTime + skippedBoots + 1,
+      });
+    }),
+);
+
+test("a repair leaves a foreign directory in quarantine, and keeps no group that lacks an entry", () =>
   inTempDirectory((directory) => {
     writeQuarantined(directory);
     const membership = { ...threeVoters, directories: [{ id: 3, directory: 1 }] };
     expect(() => repair(directory, { membership })).toThrow("directory_number");
-    runSql(directory, "DELETE FROM entries WHERE group_id = 2 AND idx = 10");
-    expect(() => repair(directory, {})).toThrow("entry 10");
-    runSql(directory, "UPDATE meta SET value = 'another node' WHERE name = 'owner'");
-    expect(() => repair(directory, {})).toThrow("written for another node");
     expect([readQuarantine(directory, 3)?.group, inspect(directory, (log) => log.bounds(0).last)]).toEqual([0, 10]);
+    runSql(directory, "DELETE FROM entries WHERE group_id = 2 AND idx = 10");
+    expect(String(repair(directory, {}))).toContain("entry 10");
+  }));
+
+test("a log that is truncated under its node is reported as corrupt, not as a failed disk that has kept everything", () =>
+  inTempDirectory((directory) =>
+    closingAfter(open(directory).storage, (storage) => {
+      storage.load(0, threeVoters);
+      truncateSync(join(directory, "raft.db-wal"), 100);
+      expect(() => storage.checkpoint({ syncs: true })).toThrow(expect.objectContaining({ code: "DATA_CORRUPT" }));
+    }),
+  ));
+
+test("a repair is refused while a node has the database open, even without its lock file", () =>
+  inTempDirectory((directory) => {
+    writeQuarantined(directory);
+    closingAfter(open(directory).storage, () => expect(() => repair(directory, {})).toThrow("another process holds"));
   }));
 
 test("a repair needs the term of every other voter, and the whole log of the leader", () =>
@@ -108,7 +157,8 @@ test("a repair needs the term of every other voter, and the whole log of the lea
         [[leader, { ...follower, cluster_id: "other" }], /^running.*node 2 must respond/],
         [[{ ...leader, node_id: 3 }], /^running.*no other node/],
         [[{ ...leader, ...membersOf([1, 2, 3], [1, 2, 4]) }, follower], /^running.*node 4 must respond/],
-        [[{ ...leader, ...membersOf([1, 3]) }], /^running.*no quorum/],
+        [[{ ...leader, ...membersOf([3]) }], /^running.*no quorum/],
+        [[{ ...leader, ...membersOf([3], [1, 3]) }], /^running.*no quorum/],
         [[leader, { ...follower, health }], /^running.*cloned/],
         [[{ ...leader, ...membersOf([1, 2]) }, follower], /^stopped.*not a member/],
         [[{ ...leader, last_index: 1000 }, follower], /^stopped.*does not commit/],

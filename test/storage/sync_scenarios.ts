@@ -19,6 +19,7 @@ import { fillDirectory, replaceFile, replaceFiles, streamToFile } from "../../sr
 import { saveToDirectory, saveToFile } from "../../src/recovery/backup.ts";
 import { DirectoryTarget } from "../../src/service/backup/directory_target.ts";
 import { unlinkLargeFile } from "../../src/storage/large_file_removal.ts";
+import { storeRules } from "../../src/server/checks/store_rules.ts";
 import * as storage from "../../src/storage/mod.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { savedSnapshot, sourceOf } from "../recovery/saved_spaces.ts";
@@ -141,11 +142,12 @@ export const scenarios: Record<string, (context: Context) => Promise<void> | voi
     storage.createRestoredDirectory({ runtime, directory }, restored);
     storage.writeQuarantine(directory, { alarm: { kind: "CORRUPT", node: 1, message: "" }, group: 0, boot: 1 });
     acknowledge();
-    const repair = new storage.ReplicaRepair({ runtime, directory }, storage.readIdentity(directory));
+    const repair = new storage.ReplicaRepair({ runtime, directory }, storage.readIdentity(directory), storeRules);
     repair.backUp(join(directory, "before-repair"));
     acknowledge();
     repair.add(new storage.SavedSnapshot(storage.fileOfBytes(savedSnapshot({ index: 5 }))), 1);
-    repair.commit();
+    repair.commit({ wallTime: 0 });
+    repair.close();
   },
 };
 

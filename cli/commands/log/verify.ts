@@ -4,6 +4,8 @@ import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { shortageOf } from "../../../src/lib/file_system_size.ts";
 import { errorCode } from "../../../src/lib/system_errors.ts";
+import { authorityInData } from "../../../src/recovery/local_repair.ts";
+import { isCorruptPki } from "../../../src/server/managed/corrupt_pki.ts";
 import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
 import { checkReplay, valueProblemsOf } from "../../../src/recovery/survivor.ts";
 import { stateFileObstacles } from "../../../src/server/checks/state_files.ts";
@@ -16,6 +18,7 @@ import {
   type CheckedDirectory,
   DiskSpace,
   hasIdentity,
+  isDamage,
   type LogReport,
   nodeUserOf,
   type Obstacle,
@@ -26,6 +29,7 @@ import {
 } from "../../../src/storage/mod.ts";
 import type { RequestOf } from "../index.ts";
 import { recoveryHint } from "../node/corrupt_data.ts";
+import { withRepairAdvice } from "../node/repair_advice.ts";
 import { checkRememberedFiles, type RememberedFiles } from "./remembered_files.ts";
 import { payloadErrorOf } from "./subcommands.ts";
 
@@ -35,11 +39,15 @@ interface Report extends LogReport {
 }
 
 /** Prints the problems of a data directory, if any. */
-export async function verifyLog(
-  { directory: typed }: RequestOf<"log verify">,
-  { runtime, output, env }: Context,
-): Promise<void> {
-  const directory = resolve(typed);
+export async function verifyLog({ directory }: RequestOf<"log verify">, context: Context): Promise<void> {
+  try {
+    await verifyDirectory(resolve(directory), context);
+  } catch (error) {
+    throw withRepairAdvice(error, directory, context);
+  }
+}
+
+async function verifyDirectory(directory: string, { runtime, output, env }: Context): Promise<void> {
   const recordedPeers = recordedPeersOf(membersDirectory(env), directory);
   const location = { directory, user: nodeUserOf(directory), recordedPeers };
   const remembered = await checkRememberedFiles(location);
@@ -78,7 +86,8 @@ export async function verifyLog(
       ? obstacle.hint
       : undefined;
   throw new ProaError("CHECK_FAILED", `Verification of ${directory} failed: ${problems[0] ?? ""}${more}`, {
-    hint: ownHint ?? recoveryHint(directory, { isRepairable: report.hasOnlyCorruptValues }),
+    hint: ownHint ?? recoveryHint(directory),
+    reason: obstacle === undefined || isDamage(obstacle) ? "corrupt_file" : undefined,
   });
 }
 
@@ -107,12 +116,14 @@ function reportOf(checked: CheckedDirectory, remembered: RememberedFiles, runtim
   ];
   const others = found.filter((obstacle) => !isReadOnly(obstacle));
   const tolerated = [...found.filter(isReadOnly).slice(0, 1), ...(remembered.mayBeCopy ? remembered.obstacles : [])];
+  const isRestoredAtStart = (obstacle: Obstacle): boolean =>
+    isCorruptPki(obstacle) && authorityInData({ runtime, directory }) !== null;
   const alarm = readQuarantine(directory, 0)?.alarm;
   const quarantine = alarm === undefined ? [] : [`the node is out of service until it is repaired: ${alarm.message}`];
   return {
     ...report,
     notes: tolerated.map(({ message }) => message),
-    obstacles: [...others, ...report.obstacles],
+    obstacles: [...others.filter((obstacle) => !isRestoredAtStart(obstacle)), ...report.obstacles],
     problems: [...new Set([...others.map(({ message }) => message), ...report.problems, ...quarantine])],
   };
 }

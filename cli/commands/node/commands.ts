@@ -175,11 +175,11 @@ const repair = command({
   summary: "Replace the data of a corrupt or rolled-back node by a copy from the cluster",
   description:
     "Stops the node if it is running, and replaces its log and snapshots by current snapshots from the other nodes. " +
-    "The node keeps its id and certificates, and the old data is copied to the subdirectory before-repair. " +
-    "Every other voter must respond. Start the node afterwards.",
+    "Any file in the data directory may be corrupt or missing. The node keeps its id, and the old data is copied to the subdirectory before-repair. " +
+    "The command finds the other nodes and its credentials in the data directory. Every other voter must respond. Start the node afterwards.",
   options: { data, config: nodeConfig, yes: yesFlag },
   examples: [
-    { command: "proa node repair --data ./n3", description: "after a CORRUPT or ROLLBACK alarm" },
+    { command: "proa node repair --data ./n3", description: "after a corrupt file, or a CORRUPT or ROLLBACK alarm" },
     {
       command: "proa node repair --data /var/lib/proa -e 10.0.0.1:5001",
       description: "with the address of a healthy node",

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { DirectoryRejectedError } from "../../../src/driver/mod.ts";
-import { CorruptError, proa, ProaError, wrongFormatIn } from "../../../src/lib/errors.ts";
+import { CorruptError, type HintPart, proa, ProaError, wrongFormatIn } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { formatVersion } from "../../../src/raft_app/mod.ts";
 import { openSnapshotFiles, snapshotsDirectory, closingAfter } from "../../../src/storage/mod.ts";
@@ -37,13 +37,21 @@ export function explainCorruption(error: CorruptError, data: string): ProaError 
   });
 }
 
+/** For a node that has other members. The command comes last, so that it can be copied to the end of the line. */
+export function repairHint(data: string, endpoints: readonly string[] = []): readonly HintPart[] {
+  return [
+    "keep the directory. If the other voters are lost, save what can be read with ",
+    proa`backup save rescued.snapshot --data ${data}`,
+    " and restore that file. Otherwise, to fetch the node's data from them, run ",
+    proa`node repair --data ${data} ${endpoints.length === 0 ? [] : ["-e", endpoints.join()]}`,
+  ];
+}
+
 /** Covers both cases, because a corrupt log may not show whether other voters exist. */
-export function recoveryHint(data: string, { isRepairable = false } = {}): string {
-  const withPeers = isRepairable
-    ? `If the other voters are running, run proa node repair --data ${quoteWord(data)} -e OTHER_NODE`
-    : "If a majority of the voters still runs, replace this node by one with a new id and an empty directory";
+export function recoveryHint(data: string): string {
   return (
-    `keep the directory. ${withPeers}. Otherwise, as with a single voter, run proa backup save rescued.snapshot --data ${quoteWord(data)} ` +
+    `keep the directory. If other voters are running, run proa node repair --data ${quoteWord(data)} -e OTHER_NODE; ` +
+    `otherwise, as with a single voter, run proa backup save rescued.snapshot --data ${quoteWord(data)} ` +
     "and restore that file; see proa help backup restore. A learner may have more: see proa help node recover"
   );
 }

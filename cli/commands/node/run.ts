@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { fstatSync } from "node:fs";
 import { type NodeSettingValues, type NodeValues, settingNames, settingOf } from "../../../src/server/node_settings.ts";
 import { type Context, type Environment, timeoutMsDefault } from "../../context.ts";
-import { explainDataError } from "./corrupt_data.ts";
+import { explainDataError, repairHint } from "./corrupt_data.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err } from "../../output/output.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
@@ -14,7 +14,7 @@ import { firstStopSignal } from "../../process/stop_signals.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger, LogLevel } from "../../../src/lib/logger.ts";
 import type { Node } from "../../../src/store/groups/mod.ts";
-import { hasIdentity, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
+import { hasIdentity, isDamage, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
 import { isService } from "../../../src/host/service_unit.ts";
@@ -73,8 +73,14 @@ export async function runNode(
   const { etcd, configuration, tellParent } = flags;
   const marked = journalPrefixer(env);
   const explain = (error: unknown): unknown => explainDataError(etcd?.explain(error) ?? error, data);
+  let hasPeers = (): boolean => false;
+  const explainCrash = (thrown: unknown): unknown => {
+    const error = explain(thrown);
+    const isRepairable = error instanceof ProaError && isDamage(error) && error.reason !== "log_conflict" && hasPeers();
+    return isRepairable ? error.with({ hint: repairHint(resolve(data)) }) : error;
+  };
   crashOnUncaughtError(
-    (error) => errorReport(explain(error), values.logFormat === "json" || output.mode !== "table"),
+    (error) => errorReport(explainCrash(error), values.logFormat === "json" || output.mode !== "table"),
     marked,
   );
   // etcd's systemd units treat 143 as a failure.
@@ -117,10 +123,11 @@ export async function runNode(
     logger,
     // The nodes of a demo or a benchmark are temporary.
     membersDirectory: flags.exitWithParent || flags.allowFaults !== undefined ? null : membersDirectory(env),
-    beforeListening({ id: assigned }) {
+    beforeListening(member) {
       if (id === null && !isManaged(options))
         logger.log("info", "creating a cluster of one node", { data: options.data });
-      id = assigned;
+      ({ id } = member);
+      hasPeers = () => member.servers.length > 1;
       logger.configure({ id });
     },
   }).catch((error: unknown) => {
@@ -152,7 +159,7 @@ export async function runNode(
   process.exit(exit);
 }
 
-/** Keeps in the record of the start what a service for this node would need. Returns a function that ends this. */
+/** Keeps in the record of the start what a service or a repair of this node would need. Returns a function that ends this. */
 function recordNeeds(
   node: Node,
   ports: readonly number[],
@@ -160,18 +167,23 @@ function recordNeeds(
   logger: Logger,
 ): () => void {
   const isPrivileged = ports.some((port) => port > 0 && port < 1024);
-  let recorded: string | undefined | null = null;
+  let recorded: { readonly backupTo: string | undefined; readonly peers: readonly string[] } | null = null;
   const update = (): void => {
     // Until the log is replayed, the last record may be newer than the node's data.
     const known = scheduleIn(node.records)?.to;
-    const backupTo = node.view(0).ready ? known : (known ?? recorded ?? record.backup_to);
-    if (backupTo === recorded) return;
+    const backupTo = node.view(0).ready ? known : (known ?? recorded?.backupTo ?? record.backup_to);
+    const peers = node.servers.flatMap(({ id, service }) => (id === node.id ? [] : service));
+    if (recorded !== null && backupTo === recorded.backupTo && peers.join() === recorded.peers.join()) return;
     try {
-      updateStartRecord(data, { has_privileged_port: isPrivileged || undefined, backup_to: backupTo });
-      recorded = backupTo;
+      updateStartRecord(data, {
+        has_privileged_port: isPrivileged || undefined,
+        backup_to: backupTo,
+        peers: peers.length > 0 ? peers : undefined,
+      });
+      recorded = { backupTo, peers };
     } catch (error) {
       if (!(error instanceof ProaError)) throw error;
-      logger.log("debug", "cannot record the backup directory", { reason: error.message });
+      logger.log("debug", "cannot record the backup directory and the peers", { reason: error.message });
     }
   };
   update();

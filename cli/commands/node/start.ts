@@ -1,5 +1,5 @@
 /** Resolves the settings of `proa node start`, and then loads the server. */
-import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts";
+import { resolveNode, sourcedSettings, type Sources, valuesOf } from "../../config/resolve.ts";
 import { combineStarts, lastStartOf } from "../../config/remembered.ts";
 import { needsSmallMemory, startDirectoryOf } from "../../config/start_settings.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
@@ -22,11 +22,26 @@ interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, Fl
 export async function startNodeWith(options: StartRequest, context: Context): Promise<never> {
   if (options.detach === true && options.exitWithParent)
     throw new ProaError("USAGE", "Use either --detach or --exit-with-parent");
+  const given = { typed: options, env: context.env, file: await configFile(options, context) };
+  const data = startDirectoryOf(given);
+  try {
+    return await startNodeIn(data, given, context);
+  } catch (error) {
+    if (data === null) throw error;
+    const { withRepairAdvice } = await import("./repair_advice.ts");
+    throw withRepairAdvice(error, data, context, valuesOf(sourcedSettings(given)));
+  }
+}
+
+async function startNodeIn(
+  data: string | null,
+  given: Sources & { readonly typed: StartRequest },
+  context: Context,
+): Promise<never> {
+  const { typed: options } = given;
   const tellParent = options.detach === true ? connectToParent(context.env) : null;
   const detaches = options.detach === true && tellParent === null;
-  const given = { typed: options, env: context.env, file: await configFile(options, context) };
   const own = valuesOf(sourcedSettings(given));
-  const data = startDirectoryOf(given);
   if (data !== null) rejectObstacles(accessObstacles({ directory: data })); // before its settings are read
   // `proa etcd` takes only the flags that it is given, as etcd does.
   const last = data === null || options.etcd !== undefined ? null : lastStartOf(data, given);

@@ -46,9 +46,8 @@ function adviceFor({ kind, cause, node, message }: Alarm, data: string, level: n
   if (cause === "segment_corrupt" && message === corruptDatabaseText(node))
     return [
       "disk",
-      "it may exit at any write. Check the disk, remove the node, and let its host join again with an empty " +
-        "directory. If it is the only voter, save a backup now",
-      `proa cluster remove ${node}`,
+      "it may exit at any write. If it is the only voter, save a backup now. Otherwise, check the disk, and repair the node",
+      `proa node repair --data ${data}`,
     ];
   if (cause === "segment_corrupt") {
     const effect =

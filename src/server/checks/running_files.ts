@@ -14,6 +14,7 @@ import {
   databaseFile,
   DiskSpace,
   type GroupCommitStorage,
+  isDamage,
   missingStoreError,
   type Obstacle,
   obstaclesOf,
@@ -94,7 +95,7 @@ function* checkFiles(running: RunningDirectory): BackgroundSteps<FileReport> {
   const distinct = new Map(obstacles.map((error) => [error.message, error]));
   const problems = [...distinct.values()].slice(0, problemsMax).map((error) => ({
     message: error.message,
-    hint: error instanceof ProaError ? (error.hint ?? null) : null,
+    hint: error instanceof ProaError && !isDamage(error) ? (error.hint ?? null) : null, // the doctor suggests a repair
   }));
   return {
     problems: [...corruptKeyProblems(node), ...problems],

@@ -48,7 +48,7 @@ const examples = {
     "on a stop",
     "on a add_host",
     "on a add_host",
-    "on a rehearse truncated raft.db-wal; printed 'is older than.*replace this node'",
+    "on a rehearse truncated raft.db-wal; printed 'is older than.*proa node repair'",
   ],
   "the rescue of a log that was lost before the first snapshot states the loss": [
     "on a create plain 1 ada",

@@ -54,11 +54,7 @@ run_locally() {
 }
 
 run_repair() {
-  local flags=()
-  has_quorum "$host"
-  [[ $* == *' -e '* ]] || flags+=(-e "${address[$peer]}:5001")
-  [[ $scheme == http ]] || flags+=(--cert "${data[$host]}/pki/root.crt")
-  capture on_host "$@" "${flags[@]}" --timeout 60s && forget_process
+  capture on_host "$@" --timeout 60s && forget_process
 }
 
 # start_node COMMAND...: returns when the node has opened its ports or was refused, because readiness may need other nodes.

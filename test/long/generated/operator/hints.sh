@@ -84,6 +84,9 @@ fix_in_place() {
   trouble[$host]=
   if [[ $text =~ (:|→)\ ((chown|chmod|rm)\ [^\;$'\n']*) ]]; then
     must shell "${BASH_REMATCH[2]}"
+  elif [[ $text =~ own\ data:\ (proa\ node\ repair\ --data\ [^\ \"$'\n']+) ]]; then
+    eval "${BASH_REMATCH[1]}" # fails if the data is corrupt too, which the next start reports
+    shell "rm -rf ${data[$host]}/before-repair"
   elif [[ $text =~ (put\ this\ line\ into|put\ back\ the\ identity).*(\{.*\}) ]]; then
     shell "echo '${BASH_REMATCH[2]}' >${data[$host]}/identity.json"
   elif [[ $text =~ (/[^ ]+)\ is\ corrupt.*delete\ it\ and\ start\ the\ node\ with\ all\ of\ its\ original\ flags ]]; then
@@ -109,8 +112,6 @@ fix_in_place() {
     shell "install -d -m 777 /srv/$host/logs"
   elif [[ $text =~ /srv/./etc/node.toml ]]; then
     write_configuration
-  elif [[ $text =~ copy\ pki/ca.crt\ and\ pki/ca.key.*move\ ([^ ]+)\ elsewhere ]]; then
-    restore_ca "${BASH_REMATCH[1]}"
   else
     trouble[$host]=$earlier
     return 1
@@ -118,24 +119,12 @@ fix_in_place() {
   return 0
 }
 
-restore_ca() {
-  local each
-  for each in "${members[@]}"; do
-    [[ $each != "$host" && -s ${data[$each]}/pki/ca.key ]] || continue
-    shell "install -m 600 -o ${runner[$host]} ${data[$each]}/pki/ca.{crt,key} $1"
-    return
-  done
-  kill_node
-  shell "rm -r $1"
-  proa node start --existing --init
-}
-
 replace_data() {
   local text=$1
   if ! has_quorum "$host"; then
     if [[ -n $peer ]]; then recover_survivor; else rescue "$text"; fi
   elif [[ $text =~ proa\ node\ repair\ --data\ [^\ \;]+ ]]; then
-    must eval "${BASH_REMATCH[0]}"
+    must eval "${BASH_REMATCH[0]/DIR/${data[$host]}}"
     shell "rm -rf ${data[$host]}/before-repair"
   elif [[ $text =~ PROA_JOIN_TOKEN=[^\(]* ]]; then
     join_cluster "${BASH_REMATCH[0]}"

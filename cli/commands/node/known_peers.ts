@@ -1,0 +1,59 @@
+/** Finds the other members of a node's cluster without the node. Every source may be lost or outdated, so all are read. */
+import { formatHostPort } from "../../../src/api/server_list.ts";
+import { readNodeFile } from "../../../src/host/node_file.ts";
+import { membersDirectory } from "../../../src/host/state_paths.ts";
+import { unlessFailed } from "../../../src/lib/errors.ts";
+import type { Server } from "../../../src/raft/mod.ts";
+import { scratchDirectory } from "../../../src/recovery/scratch_directory.ts";
+import { membershipsOf } from "../../../src/server/checks/content_rules.ts";
+import { recordedPeerAddresses } from "../../../src/server/founding.ts";
+import { readJoinedServers } from "../../../src/server/join.ts";
+import { PkiDirectory } from "../../../src/server/managed/pki_directory.ts";
+import type { NodeSettingValues } from "../../../src/server/node_settings.ts";
+import { readStartRecord } from "../../../src/server/start_record.ts";
+import {
+  closingAfter,
+  inspectDirectory,
+  isEtcdMemberDirectory,
+  obstaclesOf,
+  storedSnapshots,
+} from "../../../src/storage/mod.ts";
+import type { Context } from "../../context.ts";
+
+export type Addresses = Partial<Pick<NodeSettingValues, "servers" | "join">>;
+
+/** Where the members other than node `id` serve requests. Only for a process that runs no node. */
+export function knownPeers(directory: string, id: number, context: Context): readonly string[] {
+  const member = unlessFailed(() => new PkiDirectory(directory).readMember());
+  const servers = [
+    ...storedServers(directory, context),
+    ...(member === null ? [] : [member.self, ...member.seeds]),
+    ...(unlessFailed(() => readJoinedServers(directory))?.servers ?? []),
+  ];
+  // A member of `proa etcd` may have only its peer port.
+  const port = isEtcdMemberDirectory(directory) ? "replicate" : "service";
+  const own = [readNodeFile(directory)?.[port], ...servers.flatMap((server) => (server.id === id ? server[port] : []))];
+  const all = [
+    ...(unlessFailed(() => readStartRecord(directory))?.peers ?? []),
+    ...recordedPeerAddresses(membersDirectory(context.env), directory),
+    ...servers.map((server) => server[port]),
+  ];
+  return [...new Set(all)].filter((address) => !own.includes(address));
+}
+
+/** The service addresses that the settings of node `id` name. */
+export function peersIn({ servers = [], join: endpoints = [] }: Addresses, id: number): readonly string[] {
+  return [...servers.flatMap((server) => (server.id === id ? [] : formatHostPort(server.service))), ...endpoints];
+}
+
+function storedServers(directory: string, { runtime }: Context): readonly Server[] {
+  let servers: readonly Server[] = [];
+  const add = (read: () => readonly Server[]): unknown => obstaclesOf(() => (servers = [...servers, ...read()]));
+  const location = { runtime, directory, scratch: scratchDirectory(), isLocked: true };
+  add(() => inspectDirectory(location, (log) => membershipsOf(log.verify(0)).current.servers));
+  const snapshots = storedSnapshots(directory);
+  const names = servers.length > 0 ? [] : (unlessFailed(() => snapshots.list()) ?? []);
+  for (const name of names.filter((each) => each.startsWith("0-")))
+    add(() => closingAfter(snapshots.open(name), ({ meta }) => meta.membership.servers));
+  return servers;
+}

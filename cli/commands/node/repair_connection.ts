@@ -1,0 +1,100 @@
+/** Connects `proa node repair` to the node's cluster. The files that normally serve that purpose may be the corrupt ones. */
+import { rootRole } from "../../../src/auth/rules.ts";
+import { plainHttp, processSecurity, type Security, setProcessSecurity } from "../../../src/client/security.ts";
+import { nullIfFailed, unlessFailed } from "../../../src/lib/errors.ts";
+import { ClientFiles } from "../../../src/net/tls/client_files.ts";
+import { validFor } from "../../../src/net/tls/member_certificate.ts";
+import { trustOnly } from "../../../src/net/tls/trust.ts";
+import { authorityInData } from "../../../src/recovery/local_repair.ts";
+import { corruptPkiFiles } from "../../../src/server/managed/corrupt_pki.ts";
+import { PkiDirectory } from "../../../src/server/managed/pki_directory.ts";
+import { inheritedSecurity } from "../../../src/server/recorded_security.ts";
+import { type Identity, isEtcdMemberDirectory } from "../../../src/storage/mod.ts";
+import { clientOf } from "../../client/client.ts";
+import { endpointsOf, explicitEndpoints } from "../../client/endpoints.ts";
+import { surveyDirectly } from "../../client/survey.ts";
+import type { nodeDirectoryOf } from "../../config/resolve.ts";
+import type { Context } from "../../context.ts";
+import { knownPeers, peersIn } from "./known_peers.ts";
+
+type Settings = Awaited<ReturnType<typeof nodeDirectoryOf>>;
+
+interface Route {
+  readonly endpoints: readonly string[];
+  readonly security: Security;
+}
+
+/** Long enough for the download of a large store. */
+const certificateLifetimeMs = 86_400_000;
+
+/**
+ * Returns a context with the endpoints of the other members, and sets the certificates of this process. Flags and variables
+ * win over the data directory. The current context comes last, because it may belong to another cluster.
+ */
+export async function connectToPeers(settings: Settings, identity: Identity, context: Context): Promise<Context> {
+  const { globals } = context;
+  const isChosen = globals.context === undefined || globals.isContextTyped === true;
+  const given = { endpoints: endpointsOf(context), security: processSecurity() };
+  const known = [...peersIn(settings, identity.nodeId), ...knownPeers(settings.data, identity.nodeId, context)];
+  const endpoints = (isChosen ? explicitEndpoints(context) : null) ?? [...new Set(known)];
+  const { security: own, isRoot } = await ownCredentials(settings, context);
+  // A context's certificate may name a user with the role root, which the certificate of a static node does not.
+  const ordered = isRoot ? [own, given.security] : [given.security, own];
+  const securities = isChosen && globals.tls !== undefined ? [given.security] : [...new Set(ordered)];
+  const routes = [
+    ...(endpoints.length === 0 ? [] : securities.map((security) => ({ endpoints, security }))),
+    ...securities.map((security) => ({ endpoints: given.endpoints, security })),
+  ];
+  const use = (route: Route): Context => {
+    setProcessSecurity(route.security);
+    return { ...context, globals: { ...globals, endpoints: route.endpoints } };
+  };
+  for (const route of routes) {
+    const found = await peersAt(use(route), settings.data, identity);
+    if (found.length > 0) return use({ ...route, endpoints: found });
+  }
+  return use(routes[0] ?? given);
+}
+
+/** The endpoints at which other members respond. An endpoint of the node itself only helps to find them. */
+async function peersAt(context: Context, data: string, { clusterId, nodeId }: Identity): Promise<readonly string[]> {
+  const found = await surveyDirectly(clientOf(context), endpointsOf(context)).catch(nullIfFailed);
+  const members = [...(found?.endpointOf ?? [])].filter(([report]) => report.cluster_id === clusterId);
+  const direct = members.flatMap(([report, endpoint]) => (report.node_id === nodeId ? [] : endpoint));
+  // A member of `proa etcd` may have only its peer port, which a survey does not try.
+  const peerPorts = isEtcdMemberDirectory(data) ? (members[0]?.[0].servers ?? []) : [];
+  const responds = (id: number): boolean => id === nodeId || members.some(([report]) => report.node_id === id);
+  return [...direct, ...peerPorts.flatMap(({ id, replicate }) => (responds(id) ? [] : replicate))];
+}
+
+/** The administrator's certificate of a managed node, or else the node's own. */
+async function ownCredentials(
+  settings: Settings,
+  { runtime }: Context,
+): Promise<{ security: Security; isRoot: boolean }> {
+  const { data } = settings;
+  const pki = new PkiDirectory(data);
+  const recorded =
+    settings.cert === undefined ? unlessFailed(() => inheritedSecurity({ data, servers: [] })) : settings;
+  const { cert, key = null, ca = null } = recorded ?? {};
+  if (cert !== undefined && !pki.has("member.json"))
+    return { security: new ClientFiles({ cert, key, ca }), isRoot: false };
+  const corrupt = unlessFailed(() => corruptPkiFiles(pki)) ?? [];
+  // The directory holds the key of the CA. A new certificate also works if that of root is corrupt or has expired.
+  const isCaIntact = pki.has("member.json") && !corrupt.includes("ca.crt") && !corrupt.includes("ca.key");
+  const stored = isCaIntact ? unlessFailed(() => pki.authority()) : null;
+  const authority = stored ?? authorityInData({ runtime, directory: data });
+  if (authority === null)
+    return pki.has("root.crt")
+      ? { security: new ClientFiles(pki.pathsOf("root")), isRoot: true }
+      : { security: plainHttp, isRoot: false };
+  const { issueCertificate } = await import("../../../src/net/tls/issue.ts");
+  const request = {
+    kind: "client",
+    subject: { commonName: rootRole },
+    validity: validFor(certificateLifetimeMs),
+  } as const;
+  const cas = stored === null ? [authority.cert] : pki.trusted();
+  const material = { ...trustOnly(cas.join("")), ...(await issueCertificate(authority, request)) };
+  return { security: { materialFor: () => material, explain: () => Promise.resolve(null) }, isRoot: true };
+}

@@ -1,0 +1,109 @@
+/** Reads what is still intact in the `raft.db` that a repair replaces. Any part of the file, or all of it, may be lost. */
+import { join } from "node:path";
+import { CorruptError, ProaError } from "../lib/errors.ts";
+import type { GroupId, Index } from "../raft/mod.ts";
+import type { SqliteParameter } from "../runtime/runtime.ts";
+import { encodeNote } from "./commit_note.ts";
+import type { DirectoryLocation } from "./directory_lock.ts";
+import { databaseFile, sizeOf, wrapFileErrors } from "./files.ts";
+import { encodeIdentity, type Identity } from "./identity.ts";
+import { StoredLog } from "./inspection.ts";
+import { OfflineSegments } from "./offline_segments.ts";
+import { encodeEntry, type GroupRow } from "./rows.ts";
+import { finishClose } from "./sqlite_abandon.ts";
+import { formatWithSegments, UnchangedDatabase, wrapDatabaseErrors } from "./sqlite_database.ts";
+import { SqliteEntries, type VerifiedLog } from "./sqlite_entries.ts";
+import { prepareAll, sql } from "./sqlite_statements.ts";
+import { checkGroupFiles, type ContentRules, type Obstacle } from "./start_check.ts";
+
+/** A replica with which the node can start. */
+export interface KeptLog extends Pick<VerifiedLog, "row" | "last"> {
+  /** The last entry that the node has noted as committed. It is beyond `last` if the log has lost its end. */
+  readonly notedIndex: Index;
+}
+
+export class FormerLog {
+  private readonly segments: OfflineSegments;
+  private readonly opened: { readonly database: UnchangedDatabase; readonly log: StoredLog } | Obstacle;
+
+  /** Throws DATA_LOCKED if a process has the database open. */
+  constructor(
+    private readonly location: DirectoryLocation,
+    private readonly identity: Identity,
+    private readonly rules: ContentRules,
+  ) {
+    const { directory } = location;
+    this.segments = new OfflineSegments(directory, directory);
+    this.opened = this.attempt(() => {
+      finishClose(join(directory, databaseFile));
+      if (sizeOf(join(directory, databaseFile)) === 0) throw new CorruptError(`${databaseFile} is missing`);
+      const database = new UnchangedDatabase(location);
+      return { database, log: new StoredLog(database.connection, directory, null, this.segments.groups) };
+    });
+    if (this.opened instanceof ProaError && this.opened.code === "DATA_LOCKED") throw this.opened;
+  }
+
+  /** Null if the term, the vote and the boot count of the group are lost, or may be those of another node. */
+  state(group: GroupId): GroupRow | null {
+    const row = this.read((log) => (this.isOwn(log, group) ? log.state(group) : null));
+    return row instanceof Error ? null : row;
+  }
+
+  get hasSegments(): boolean {
+    const format = this.read((_, { connection }) => connection.prepare(sql.selectMeta).get("format")?.["value"]);
+    return format === `${formatWithSegments}`;
+  }
+
+  /** Applies the checks of a start to one group. */
+  check(group: GroupId): KeptLog | Obstacle {
+    return this.read((log) => {
+      if (!this.isOwn(log, group)) throw new CorruptError(`${databaseFile} was written for ${log.owner ?? "no node"}`);
+      const verified = log.verify(group);
+      checkGroupFiles(log, verified, this.identity.nodeId, this.rules);
+      return { ...verified, notedIndex: log.notedIndex(group, encodeIdentity(this.identity)) };
+    });
+  }
+
+  /** The parameters of `sql.insertEntry` for each entry of a log that has passed {@link check}. */
+  *entryRows({ row, last }: Pick<KeptLog, "row" | "last">): Iterable<readonly SqliteParameter[]> {
+    if (this.opened instanceof Error) throw this.opened;
+    const { database, log } = this.opened;
+    const committed = log.committed(row.group);
+    const note = committed && encodeNote(encodeIdentity(this.identity), committed);
+    const entries = new SqliteEntries(prepareAll(database.connection));
+    for (const entry of entries.all(row.group, { from: row.compacted.index + 1, to: last.index }))
+      yield encodeEntry(row.group, entry, note);
+  }
+
+  /** Moves the write-ahead log into the database, if it can be read. Nothing can be read afterwards. */
+  checkpoint(): void {
+    this.read((_, database) => database.take().close());
+    this.close();
+  }
+
+  close(): void {
+    this.segments.close();
+    if (!(this.opened instanceof Error)) this.opened.database.close();
+  }
+
+  /** The owner has no checksum, so a commit note may confirm the identity instead. */
+  private isOwn(log: StoredLog, group: GroupId): boolean {
+    const owner = encodeIdentity(this.identity);
+    return log.owner === owner || log.wasWrittenBy(owner, group) || log.wasWrittenBy(owner, 0);
+  }
+
+  private read<T>(work: (log: StoredLog, database: UnchangedDatabase) => T): T | Obstacle {
+    const { opened } = this;
+    return opened instanceof Error ? opened : this.attempt(() => work(opened.log, opened.database));
+  }
+
+  private attempt<T>(work: () => T): T | Obstacle {
+    const action = `read ${join(this.location.directory, databaseFile)}`;
+    try {
+      return wrapFileErrors(action, () => wrapDatabaseErrors(action, work));
+    } catch (error) {
+      if (error instanceof ProaError || error instanceof CorruptError) return error;
+      throw error;
+    }
+  }
+}
