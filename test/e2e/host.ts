@@ -43,7 +43,7 @@ export class Host {
   }
 
   /** Starts a node and waits until it logs `text`. */
-  async start(line: string, text = " serving "): Promise<void> {
+  async start(line: string, text: string | RegExp = " serving "): Promise<void> {
     this.log = "";
     const node = spawn("env", [...this.enter, "sh", "-c", `exec env ${line} --exit-with-parent`], this.options);
     for (const stream of [node.stdout, node.stderr]) stream.on("data", (data) => (this.log += String(data)));
@@ -51,10 +51,18 @@ export class Host {
     await this.logs(text);
   }
 
-  async logs(text: string): Promise<void> {
-    const hasEnded = (): boolean => this.log.includes(text) || this.node?.exitCode !== null;
-    await untilDone(text, hasEnded, { progress: () => loggedProgress(this.log) }).catch(() => undefined);
-    expect(this.log).toContain(text);
+  async logs(text: string | RegExp): Promise<void> {
+    const isLogged = (): boolean => (typeof text === "string" ? this.log.includes(text) : text.test(this.log));
+    const hasEnded = (): boolean => isLogged() || this.node?.exitCode !== null;
+    await untilDone(String(text), hasEnded, { progress: () => loggedProgress(this.log) }).catch(() => undefined);
+    if (typeof text === "string") expect(this.log).toContain(text);
+    else expect(this.log).toMatch(text);
+  }
+
+  /** Whether the node has ended, and all its output is in {@link log}. */
+  get hasExited(): boolean {
+    const { node } = this;
+    return node === null || ((node.exitCode ?? node.signalCode) !== null && !node.stderr.readable);
   }
 
   /** The join token that the node has printed. */
@@ -67,9 +75,9 @@ export class Host {
     this.node?.kill(signal);
   }
 
-  async kill(): Promise<void> {
+  async kill(signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
     if (this.node?.exitCode !== null || this.node.signalCode !== null) return;
-    this.signal("SIGKILL");
+    this.signal(signal);
     await once(this.node, "exit");
   }
 

@@ -1,0 +1,207 @@
+/**
+ * One file of one node is corrupted at random, again and again. The operator only pastes the command that proa prints, and
+ * starts the node. Afterwards the node has its old id, and every value is right.
+ */
+import { expect, test } from "bun:test";
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeSync,
+} from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { type Random, seededRandom } from "../../src/lib/random.ts";
+import { connect } from "../../src/mod.ts";
+import { type LocalHost, withHosts } from "../e2e/host.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
+import { until } from "../helpers/until.ts";
+
+/** Seed `n` corrupts kind `n` modulo their number. Each kind is a pattern for the paths in the data directory. */
+const kinds = Object.entries({
+  "raft.db": /^raft\.db$/,
+  "raft.db-wal": /^raft\.db-wal$/,
+  snapshot: /^snapshots\/.*\.snapshot$/,
+  segment: /^segments\/.*\.segment$/,
+  "identity.json": /^identity\.json$/,
+  settings: /^security\./,
+  "CA in pki": /^pki\/ca\.(crt|key)$/,
+  "certificate in pki": /^pki\/(node|root)\./,
+  "member.json": /^pki\/member\.json$/,
+  "other file": /^(raft\.db-(committed|reserve)|lock|node\.json|scrub\.json|pki\/(README|ca\.history))$/,
+});
+const faults = ["flip", "zeros", "truncation", "deletion"] as const;
+const states = ["running", "stopped", "killed"] as const;
+const keyCount = 12;
+const blockBytes = 4096;
+
+const range = (from: number, count: number): number[] => Array.from({ length: count }, (_, at) => from + at);
+const firstSeed = Number(process.env["FUZZ_SEED"] ?? 0);
+const runs = Number(process.env["FUZZ_RUNS"] ?? (runsAllSetups ? 200 : 0));
+/** Without a number of runs: raft.db, a snapshot, the identity and the CA. */
+const seeds = runs > 0 ? range(firstSeed, runs) : [0, 2, 4, 6];
+
+test(
+  `the printed command repairs each of ${seeds.length} corruptions`,
+  withHosts(async (a, b, c) => {
+    await using cluster = new Cluster([a, b, c]);
+    await cluster.create();
+    const tally = new Map<string, number>();
+    for (const seed of seeds) {
+      const { description, outcome } = await cluster.round(seed);
+      if (runs > 0) console.log(`${description}: ${outcome}`);
+      tally.set(outcome, (tally.get(outcome) ?? 0) + 1);
+    }
+    console.log([...tally].map(([outcome, count]) => `${count} ${outcome}`).join(", "));
+    const { members } = JSON.parse(await a.ok("proa node status --data data --json"));
+    expect(members).toMatchObject({ voters: [1, 2, 3], learners: [], retired: [] });
+  }),
+  600_000 + seeds.length * 30_000,
+);
+
+interface Space {
+  readonly name: string;
+  readonly client: ReturnType<typeof connect>;
+  readonly values: Record<string, string>;
+  /** Of the last write. */
+  revision: number;
+}
+
+class Cluster {
+  private spaces: readonly Space[] = [];
+
+  constructor(private readonly hosts: readonly [LocalHost, LocalHost, LocalHost]) {}
+
+  async create(): Promise<void> {
+    const [first, ...others] = this.hosts;
+    const flags = "--data data --snapshot-entries 20";
+    for (const host of this.hosts) host.options.env["TEST_PROA_WARM_UP"] = "off";
+    await first.start(`proa node start --init --advertise ${first.at} ${flags}`);
+    const joining = `PROA_JOIN_TOKEN=${await first.token()} proa node start --join ${first.service} ${flags}`;
+    for (const host of others) await host.start(`${joining} --advertise ${host.at}`, "is a voter");
+    await first.ok("proa space create team && cp -r data/pki client");
+    const [endpoints, tls] = [this.hosts.map(({ service }) => service), { cert: join(first.home, "client/root.crt") }];
+    this.spaces = ["default", "team"].map((name) => {
+      return { name, client: connect({ endpoints, tls, space: name, timeoutMs: 60_000 }), values: {}, revision: 0 };
+    });
+    await this.write(seededRandom(1), 3 * keyCount);
+  }
+
+  async round(seed: number): Promise<{ readonly description: string; readonly outcome: string }> {
+    const random = seededRandom(seed + 1);
+    const [host, fault, drawn] = [pick(random, this.hosts), pick(random, faults), pick(random, states)];
+    const peer = this.hosts.find((other) => other !== host) ?? host;
+    const [kind = "", pattern = /^$/] = kinds[seed % kinds.length] ?? [];
+    const state = drawn === "stopped" && kind === "raft.db-wal" ? "killed" : drawn; // a clean stop removes that file
+    const data = join(host.home, "data");
+    const filesNow = (): string[] =>
+      readdirSync(data, { recursive: true, encoding: "utf8" })
+        .filter((name) => pattern.test(name))
+        .sort();
+    do {
+      await this.write(random, 4);
+      await until("the node has caught up", () => this.hasEveryValue(host));
+    } while (filesNow().length === 0);
+    if (state !== "running") await host.kill(state === "killed" ? "SIGKILL" : "SIGTERM");
+    const name = pick(random, filesNow());
+    const description = `seed ${seed}: ${fault} in ${name} of the ${state} node ${this.hosts.indexOf(host) + 1}`;
+    corrupt(join(data, name), fault, random);
+    try {
+      await this.write(random, 2);
+      const commands = await this.recover(host, peer, state === "running", random);
+      expect(host.log).toContain("--snapshot-entries 20");
+      return { description, outcome: commands === 0 ? "needed no command" : "needed proa node repair" };
+    } catch (cause) {
+      throw new Error(`${description}\n${host.log}`, { cause });
+    } finally {
+      rmSync(join(data, "before-repair"), { recursive: true, force: true });
+    }
+  }
+
+  /** Returns the number of repairs. A corruption that a running node has not noticed must not prevent its next start. */
+  private async recover(host: LocalHost, peer: LocalHost, isRunning: boolean, random: Random): Promise<number> {
+    let commands = 0;
+    const paste = async (text: string): Promise<void> => {
+      const command = /proa node repair .*$/m.exec(text)?.[0];
+      if (command === undefined || commands > 0) throw new Error(`no repair, or a second one: ${text}`);
+      commands++;
+      await host.ok(command);
+      await until("the end of the node", async () => host.hasExited);
+    };
+    const examine = async (doctor: string): Promise<boolean> => {
+      let advice = "";
+      await until("a healthy node, or advice", async () => {
+        if (host.hasExited) return true;
+        const isServed = await this.hasEveryValue(host);
+        if (!isServed && !host.log.includes(" raised: ")) return false;
+        const { stdout } = await peer.run(doctor);
+        // The doctor learns the directory from the node, which holds requests while it catches up.
+        advice = stdout.split("\n").find((line) => line.includes("proa node repair --data /")) ?? "";
+        return advice !== "" || (isServed && !/^critical/m.test(stdout));
+      });
+      if (host.hasExited || advice !== "") await paste(advice || host.log);
+      return !host.hasExited;
+    };
+    if (isRunning && (await examine("proa doctor --scrub")))
+      await host.kill(pick(random, ["SIGKILL", "SIGTERM"] as const));
+    do await host.start("proa node start --existing --data data", / serving |^hint: .*\n/m);
+    while (!(await examine("proa doctor")));
+    return commands;
+  }
+
+  /** Half of the values are large enough for a segment. */
+  private async write(random: Random, count: number): Promise<void> {
+    for (const space of this.spaces) {
+      for (let written = 0; written < count; written++) {
+        const number = random.integer(0, keyCount - 1);
+        const value = Array.from({ length: number % 2 === 0 ? 10 : 2000 }, () => random.integer(0, 99_999)).join();
+        space.revision = (await space.client.put(`key${number}`, value)).revision;
+        space.values[`key${number}`] = value;
+      }
+    }
+  }
+
+  /** Reads the node's own copies, once it has caught up. A read may fail, but must not return other bytes. */
+  private async hasEveryValue({ service }: LocalHost): Promise<boolean> {
+    const read = (name: string): string => readFileSync(join(this.hosts[0].home, "client", name), "utf8");
+    const tls = { ca: read("ca.crt"), cert: read("root.crt"), key: read("root.key") };
+    for (const { name, revision, values } of this.spaces) {
+      const url = `https://${service}/v1/spaces/${name}/kv?prefix=key&consistency=stale`;
+      const page = await fetch(url, { tls })
+        .then((response) => response.json())
+        .catch(() => null);
+      if (page?.kvs === undefined || page.revision < revision) return false;
+      expect(Object.fromEntries(page.kvs.map(({ key, value }) => [key, value]))).toEqual(values);
+    }
+    return true;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const { client } of this.spaces) await client.close();
+  }
+}
+
+function pick<T>(random: Random, items: readonly T[]): T {
+  return items[random.integer(0, items.length - 1)];
+}
+
+/** Changes the file in place, within the part that holds data: the write-ahead log is preallocated. */
+function corrupt(path: string, fault: (typeof faults)[number], random: Random): void {
+  if (!existsSync(path)) return; // a running node has just replaced it
+  if (fault === "deletion") return rmSync(path);
+  const bytes = readFileSync(path);
+  const used = bytes.findLastIndex((byte) => byte !== 0) + 1 || statSync(path).size;
+  const at = random.integer(0, Math.max(0, used - 1));
+  if (fault === "truncation") return truncateSync(path, at);
+  const position = fault === "flip" ? at : at - (at % blockBytes);
+  const length = Math.min(blockBytes, bytes.length - position) || blockBytes;
+  const patch = fault === "flip" ? Buffer.of((bytes[at] ?? 0) ^ (1 << random.integer(0, 7))) : Buffer.alloc(length);
+  const file = openSync(path, "r+");
+  writeSync(file, patch, 0, patch.length, position);
+  closeSync(file);
+}
