@@ -81,7 +81,7 @@ test("startup reads large entries about 1 MiB at a time, although it frees their
         const all = statement.all.bind(statement);
         statement.all = (...parameters) => {
           const rows = all(...parameters);
-          rowsMax = Math.max(rowsMax, rows.length);
+          if (sql.includes("FROM entries")) rowsMax = Math.max(rowsMax, rows.length);
           return rows;
         };
         return statement;
