@@ -124,8 +124,10 @@ test(
     await a.kill();
     const member = textOf("pki/member.json");
     flipSignature();
+    writeFileSync(pathOf("pki/member.json"), member.replace(/,"checksum":\d+/, "")); // as 0.5.0 wrote it
     flipBit(pathOf("pki/member.json"), member.indexOf('"proa"') + 1);
-    await a.start("proa node start --existing", "file repaired");
+    await a.start("proa node start --existing");
+    expect(a.log).toContain("file repaired");
     expect([await scrub(a), textOf("pki/ca.crt"), textOf("pki/member.json")]).toEqual([[1, 0], ca, member]);
 
     rmSync(pathOf("raft.db-wal"));
