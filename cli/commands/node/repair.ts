@@ -50,8 +50,6 @@ function linesOf(result: Repaired | RestoredFiles): readonly string[] {
   return [
     `repaired node ${result.id} (spaces: ${result.repaired.join(", ")}); its old data is in ${result.old_data}`,
     ...result.kept.map((space) => `kept space ${space} as it was: it has no quorum without this node`),
-    ...result.truncated.map(
-      (space) => `this node lacks the newest writes of space ${space}: only another voter has them`,
-    ),
+    ...result.truncated.map((space) => `the newest writes of space ${space} are lost, unless another voter has them`),
   ];
 }
