@@ -53,13 +53,17 @@ export async function verifyRemaining(
     .alarms.flatMap(({ kind, node }) => (kind === "CORRUPT" ? node : []));
   const unverified = results.flatMap(({ id, state, reason, bypasses_cache }) => {
     // Compatibility (0.5.0): the field is absent, and the scrub reads the cache.
-    if (state === "done" && bypasses_cache !== true)
-      return { id, reason: "the scrub cannot bypass the page cache", reads_cache: true };
+    if (state === "done" && bypasses_cache !== true) {
+      const scrub = bypasses_cache === undefined ? "the scrub of 0.5.0" : "the scrub";
+      return { id, reason: `${scrub} cannot bypass the page cache`, reads_cache: true };
+    }
     // A scrub that has found a value without an intact copy still waits for the members that are down.
     const delay = corrupt.includes(id) ? unrepaired : "the scrub has not finished in time";
     return state === "done" ? [] : { id, reason: reason ?? delay };
   });
-  const recent = results.flatMap(({ id, age_ms }) => (age_ms === undefined ? [] : { id, age_ms }));
+  const recent = results.flatMap(({ id, age_ms }) =>
+    age_ms === undefined || unverified.some((member) => member.id === id) ? [] : { id, age_ms },
+  );
   return { ...(unverified.length > 0 && { unverified }), ...(recent.length > 0 && { recent_scrubs: recent }) };
 }
 
@@ -151,7 +155,10 @@ function onNodes(
   const { node, clock, router, space } = call.context;
   const waitMs = nodeTimeoutMs(remainingMs(call));
   const { peers } = node.status(groupZero);
+  const { stalled_disks: stalled = [] } = node.health.status();
   const resultOf = async (id: NodeId, recent = task.recent === true): Promise<NodeResult> => {
+    // Both tasks wait for a sync on the event loop, so the node would stop responding.
+    if (stalled.some((disk) => disk.node === id)) return { id, state: "failed", reason: "the disk is stalled" };
     if (id === node.id) {
       const result = await within<Omit<NodeResult, "id">>(clock, waitMs, (done) => runHere(catchInternalErrors(done)));
       return { id, ...(result ?? { state: "running" }) };
