@@ -160,7 +160,7 @@ nightlyTest(
     await a.ok("proa wait ready && proa get --space app k8");
     await a.fails("proa get --space app k7", 9, "checksum mismatch");
     expect((await a.run("proa doctor")).stdout).toMatch(/intact copy of k7 \(revision \d+\) in space app/);
-    await a.fails("proa cluster remove 3 --dry-run", 0, "nodes 1 and 2 were not verified");
+    await a.fails("proa cluster remove 3 --dry-run --quiet", 0, "nodes 1 and 2 were not verified");
     await c.wipe();
     await c.start(
       `PROA_JOIN_TOKEN=${token} proa node start --join ${b.service} --advertise ${c.at}`,

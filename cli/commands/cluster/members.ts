@@ -3,13 +3,13 @@ import { parseOrThrow } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
 import { isTypedCommand } from "../../input/typed_command.ts";
 import { canAsk, requireConfirmation } from "../../input/confirmation.ts";
-import { stdoutIsTerminal } from "../../output/output.ts";
+import { stdoutIsTerminal, warn } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { noteCommand } from "../../client/suggested_commands.ts";
+import { connectedText, noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
 import { recentScrubsText, unverifiedText } from "../../../src/api/scrub_text.ts";
@@ -184,7 +184,9 @@ function warnIfUnverified(change: Change, isBeingUpgraded: boolean, context: Con
   if (change.unverified?.every(({ reads_cache }) => reads_cache === true) === true)
     return context.output.note(`proa: warning: ${problem}, so ${risk}; keep the removed data, or save a backup`);
   const advice = change.changed ? "keep the removed data until this command succeeds" : "first run";
-  noteCommand([`proa: warning: ${problem}, so ${risk}; ${advice}: `, proa`doctor --scrub`], context);
+  // JSON has the field `unverified`. With --quiet, nothing else would tell a script's author of the risk.
+  if (context.output.mode === "table")
+    warn(connectedText([`${problem}, so ${risk}; ${advice}: `, proa`doctor --scrub`], context));
 }
 
 function votersIn(ids: string): readonly MemberReference[] {

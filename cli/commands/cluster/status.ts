@@ -26,7 +26,7 @@ export async function status(request: RequestOf<"cluster status">, context: Cont
   context.output.result(view, () => statusText(view, context.output, authority?.members.learners));
   printNotes(view, context.output);
   const cachedScrubs = cachedScrubsText(view.nodes);
-  if (cachedScrubs !== null) context.output.note(cachedScrubs);
+  if (cachedScrubs !== null) context.output.note(`note: ${cachedScrubs}`);
   if (isShortTimeout(context.globals.timeoutMs) && surveyResult.silent.some(({ cause }) => cause === "timeout"))
     context.output.note("the timeout was too short to get a response from every node");
   if (request.check && view.health !== "healthy") {
