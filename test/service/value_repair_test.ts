@@ -427,3 +427,35 @@ test("V8 a slow scrub counts for a removal only if it was requested", () =>
     await slowDown();
     expect(await recentScrubs(scene)).toEqual([follower.id]);
   }));
+
+test("V7 a value that 0.5.0 has repaired wrongly on one member does not spread to another", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { cluster, client } = scene;
+    const [wrong, corrupted, right] = cluster.nodes;
+    await storeRecords(scene, ["x", "y"]);
+    const [name, offset] = positionOf(wrong, "y");
+    wrong.disk.hasCorruptValues = true;
+    wrong.disk.folder.contentOf(name).set(sealedRecord("x"), offset);
+    corrupt(corrupted, "y");
+    expect((await client.admin.scrub()).nodes[1]).toMatchObject({ state: "failed", pass: { repaired: 0 } });
+    wrong.disk.folder.contentOf(name).set(sealedRecord("y"), offset);
+    // Without a second member, one copy must do.
+    cluster.kill(right.id);
+    await until("the value is repaired", () => corrupted.node.corruptionOf(0) === null);
+    expect(await getBytes(scene, corrupted, "y")).toEqual(sealedRecord("y"));
+  }));
+
+test("a scrub names a member whose disk is stalled, and does not wait for it", () =>
+  inVirtualTime({ values }, async ({ cluster, client, leader, follower }) => {
+    follower.disk.hang();
+    await client.put("a", valueOf("a"));
+    await until(
+      "the stall is known",
+      async () => (await cluster.statusOf(leader.id)).health.stalled_disks?.length === 1,
+    );
+    const { nodes } = await (await cluster.fetch(leader.id, "/v1/scrub", { method: "POST", body: "{}" })).json();
+    expect(nodes.find(({ id }) => id === follower.id)).toMatchObject({
+      state: "failed",
+      reason: "the disk is stalled",
+    });
+  }));

@@ -69,7 +69,11 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
     );
   if (!ok) {
     throw new ProaError("CHECK_FAILED", summaryText(view, findings), {
-      hint: ["fix the first finding and run ", proa`doctor`, " again; it may be the cause of the others"],
+      hint: [
+        "fix the first finding and run ",
+        scrub ? proa`doctor --scrub` : proa`doctor`,
+        " again; it may be the cause of the others",
+      ],
     });
   }
   const responding = view.nodes.filter(({ id }) => reports.some(({ node_id }) => node_id === id));

@@ -26,7 +26,7 @@ export function replicaValueFindings(
       const [first = 0] = nodes;
       const data = quoteLine([machines.get(first)?.start?.directory ?? "DIRECTORY"]);
       const verb = nodes.length === 1 ? "differs" : "differ";
-      const message = `${nodesText(nodes)} ${verb} from ${nodesText(usual)} in ${where}; run this on the host of node ${first}`;
+      const message = `${nodesText(nodes)} ${verb} from ${nodesText(usual)} in ${where}; check that the majority is right, and run this on the host of node ${first}`;
       return { ...finding, severity: "critical", nodes, message, command: `proa node repair --data ${data}` };
     }),
   );

@@ -1,4 +1,9 @@
-/** Asks the other members of a group for one value or entry, one member after another, so that it is transferred once. */
+/**
+ * Asks the other members of a group for one value or entry, one member after another, so that it is transferred once.
+ *
+ * Compatibility (0.5.0): a member may hold another key's value from a wrong repair, which matches the checksum. Where that is
+ * possible, a second member that is up must confirm the copy, so that the fault cannot spread to a majority.
+ */
 import { assert } from "../../../lib/assert.ts";
 import { crc32 } from "../../../lib/checksum.ts";
 import { encode } from "../../../lib/codec.ts";
@@ -9,25 +14,30 @@ import { type CopyItem, type CopyPayload, copyPayload, copyRequest, type NamedIt
 import { isUnambiguous } from "./copy_supplier.ts";
 import type { IntegrityPorts, Replica } from "./ports.ts";
 
+type FetchedCopy = Pick<CopyPayload, "bytes" | "entryKind"> & { readonly from: NodeId };
+
 export type Fetched =
-  | (Pick<CopyPayload, "bytes" | "entryKind"> & { readonly from: NodeId })
+  | FetchedCopy
   | { readonly from: null; readonly failure: FetchFailure; readonly corruptCopies: readonly Uint8Array[] };
 
 /**
  * - `compacted`: a member has dropped the item, so the group no longer needs it.
  * - `ambiguous`: only members of 0.5.0 have offered a copy, which may be the value of another key.
+ * - `conflicting`: two members have different values that both match the checksum.
  * - `unavailable`: a member that is silent or behind may supply the item later.
  * - `corrupt`: no member has an intact copy.
  */
-export type FetchFailure = "compacted" | "ambiguous" | "unavailable" | "corrupt";
+export type FetchFailure = "compacted" | "ambiguous" | "conflicting" | "unavailable" | "corrupt";
 
 interface Search {
   readonly replica: Replica;
   readonly item: NamedItem;
   readonly done: (fetched: Fetched) => void;
   /** The members that cannot supply the item, and will not get it from the log. */
-  readonly refusals: Map<NodeId, Exclude<FetchFailure, "unavailable">>;
+  readonly refusals: Map<NodeId, "compacted" | "ambiguous" | "corrupt">;
   readonly corruptCopies: Map<NodeId, Uint8Array>;
+  /** The copy that waits for a confirmation. */
+  unconfirmed: FetchedCopy | null;
   /** The members to ask in this round. */
   remaining: NodeId[];
   asked: NodeId | null;
@@ -39,6 +49,8 @@ interface Search {
 const activeMax = 4;
 /** A request may be lost, and a follower may need a moment to apply the value. */
 const roundsMax = 3;
+/** For this many election timeouts after it has failed to respond, a member is not asked for a confirmation. */
+const silenceTimeouts = 10;
 /** A response gets an election timeout, and the time that its bytes take at this rate. */
 const bytesPerMsMin = 1024;
 
@@ -62,6 +74,7 @@ export class CopyFetcher {
       done,
       refusals: new Map(),
       corruptCopies: new Map(),
+      unconfirmed: null,
       remaining: [],
       asked: null,
       rounds: 0,
@@ -79,7 +92,7 @@ export class CopyFetcher {
       if (search.replica !== replica || !fits(item, search.item) || !this.active.has(search)) continue;
       const isCopy = status === "copy" && isIntact;
       if (isCopy && (item.kind !== "value" || isUnambiguous(replica, item)))
-        this.end(search, { from, entryKind, bytes: new Uint8Array(bytes) });
+        this.onCopy(search, { from, entryKind, bytes: new Uint8Array(bytes) });
       else {
         if (isCopy) search.refusals.set(from, "ambiguous");
         else if (status !== "behind") search.refusals.set(from, status === "compacted" ? status : "corrupt");
@@ -93,6 +106,21 @@ export class CopyFetcher {
     for (const search of this.active) search.cancelTimer();
     this.active.clear();
     while (this.queued.length > 0) this.queued.shift();
+  }
+
+  private onCopy(search: Search, copy: FetchedCopy): void {
+    const { replica, item, unconfirmed } = search;
+    if (unconfirmed?.from === copy.from) return;
+    if (unconfirmed !== null && compareBytes(unconfirmed.bytes, copy.bytes) !== 0)
+      return this.end(search, { from: null, failure: "conflicting", corruptCopies: [] });
+    if (unconfirmed !== null || item.kind === "entry" || isUnambiguous(replica, item)) return this.end(search, copy);
+    const { clock, transport, electionTimeoutMs } = this.ports;
+    const isUp = (id: NodeId): boolean =>
+      transport.connected(id) &&
+      clock.now() - (this.silentAt.get(id) ?? -Infinity) > silenceTimeouts * electionTimeoutMs;
+    search.unconfirmed = copy;
+    search.remaining = candidatesOf(search).filter((id) => id !== copy.from && isUp(id));
+    this.askNext(search);
   }
 
   private startQueued(): void {
@@ -130,6 +158,7 @@ export class CopyFetcher {
   }
 
   private endRound(search: Search): void {
+    if (search.unconfirmed !== null) return this.end(search, search.unconfirmed);
     const hasCandidates = !search.replica.isStopped && candidatesOf(search).length > 0;
     if (hasCandidates && search.rounds < roundsMax)
       return this.after(search, this.ports.electionTimeoutMs / 4, () => this.startRound(search));

@@ -204,8 +204,11 @@ export class GroupRepairs implements ValueRepairs {
     if (this.canFetch && large.corrupt.size <= retriedValuesMax) {
       const { key, revision } = value;
       const fields = { space: spaceNameOf(this.replica, this.ports), key: displayKey(key), revision };
-      if (failure === "ambiguous") this.ports.logger.log("warn", "value cannot be fetched from a 0.5.0 node", fields);
-      else this.ports.logger.log("error", "value has no intact copy", fields);
+      const { logger } = this.ports;
+      if (failure === "ambiguous") logger.log("warn", "value cannot be fetched from a 0.5.0 node", fields);
+      else if (failure === "conflicting")
+        logger.log("error", "members have different copies of a value", { ...fields, hint: "run proa doctor --scrub" });
+      else logger.log("error", "value has no intact copy", fields);
     }
     this.ports.wake(this.replica);
   }
