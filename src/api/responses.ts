@@ -208,6 +208,10 @@ export const status = z.object({
     .optional(),
   spares: ids.optional().describe("on the leader of default: the learners that may replace a voter"),
   moving_spaces: z.array(text).optional().describe("the spaces that this node leads, and whose voters are changing"),
+  unmoved_spaces: z
+    .array(z.object({ name: text, voter: z.int() }))
+    .optional()
+    .describe("on the leader of default: the spaces that list a voter that a spare has replaced"),
   inactive_settings: z
     .array(
       z.object({

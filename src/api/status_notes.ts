@@ -16,6 +16,7 @@ export function statusNotes(reports: readonly NodeReport[], space: string): read
   return [
     ...(spares.length === 0 ? [] : [`${nodesText(spares)} ${spares.length === 1 ? "is a spare" : "are spares"}`]),
     ...(moving.length === 0 ? [] : [`the voters of ${spacesText(moving)} are still changing; stop no other voter`]),
+    ...unmovedSpacesOf(reports, space).map(unmovedText),
     ...byCause(inactive).map(inactiveText),
   ];
 }
@@ -23,6 +24,26 @@ export function statusNotes(reports: readonly NodeReport[], space: string): read
 /** The learners that may replace a voter, as the leader of `default` reports them. */
 export function sparesOf(reports: readonly NodeReport[]): readonly number[] {
   return [...new Set(reports.flatMap(({ spares = [] }) => spares))];
+}
+
+/** The spaces that still list `voter`, which a spare has replaced in the cluster. */
+interface UnmovedSpaces {
+  readonly voter: number;
+  readonly names: readonly string[];
+}
+
+export function unmovedSpacesOf(reports: readonly NodeReport[], space = "default"): readonly UnmovedSpaces[] {
+  const unmoved = reports
+    .flatMap(({ unmoved_spaces: spaces = [] }) => spaces)
+    .filter(({ name }) => space === "default" || name === space);
+  return [...Map.groupBy(unmoved, ({ voter }) => voter)].map(([voter, spaces]) => ({
+    voter,
+    names: [...new Set(spaces.map(({ name }) => name))].sort(),
+  }));
+}
+
+export function unmovedText({ voter, names }: UnmovedSpaces): string {
+  return `a spare has replaced node ${voter}, but not in ${spacesText(names)}, whose voters you must change`;
 }
 
 export function inactiveSettingsOf(reports: readonly NodeReport[]): readonly InactiveSetting[] {
@@ -42,7 +63,7 @@ export function inactiveText(settings: readonly InactiveSetting[]): string {
   return `${listText(names)} cannot act${where}: ${settings[0]?.reason ?? ""}`;
 }
 
-function spacesText(names: readonly string[]): string {
+export function spacesText(names: readonly string[]): string {
   const more = names.length > spacesNamedMax ? [`${names.length - spacesNamedMax} more`] : [];
   return `the space${names.length === 1 ? "" : "s"} ${listText([...names.slice(0, spacesNamedMax), ...more])}`;
 }

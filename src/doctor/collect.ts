@@ -85,8 +85,14 @@ export async function collect(examiner: Examiner): Promise<Collected> {
 
 /** Compatibility (0.2.0): a node does not report unavailable spaces, so a space without a leader gets time for an election. */
 async function spacesOf({ health }: NodeReport, get: Examiner["get"]): Promise<readonly SpaceReport[]> {
-  const poll = async (): Promise<readonly SpaceReport[]> =>
-    (await get(null, "GET /v1/spaces"))?.spaces.filter(({ id }) => id !== 0) ?? [];
+  const poll = async (): Promise<readonly SpaceReport[]> => {
+    const { spaces = [] } = (await get(null, "GET /v1/spaces")) ?? {};
+    // The voters of the cluster may have changed since the survey, so they come from the same response.
+    const clusterVoters = spaces.find(({ id }) => id === 0)?.voters ?? null;
+    return spaces
+      .filter(({ id }) => id !== 0)
+      .map((space) => ({ ...space, wanted_voters: space.wanted_voters ?? clusterVoters }));
+  };
   const first = await poll();
   if (health !== undefined || first.every(({ leader }) => leader !== null)) return first;
   await sleep(electionWaitMs);

@@ -10,7 +10,7 @@ export interface Examination extends Survey, Assessment {
   readonly lagging: readonly PeerReport[];
   /** The round-trip time from the leader to each node, in milliseconds: the lower of two samples. */
   readonly roundTrips: ReadonlyMap<number, number>;
-  /** The spaces other than `default`; empty without a leader. */
+  /** The spaces other than `default`, with the cluster's voters as `wanted_voters` if they follow those. Empty without a leader. */
   readonly spaces: readonly SpaceReport[];
   /** Whether authentication is enabled; null if unknown. */
   readonly hasUsers: boolean | null;

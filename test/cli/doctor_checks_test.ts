@@ -79,7 +79,7 @@ test("two voters with a working learner are advised to promote it", () => {
     const view = { nodes: [{ id: 3, state }], quorum: 2, voters: 2, voters_active: 2, leader: 1 };
     const servers = [1, 2, 3].map((id) => ({ id, replicate: `h${id}:4001` }));
     const reports = [{ key_count: 0, members: { voters: [1, 2], learners: [3], retired: [] }, servers }];
-    return quorumFindings({ view, reports, silent: [], authority: reports[0], spare: 0 })[0]?.command;
+    return quorumFindings({ view, reports, silent: [], spaces: [], authority: reports[0], spare: 0 })[0]?.command;
   };
   expect(commandFor("ok")).toBe("proa cluster promote 3");
   expect(commandFor("catching_up")).toBe("proa cluster promote 3");

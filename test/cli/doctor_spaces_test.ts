@@ -1,14 +1,17 @@
 /** The doctor's findings about spaces. */
 import { expect, test } from "bun:test";
+import { quorumFindings } from "../../src/doctor/checks/quorum.ts";
 import { spaceFindings } from "../../src/doctor/checks/spaces.ts";
 import { clusterView } from "../../src/api/cluster_view.ts";
+import { collect } from "../../src/doctor/collect.ts";
+import * as samples from "../ui/samples.ts";
 
 const healthy = { leader: 1, voters: [1, 2, 3], wanted_voters: null, bytes: 10, quota_bytes: null };
 const space = (name: string, more = {}) => ({ name, ...healthy, ...more });
 const leader = { members: { voters: [1, 2, 3] } };
 
 const said = (...spaces: readonly ReturnType<typeof space>[]): readonly string[] =>
-  spaceFindings({ spaces, leader, view: clusterView({ reports: [], silent: [] }) }).map(
+  spaceFindings({ spaces, leader, reports: [], view: clusterView({ reports: [], silent: [] }) }).map(
     ({ severity, check, message, command }) => [severity, check, message, command].join(" | "),
   );
 
@@ -33,4 +36,39 @@ test("a space that lacks one of its voters gets a warning", () => {
   expect(said(space("a", { voters: [1] }))[0]).toContain(
     "nodes 2 and 3 do not vote in the space a yet: stop no other voter until they do",
   );
+});
+
+const stalled = { health: { stalled_disks: [{ node: 3, stalled_ms: 9000 }] } };
+
+test("a stalled disk is named as the cause for the spaces in which its node votes", () => {
+  const spaces = [space("pair", { voters: [2, 3], leader: null }), space("other", { voters: [1, 2], leader: null })];
+  const view = { unavailable_spaces: ["pair", "other"] };
+  expect(
+    spaceFindings({ spaces, view, leader: { ...leader, ...stalled }, reports: [stalled] }).map(
+      ({ message }) => message,
+    ),
+  ).toEqual([
+    "space pair has no leader: too few voters work, and the disk of node 3 is stalled",
+    "space other has no leader: too few voters can reach each other",
+  ]);
+});
+
+test("a failed learner is reported with the spaces in which it votes", () => {
+  const view = { nodes: [{ id: 3, state: "stalled" }], voters: 3, leader: 1 };
+  const messageFor = (...spaces): string =>
+    quorumFindings({ view, spaces, reports: [stalled], silent: [], spare: 1 })[0].message;
+  expect(messageFor(space("a", { voters: [1] }))).toStartWith("node 3, which does not vote, runs");
+  expect(messageFor(space("solo", { voters: [3] }))).toStartWith("node 3, which votes only in the space solo, runs");
+});
+
+test("a voter that is demoted after the survey is not missed in the spaces", async () => {
+  const members = { voters: [1, 2, 3], outgoing: [], learners: [4], retired: [] };
+  const spaces = ["default", "a"].map((name, id) => space(name, { id, voters: [2, 3, 4] }));
+  const health = { alarms: [], unavailable_spaces: [] };
+  const collected = await collect({
+    deadline: 0,
+    survey: async () => ({ reports: [samples.leader([], { members, health })], silent: [] }),
+    get: async (_, route) => (route === "GET /v1/spaces" ? { spaces } : null),
+  });
+  expect([collected.spaces.length, spaceFindings(collected)]).toEqual([1, []]);
 });

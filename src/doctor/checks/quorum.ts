@@ -2,6 +2,7 @@
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import { type NodeRow, stallOf } from "../../api/cluster_view.ts";
+import { spacesText } from "../../api/status_notes.ts";
 import { type Examination, isReplica } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { kernelLogCommand, processCommand, restartCommandWith, startCommand, unusedId } from "../fixes.ts";
@@ -121,7 +122,9 @@ function reasonOf(examination: Examination, node: NodeRow): string {
 }
 
 function missingLearnerFinding(examination: Examination, node: NodeRow): Finding {
-  const message = `node ${node.id}, which does not vote, ${reasonOf(examination, node)}`;
+  const names = examination.spaces.filter(({ voters }) => voters.includes(node.id)).map(({ name }) => name);
+  const role = names.length === 0 ? "does not vote" : `votes only in ${spacesText(names)}`;
+  const message = `node ${node.id}, which ${role}, ${reasonOf(examination, node)}`;
   return { ...common, severity: "warning", nodes: [node.id], message, command: fixForMissing(examination, [node]) };
 }
 

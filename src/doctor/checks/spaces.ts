@@ -1,7 +1,8 @@
-/** Spaces that have no leader, lack a voter, or are close to their quota. */
+/** Spaces that have no leader, lack a voter, list a replaced voter, or are close to their quota. */
 import type { Examination, SpaceReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { unavailableText } from "../../api/cluster_view.ts";
+import { stallOf, unavailableText } from "../../api/cluster_view.ts";
+import { unmovedSpacesOf, unmovedText } from "../../api/status_notes.ts";
 import { nodesText } from "../../lib/phrases.ts";
 import { sizeText } from "../../lib/size.ts";
 
@@ -14,14 +15,25 @@ export function spaceFindings({
   spaces,
   view,
   leader,
-}: Pick<Examination, "spaces" | "view" | "leader">): readonly Finding[] {
+  reports,
+}: Pick<Examination, "spaces" | "view" | "leader" | "reports">): readonly Finding[] {
   const onOlderBuild = leader?.health === undefined ? spaces.filter((space) => space.leader === null) : [];
   const unavailable = [...view.unavailable_spaces, ...onOlderBuild.map(({ name }) => name)];
   const full = spaces.filter(
     ({ bytes, quota_bytes: quota }) => quota !== null && (bytes ?? 0) >= quotaWarningShare * quota,
   );
   const moving = spaces.flatMap((space) => movingFinding(space, leader?.members.voters ?? []));
-  return [...unavailableFinding(unavailable), ...moving, ...full.map(quotaFinding)];
+  const stalledVoterOf = (name: string): number | undefined =>
+    spaces.find((space) => space.name === name)?.voters.find((id) => stallOf(id, reports) !== null);
+  return [
+    ...[...Map.groupBy(unavailable, stalledVoterOf)].map(([stalled, names]) => unavailableFinding(names, stalled)),
+    ...moving,
+    ...unmovedSpacesOf(reports).map((unmoved): Finding => {
+      const command = `proa space set ${unmoved.names[0] ?? "NAME"} --voters IDS`;
+      return { ...common, check: "spaces", severity: "advice", message: unmovedText(unmoved), command };
+    }),
+    ...full.map(quotaFinding),
+  ];
 }
 
 /** A new host votes in `default` long before it has received a large space. */
@@ -35,12 +47,13 @@ function movingFinding(space: SpaceReport, clusterVoters: readonly number[]): re
   ];
 }
 
-function unavailableFinding(names: readonly string[]): readonly Finding[] {
-  const [first] = names;
-  if (first === undefined) return [];
-  const message = `${unavailableText(names)}: too few voters can reach each other`;
-  const command = `proa cluster status --space ${first}`;
-  return [{ ...common, check: "spaces", severity: "critical", message, command }];
+function unavailableFinding(names: readonly string[], stalledVoter: number | undefined): Finding {
+  const cause =
+    stalledVoter === undefined
+      ? "too few voters can reach each other"
+      : `too few voters work, and the disk of node ${stalledVoter} is stalled`;
+  const command = `proa cluster status --space ${names[0] ?? "NAME"}`;
+  return { ...common, check: "spaces", severity: "critical", message: `${unavailableText(names)}: ${cause}`, command };
 }
 
 function quotaFinding({ name, bytes, quota_bytes: quota }: SpaceReport): Finding {

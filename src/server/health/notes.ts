@@ -1,5 +1,5 @@
 /**
- * What a status says beyond the health: the spares, the spaces whose voters are changing, and the settings that cannot act.
+ * What a status says beyond the health: the spares, the spaces that have yet to move, and the settings that cannot act.
  * A node speaks only for the groups that it leads, because their leader acts on the settings, and a follower may be behind.
  */
 import { mapSettings, type SettingValues } from "../../lib/cluster_settings.ts";
@@ -23,6 +23,7 @@ export function healthNotes(node: Node, autoCompaction: boolean): HealthNotes {
   const { learners } = node.inspect(0).membership;
   const spares = hasSetting ? sparesIn(node.records).filter((id) => learners.includes(id)) : [];
   const moving = node.spaces.list.filter(({ id }) => led.includes(id) && isMoving(node, id)).map(({ name }) => name);
+  const unmoved = leadsCluster ? unmovedSpaces(node) : [];
   const inactive = [
     ...(hasSetting ? inactiveReplacement(node) : []),
     ...(leadsCluster ? inactiveBackups(node) : []),
@@ -31,6 +32,7 @@ export function healthNotes(node: Node, autoCompaction: boolean): HealthNotes {
   return {
     ...(spares.length > 0 && { spares }),
     ...(moving.length > 0 && { moving_spaces: moving }),
+    ...(unmoved.length > 0 && { unmoved_spaces: unmoved }),
     ...(inactive.length > 0 && { inactive_settings: inactive }),
   };
 }
@@ -39,6 +41,16 @@ function isMoving(node: Node, group: GroupId): boolean {
   const committed = node.inspect(group).committedMembership;
   const wanted = node.spaces.byId(group)?.voters ?? node.inspect(0).committedMembership.voters;
   return isJoint(committed) || !sameIds(committed.voters, wanted);
+}
+
+/** Only voters are bound to their directories, so a spare with such a binding is a voter that was replaced. */
+function unmovedSpaces(node: Node): NonNullable<HealthNotes["unmoved_spaces"]> {
+  const { learners, directories } = node.inspect(0).membership;
+  return sparesIn(node.records)
+    .filter((id) => learners.includes(id) && directories.some((binding) => binding.id === id))
+    .flatMap((voter) =>
+      node.spaces.list.filter(({ voters }) => voters?.includes(voter) === true).map(({ name }) => ({ name, voter })),
+    );
 }
 
 function inactiveReplacement(node: Node): readonly InactiveSetting[] {

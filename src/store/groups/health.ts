@@ -17,7 +17,7 @@ export interface Room {
 }
 
 /** The fields of a status that do not affect the verdict. */
-export type HealthNotes = Pick<Json<"status">, "spares" | "moving_spaces" | "inactive_settings">;
+export type HealthNotes = Pick<Json<"status">, "spares" | "moving_spaces" | "unmoved_spaces" | "inactive_settings">;
 
 export interface NodeHealth {
   /** The alarm that has taken this node out of service. */

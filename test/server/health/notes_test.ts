@@ -1,7 +1,8 @@
 /** The notes of the status, and the doctor's advice about settings that cannot act. */
 import { expect, test } from "bun:test";
-import { assessHealth } from "../../../src/api/cluster_view.ts";
+import { assessHealth, clusterView } from "../../../src/api/cluster_view.ts";
 import { inactiveSettingFindings } from "../../../src/doctor/checks/inactive_settings.ts";
+import { spaceFindings } from "../../../src/doctor/checks/spaces.ts";
 import { healthNotes } from "../../../src/server/health/notes.ts";
 import { serverOf } from "../../../src/sim/world/incarnation.ts";
 import { inVirtualTime, type Scene } from "../../cluster/virtual_cluster.ts";
@@ -74,4 +75,28 @@ test("a space is noted until it has its new voters", () =>
     cluster.start(follower.id);
     await change;
     await until(async () => (await examine(scene).catch(() => ({ notes: [] }))).notes === undefined);
+  }));
+
+test("the spaces that list a replaced voter are noted until their voters are changed", () =>
+  inVirtualTime({ joiners: 1 }, async (scene) => {
+    const { cluster, client, leader, follower } = scene;
+    await client.admin.createSpace({ name: "solo", voters: [follower.id] });
+    await client.admin.createSpace({ name: "pair", voters: [leader.id, follower.id] });
+    await client.admin.changeSettings({ replace_voter_after: "6s" });
+    await client.admin.addLearner(serverOf(4));
+    await cluster.join(4);
+    await untilNotes(scene, "node 4 is a spare");
+    cluster.kill(follower.id);
+    await until(() => leader.node.inspect(0).committedMembership.learners.includes(follower.id));
+    cluster.start(follower.id);
+    await until(() => cluster.at(follower.id).node.view(0).ready);
+    const spare = `node ${follower.id} is a spare`;
+    const unmoved = `a spare has replaced node ${follower.id}, but not in`;
+    await untilNotes(scene, spare, `${unmoved} the spaces pair and solo, whose voters you must change`);
+    const reports = [leader.node.health.notes()];
+    expect(spaceFindings({ spaces: [], view: clusterView({ reports: [], silent: [] }), reports })).toMatchObject([
+      { severity: "advice", message: expect.stringContaining(unmoved), command: "proa space set pair --voters IDS" },
+    ]);
+    await client.admin.changeSpace("pair", { voters: [leader.id, 4] });
+    await untilNotes(scene, spare, `${unmoved} the space solo, whose voters you must change`);
   }));

@@ -46,7 +46,7 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   // These nodes were not recovered, their disks have room, and their scrubs bypass the cache. Other tests cover that.
   const incidents = /\.(?:recovered_from|history_suffices|disk_full|reads_cache)$/;
   // No disk stalls here, and no voter is exchanged. test/server/health and members_test.ts cover that.
-  const exchanges = /\.(?:stalled_disks|spares|moving_spaces)$|POST \/v1\/members 200: \$\.removed$/;
+  const exchanges = /\.(?:stalled_disks|spares|moving_spaces|unmoved_spaces)$|POST \/v1\/members 200: \$\.removed$/;
   const isExempt = (missing: string): boolean =>
     [elsewhere, errorFacts, erasure, incidents, exchanges].some((each) => each.test(missing));
   expect(api.unseen().filter((missing) => !isExempt(missing))).toEqual([]);
