@@ -18,7 +18,9 @@ export interface ErrorReport {
 export function errorReport(thrown: unknown, json: boolean): ErrorReport {
   const error = thrown instanceof ProaError ? thrown : (fileSystemError(thrown) ?? internalError(thrown));
   if (json) return { text: jsonLine(error.toJSON()), exit: error.exit };
-  const tried = error.tried.length === 0 ? "" : ` (${error.tried.map(oneLine).join("; ")})`;
+  // Only the leader refuses a change of members, so the endpoints would repeat its reason.
+  const hasDetails = error.tried.length > 0 && error.code !== "MEMBERSHIP_REFUSED";
+  const tried = hasDetails ? ` (${error.tried.map(oneLine).join("; ")})` : "";
   const hint = error.hint === undefined ? "" : `hint: ${oneLine(hintText(error.hintParts))}\n`;
   const stack = thrown !== error && error.code === "INTERNAL" ? stackOf(thrown) : "";
   return { text: `proa: error: ${oneLine(error.message)}${tried}\n${hint}${stack}`, exit: error.exit };

@@ -167,6 +167,18 @@ describe("an error", () => {
     expect(errorReport(new ProaError("USAGE", "Cannot"), false)).toEqual({ text: "proa: error: Cannot\n", exit: 2 });
   });
 
+  test("that refuses a change of members is printed once, although every endpoint has passed it on", () => {
+    const message = (seconds: number): string => `Cannot change the members: a disk has been stalled for ${seconds}s`;
+    const attempts = [
+      { endpoint: "h:1", cause: "rejected", message: message(8) },
+      { endpoint: "h:2", cause: "connection_refused", message: "refused" },
+      { endpoint: "h:3", cause: "rejected", message: message(9) },
+    ];
+    const refusal = new ProaError("MEMBERSHIP_REFUSED", message(9), { attempts });
+    expect(errorReport(refusal, false).text).toBe(`proa: error: ${message(9)}\n`);
+    expect(JSON.parse(errorReport(refusal, true).text).error.tried).toHaveLength(3);
+  });
+
   test("is printed as a single object in JSON mode", () => {
     const { text, exit } = errorReport(error, true);
     expect(exit).toBe(3);
