@@ -1,5 +1,5 @@
 /** Queries the status of every node of a cluster concurrently. */
-import { clusterView, contactMsMax, type Survey } from "../../src/api/cluster_view.ts";
+import { clusterView, contactMsMax, recoveryFailureOf, type Survey } from "../../src/api/cluster_view.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import { type EndpointFailure, failureOfError } from "../../src/api/endpoints.ts";
 import type { HttpClient } from "../../src/client/http/client.ts";
@@ -52,7 +52,8 @@ async function withRelayed(client: HttpClient, direct: LocatedSurvey): Promise<L
 /** The part of {@link survey} that finds the nodes to which this client can connect. */
 export async function surveyDirectly(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
   const queried = new Set(endpoints);
-  const replies = withoutOtherClusters(client, await queryAll(client, endpoints));
+  const configured = await queryAll(client, endpoints);
+  const replies = withoutOtherClusters(client, configured);
   const known = replies.flatMap(({ report }) => report ?? []);
   const [denial] = replies.flatMap((reply) => reply.denial ?? []);
   if (known.length === 0 && denial !== undefined) throw denial;
@@ -75,7 +76,11 @@ export async function surveyDirectly(client: HttpClient, endpoints: readonly str
     reports.set(`${report.cluster_id}/${report.node_id}`, report);
     endpointOf.set(report, endpoint);
   }
-  const silent = all.filter(({ report }) => report === null);
+  const recoveryAt = (endpoint: string): EndpointFailure | null => {
+    const { report } = [...configured, ...learned].find((reply) => reply.endpoint === endpoint) ?? {};
+    return report && known[0] ? recoveryFailureOf(report, known[0]) : null;
+  };
+  const silent = all.filter(({ report }) => report === null).map((each) => ({ ...each, ...recoveryAt(each.endpoint) }));
   return { reports: [...reports.values()].sort((a, b) => a.node_id - b.node_id), silent, endpointOf };
 }
 

@@ -23,6 +23,20 @@ export function attemptsOf(silent: Survey["silent"]): readonly Attempt[] {
   return silent.map((failure) => attemptOf(failure.endpoint, failure));
 }
 
+/** Why the node of `report` is no member of the cluster of `own`, if the reason is a recovery; otherwise null. */
+export function recoveryFailureOf(report: NodeReport, own: NodeReport): EndpointFailure | null {
+  // Empty nodes derive the id of an earlier cluster again, but not its lineage.
+  const isUnrelated = Boolean(report.lineage) && Boolean(own.lineage) && report.lineage !== own.lineage;
+  if (isUnrelated || report.recovered_from?.includes(own.cluster_id) !== true) return null;
+  return { cause: "other_cluster", reason: "it was recovered from this cluster", isRecovered: true };
+}
+
+/** A phrase that follows "node N" if that node was recovered from this cluster; otherwise null. */
+export function recoveredText({ service }: NodeRow, silent: Survey["silent"]): string | null {
+  if (!silent.some(({ endpoint, isRecovered }) => endpoint === service && isRecovered === true)) return null;
+  return `runs at ${service}, but was recovered from this cluster and now belongs to a new cluster`;
+}
+
 /** One line with the role of each node that responded. */
 export function roleLines(reports: Survey["reports"]): readonly string[] {
   return reports.map(({ node_id, role, term }) => `node ${node_id}: ${role} in term ${term}`);
@@ -240,12 +254,15 @@ export function unavailableText(names: readonly string[]): string {
 }
 
 /** What is wrong with a node, as a sentence without a full stop; null if it works or is catching up. */
-export function problemOf({ id, state, service }: NodeRow, silent: Survey["silent"]): string | null {
+export function problemOf(node: NodeRow, silent: Survey["silent"]): string | null {
+  const { id, state, service } = node;
   if (state === "out_of_service") return `node ${id} is out of service; run proa doctor`;
   if (state === "cut_off") return `node ${id} responds to clients but not to the leader`;
   if (state === "stalled") return `node ${id} cannot store entries: its disk is stalled`;
   if (state === "joining") return `node ${id} does not host the space yet`;
   if (state !== "unreachable" && state !== "replicating") return null;
+  const recovered = recoveredText(node, silent);
+  if (recovered !== null) return `node ${id} ${recovered}; stop the old nodes, or the two clusters diverge`;
   const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
   const contact = state === "replicating" ? "; it still responds to the leader" : "";
   return `node ${id} does not respond at ${service}${reason === undefined ? "" : `: ${reason}`}${contact}`;

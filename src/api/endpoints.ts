@@ -102,6 +102,8 @@ export interface EndpointFailure {
   readonly isTimeout?: boolean | undefined;
   /** The error that explains the failure, if the node or its certificate gave one. */
   readonly rejection?: ProaError | undefined;
+  /** The endpoint has a node of a new cluster, which was recovered from the client's cluster. */
+  readonly isRecovered?: boolean;
   /** A retry would fail in the same way. */
   readonly isPermanent?: boolean;
   /** The node that rejected the client knows a leader, and so the current users. */

@@ -6,6 +6,9 @@ import { andThen, forShell, quoteLine } from "../lib/shell_quote.ts";
 /** Restarts the node of the default data directory. It can never found a cluster. */
 const existingNodeCommand = "proa node start --existing";
 
+/** Stops a node of a cluster that a recovery has replaced. */
+export const stopOldNodeCommand = "proa node stop";
+
 /** Shows why a disk is stalled. */
 export const kernelLogCommand = "dmesg | tail";
 
@@ -41,6 +44,7 @@ export function restartCommandWith(examination: Examination, id: number, change:
 
 const adviceOfCommand = new Map([
   [existingNodeCommand, "run this on the node's host, or its usual command under systemd or proa etcd"],
+  [stopOldNodeCommand, "run this on the host of each old node, or the two clusters diverge"],
   [kernelLogCommand, "look for errors of the disk on the node's host"],
   [
     processCommand,

@@ -25,7 +25,7 @@ test("a clock offset within the measurement error is not reported", () => {
 function growCommand(replicate: string): string | undefined {
   const view = { nodes: [], quorum: 1, voters: 1, voters_active: 1, leader: 1 };
   const reports = [{ key_count: 0, members: { voters: [1], retired: [] }, servers: [{ id: 1, replicate }] }];
-  return quorumFindings({ view, reports, machines: new Map() } as unknown as Examination)[0]?.command;
+  return quorumFindings({ view, reports, silent: [], machines: new Map() } as unknown as Examination)[0]?.command;
 }
 
 test("a single node on loopback is advised to grow with --init", () => {

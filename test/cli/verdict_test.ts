@@ -1,7 +1,7 @@
 /** `cluster status`, the doctor and the dashboard give one verdict for the same reports. */
 import { expect, test } from "bun:test";
 import { statusText } from "../../cli/commands/cluster/status.ts";
-import { assessHealth, clusterView, verdictText } from "../../src/api/cluster_view.ts";
+import { assessHealth, clusterView, recoveryFailureOf, verdictText } from "../../src/api/cluster_view.ts";
 import { diagnose } from "../../src/doctor/diagnose.ts";
 import { needsAttention } from "../../src/doctor/finding.ts";
 import { summaryText } from "../../src/doctor/summary.ts";
@@ -68,4 +68,26 @@ test("the verdict of a space names the space, because the cluster may be degrade
   const inSpace = { group: 1, members: { ...members, voters: [1, 2] } };
   const survey = surveyOf(sample([follower(1, inSpace), leader([peer(1)], inSpace), null]).nodes);
   expect(verdictText(assessHealth(survey, "billing").view)).toBe("The space billing is healthy");
+});
+
+test("only a node that continues this cluster counts as recovered from it", () => {
+  const own = { cluster_id: "old", lineage: "ours" };
+  const recovered = { cluster_id: "new", lineage: "ours", recovered_from: ["old"] };
+  const others = [own, { ...recovered, recovered_from: ["other"] }, { ...recovered, lineage: "theirs" }];
+  expect(recoveryFailureOf(recovered, own)).toMatchObject({ cause: "other_cluster", isRecovered: true });
+  expect(others.map((report) => recoveryFailureOf(report, own))).toEqual([null, null, null]);
+});
+
+test.each([
+  ["degraded", "warning", [follower(1), leading({}, { active: false }), null]],
+  ["no_quorum", "critical", [waiting(1), null, null]],
+])("beside a recovered node, the old nodes are to be stopped (%s)", (health, severity, statuses) => {
+  const { reports, silent } = surveyOf(sample(statuses).nodes);
+  const failure = recoveryFailureOf({ cluster_id: "new", recovered_from: [reports[0].cluster_id] }, reports[0]);
+  const examination = examinationOf({ reports, silent: silent.with(-1, { ...silent.at(-1), ...failure }) });
+  expect(examination.view.health).toBe(health);
+  expect(examination.view.problems.at(-1)).toMatch(/^node 3 runs at \S+, but was recovered from .*stop the old nodes/);
+  expect(diagnose(examination).filter(({ check }) => check === "quorum")).toMatchObject([
+    { severity, message: expect.stringContaining("was recovered from this cluster"), command: "proa node stop" },
+  ]);
 });

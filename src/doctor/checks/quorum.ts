@@ -1,11 +1,18 @@
 /** Whether the cluster has a quorum, and how many more failures it tolerates. */
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
 import type { ProaError } from "../../lib/errors.ts";
-import { type NodeRow, stallOf } from "../../api/cluster_view.ts";
+import { type NodeRow, recoveredText, stallOf } from "../../api/cluster_view.ts";
 import { spacesText } from "../../api/status_notes.ts";
 import { type Examination, isReplica } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { kernelLogCommand, processCommand, restartCommandWith, startCommand, unusedId } from "../fixes.ts";
+import {
+  kernelLogCommand,
+  processCommand,
+  restartCommandWith,
+  startCommand,
+  stopOldNodeCommand,
+  unusedId,
+} from "../fixes.ts";
 import { durationText } from "../../lib/duration.ts";
 import { andThen, joinCommand } from "../../lib/shell_quote.ts";
 
@@ -61,10 +68,15 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
 function recoveryAdvice(examination: Examination, missing: readonly NodeRow[]): readonly Finding[] {
   const mayRun = (node: NodeRow): boolean =>
     node.state !== "unreachable" || tlsErrorOf(examination, node) !== undefined;
-  if (examination.isDemo || missing.every(mayRun)) return [];
+  if (examination.isDemo || wasRecovered(examination) || missing.every(mayRun)) return [];
   const message =
     "only if the majority is lost permanently, create a new cluster from a surviving node, which may lose writes; run this on its host";
   return [{ ...common, severity: "advice", nodes: [], message, command: `proa node stop${andThen}proa node recover` }];
+}
+
+/** Whether a recovered node runs beside this cluster. Its old nodes must then be stopped, not repaired. */
+function wasRecovered({ silent }: Examination): boolean {
+  return silent.some(({ isRecovered }) => isRecovered === true);
 }
 
 function tlsErrorOf({ silent }: Examination, { service }: NodeRow): ProaError | undefined {
@@ -117,6 +129,8 @@ function reasonOf(examination: Examination, node: NodeRow): string {
   if (stall !== null)
     return `runs, but its disk is stalled and has completed no write for ${durationText(stall.stalled_ms, "rounded")}`;
   if (state === "cut_off") return "responds to clients but not to the leader";
+  const recovered = recoveredText(node, silent);
+  if (recovered !== null) return recovered;
   const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
   return `does not respond at ${service}${reason === undefined ? "" : ` (${reason})`}`;
 }
@@ -129,6 +143,7 @@ function missingLearnerFinding(examination: Examination, node: NodeRow): Finding
 }
 
 function fixForMissing(examination: Examination, nodes: readonly NodeRow[]): string {
+  if (wasRecovered(examination)) return stopOldNodeCommand;
   const missing = nodes.filter(({ state }) => state !== "stalled");
   if (missing.length === 0) return kernelLogCommand;
   const untrusted = missing.find((node) => tlsErrorOf(examination, node) !== undefined);
