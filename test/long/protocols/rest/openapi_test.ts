@@ -47,9 +47,8 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   const incidents = /\.(?:recovered_from|history_suffices|disk_full|reads_cache)$/;
   // No disk stalls here, and no voter is exchanged. test/server/health and members_test.ts cover that.
   const exchanges = /\.(?:stalled_disks|spares|moving_spaces|unmoved_spaces)$|POST \/v1\/members 200: \$\.removed$/;
-  const isExempt = (missing: string): boolean =>
-    [elsewhere, errorFacts, erasure, incidents, exchanges].some((each) => each.test(missing));
-  expect(api.unseen().filter((missing) => !isExempt(missing))).toEqual([]);
+  const exempt = [elsewhere, errorFacts, erasure, incidents, exchanges];
+  expect(api.unseen().filter((missing) => !exempt.some((each) => each.test(missing)))).toEqual([]);
 });
 
 async function documentOf({ url }: TestNode): Promise<Schema> {
