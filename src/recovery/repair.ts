@@ -97,7 +97,7 @@ export async function repairDirectory(request: RepairRequest): Promise<Repaired 
 /** Runs before the node is stopped. Returns the status of the best informed node. */
 async function checkCluster(job: RepairJob): Promise<NodeReport> {
   const others = await peerReports(job, defaultSpace);
-  const { authority, view, leader } = assessHealth({ reports: others, silent: [] });
+  const { authority, view } = assessHealth({ reports: others, silent: [] });
   if (authority === null) throw repairError("no other node of its cluster responds", noPeerHint(job));
   if (authority.cluster !== job.identity.cluster) {
     const reason = `identity.json names the cluster "${job.identity.cluster}" instead of "${authority.cluster}"`;
@@ -113,7 +113,8 @@ async function checkCluster(job: RepairJob): Promise<NodeReport> {
   if (unresponsive.length > 0)
     throw repairError(`node ${unresponsive.join(" and node ")} must respond`, "start or remove it");
   // Like the downloads, this request needs the role root. A caller without the role must not leave the node stopped.
-  if (hasQuorum || leader !== null) await job.clientFor(defaultSpace).call("GET /v1/users", {}, "repair the node");
+  // One of two voters may still report itself as the leader, so the request to that voter must need no quorum.
+  await job.clientFor(defaultSpace).call(hasQuorum ? "GET /v1/users" : "GET /v1/backup", {}, "repair the node");
   return authority;
 }
 
@@ -128,7 +129,7 @@ async function replaceData(job: RepairJob, repair: ReplicaRepair, { level, time 
   const truncated: string[] = [];
   for (const space of await snapshotsOf(job, sources[0]).otherSpaces()) {
     const replicas = await replicasOf(job, space);
-    const plan = planSpace(job, repair, replicas);
+    const plan = planSpace(job, repair, replicas, { canRemove: first.leader !== null });
     if (plan === null) continue;
     if ("from" in plan) sources.push(plan);
     else kept.push(space);
@@ -164,7 +165,12 @@ async function replicasOf(job: RepairJob, space: string): Promise<Replicas> {
 }
 
 /** Chooses between another replica and the node's own. Null if the node is no member of the space. */
-function planSpace(job: RepairJob, repair: ReplicaRepair, replicas: Replicas): Source | KeptLog | null {
+function planSpace(
+  job: RepairJob,
+  repair: ReplicaRepair,
+  replicas: Replicas,
+  { canRemove }: { readonly canRemove: boolean },
+): Source | KeptLog | null {
   const { space, others, known, leader } = replicas;
   if (leader !== null) return { ...replicas, from: leader };
   const group = known.group ?? 0;
@@ -182,9 +188,9 @@ function planSpace(job: RepairJob, repair: ReplicaRepair, replicas: Replicas): S
     proa`backup save rescued.snapshot --data ${job.directory}`,
     ", or what a learner has with ",
     proa`backup save learner.snapshot --space ${space} --consistency stale`,
-    ". Then give the space up with ",
-    proa`space rm ${space}`,
-    ", and repeat the repair",
+    ...(canRemove
+      ? [". Then give the space up with ", proa`space rm ${space}`, ", and repeat the repair"]
+      : [". No space can be removed without this node, so continue from the other voter: ", proa`help node recover`]),
   ]);
 }
 

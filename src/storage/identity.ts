@@ -33,7 +33,7 @@ export interface Identity extends Owner {
 export const identityFile = "identity.json";
 
 /** For a node that has lost data which other voters have. The CLI knows more, and prints a complete command instead. */
-export const repairAdvice = "run proa node repair --data DIR -e OTHER_NODE (a replica of proa/raft needs a new id)";
+export const repairAdvice = "run proa node repair --data DIR -e OTHER_NODE (except in an application on proa/raft)";
 
 /** A higher number in a file means that a newer build wrote it. */
 const format = 2;

@@ -44,6 +44,17 @@ test(
 );
 
 test(
+  "the repair of one of two voters needs no quorum, and suggests no removal of a space, which would need one",
+  withHosts(async (a, b) => {
+    await startStatic([a, b], "--election-timeout 3s"); // the leader outlives its follower by that long
+    await a.ok(`export PROA_ENDPOINTS=${a.service}; proa space create solo --voters 2 && proa leader transfer --to 1`);
+    await b.kill();
+    await b.ok("rm data/raft.db data/raft.db-wal");
+    await b.fails(`proa node repair --data data -e ${a.service}`, 3, "continue from the other voter");
+  }),
+);
+
+test(
   "one of two running voters loses its raft.db, and its repair uses the certificate of its last start",
   withHosts(async (a, b) => {
     const tls = `${a.home}/tls`;
