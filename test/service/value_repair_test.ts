@@ -399,6 +399,7 @@ test("V8 a removal scrubs again after a member has found corruption, lost a segm
     corrupt(follower, "a");
     await get(scene, follower, "a");
     expect(await recentScrubs(scene)).toEqual([leader.id]);
+    await client.admin.scrub();
     expect(await recentScrubs(scene)).toContain(follower.id);
     follower.disk.folder.truncate(positionOf(follower, "a")[0], null);
     expect(await recentScrubs(scene)).toEqual([leader.id]);
@@ -409,7 +410,20 @@ test("V8 a removal scrubs again after a member has found corruption, lost a segm
     expect(await recentScrubs(scene)).toEqual([leader.id]);
   }));
 
-test("V8 a slow scrub counts for a removal only if it was requested", () =>
+async function storeMuch(scene: Scene): Promise<void> {
+  for (let count = 0; count < 17; count++) await scene.client.put(`large ${count}`, new Uint8Array(2 ** 20));
+  await store(scene);
+}
+
+test("V8 the scrub of a dry run counts for the removal only if it has read much", () =>
+  inVirtualTime({ values }, async (scene) => {
+    expect([await recentScrubs(scene), await recentScrubs(scene)]).toEqual([[], []]);
+    await storeMuch(scene);
+    expect(await recentScrubs(scene)).toEqual([]);
+    expect(await recentScrubs(scene)).toContain(scene.follower.id);
+  }));
+
+test("V8 a slow scrub counts only if it was requested", () =>
   inVirtualTime({ values, scrubs: true }, async (scene) => {
     const { follower } = scene;
     const { integrity } = follower.node;
@@ -417,12 +431,14 @@ test("V8 a slow scrub counts for a removal only if it was requested", () =>
       await until("the scrub runs", () => integrity.status().running !== null);
       await pauseAll(scene, 360_000);
       await until("the scrub has ended", () => integrity.status().running === null);
+      follower.disk.stallMs = () => 0;
     };
-    await store(scene);
-    follower.disk.stallMs = () => 1000;
+    await storeMuch(scene);
+    follower.disk.stallMs = () => 200;
     await pauseAll(scene, 50_000);
     await slowDown();
     expect(await recentScrubs(scene)).not.toContain(follower.id);
+    follower.disk.stallMs = () => 200;
     integrity.scrub("slow", () => undefined);
     await slowDown();
     expect(await recentScrubs(scene)).toEqual([follower.id]);

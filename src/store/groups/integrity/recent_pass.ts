@@ -15,6 +15,12 @@ export interface AgedPass {
 /** The time between `doctor --scrub`, a dry run and the removal itself. */
 const recentMsMax = 5 * 60_000;
 
+/** A shorter pass is simply repeated, which shows more. Only the pass of `doctor --scrub` always counts. */
+const reusedBytesMin = 16 * 1024 * 1024;
+
+/** What has started a pass. */
+export type PassCause = "schedule" | "removal" | "operator";
+
 /** Created when a pass begins. A pass that a restart has interrupted gets none. */
 export class RecentPass {
   private readonly startedAt: Millis;
@@ -26,7 +32,7 @@ export class RecentPass {
   constructor(
     private readonly ports: IntegrityPorts,
     private readonly repairCount: () => number,
-    private readonly isRequested: boolean,
+    private readonly cause: PassCause,
   ) {
     this.startedAt = ports.clock.now();
     this.findings = this.findingsNow;
@@ -41,11 +47,12 @@ export class RecentPass {
   get accepted(): AgedPass | null {
     const { end, ports } = this;
     if (end === null || end.pass.unrepaired > 0 || this.findingsNow !== this.findings) return null;
+    if (this.cause !== "operator" && end.pass.bytes < reusedBytesMin) return null;
     // The monotonic clock stands still while the machine sleeps, and the wall clock may be set back.
     const sinceEndMs = Math.max(ports.clock.now() - end.at, (ports.timeOfDay?.() ?? 0) - end.pass.endedAt);
     const ageMs = Math.ceil(sinceEndMs + end.at - this.startedAt);
     // A scheduled pass may take days. A requested pass runs at full speed, so a new one would be just as old at its end.
-    if ((this.isRequested ? sinceEndMs : ageMs) > recentMsMax) return null;
+    if ((this.cause === "schedule" ? ageMs : sinceEndMs) > recentMsMax) return null;
     const isVerified = (replica: Replica): boolean => this.states.has(stateOf(replica)) && !isSuspect(replica);
     const isIntact = ports.storage.repairs?.isDatabaseCorrupt !== true && this.replicas.every(isVerified);
     return isIntact ? { pass: end.pass, ageMs } : null;

@@ -114,8 +114,9 @@ export class Scrub {
       }
     }
     this.isOverdue = false;
-    const recent =
-      this.running === null ? new RecentPass(this.ports, () => this.repairCount, waiting.length > 0) : null;
+    const isForRemoval = waiting.every(({ acceptsRecent }) => acceptsRecent);
+    const cause = waiting.length === 0 ? "schedule" : isForRemoval ? "removal" : "operator";
+    const recent = this.running === null ? new RecentPass(this.ports, () => this.repairCount, cause) : null;
     this.running ??= {
       startedAt: timeOfDay,
       endedAt: timeOfDay,
