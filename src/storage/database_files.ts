@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { orNull } from "../lib/system_errors.ts";
 import { databaseFile, sizeOf } from "./files.ts";
 import type { ComparedBlocks, LogFile } from "./repairable_log.ts";
+import { hasUnknownWriteVersion } from "./sqlite_database.ts";
 import { canReadDirectly, loadUncached, openDirect, readUncached } from "./uncached_reads.ts";
 import { readWal } from "./wal_scan.ts";
 
@@ -111,7 +112,7 @@ export class DatabaseFiles {
   /** Covers what SQLite reads only when it opens the file: its size at the last checkpoint, its format and its encoding. */
   private hasValidHeader(): boolean {
     const header = Buffer.from(this.readCached(databaseFile, { position: 0, bytes: headerBytes }) ?? []);
-    if (header.length < headerBytes) return false;
+    if (header.length < headerBytes || hasUnknownWriteVersion(header)) return false;
     const [pageBytes, pages] = [header.readUInt16BE(16), header.readUInt32BE(28)];
     const [schemaFormat, encoding] = [header.readUInt32BE(44), header.readUInt32BE(56)];
     return sizeOf(join(this.directory, databaseFile)) >= pages * pageBytes && schemaFormat <= 4 && encoding <= 1;

@@ -11,7 +11,7 @@ import { DiskSpace } from "./disk_space.ts";
 import { databaseFile, closingOnError, makePrivate, sizeOf, wrapFileErrors } from "./files.ts";
 import { StoredLog } from "./inspection.ts";
 import { OfflineSegments } from "./offline_segments.ts";
-import { openDatabase, UnchangedDatabase } from "./sqlite_database.ts";
+import { checkWriteVersion, openDatabase, UnchangedDatabase } from "./sqlite_database.ts";
 import type { VerifiedLog } from "./sqlite_entries.ts";
 import { checkStoredLog, type ContentRules, type LogVerdict, rejectObstacles } from "./start_check.ts";
 import { type CheckedDirectory, uidOf } from "./permissions.ts";
@@ -43,6 +43,7 @@ export class HeldDirectory {
     this.lock = lockUsedDirectory(options);
     new DiskSpace(directory).checkRoomToStart(uidOf(options));
     if (sizeOf(join(directory, databaseFile)) === 0) return;
+    checkWriteVersion(directory);
     this.database = new UnchangedDatabase(options);
     this.segments = new OfflineSegments(directory, directory); // its temporary files have no name
     this.log = new StoredLog(this.database.connection, directory, null, this.segments.groups);

@@ -7,7 +7,7 @@ import { repairAdvice } from "./identity.ts";
 import { rowKeySql } from "./rows.ts";
 import { readWal } from "./wal_scan.ts";
 import { closingOnError, databaseFile, makePrivate } from "./files.ts";
-import { existsSync } from "node:fs";
+import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { closeDatabase, forgetDatabase, keepWalOnExit } from "./sqlite_abandon.ts";
 
 /**
@@ -79,6 +79,8 @@ const schema = `
   ${entriesTable}
   INSERT INTO meta VALUES ('format', '${format}');`;
 
+const writeVersionAt = 18;
+
 /** Opens the database of a directory whose lock is held, creating its tables if there are none. Owns `database`. */
 export function openDatabase(location: DatabaseLocation, database = connect(location)): SqliteDatabase {
   const { directory, pageBytes = pageSizes.large } = location;
@@ -104,6 +106,26 @@ function connect({ runtime, directory }: DirectoryLocation): SqliteDatabase {
 export function checkWal(directory: string): void {
   const frame = readWal(join(directory, `${databaseFile}-wal`)).corruptFrame();
   if (frame !== null) throw corruptFrameError(directory, frame);
+}
+
+/** Whether the header makes SQLite open the file read-only, which it reports like a lack of permission. */
+export function hasUnknownWriteVersion(header: Buffer): boolean {
+  return header.toString("latin1", 0, 15) === "SQLite format 3" && (header[writeVersionAt] ?? 0) > 2;
+}
+
+/** Throws DATA_CORRUPT for such a header. This process must not have the database open, because it would lose its lock. */
+export function checkWriteVersion(directory: string): void {
+  const header = Buffer.alloc(writeVersionAt + 1);
+  const descriptor = openSync(join(directory, databaseFile), "r");
+  try {
+    readSync(descriptor, header);
+  } finally {
+    closeSync(descriptor);
+  }
+  if (!hasUnknownWriteVersion(header)) return;
+  throw new ProaError("DATA_CORRUPT", `Cannot open ${directory}: the header of ${databaseFile} is corrupt`, {
+    hint: corruptHint,
+  });
 }
 
 export function corruptFrameError(directory: string, frame: number): ProaError {

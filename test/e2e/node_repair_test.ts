@@ -27,6 +27,8 @@ test(
     await on(c, "proa space create pair --voters 2,3 && proa space create solo --voters 3");
     await on(c, "for space in default pair solo; do proa put key $space --space $space; done");
     await c.kill();
+    await c.ok(String.raw`printf '\006' | dd of=data/raft.db bs=1 seek=18 conv=notrunc status=none`); // read-only for SQLite
+    await suggestedRepair(c);
     await c.ok("rm data/raft.db data/raft.db-wal");
     const repair = await suggestedRepair(c);
     expect(await suggestedRepair(c, "proa log verify data")).toBe(repair);
