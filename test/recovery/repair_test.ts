@@ -131,7 +131,7 @@ test("a repair is refused while a node has the database open, even without its l
     closingAfter(open(directory).storage, () => expect(() => repair(directory, {})).toThrow("another process holds"));
   }));
 
-test("a repair needs the term of every other voter, and the whole log of the leader", () =>
+test("P17 a repair needs the term of every other voter, and the whole log of the leader", () =>
   withSingleNode(({ url, endpoint }) =>
     inTempDirectory(async (root) => {
       const directory = join(root, "data");
