@@ -22,10 +22,11 @@ interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, Fl
 export async function startNodeWith(options: StartRequest, context: Context): Promise<never> {
   if (options.detach === true && options.exitWithParent)
     throw new ProaError("USAGE", "Use either --detach or --exit-with-parent");
+  const tellParent = options.detach === true ? connectToParent(context.env) : null; // receives the pipes
   const given = { typed: options, env: context.env, file: await configFile(options, context) };
   const data = startDirectoryOf(given);
   try {
-    return await startNodeIn(data, given, context);
+    return await startNodeIn(data, given, tellParent, context);
   } catch (error) {
     if (data === null) throw error;
     const { withRepairAdvice } = await import("./repair_advice.ts");
@@ -36,10 +37,10 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
 async function startNodeIn(
   data: string | null,
   given: Sources & { readonly typed: StartRequest },
+  tellParent: ReturnType<typeof connectToParent>,
   context: Context,
 ): Promise<never> {
   const { typed: options } = given;
-  const tellParent = options.detach === true ? connectToParent(context.env) : null;
   const detaches = options.detach === true && tellParent === null;
   const own = valuesOf(sourcedSettings(given));
   if (data !== null) rejectObstacles(accessObstacles({ directory: data })); // before its settings are read
