@@ -16,6 +16,8 @@ const paces = {
   scheduled: { pauseFactor: 9, bytesPerMsMax: 8 * 1024 },
   requested: { pauseFactor: 3, bytesPerMsMax: Infinity },
 } as const;
+/** A requested pass reads this much without a pause, so that a small store is verified in time even on a busy machine. */
+const unpacedBytesMax = 4 * 1024 * 1024;
 /** A step may also have waited for a peer that is down. */
 const pauseMsMax = 500;
 /** Each save takes two syncs. */
@@ -138,7 +140,8 @@ export class Scrub {
     const pauseAfter = (bytes: number): Millis => {
       // A step that has waited for a repair says nothing about the load.
       const stepMs = running.repaired === repairedBefore ? ports.clock.now() - resumedAt : 0;
-      const pauseMs = this.pauseMs({ bytes, totalBytes, stepMs });
+      const isPaced = this.pace === "scheduled" || running.bytes >= unpacedBytesMax;
+      const pauseMs = isPaced ? this.pauseMs({ bytes, totalBytes, stepMs }) : 0;
       repairedBefore = running.repaired;
       resumedAt = ports.clock.now() + pauseMs;
       running.bytes += bytes;
