@@ -27,9 +27,11 @@ export async function set(options: SpaceOptions, context: Context): Promise<void
   const body = bodyOf(options);
   if (Object.keys(body).length === 0) throw usageError("space set", "neither --quota nor --voters is given");
   const admin = adminOf(context);
-  const space = await admin.changeSpace(name, body);
-  // The change is applied, so a failure to read the target must not fail the command.
-  const clusterVoters = space.moving === true ? await followedVoters(space, admin).catch(() => undefined) : undefined;
+  const change = admin.changeSpace(name, body);
+  // A space that is still moving has used up the timeout, so the target is read meanwhile. Its failure fails no change.
+  const target = body.voters === null ? admin.space(defaultSpace).catch(() => undefined) : undefined;
+  const space = await change;
+  const clusterVoters = space.moving === true ? (await target)?.voters : undefined;
   if (space.moving === true)
     noteCommand(
       [`the space ${name} is still moving: keep its old voters running, and see `, proa`space show ${name}`],
