@@ -1,6 +1,6 @@
 /**
  * Reads and writes `security.json` and its copy. No other node knows these settings, and a start without them could be less
- * secure, so the copy stands in for a file that is missing or corrupt.
+ * secure, so the copy replaces a file that is missing or corrupt.
  */
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";

@@ -32,7 +32,7 @@ import type { ContentRules, Obstacle } from "./start_check.ts";
 export interface CommitOptions {
   /** Lets the node move values to disk while it loads a snapshot, whose feature level comes last. */
   readonly allowsSegments?: boolean;
-  /** Milliseconds since 1970. Stands in for a lost boot count. */
+  /** Milliseconds since 1970. Replaces a lost boot count. */
   readonly wallTime: number;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Decides whether an earlier pass of this process may stand in for the scrub before a removal (rule V8). Only this node's
+ * Decides whether an earlier pass of this process may replace the scrub before a removal (rule V8). Only this node's
  * clocks are used, so the clocks of the members need not agree.
  */
 import type { Millis } from "../../../raft/mod.ts";
