@@ -19,7 +19,10 @@ const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "p
 const parallel = `--parallel=${3 * availableParallelism()}`;
 /** The waits of a test fail when progress stops, so this limit only ends a test that hangs outside a wait. */
 const hangLimit = "--timeout=600000";
-const tests = ["test", parallel, hangLimit, "--no-isolate", "--timings=test/timings.json"];
+const timings = ["--timings=test/timings.json", "--preload=./test/helpers/cpu_time.ts"];
+const tests = ["test", parallel, hangLimit, "--no-isolate", ...timings];
+/** Writes the CPU time of each file to test/timings.json. */
+const recordFlag = "--update-timings";
 /**
  * Most processes that tests start are short-lived, so code must run more often than usual before the JIT
  * optimizes it. This saves about a fifth of the CPU time.
@@ -65,17 +68,23 @@ switch (verb) {
     handOver(binary, ["demo", ...rest]);
     break;
   case "test":
-    install();
-    build();
-    handOver(bun, [...tests, ...(hasFiles ? [] : ignored), ...rest], testEnvironment);
+    await runTests(ignored);
     break;
   case "test:long":
-    install();
-    build();
-    handOver(bun, [...tests, ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
+    await runTests(longTests);
     break;
   default:
     fail(`Cannot run ${verb ?? "nothing"}: the commands are install, page, start, test and test:long`);
+}
+
+/** `selection` applies unless the arguments name files. */
+async function runTests(selection) {
+  install();
+  build();
+  const { startCpuReport } = await import("./cpu_report.mjs");
+  const report = startCpuReport({ records: rest.includes(recordFlag) });
+  const args = [...tests, ...(hasFiles ? [] : selection), ...rest.filter((word) => word !== recordFlag)];
+  handOver(bun, args, { settings: testEnvironment, env: report.env, onExit: report.finish });
 }
 
 /** Builds the web page and then the executable, each only if it is out of date. */
@@ -137,9 +146,10 @@ function run(command, args, options = {}) {
 /**
  * Runs the last step on our terminal, forwards the signals that it would not receive otherwise, and exits as it does. A
  * terminal sends Ctrl-C to both processes, so it must not be forwarded in that case. A signal sent to us alone (by a
- * supervisor or a script) is forwarded once. `settings` are defaults for the child's environment.
+ * supervisor or a script) is forwarded once. `settings` are defaults for the child's environment, and `env` overrides
+ * it.
  */
-function handOver(command, args, settings = {}) {
+function handOver(command, args, { settings, env, onExit } = {}) {
   let child = null;
   let told = false;
   const tell = (name) => {
@@ -153,10 +163,11 @@ function handOver(command, args, settings = {}) {
       if (!process.stdin.isTTY && !process.stdout.isTTY) tell(name);
     });
   }
-  child = spawn(command, args, { cwd: root, stdio: "inherit", env: { ...settings, ...process.env } });
+  child = spawn(command, args, { cwd: root, stdio: "inherit", env: { ...settings, ...process.env, ...env } });
   if (startedBy !== null) setInterval(() => ancestors() === startedBy || tell("SIGTERM"), 250).unref();
   child.on("error", (error) => fail(`Cannot run ${command}: ${error.message}`));
   child.on("exit", (status, signal) => {
+    onExit?.();
     if (signal === null) process.exit(status ?? 1);
     process.removeAllListeners(signal);
     process.kill(process.pid, signal);
