@@ -82,7 +82,7 @@ test("a node without a quorum serves metrics that report no leader and its faile
     const before = node.metrics(0).counted.leaderChanges;
     const writer = new ByteWriter();
     writeDelete(writer, { key: Uint8Array.of(1), ifRevision: null });
-    cluster.isolate(id);
+    await cluster.isolate(id);
     const outcomes: string[] = [];
     node.write(0, { commands: writer.take(), count: 1 }, ({ kind }) => outcomes.push(kind));
     await until(() => node.view(0).leader === null && outcomes.length === 1);

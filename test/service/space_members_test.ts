@@ -16,9 +16,9 @@ for (const size of [2, 4]) {
       const { url, node } = follower;
       await must(url, "POST /v1/spaces", { name: "a" });
       await must(url, "PUT /v1/spaces/a/kv/k", "1");
-      if (size > 2) cluster.isolate(other.id);
+      if (size > 2) await cluster.isolate(other.id);
       await must(url, "POST /v1/members", { remove: leader.id });
-      cluster.isolate(leader.id);
+      await cluster.isolate(leader.id);
       await must(url, "PUT /v1/spaces/a/kv/k", "2");
       expect(node.status(0).members.retired).toEqual([leader.id]);
     }));

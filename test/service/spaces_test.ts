@@ -289,7 +289,7 @@ test("a removed space fails with NO_SPACE, also on open connections and streams"
 
 test("a new space has numbers as its counters before its replicas have caught up", () =>
   inVirtualTime(async ({ cluster }) => {
-    cluster.isolate(3); // so the space cannot elect a leader
+    await cluster.isolate(3); // so the space cannot elect a leader
     await cluster.agreedLeader([1, 2]);
     const created = await send(cluster.at(1).url, "POST /v1/spaces", { body: { name: "a", voters: [1, 3] } });
     for (const { answer } of [created, await send(cluster.at(1).url, "GET /v1/spaces/a")])

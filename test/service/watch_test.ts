@@ -163,7 +163,7 @@ test("a watch from a future revision is rejected, but a lagging node waits to ca
       expect(seen.status).toBe(404);
     }
     // A revision that exists, although this node has not heard of it: it is waited for.
-    cluster.isolate(follower.id);
+    await cluster.isolate(follower.id);
     await client.put("a", "4");
     const lagging = connect({ endpoints: [follower.endpoint] });
     const next = lagging.watch({ key: "a" }, { from: 6 }).next();

@@ -7,7 +7,7 @@ import { until } from "../../helpers/until.ts";
 test("an unreachable member is listed with its name and URLs, and can be updated", () =>
   withEtcdCluster(
     async (client, { cluster, other: { id: ID } }) => {
-      cluster.isolate(ID);
+      await cluster.isolate(ID);
       const peerURLs = ["http://127.0.0.1:7001"];
       const { members } = await post(client, "cluster/member/update", { ID, peerURLs });
       expect((members as unknown[])[ID - 1]).toEqual({

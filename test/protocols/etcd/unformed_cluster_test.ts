@@ -6,7 +6,7 @@ import { until } from "../../helpers/until.ts";
 
 test("a member of a cluster that never formed lists the members and reports that it has no leader", () =>
   beforeFirstElection(async (cluster) => {
-    cluster.isolate(1);
+    await cluster.isolate(1);
     await until(() => cluster.at(1).service.context.access.freshness.isCutOff);
     const call = (path: string) => post({ url: "http://n1:3" }, path);
     expect(cluster.at(1).node.catchUpOf(0)).toBe("founding");

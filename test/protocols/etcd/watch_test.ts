@@ -177,7 +177,7 @@ test("a synced watch survives a compaction that its node applies together with t
     await next(stream);
     await next(stream);
     const atLeader = clients[leader.id - 1] ?? client;
-    cluster.isolate(clients.indexOf(client) + 1);
+    await cluster.isolate(clients.indexOf(client) + 1);
     for (const key of ["a1", "a2", "x", "y"]) await put(atLeader, key, "1");
     await compact(atLeader, 5);
     cluster.heal();

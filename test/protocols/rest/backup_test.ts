@@ -48,7 +48,7 @@ test("GET /v1/snapshot includes spaces hosted on any node, and lists spaces with
     const timeout = { "x-proa-timeout-ms": "2000" };
     expect((await download("/v1/snapshot?consistency=stale", timeout)).contents).toEqual([{}, "far,near"]);
 
-    cluster.isolate(3);
+    await cluster.isolate(3);
     await world.sleep(5000); // nodes 1 and 2 elect leaders where they can
     expect((await send(url, "PUT /v1/spaces/near/kv/k", { body: "v", headers: basic("root") })).status).toBe(200);
     const partial = await download("/v1/snapshot", timeout);

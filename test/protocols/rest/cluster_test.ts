@@ -132,7 +132,7 @@ test("without a leader, a request fails with NO_LEADER and is not applied", () =
 
 test("on a partitioned leader, a write fails with OUTCOME_UNKNOWN and a read with NO_QUORUM", () =>
   inVirtualTime(async ({ cluster, leader }) => {
-    cluster.isolate(leader.id);
+    await cluster.isolate(leader.id);
     const [write, read] = await Promise.all([put(leader, "k", "v", 100), get(leader, "k", "", 100)]);
     expect(write.status).toBe(504);
     const error = await errorOf(write);
@@ -144,7 +144,7 @@ test("on a partitioned leader, a write fails with OUTCOME_UNKNOWN and a read wit
 
 test("a write proposed by a leader that is then deposed is applied at most once", () =>
   inVirtualTime(async ({ cluster, leader }) => {
-    cluster.isolate(leader.id);
+    await cluster.isolate(leader.id);
     const write = put(leader, "k", "v", 10_000);
     await cluster.agreedLeader(cluster.ids.filter((id) => id !== leader.id));
     cluster.heal();

@@ -151,7 +151,7 @@ test("lease queries wait during a leader change and are served by the new leader
   inVirtualTime(async ({ cluster, leader: old }) => {
     await grant(old.url, { ttl: "1m", id: 7 });
     const others = cluster.nodes.filter(({ id }) => id !== old.id);
-    cluster.isolate(old.id);
+    await cluster.isolate(old.id);
     const asked = others.map(({ url }) => fields(fetch(`${url}/v1/leases/7`)));
     for (const answer of await Promise.all(asked)) expect(answer).toMatchObject({ status: 200, id: 7, ttl_ms: 60_000 });
     await until(() => others.some(({ node }) => node.view(0).role === "leader"));

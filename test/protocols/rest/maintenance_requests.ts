@@ -14,7 +14,7 @@ export async function askMaintenance(api: DescribedApi, { cluster, leader, follo
   const { id, url } = leader;
   await api.ask(url, "POST /v1/spaces", json({ name: "solo", voters: [id] }));
   await askUntil(api, url, "GET /v1/members?spaces=led", '"spaces":[{');
-  cluster.isolate(follower.id);
+  await cluster.isolate(follower.id);
   const move = { ...json({ voters: [follower.id] }), headers: { "x-proa-timeout-ms": "1000" } };
   expect(await (await api.ask(url, "PATCH /v1/spaces/solo", move)).json()).toMatchObject({ moving: true });
 }

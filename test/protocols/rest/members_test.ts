@@ -142,7 +142,7 @@ test("an invalid membership change is rejected with a reason and a hint, with or
 
 test("a change that would leave no reachable majority is rejected", () =>
   inVirtualTime(async ({ cluster, leader, follower: silent, other: stays }) => {
-    cluster.isolate(silent.id);
+    await cluster.isolate(silent.id);
     await until(() => leader.node.status(0).peers.some(({ id, active }) => id === silent.id && !active));
     expect((await post(leader, { remove: stays.id })).headers.get("retry-after")).toBe("1"); // it may come back
     expect((await post(leader, { remove: 9 })).headers.get("retry-after")).toBe(null);
@@ -166,7 +166,7 @@ test("a change that would leave no reachable majority is rejected", () =>
 test("a change waits briefly for an unresponsive node that the quorum needs", () =>
   inVirtualTime(async ({ cluster, leader, follower: silent, other: stays }) => {
     const body = { remove: stays.id, plan: true };
-    cluster.isolate(silent.id);
+    await cluster.isolate(silent.id);
     await until(() => leader.node.status(0).peers.some(({ id, active }) => id === silent.id && !active));
     const answered = post(leader, body);
     await post(leader, { remove: 9 }); // which is asked later, and refused at once

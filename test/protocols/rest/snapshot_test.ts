@@ -80,7 +80,7 @@ test("every node serves a point-in-time snapshot that later writes do not affect
 test("a node without a quorum serves a snapshot only with consistency=stale", () =>
   inVirtualTime(async ({ cluster, leader }) => {
     await put(leader, "a", "1");
-    cluster.isolate(leader.id);
+    await cluster.isolate(leader.id);
     const refused = await fetch(`${leader.url}/v1/snapshot`, { headers: { "x-proa-timeout-ms": "100" } });
     expect(refused.status).toBe(503);
     const { store } = await restored(await bytesOf(await fetch(`${leader.url}/v1/snapshot?consistency=stale`)));
@@ -91,7 +91,7 @@ test("a node without a quorum serves a snapshot only with consistency=stale", ()
 
 test("a node that has applied nothing yet rejects a snapshot request", () =>
   beforeFirstElection(async (cluster) => {
-    cluster.isolate(1);
+    await cluster.isolate(1);
     const refused = await fetch(`${cluster.at(1).url}/v1/snapshot?consistency=stale`);
     expect([refused.status, (await errorOf(refused))["code"]]).toEqual([503, "NO_LEADER"]);
   }));

@@ -204,7 +204,7 @@ test("a request that has reached the hop limit is not forwarded again", () =>
 
 test("a write that may have been committed fails with OUTCOME_UNKNOWN", () =>
   inVirtualTime(async ({ cluster, leader }) => {
-    cluster.isolate(leader.id);
+    await cluster.isolate(leader.id);
     await withConnection(leader, async (connection) => {
       const outcome = await ask(connection, { ...puts(["k"]), timeoutMs: 500 });
       // The node answers before the connection gives up, so this is what the node says.

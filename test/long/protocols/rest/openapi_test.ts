@@ -414,7 +414,7 @@ async function askThree(api: DescribedApi, { cluster, leader, follower, other: t
   await post("/v1/erase", {}, 409);
   await cluster.setHandlers(third.id, handlers);
   await askWhileBehind(api, await cluster.join(4));
-  cluster.isolate(4);
+  await cluster.isolate(4);
   await post("/v1/members", { add: { ...serverOf(4), replicate: "n4:9" }, plan: false });
   await post("/v1/members", { move: serverOf(4), plan: false });
   expect(await (await api.ask(follower.url, "GET /v1/nodes")).text()).toContain("catching_up");
@@ -469,7 +469,7 @@ async function askWithoutMajority(api: DescribedApi, cluster: VirtualCluster): P
     cluster.heal();
     await cluster.caughtUp();
     const { id, url } = await cluster.agreedLeader();
-    cluster.isolate(id);
+    await cluster.isolate(id);
     await expectAll(url, calls, 504);
   }
   await cluster.loseLeader(...cluster.ids);
