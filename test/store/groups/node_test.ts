@@ -260,6 +260,40 @@ test("a write whose entry is overwritten is never reported as applied (rule C3)"
   expect(["notApplied", "unknown"]).toContain(lost.end?.kind ?? "waiting");
 });
 
+test("a node that leads again reports an unknown outcome for a write that has left its log (rule C2)", () => {
+  const cluster = new TestCluster({ nodes: 5 });
+  const first = cluster.leader();
+  const [witness, rival, ...voters] = cluster.nodes.filter((node) => node !== first);
+  const connectOnly = (center, others): void => {
+    cluster.network.heal();
+    for (const from of cluster.nodes)
+      for (const to of cluster.nodes)
+        if (!(from === center ? others.includes(to) : to === center && others.includes(from)))
+          cluster.network.block(from.id, to.id);
+  };
+  /** The voters receive no entry of the new term. */
+  const elect = (candidate, former): void => {
+    connectOnly(candidate, voters);
+    for (const { id } of [candidate, ...voters]) cluster.transports.get(id).onPeerDown(former.id);
+    while (candidate.inspect(0).role.kind !== "leader")
+      if (!cluster.clock.runDeferred() && !cluster.network.deliverOne()) cluster.clock.advance(1, () => undefined);
+    connectOnly(candidate, [former]);
+    cluster.until(() => former.inspect(0).log.last.term === candidate.view(0).term);
+  };
+  connectOnly(first, [witness]);
+  const put = cluster.put(first, "a", "late");
+  cluster.settle();
+  elect(rival, first);
+  expect(put.end).toBeNull();
+  elect(first, rival);
+  expect(put.end).toEqual({ kind: "unknown", reason: "leadershipLost" });
+  connectOnly(witness, voters);
+  cluster.until(() => witness.view(0).role === "leader" && witness.view(0).ready);
+  const read = cluster.get(witness, "a");
+  cluster.settle();
+  expect(textOf(read)).toBe("late");
+});
+
 test("a transfer moves leadership to the requested node, and in-flight writes are applied", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
