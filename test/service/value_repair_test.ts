@@ -315,6 +315,17 @@ function sendUnnamed(from: VirtualNode, to: VirtualNode, item: CopyItem, copy?: 
   to.node.integrity.receive({ kind: "Copy", ...from.node.inspect(0).envelope(to.id), payload });
 }
 
+test("V7 a peer supplies its entry at an index only for the term of that entry", () =>
+  inVirtualTime(async ({ client, world, leader, follower }) => {
+    await client.put("a", "1");
+    const { index, term } = leader.state.log.last;
+    sendUnnamed(follower, leader, { kind: "entry", index, term: term + 1 });
+    await world.sleep(100);
+    expect(fetchedBytes(follower)).toBe(0);
+    sendUnnamed(follower, leader, { kind: "entry", index, term });
+    await until("the copy has arrived", () => fetchedBytes(follower) > 0);
+  }));
+
 test("V7 values of one revision with equal checksums are each repaired with their own bytes", () =>
   inVirtualTime({ values, joiners: 1 }, async (scene) => {
     const { cluster, client, leader, follower } = scene;
