@@ -2,9 +2,12 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { Caller } from "../../src/service/access/caller.ts";
+import { Coalescer } from "../../src/service/coalescer.ts";
+import { defaultServiceLimits } from "../../src/service/limits.ts";
 import type { ServiceOutcome } from "../../src/service/request.ts";
-import { keyBytes, writeLevel, writePut, writeRules } from "../../src/wire/mod.ts";
+import { keyBytes, readResult, writeLevel, writePut, writeRules } from "../../src/wire/mod.ts";
 import { TestCluster } from "../store/groups/cluster.ts";
+import { PolicyCluster, put, rules } from "./policy_cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
 import { basic, enableUsers, send, usersAndRoles } from "./users.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
@@ -23,7 +26,7 @@ test("an in-flight write is reauthorized and denied if its permission is revoked
   const caller = new Caller("10.0.0.1", { authorization: null, commonName: null });
   caller.identity = { kind: "user", name: "writer", since: null, expiresAt: Infinity };
   const ends: string[] = [];
-  const put = (): void => {
+  const putKey = (): void => {
     const writer = new ByteWriter();
     writePut(writer, { key: keyBytes("app/a"), value: keyBytes("1"), ifRevision: null });
     const request = {
@@ -38,19 +41,38 @@ test("an in-flight write is reauthorized and denied if its permission is revoked
       ends.push(outcome.kind === "done" ? "done" : outcome.error.code);
     });
   };
-  put();
+  putKey();
   cluster.settle();
   const { revision } = node.view(0);
   const taking = new ByteWriter();
   writeRules(taking, [{ kind: "takeRole", name: "writer", role: "writing" }]);
   node.write(0, { commands: taking.take(), count: 1, stamp: node.rules(0).stamp }, () => undefined);
-  put(); // allowed by the rules of this moment, and in one entry with their change
+  putKey(); // allowed by the rules of this moment, and in one entry with their change
   expect(ends).toEqual(["done"]);
   while (ends.length < 2) {
     cluster.settle();
     await Promise.resolve(); // the newest rules are waited for
   }
   expect([ends, node.view(0).revision]).toEqual([["done", "FORBIDDEN"], revision]);
+});
+
+test("a call is denied if its permission is revoked while its batch waits", async () => {
+  const cluster = new PolicyCluster();
+  const flushes = 99; // the id of a clock that can be paused alone
+  const context = { ...pipelineOf(cluster, 1), node: cluster.node(1), group: 0, limits: defaultServiceLimits };
+  const template = { kind: "write", consistency: "linearizable", label: "put", timeoutMs: 5000, hasOwnLimits: false };
+  const coalescer = new Coalescer({ ...context, clock: cluster.clockOf(flushes) }, template);
+  const calls = ["ada", "bob"].map((user) => {
+    const call = { end: null, caller: new Caller("10.0.0.1", { authorization: null, commonName: user }) };
+    const onResponse = (response) => (call.end = response.code ?? readResult(response).status);
+    coalescer.submit(call.caller, put(`${user}/key`), onResponse);
+    return call;
+  });
+  cluster.pause(flushes);
+  const revocation = rules({ kind: "takeRole", name: "ada", role: "ada" });
+  expect(await cluster.endOf(cluster.writeAs("root", 0, revocation))).toBe("ok");
+  cluster.resume(flushes);
+  expect([await cluster.endOf(calls[0]), await cluster.endOf(calls[1])]).toEqual(["FORBIDDEN", "ok"]);
 });
 
 test("a watch ends when its read permission is revoked, and delivers no later changes", () =>

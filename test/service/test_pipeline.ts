@@ -23,5 +23,5 @@ export function pipelineOf(cluster: TestCluster, id: number, limits: Partial<Ser
   const memory = new MemoryBudget(base.limits.workBytesMax, base);
   const router = new Router({ ...base, access, memory, links: null, security: plainHttp });
   const raiseLevel = () => Promise.reject(new Error("this test must not need a higher feature level"));
-  return { router, memory, pipeline: new Pipeline({ ...base, access, router, raiseLevel }) };
+  return { access, router, memory, pipeline: new Pipeline({ ...base, access, router, raiseLevel }) };
 }
