@@ -22,13 +22,11 @@ export const release040 = "5222e1e4";
 export const release050 = "b4409a5a";
 
 /** A test that needs the behaviour of one version names that version instead. */
-export const latestRelease = release040;
+export const latestRelease = release050;
 
-export const allReleases = [...releasedCommits, release020, release030, release040] as const;
+export const allReleases = [...releasedCommits, release020, release030, release040, release050] as const;
 
 export type Release = (typeof allReleases)[number];
-
-type Built = Release | typeof release050;
 
 export function isReleased(commit: string): commit is Release {
   return (allReleases as readonly string[]).includes(commit);
@@ -39,12 +37,12 @@ export function obstacleToReleasedBuilds(): string | null {
   if (process.platform === "win32") return "tar and links are used differently on Windows";
   const isHere = (commit: string): boolean =>
     spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root, env }).status === 0;
-  const missing = [...allReleases, release050].find((commit) => !isHere(commit));
+  const missing = allReleases.find((commit) => !isHere(commit));
   return missing === undefined ? null : `the history of this clone does not hold ${missing}`;
 }
 
 /** The path of a released executable. Takes three seconds the first time. */
-export function releasedBinary(released: Built): string {
+export function releasedBinary(released: Release): string {
   const sources = releasedSources(released);
   const binary = join(sources, "dist", "proa");
   // The script takes a lock, so concurrent callers share one build.
@@ -53,7 +51,7 @@ export function releasedBinary(released: Built): string {
 }
 
 /** A release that can be built or imported. It has no tests, which the runner would find there. */
-export function releasedSources(released: Built): string {
+export function releasedSources(released: Release): string {
   return extract(released, released, "src cli scripts package.json package-lock.json tsconfig.json");
 }
 
@@ -62,7 +60,7 @@ export function releasedFiles(released: Release): string {
   return extract(released, `${released}-files`, "$(git ls-tree --name-only $1 src docs examples README.md)");
 }
 
-function extract(released: Built, name: string, parts: string): string {
+function extract(released: Release, name: string, parts: string): string {
   const directory = join(root, "dist", "released", name);
   if (existsSync(directory)) return directory;
   mkdirSync(dirname(directory), { recursive: true });

@@ -1,6 +1,6 @@
 /**
  * Two clusters that version 0.3.0 stored open completely: a static one with users and spaces, and one with its own CA,
- * after a rotation and a move. So does a cluster at level 8. All keys and passwords in the samples are throw-away.
+ * after a rotation and a move. So do two such clusters of 0.5.0. All keys and passwords in the samples are throw-away.
  */
 import { describe, expect, test } from "bun:test";
 import { spawn } from "../helpers/child_process.ts";
@@ -9,7 +9,7 @@ import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { Host } from "../e2e/host.ts";
 import { faketimeVariables } from "../helpers/faketime.ts";
-import { release030 } from "../helpers/released_build.ts";
+import { release030, release050 } from "../helpers/released_build.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
@@ -104,27 +104,62 @@ describe.skipIf(obstacle !== null)(`data written by version 0.3.0${leftOut(obsta
     }));
 });
 
-test.skipIf(obstacle !== null)(
-  `a cluster of version 0.5.0 keeps its authors, its spare and its revoked certificate${leftOut(obstacle)}`,
-  () =>
-    withArchive("../level_8/secure.tar.gz", async (operator, nodes) => {
-      await Promise.all(nodes.map((node, at) => node.start(`proa node start --existing --data ../s${at + 1}`)));
+describe.skipIf(obstacle !== null)(`data written by version 0.5.0${leftOut(obstacle)}`, () => {
+  const stored = (name: string): string => sample(`../${release050}/${name}`);
+
+  test("the static cluster and its backup have all keys, values on disk, authors, claims and the lineage", () =>
+    withArchive(`../${release050}/nodes.tar.gz`, async (operator, nodes) => {
       const json = async (line: string) => JSON.parse(await operator.ok(`proa ${line} --json`));
-      await operator.ok("proa context import ../revoked.json --name revoked && proa context import ../ada.json");
-      await operator.fails("proa get app/small --context revoked", 8, "revoked");
-      expect(await operator.ok("proa get app/large")).toBe("x".repeat(2000));
-      // The first version of this key is in a checkpoint, and the second in the log.
-      expect(await json("kv history app/small")).toMatchObject({
-        versions: [
-          { value: "2", author: "ada" },
-          { value: "1", author: "root" },
-        ],
-      });
-      expect(await json("cluster set")).toMatchObject({ replace_voter_after: "30d" });
+      const withoutUndo = ({ revisions }) => revisions.map(({ undo: _, ...revision }) => revision);
+      const expectContents = async (): Promise<void> => {
+        expect(keysOf(await operator.ok("proa kv export"))).toEqual(keysOf(stored("export.jsonl")));
+        expect(withoutUndo(await json("kv history --prefix app/by/ --diff"))).toEqual(
+          withoutUndo(JSON.parse(stored("authors.json"))),
+        );
+        expect(await json("node status")).toMatchObject({ lineage: stored("lineage.txt") });
+      };
+      await Promise.all(
+        nodes.map((node, at) => node.start(`proa node start --existing --data ../n${at + 1}`, /serving/)),
+      );
+      await operator.ok("mkdir -p .config/proa && mv contexts.json .config/proa");
+      await expectContents();
+      expect(keysOf(await operator.ok("proa kv export --space team"))).toEqual(keysOf(stored("export-team.jsonl")));
+      expect(await json("kv history large/replaced")).toMatchObject(JSON.parse(stored("history-large.json")));
+      expect(await operator.ok("proa lock nightly --once-per 18250d -- echo ran")).toBe("");
+      expect(await operator.ok("proa lock other --once-per 18250d -- echo ran")).toBe("ran");
+
+      await Promise.all(nodes.map((node) => node.kill()));
+      await operator.ok("proa backup restore store.snapshot --id 1 --servers 1,127.0.0.1:7701 --data ../restored");
+      await nodes[0]?.start("proa node start --data ../restored");
+      await expectContents();
+    }));
+
+  test("the cluster with its own CA and its encrypted backup keep their authors and their revoked certificates", () =>
+    withArchive(`../${release050}/secure.tar.gz`, async (operator, nodes) => {
+      const json = async (line: string) => JSON.parse(await operator.ok(`proa ${line} --json`));
+      const revoked = ["revoked", "revoked-later"]; // in the checkpoints, and in the log
+      const expectContents = async (): Promise<void> => {
+        expect(keysOf(await operator.ok("proa kv export --prefix app/"))).toEqual(
+          keysOf(stored("export-secure.jsonl")),
+        );
+        expect((await json("kv history app/key")).versions).toEqual(JSON.parse(stored("authors-secure.json")).versions);
+        for (const name of revoked) await operator.fails(`proa get app/key --context ${name}`, 8, "revoked");
+        await operator.fails("proa get app/key --cert ended.pem --key ended.pem", 8, "certificate");
+      };
+      await Promise.all(nodes.map((node, at) => node.start(`proa node start --existing --data ../s${at + 1}`)));
+      for (const name of [...revoked, "connection"])
+        await operator.ok(`proa context import ${name}.json --name ${name}`);
+      await expectContents();
+      expect(await json("cluster set --cert ../s1/pki/root.crt")).toMatchObject({ replace_voter_after: "2h" });
       expect(await json("node status")).toMatchObject({
         level: { agreed: 8 },
-        members: { voters: [1, 2], learners: [3] },
+        members: { voters: [1, 2, 3], learners: [4] },
       });
-      await operator.ok("proa put app/small 3 && proa put a 1 --space team");
-    }),
-);
+      await operator.ok("proa put app/new 1");
+
+      await Promise.all(nodes.map((node) => node.wipe()));
+      await operator.ok("proa backup restore secure.snapshot.age --identity identity.txt --data ../s4");
+      await nodes[0]?.start("proa node start --existing --init --advertise 127.0.0.1:7721 --data ../s4");
+      await expectContents();
+    }));
+});

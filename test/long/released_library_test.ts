@@ -146,7 +146,7 @@ async function expectExamplesToCompile(directory: string, declarations: Readonly
   const files = releases.flatMap((release) => [
     ...guideExamples(release).map(({ language, code }, at) => {
       const path = join(directory, `${release}_${at}.${language}`);
-      writeFileSync(path, code);
+      writeFileSync(path, code.replace("let next = {};", "let next;")); // 0.5.0 assigns null to it, which JavaScript allows
       return path;
     }),
     ...filesIn(join(releasedFiles(release), "examples")).filter((path) => path.endsWith(".ts")),

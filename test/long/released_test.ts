@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
 import { nightlyTest, runsAllSetups } from "../helpers/all_setups.ts";
-import { latestRelease } from "../helpers/released_build.ts";
+import { release040 } from "../helpers/released_build.ts";
 import { withBackup } from "../../src/recovery/backup_reader.ts";
 import { readSurvivors, storeOf } from "../../src/recovery/survivor.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
@@ -42,16 +42,16 @@ const samples: Readonly<Record<string, Sample>> = {
 /** One node, whose store and directory each sample replaces. */
 const onLoneNode = shareCluster(1);
 
-/** The first build of 0.1.0, the first with users, its last, and the newest release. The nightly run adds the others. */
-const openedCommits = runsAllSetups ? Object.keys(samples) : ["f3a0b72", "beb5d7d", "33df7d8", latestRelease];
+/** The first build of 0.1.0, the first with users, its last, and the first with segments. The nightly run adds the others. */
+const openedCommits = runsAllSetups ? Object.keys(samples) : ["f3a0b72", "beb5d7d", "33df7d8", release040];
 
 describe.each(openedCommits)("data written by release %s", (commit) => {
   const sample = (name: string): string => join(import.meta.dirname, "..", "released", commit, name);
   const exported = readFileSync(sample("export.jsonl"), "utf8");
   const revision = (JSON.parse(exported.slice(0, exported.indexOf("\n"))) as { revision: number }).revision;
   // Every run reads each directory offline. Only the nightly run starts nodes on all of them.
-  const clusterTest = ["33df7d8", latestRelease].includes(commit) ? test : nightlyTest;
-  const restoreTest = ["f3a0b72", latestRelease].includes(commit) ? test : nightlyTest;
+  const clusterTest = ["33df7d8", release040].includes(commit) ? test : nightlyTest;
+  const restoreTest = ["f3a0b72", release040].includes(commit) ? test : nightlyTest;
 
   clusterTest("data directories open with every key, revision, version and lease", async () => {
     const cluster = await ProcessCluster.start(3, ["--cluster", "released"], {

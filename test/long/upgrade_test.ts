@@ -13,6 +13,7 @@ import {
   releasedBinary,
   release020,
   release030,
+  release040,
 } from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -22,7 +23,7 @@ import { supportedLevel } from "../../src/wire/mod.ts";
 const obstacle = obstacleToReleasedBuilds();
 if (obstacle !== null) console.error(`the upgrade of a cluster is not tested: ${obstacle}`);
 
-test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [release020, release030] }))(
+test.skipIf(obstacle !== null).each(variants([release040, latestRelease], { nightly: [release020, release030] }))(
   "a cluster of %s with TLS and users is upgraded under writes, and all three nodes return to that release",
   (release) =>
     inTempDirectory(async (directory) => {
@@ -68,7 +69,7 @@ test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [releas
             await operator.ok(`proa wait ready -e ${endpoints[at]}`);
             const seen = acknowledged.length;
             await Promise.race([load, until("writes continue", () => acknowledged.length > seen + 20)]);
-            if (release === latestRelease && program !== old && at === 0) await expectMixedHistory(operator, endpoints);
+            if (release === release040 && program !== old && at === 0) await expectMixedHistory(operator, endpoints);
           }
           if (program !== old) {
             await operator.ok("proa kv incr counter --request-id 1-nightly");

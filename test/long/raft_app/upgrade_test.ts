@@ -10,6 +10,7 @@ import {
   obstacleToReleasedBuilds,
   release020,
   release030,
+  release040,
   type Release,
   releasedSources,
 } from "../../helpers/released_build.ts";
@@ -56,6 +57,7 @@ for (const [release, form] of variants([[latestRelease, exact]], {
   nightly: [
     [release020, plain],
     [release030, exact],
+    [release040, exact],
   ],
 })) {
   test.skipIf(reason !== null)(
