@@ -1,9 +1,10 @@
-/** `proa kv export` and `proa kv import` as processes against real nodes: binary data, a single revision and truncated input. */
+/** `proa kv export` and `proa kv import` against real nodes: binary data, a single revision and truncated input. */
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { jsonObject, proa, proaCommand } from "./proa.ts";
+import { proa } from "./in_process.ts";
+import { jsonObject, proaCommand } from "./proa.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";

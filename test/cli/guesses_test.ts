@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { splitWords } from "../../cli/input/shell_words.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { enableUsers, passwords } from "../service/users.ts";
-import { proa } from "./proa.ts";
+import { proa } from "./in_process.ts";
+import { proa as executable } from "./proa.ts";
 
 for (const [line, advice] of [
   ["kv exists app/a", "proa kv get app/a -q"],
@@ -24,7 +25,8 @@ for (const [line, advice] of [
 test("a pattern keeps its literal meaning, and the command for its prefix is suggested", () =>
   withSingleNode(async ({ url }) => {
     const run = async (line: string): Promise<string> => {
-      const { status, stderr } = await proa(splitWords(line), { env: { PROA_ENDPOINTS: url } });
+      const start = line.includes("--timeout") ? executable : proa;
+      const { status, stderr } = await start(splitWords(line), { env: { PROA_ENDPOINTS: url } });
       return `${status} ${/: (proa (?:kv|role) .*) --endpoints/.exec(stderr)?.[1] ?? "no suggestion"}`;
     };
     await run("put app/a 1");

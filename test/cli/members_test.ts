@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { foreignNode, ok, readyNode, refusal, withServers } from "../client/foreign_server.ts";
 import type { ForeignServer, Received } from "../client/foreign_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { jsonError, jsonObject, proa } from "./proa.ts";
+import { proa } from "./in_process.ts";
+import { jsonError, jsonObject, proa as executable } from "./proa.ts";
 import { report } from "./reports.ts";
 
 const servers = [1, 2, 3, 4].map((id) => ({ id, replicate: `h:400${id}`, service: `h:500${id}` }));
@@ -181,7 +182,7 @@ test("the voters and observers of a new cluster must match the server list", () 
       [["--learners", "1,2,3"], "no node votes"],
     ];
     const start = ["node", "start", "--id", "1", "--servers", list, "--data", data];
-    const ends = await Promise.all(wrong.map(([args]) => proa([...start, ...args])));
+    const ends = await Promise.all(wrong.map(([args]) => executable([...start, ...args])));
     for (const [at, { status, stderr }] of ends.entries()) {
       const says = wrong[at]?.[1] ?? "";
       expect([status, stderr.includes(says) ? says : stderr]).toEqual([2, says]);

@@ -10,7 +10,8 @@ import { nodeHeaders } from "../client/foreign_server.ts";
 import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { jsonError, jsonObject, proa, proaCommand } from "./proa.ts";
+import { proa } from "./in_process.ts";
+import { jsonError, jsonObject, proaCommand } from "./proa.ts";
 
 /** The bytes of a saved snapshot, whose image is none. */
 function savedBytes(): Uint8Array {

@@ -1,17 +1,21 @@
-/** `proa lease`, and puts that are attached to leases, as processes against a real node. */
+/** `proa lease`, and puts that are attached to leases, against a real node. */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import type { Finished } from "../../helpers/run.ts";
-import { jsonError, jsonObject, proa } from "../../cli/proa.ts";
+import { proa } from "../../cli/in_process.ts";
+import { jsonError, jsonObject, proa as executable } from "../../cli/proa.ts";
 import { withSingleNode } from "../../cluster/single_node.ts";
 
 type Proa = (...args: readonly string[]) => Promise<Finished>;
 
-function withNode(use: (run: Proa) => Promise<void>): Promise<void> {
+function withNode(use: (run: Proa, spawn: Proa) => Promise<void>): Promise<void> {
   return withSingleNode(async ({ endpoint }) => {
     const env = { PROA_ENDPOINTS: endpoint };
-    await use((...args) => proa(args, { env }));
+    await use(
+      (...args) => proa(args, { env }),
+      (...args) => executable(args, { env }),
+    );
   });
 }
 
@@ -21,10 +25,10 @@ test("6M means six minutes at every entry point that accepted it, with a warning
     const env = { PROA_ENDPOINTS: endpoint };
     const batch = '{"op":"put","key":"a","value":"1","ttl":"6M"}';
     const runs = await Promise.all([
-      proa(["put", "a", "1", "--ttl", "6M", "--quiet"], { env }),
-      proa(["lease", "grant", "6M"], { env }),
-      proa(["lease", "ls"], { env: { ...env, PROA_TIMEOUT: "6M" } }),
-      proa(["kv", "batch"], { env, stdin: `${batch}\n${batch}\n` }),
+      executable(["put", "a", "1", "--ttl", "6M", "--quiet"], { env }),
+      executable(["lease", "grant", "6M"], { env }),
+      executable(["lease", "ls"], { env: { ...env, PROA_TIMEOUT: "6M" } }),
+      executable(["kv", "batch"], { env, stdin: `${batch}\n${batch}\n` }),
     ]);
     for (const run of runs) expect(run).toMatchObject({ status: 0, stderr: `proa: warning: ${warning}\n` });
     const responses = await Promise.all([
@@ -91,16 +95,16 @@ test("keepalive fails if no renewal succeeded", async () => {
 });
 
 test("keepalive renews until its timeout, and reports when the lease no longer exists", () =>
-  withNode(async (run) => {
+  withNode(async (run, spawn) => {
     await run("lease", "grant", "4s", "--id", "7");
     await run("kv", "put", "a", "v", "--lease", "7");
-    const kept = await run("lease", "keepalive", "7", "--timeout", "3s", "--output", "jsonl");
+    const kept = await spawn("lease", "keepalive", "7", "--timeout", "3s", "--output", "jsonl");
     const renewals = kept.stdout.trimEnd().split("\n").map(jsonObject);
     expect(kept.status).toBe(0);
     expect(renewals.length).toBeGreaterThan(1);
     expect(renewals[0]).toEqual({ id: 7, ttl_ms: 4000 });
     expect((await run("lease", "keepalive", "7", "--once")).status).toBe(0);
-    const ending = run("lease", "keepalive", "7", "-q");
+    const ending = spawn("lease", "keepalive", "7", "-q");
     await run("lease", "revoke", "7");
     const ended = await ending;
     expect(ended.status === 4 || ended.status === 5).toBe(true); // revoked before or after the first renewal

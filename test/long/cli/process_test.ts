@@ -1,4 +1,4 @@
-/** The CLI as a process: exit statuses and the exact output on each stream. */
+/** The CLI against stub nodes: exit statuses and the exact output on each stream. */
 import { describe, expect, test } from "bun:test";
 import { spawn } from "../../helpers/child_process.ts";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -17,7 +17,8 @@ import {
 import type { Reaction, Received } from "../../client/foreign_server.ts";
 import { run } from "../../helpers/run.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
-import { jsonError, jsonObject, proa, proaCommand } from "../../cli/proa.ts";
+import { proa } from "../../cli/in_process.ts";
+import { jsonError, jsonObject, proa as executable, proaCommand } from "../../cli/proa.ts";
 import { peer, report, servers } from "../../cli/reports.ts";
 
 const polling = (args: string[]) =>
@@ -39,7 +40,7 @@ describe("usage", () => {
     const help = await proa(["help", "kv", "put"]);
     expect([help.status, help.stderr]).toEqual([0, ""]);
     expect(help.stdout).toContain("proa kv put <key> <value>");
-    const version = await proa(["-V"]);
+    const version = await executable(["-V"]);
     expect(version.stdout).toMatch(/^proa \d+\.\d+\.\d+\S* \((bun|deno) \d/);
     const json = jsonObject((await proa(["version", "--json"])).stdout);
     expect(Object.keys(json)).toEqual(["version", "runtime", "runtime_version", "platform"]);
@@ -101,7 +102,7 @@ describe("kv", () => {
   test("get writes exactly the bytes of the value", async () => {
     const value = "no newline, a zero \0 and a long tail ".repeat(40_000); // far more than a pipe holds
     await withServers([foreignNode(() => found(value))], async ({ endpoint }) => {
-      const { status, stdout, stderr } = await proa(["kv", "get", "a", "-e", endpoint]);
+      const { status, stdout, stderr } = await executable(["kv", "get", "a", "-e", endpoint]);
       expect([status, stdout === value, stderr]).toEqual([0, true, ""]);
     });
   });
@@ -339,7 +340,7 @@ describe("endpoints", () => {
     await withServers([foreignNode(() => found("v"))], async ({ endpoint }) => {
       const proxy = `http://${await desertedEndpoint()}`;
       const env = { HTTP_PROXY: proxy, http_proxy: proxy, ALL_PROXY: proxy, all_proxy: proxy };
-      const { status, stdout, stderr } = await proa(["kv", "get", "a", "-v", "-e", endpoint], { env });
+      const { status, stdout, stderr } = await executable(["kv", "get", "a", "-v", "-e", endpoint], { env });
       expect([status, stdout]).toEqual([0, "v"]);
       expect(stderr).toMatch(
         /^proa: 127\.0\.0\.1:\d+ GET \/v1\/kv\?key=a&consistency=linearizable: 200, \d+\.\d ms\n$/,
