@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { connect } from "../../src/connect.ts";
 import { scrubScheduleOf } from "../../src/server/scrub_file.ts";
 import { defaultScrubTimes } from "../../src/store/groups/mod.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
@@ -38,6 +39,25 @@ test("a scrub starts by itself, continues after a restart, and repeats when it i
     cluster.start(leader.id);
     await world.sleep(startDelayMs + 5000);
     expect(Date.parse(status().last.started_at) - Date.parse(started_at)).toBeGreaterThan(intervalMs);
+  }));
+
+test("a scrub reads every segment of every space", () =>
+  inVirtualTime({ nodes: 1, values }, async ({ client, leader, world }) => {
+    // A later space has fewer segments, so their numbers are lower than that of the last one that was read.
+    const counts = { default: 12, second: 8, third: 4 };
+    for (const [name, count] of Object.entries(counts)) {
+      if (name !== "default") await client.admin.createSpace({ name });
+      using space = connect({ endpoints: [leader.endpoint], space: name });
+      for (let number = 0; number < count; number++) await space.put(`k${number}`, "v".repeat(100_000));
+    }
+    for (const group of [0, 1, 2]) leader.node.compactLog(group);
+    await world.sleep(500);
+    const { folder } = leader.disk;
+    const segments = [...folder.list()].filter(([, bytes]) => bytes > 100_000).map(([name]) => name);
+    expect(segments.length).toBeGreaterThanOrEqual(12);
+    leader.disk.hasCorruptValues = true;
+    for (const name of segments) folder.corrupt(name, 50_000);
+    expect((await client.admin.scrub()).nodes[0].pass.unrepaired).toBe(segments.length);
   }));
 
 test("a scrub slows down with its disk", async () => {
