@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { Caller } from "../../src/service/access/caller.ts";
 import { storeChange } from "../../src/service/access/certificate_records.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
+import { withCertificateIds } from "../../src/service/access/revoked_certificates.ts";
 import { writeRecordChanges } from "../../src/wire/mod.ts";
 import { encoded, type Encode, PolicyCluster, put, rules, type Submitted, team } from "./policy_cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
@@ -65,4 +66,23 @@ test("the leader of a space accepts no write with a certificate after its revoca
   cluster.advance(50);
   transport.onMessage = receive;
   expect(await cluster.endOf(late)).toBe("certificate_revoked");
+});
+
+test("a node with a certificate of an outside CA does not hide the certificates of the hops before it", async () => {
+  const { cluster, write } = await clusterWithoutUsers();
+  expect(await cluster.endOf(write(1, 0, ownCaller, revocation))).toBe("ok");
+  const connectionOf = (serialNumber: string) => ({
+    commonName: "host",
+    certificate: { commonName: "host", organizations: [], alternativeNames: [], issuer: "CA", serialNumber, chain: [] },
+  });
+  const outcomeOver = (...serials: string[]) => {
+    let credentials = { ...connectionOf(serials[0]), authorization: null };
+    for (const serial of serials.slice(1))
+      credentials = { ...connectionOf(serial), authorization: `Bearer ${withCertificateIds(null, credentials)}` };
+    return cluster.endOf(write(1, 0, new Caller("10.0.0.1", credentials), [put("a")]));
+  };
+  expect(await outcomeOver("0B", "0C", "0D")).toBe("ok");
+  expect(await outcomeOver("0A", "0C")).toBe("certificate_revoked");
+  expect(await outcomeOver("0A", "0C", "0D")).toBe("certificate_revoked");
+  expect(await outcomeOver("0B", "0A")).toBe("certificate_revoked");
 });
