@@ -59,7 +59,8 @@ test("a leader reports write, peer and request metrics, never labelled by a clie
     expect(found.get(ofSpace("proa_commit_duration_seconds_count"))).toBeGreaterThanOrEqual(3);
     expect(found.get(ofSpace("proa_apply_duration_seconds_count"))).toBeGreaterThanOrEqual(3);
     expect(found.get(ofSpace("proa_peer_active", `,peer="${follower.id}"`))).toBe(1);
-    expect(found.get(ofSpace("proa_peer_round_trip_seconds", `,peer="${follower.id}"`))).toBeGreaterThanOrEqual(0);
+    // The simulated network delays each message by up to 2 ms.
+    expect(found.get(ofSpace("proa_peer_round_trip_seconds", `,peer="${follower.id}"`))).toBeWithin(0.001, 0.01);
     const elsewhere = await scrape(follower);
     expect(elsewhere.get(ofSpace("proa_is_leader"))).toBe(0);
     expect([...elsewhere.keys()].filter((name) => name.startsWith("proa_peer_"))).toEqual([]);

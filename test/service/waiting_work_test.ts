@@ -9,15 +9,23 @@ const callers = 8;
 const range = { key: btoa("s"), range_end: btoa("t") };
 
 /** Each decoded or encoded key has at least one. */
-function liveArrays(): number {
-  Bun.gc(true);
-  return heapStats().objectTypeCounts["Uint8Array"];
+async function liveArrays(): Promise<number> {
+  // Some garbage is freed only by the collection after the next turn.
+  for (let count = Infinity; ; await nextTurn(eventLoop)) {
+    Bun.gc(true);
+    const previous = count;
+    count = heapStats().objectTypeCounts["Uint8Array"];
+    if (count >= previous) return previous;
+  }
 }
 
-/** Lets the calls that `start` begins read a few pages. Returns how many arrays each then keeps without a reservation. */
+/**
+ * Lets the calls that `start` begins read a few pages. Returns how many arrays each then keeps without a reservation. A
+ * clearly negative number means that garbage was counted before.
+ */
 async function uncountedArrays({ service }: SmallNode, start: () => void): Promise<number> {
   const { memory } = service.context;
-  const before = liveArrays();
+  const before = await liveArrays();
   const unread = { address: "" }; // unread output holds back small work too
   memory.setUnsent(unread, memory.bytesMax);
   for (let count = 0; count < callers; count++) start();
@@ -31,7 +39,11 @@ async function uncountedArrays({ service }: SmallNode, start: () => void): Promi
     await allWait();
     turnsWithout = memory.usedBytes - memory.bytesMax > memory.exemptBytesMax ? 0 : turnsWithout + 1;
   }
-  const arrays = liveArrays() - before;
+  const arrays = (await liveArrays()) - before;
+  expect({ waiting: memory.waitingCount, reservedBytes: memory.usedBytes - memory.bytesMax }).toEqual({
+    waiting: callers,
+    reservedBytes: 0,
+  });
   memory.setUnsent(unread, 0);
   return arrays / callers;
 }
@@ -49,7 +61,7 @@ test("a filtered range keeps no page while it waits", () =>
     const arrays = await uncountedArrays(node, start);
     for (const call of calls) expect((await (await call).json()).count).toBe("20000");
     // The collector scans the stack conservatively, so one page of about 1,800 arrays may survive among all callers.
-    expect(arrays).toBeLessThan(500);
+    expect(arrays).toBeWithin(-50, 500);
   }));
 
 test("a watch of a large revision keeps no page while it waits", () =>
@@ -63,5 +75,5 @@ test("a watch of a large revision keeps no page while it waits", () =>
     const arrays = await uncountedArrays(node, () => calls.push(fetch(`${node.etcd.url}/v3/watch`, request)));
     await Promise.all(calls);
     stop.abort();
-    expect(arrays).toBeLessThan(200);
+    expect(arrays).toBeWithin(-50, 200);
   }));
