@@ -24,20 +24,19 @@ const tests = ["test", parallel, hangLimit, "--no-isolate", ...timings];
 /** Writes the CPU time of each file to test/timings.json. */
 const recordFlag = "--update-timings";
 /**
- * Most processes that tests start are short-lived, so code must run more often than usual before the JIT
- * optimizes it. This saves about a fifth of the CPU time.
+ * Tests in virtual time spread their work over thousands of functions, so inlining and the last compiler tier cost more
+ * than they gain. This saves about a third of the CPU time. test/helpers/child_process.ts has the settings of children.
  */
-const seldomCompiled = {
-  BUN_JSC_thresholdForJITAfterWarmUp: "2000",
-  BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
-  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "1000",
-  BUN_JSC_thresholdForOptimizeSoon: "1000",
-  BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
+const engineSettings = {
+  BUN_JSC_thresholdForJITAfterWarmUp: "500",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "1000",
+  BUN_JSC_maximumInliningDepth: "1",
+  BUN_JSC_useFTLJIT: "0",
+  BUN_JSC_numberOfGCMarkers: "1", // the other cores run tests too
 };
 /** An exception that a node would only log and count fails the test. The AWS SDK must not ask the host for a role. */
 const testEnvironment = {
-  ...seldomCompiled,
-  BUN_JSC_numberOfGCMarkers: "1", // the other cores run tests too
+  ...engineSettings,
   TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1",
   AWS_EC2_METADATA_DISABLED: "true",
 };

@@ -8,9 +8,25 @@ import { crashVariable } from "../../src/net/http/failure_boundary.ts";
 export type { ChildProcess, ChildProcessByStdio, SpawnOptions } from "node:child_process";
 
 /** The locations of programs and caches, and the settings of the test runner. */
-const inherited = /^(PATH|TMPDIR|DENO_DIR|XDG_CACHE_HOME|BUN_JSC_(threshold\w+|numberOfGCMarkers)|PROA_E2E_\w+)$/;
+const inherited = /^(PATH|TMPDIR|DENO_DIR|XDG_CACHE_HOME|PROA_E2E_\w+)$/;
+
+/**
+ * Most processes that tests start are short-lived, so code must run more often than usual before the JIT optimizes it.
+ * This saves about a fifth of the CPU time.
+ */
+const seldomCompiled = {
+  BUN_JSC_thresholdForJITAfterWarmUp: "2000",
+  BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
+  BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "1000",
+  BUN_JSC_thresholdForOptimizeSoon: "1000",
+  BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
+  BUN_JSC_numberOfGCMarkers: "1",
+};
+/** Benchmarks use these helpers without the test runner, and must measure the settings that users get. */
+const isInTestRunner = process.env["NODE_ENV"] === "test";
 
 export const fixedEnvironment = {
+  ...(isInTestRunner && seldomCompiled),
   TEST_PROA_WARM_UP: "off",
   HOME: join(tmpdir(), `proa-test-home-${crypto.randomUUID()}`), // no contexts, no demo and no credentials
   XDG_CACHE_HOME: join(homedir(), ".cache"),
