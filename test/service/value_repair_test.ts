@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
 import { crc32 } from "../../src/lib/checksum.ts";
 import { encode } from "../../src/lib/codec.ts";
+import { healthyConditions } from "../../src/sim/world/network.ts";
 import { type CopyItem, copyPayload } from "../../src/wire/mod.ts";
 import { inVirtualTime, type Scene, type VirtualNode } from "../cluster/virtual_cluster.ts";
 import { sealedRecord } from "../helpers/sealed_record.ts";
@@ -282,6 +283,18 @@ test("V8 a removal repairs a segment that was deleted under an open descriptor",
     follower.disk.folder.truncate(name, null);
     expect(await get(scene, follower, "a")).toBe(valueOf("a"));
     expect(await client.admin.removeMember(other.id)).not.toHaveProperty("unverified");
+    expect([hasInstalled(follower), isIntact(follower, "a")]).toEqual([true, true]);
+  }));
+
+test("V7 a scrub succeeds if the snapshot that replaces a lost segment arrives at once", () =>
+  inVirtualTime({ values }, async (scene) => {
+    const { client, follower, world } = scene;
+    await store(scene);
+    world.network.conditions = healthyConditions(0.01);
+    await get(scene, follower, "a");
+    follower.disk.hasCorruptValues = true;
+    follower.disk.folder.truncate(positionOf(follower, "a")[0], null);
+    expect((await client.admin.scrub()).nodes.map(({ state }) => state)).toEqual(["done", "done", "done"]);
     expect([hasInstalled(follower), isIntact(follower, "a")]).toEqual([true, true]);
   }));
 

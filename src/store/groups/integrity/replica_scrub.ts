@@ -32,8 +32,11 @@ export function* scrubReplica(replica: Replica, ports: IntegrityPorts, context: 
   const { unrepaired } = progress;
   const { group } = replica;
   const needsSnapshot = (): boolean => group.raft.view.needsRepair;
+  const large = group.machine.store.files?.large;
   yield* scrubFiles(replica, ports, context);
-  if (!needsSnapshot()) return;
+  // A small snapshot may have arrived before the reading has ended.
+  const isOutdated = progress.unrepaired > unrepaired && group.machine.store.files?.large !== large;
+  if (!needsSnapshot() && !isOutdated) return;
   yield* awaitRepair(
     ports,
     () => !needsSnapshot(),
