@@ -82,7 +82,7 @@ test("certificates are written all or none, and never over the files of their CA
 
 test("exports go to descriptors and pipes without replacing them, and a failed export leaves nothing", () =>
   inTempDirectory((HOME) =>
-    withSingleNode(async ({ endpoint }) => {
+    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
       const script = `p put a/x 1; echo first >log; p kv export /dev/stdout --prefix a/ --format env >>log; cat log
         mkfifo pipe; cat pipe & p kv export pipe --prefix a/ --format env; wait
         p context export /dev/stderr 2>saved; stat -c %a saved; grep -c proa-connection saved
@@ -97,7 +97,7 @@ test("exports go to descriptors and pipes without replacing them, and a failed e
 
 test("a watch never replaces the file behind a descriptor", () =>
   inTempDirectory((HOME) =>
-    withSingleNode(async ({ endpoint }) => {
+    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
       const script = `p put a 1; echo '{"revision":1}' >log; ln -s /dev/stdout link
         for to in --write --cursor; do p watch a --count 1 $to link 2>&1 >>log | head -1; done; cat log`;
       expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split("\n")).toEqual([
@@ -110,7 +110,7 @@ test("a watch never replaces the file behind a descriptor", () =>
 
 test("a backup to a directory replaces no file if that of one space cannot be written", () =>
   inTempDirectory((HOME) =>
-    withSingleNode(async ({ endpoint }) => {
+    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
       const script = `p space create s; p backup save --all saved; cksum saved/* >before
         p put a 1; head -c 90000 /dev/urandom | p put --space s big -
         (trap '' XFSZ; ulimit -f 40; p backup save --all saved 2>&1 | head -1); cksum saved/* | cmp - before`;
@@ -124,7 +124,7 @@ test.skipIf(notRoot !== null)(
   `every command keeps the owner, mode and ACL of a service's file${leftOut(notRoot)}`,
   () =>
     inTempDirectory((HOME) =>
-      withSingleNode(async ({ endpoint }) => {
+      withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
         const files = "app.env saved.json backup cursor ada.key ada.crt proa.1 .config/proa/contexts.json";
         const script = `write() {
           echo '{"revision":0}' >cursor; p kv export app.env; p context export saved.json --replace 2>/dev/null; p backup save backup; p cert client ada --dir .
@@ -140,7 +140,7 @@ test.skipIf(notRoot !== null)(
 
 test.skipIf(notRoot !== null)(`a user does not lock a service out of its file${leftOut(notRoot)}`, () =>
   inTempDirectory((HOME) =>
-    withSingleNode(async ({ endpoint }) => {
+    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
       chmodSync(HOME, 0o777);
       const script = `touch theirs shared public; chown 1234:4321 *; chmod 600 theirs; chmod 660 shared; chmod 664 public
         as='setpriv --reuid 7 --regid 7 --inh-caps +dac_read_search --ambient-caps +dac_read_search'
@@ -156,7 +156,7 @@ test.skipIf(notRoot !== null)(`a user does not lock a service out of its file${l
 
 test.skipIf(notRoot !== null)(`a file whose group cannot be kept gains no reader${leftOut(notRoot)}`, () =>
   inTempDirectory((HOME) =>
-    withSingleNode(async ({ endpoint }) => {
+    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
       chmodSync(HOME, 0o777);
       const script = `touch denied listed; chown 7:4321 *; chmod 604 denied; chmod 600 listed; setfacl -m u:4001:r listed
         AS='setpriv --reuid 7 --regid 7 --clear-groups --inh-caps +dac_read_search --ambient-caps +dac_read_search'
@@ -192,7 +192,7 @@ test("two files of a set may not be the same file", () =>
 
 test("no command replaces a file of a node, but other files may be stored in its directory", () =>
   inTempDirectory((HOME) =>
-    withSingleNode(async ({ endpoint }) => {
+    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
       const script = `p cert ca --dir n/pki; p cert node a --name node --dir n/pki; mkdir n/snapshots; ln -s n/raft.db link
         (cd n; touch identity.json raft.db node.json pki/member.json snapshots/0-1-1.snapshot own.jsonl)
         for words in 'kv export n/node.json' 'backup save link' 'backup save n/snapshots/0-1-1.snapshot' \\
@@ -207,7 +207,7 @@ test("no command replaces a file of a node, but other files may be stored in its
 
 test("a cursor that cannot be written is reported once", () =>
   inTempDirectory((HOME) =>
-    withSingleNode(async ({ endpoint }) => {
+    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
       const script = "p watch a --from 1 --cursor missing/cursor 2>&1 | grep -c 'Cannot write'";
       expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe("1\n");
     }),

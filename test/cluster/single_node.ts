@@ -32,6 +32,8 @@ interface Options extends Pick<ServiceOptions, "audit" | "tls"> {
   readonly limits?: Partial<ServiceLimits>;
   /** Receives the log of the client port. */
   readonly logger?: ServiceOptions["logger"];
+  /** Default: 5. With 50, the start takes longer, but an idle node uses a sixth of the CPU time. */
+  readonly heartbeatMs?: number;
   /** Starts at feature level 0, like a node that was upgraded from 0.1.0. */
   readonly level?: 0;
   /** The segments and the cache of `default`. Without them, all values stay in memory. */
@@ -62,6 +64,7 @@ export async function withSingleNode(...args: [Body] | [Options, Body]): Promise
 /** Resolves when the node is ready. */
 export async function startSingleNode({
   limits,
+  heartbeatMs = 5,
   level,
   values,
   onChange,
@@ -73,7 +76,7 @@ export async function startSingleNode({
     {
       ...{ id, cluster: "test", clusterId, directoryNumber: 1, version: "0.0.0", pid: 1, servers },
       ...{ bootstrap: newMembership({ voters: [id] }), transportKind: "memory", clusterKey: null },
-      limits: { ...defaultLimits, electionTimeoutMs: 15, heartbeatMs: 5 },
+      limits: { ...defaultLimits, electionTimeoutMs: 3 * heartbeatMs, heartbeatMs },
     },
     {
       ...{ clock: systemClock, wallTime: () => Date.now(), random, logger, newMachine: () => new Store(0, values) },
@@ -91,7 +94,7 @@ export async function startSingleNode({
     machine: machineOf({ name: "bun", version: "0.0.0" }, { directory: tmpdir(), snapshots: "." }),
     start: {
       ...{ replicate: "127.0.0.1:4001", service: "127.0.0.1:5001", directory: tmpdir(), takes_faults: false },
-      ...{ needs_certificate: false, election_timeout_ms: 15, heartbeat_ms: 5 },
+      ...{ needs_certificate: false, election_timeout_ms: 3 * heartbeatMs, heartbeat_ms: heartbeatMs },
     },
   });
   const endpoint = `127.0.0.1:${service.port}`;
