@@ -117,7 +117,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     mutants: ["stale append response after restart counted"],
   },
   L12: { tests: ["test/raft/rules_flow_test.ts", "test/store/groups/node_test.ts"] },
-  L13: { tests: [["test/e2e/values_test.ts", "a value of one mebibyte"]] },
+  L13: { tests: [["test/protocols/rest/kv_test.ts", "oversized keys and values fail"]] },
   L14: { tests: ["test/wire/frame_test.ts"], mutants: ["frames are not checked"] },
   L15: { tests: ["test/raft/rules_members_test.ts"] },
   R1: {
