@@ -1,4 +1,4 @@
-/** `proa lock --once-per` on three hosts for 200 periods. `test/long/once_per_test.ts` is the short variant. */
+/** `proa lock --once-per` on three hosts for 200 periods. */
 import { expect, test } from "bun:test";
 import { runCronHosts } from "../e2e/cron_hosts.ts";
 import { leftOut, missing } from "../helpers/tools.ts";

@@ -1,5 +1,5 @@
 /**
- * Selects the cases of a generated test. CI runs a few cases of a fixed seed.
+ * Selects the cases of a generated test. CI runs a few cases, which begin at `firstSeed`.
  *
  * - `FUZZ_SEED` selects another seed.
  * - `FUZZ_RUNS` sets the number of cases.
@@ -8,8 +8,9 @@
  */
 import process from "node:process";
 import fc from "fast-check";
+import { repeatCommand } from "../../helpers/repeat_command.ts";
+import { firstSeed } from "../../helpers/seeds.ts";
 
-const FUZZ_SEED = process.env["FUZZ_SEED"] ?? "1";
 const FUZZ_RUNS = process.env["FUZZ_RUNS"];
 const FUZZ_SECONDS = process.env["FUZZ_SECONDS"];
 const FUZZ_SHRINK = process.env["FUZZ_SHRINK"];
@@ -35,7 +36,7 @@ export async function checkGenerated<Case>({ cases, runs, check }: GeneratedTest
   const count = Number(FUZZ_RUNS ?? (FUZZ_SECONDS === undefined ? runs : Infinity));
   // Each case has its own seed, so that a failure repeats without the cases before it.
   for (let index = 0; index < count && performance.now() < endsAt; index++) {
-    const seed = Number(FUZZ_SEED) + index;
+    const seed = firstSeed + index;
     let shrinkEndsAt = Infinity;
     const property = fc.asyncProperty(typeof cases === "function" ? cases(seed) : cases, async (drawn) => {
       if (performance.now() > shrinkEndsAt) return;
@@ -54,6 +55,7 @@ export async function checkGenerated<Case>({ cases, runs, check }: GeneratedTest
     if (!result.failed) continue;
     const { errorInstance: error, numShrinks } = result;
     const message = error instanceof Error ? error.message : String(error);
-    throw new Error(`FUZZ_SEED=${seed} FUZZ_RUNS=1 fails (shrunk ${numShrinks} times): ${message}`, { cause: error });
+    const command = repeatCommand({ FUZZ_SEED: seed, FUZZ_RUNS: 1 });
+    throw new Error(`${command} fails (shrunk ${numShrinks} times): ${message}`, { cause: error });
   }
 }

@@ -1,13 +1,10 @@
 /** `kv watch --write` on the executable, under generated changes and faults. steps/file_checks.sh has the checks. */
 import { test } from "bun:test";
-import process from "node:process";
 import fc from "fast-check";
+import { runsAllSetups } from "../../helpers/all_setups.ts";
 import { leftOut } from "../../helpers/tools.ts";
 import { generatedTimeoutMs } from "./check_generated.ts";
 import { checkScripts, obstacle, sequenceOf } from "./check_scripts.ts";
-
-/** The fixed seed of CI spreads the faults over the tests. With a selected seed, each test has all faults. */
-const hasAllFaults = process.env["FUZZ_SEED"] !== undefined;
 
 type Text = fc.Arbitrary<string>;
 
@@ -79,10 +76,10 @@ function faultsOf(options: string): Record<string, Text[]> {
   return { watch, disk, cluster, reload: options.includes("--exec") ? reload : [] };
 }
 
-/** A script has one round for each kind of fault, in any order, so that a few scripts cover all kinds. */
+/** A script has one round for each kind of fault, in any order. CI spreads the kinds over the tests. */
 function scriptsOf(options: string, partsInCi: readonly string[]): fc.Arbitrary<string[]> {
   const faults = Object.entries(faultsOf(options)).flatMap(([part, kinds]) =>
-    hasAllFaults || partsInCi.includes(part) ? kinds : [],
+    runsAllSetups || partsInCi.includes(part) ? kinds : [],
   );
   // Access changes last, because a watch needs time to see the access of a file that is then deleted.
   const rounds = faults.map((fault) =>

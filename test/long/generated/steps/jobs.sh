@@ -85,6 +85,6 @@ periodic() {
 }
 
 delete_and_undo() {
-  delete_every_key
-  eval "$undo" >undo.log 2>&1 || fail "the undo exited with $?"
+  proa kv del --prefix '' >delete.log 2>&1
+  eval "$(sed -n 's/.*undo: //p' delete.log)" >undo.log 2>&1 || fail "the undo exited with $?"
 }

@@ -68,10 +68,4 @@ stop_node() {
   wait "$node" || true
 }
 
-# Deletes every key, and sets `undo` to the command that proa prints.
-delete_every_key() {
-  proa kv del --prefix '' >delete.log 2>&1
-  undo=$(sed -n 's/.*undo: //p' delete.log)
-}
-
 start_node
