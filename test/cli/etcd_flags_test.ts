@@ -1,17 +1,20 @@
 /** The translation of etcd's flags, variables and configuration file. */
 import { expect, test } from "bun:test";
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { flagNamed } from "../../cli/commands/etcd/flag_names.ts";
 import { initialClusterOf } from "../../cli/commands/etcd/initial_cluster.ts";
 import { clientTlsOf, peerTlsOf } from "../../cli/commands/etcd/security.ts";
 import { readFlags } from "../../cli/commands/etcd/sources.ts";
+import { startRequestOf } from "../../cli/commands/etcd/start.ts";
 import { retentionOf, tuningOf } from "../../cli/commands/etcd/tuning.ts";
 import { listenersOf } from "../../cli/commands/etcd/urls.ts";
 import { formatServers } from "../../src/api/server_list.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
+import { localNode, TestAuthority } from "../net/tls/certificates.ts";
+import { revocationList } from "../net/tls/revocation_lists.ts";
 
 const read = (line: string, env = {}): ReturnType<typeof readFlags> => readFlags(line.split(" "), env);
 const reason = missing(["etcd"]);
@@ -35,6 +38,7 @@ test("flags override variables, and unused settings are reported", async () => {
   );
   expect(tuningOf(flags)).toMatchObject({ etcdMaxTxnOps: 7, etcdProgressInterval: 90_000, etcdTokenTtl: 60_000 });
   expect(flags.unused).toEqual(["ETCD_MAX_TXN_OPS", "ETCD_PORT", "--pre-vote"]);
+  expect(tuningOf(await read("--max-request-bytes=10485760")).etcdMaxRequestBytes).toBe(10_485_760);
   expect(retentionOf(await read("--auto-compaction-retention=2"))).toEqual({ ms: 7_200_000 });
   expect(retentionOf(await read("--auto-compaction-retention=2 --auto-compaction-mode=revision"))).toEqual({
     revisions: 2,
@@ -104,3 +108,68 @@ test("a peer certificate is verified with a CA, and authenticates no user withou
   }
   expect(await peerTlsOf(await read(`${files} --peer-client-cert-auth`)).catch(String)).toContain("trusted-ca-file");
 });
+
+/** Runs `use` with a function that translates flags like those of kubeadm, followed by `line`. `@` is the directory. */
+function withTlsFlags(use): Promise<void> {
+  return inTempDirectory(async (directory) => {
+    const write = (name: string, content: string | Buffer): void => writeFileSync(join(directory, name), content);
+    const [client, peer] = await Promise.all(
+      ["client", "peer"].map(async (name) => (await TestAuthority.make(name)).issue("node", localNode)),
+    );
+    for (const [name, material] of Object.entries({ client, peer, copy: peer }))
+      for (const part of ["ca", "cert", "key"]) write(`${name}.${part}`, material[part]);
+    write("both.ca", `${peer.ca}\n${client.ca}`);
+    write("client.crl", revocationList({ issuer: "client", serials: [1n] }));
+    const usual = [
+      "--name=m --data-dir=@/m --initial-cluster=m=https://10.0.0.1:2380",
+      "--listen-client-urls=https://10.0.0.1:2379 --listen-peer-urls=https://10.0.0.1:2380",
+      "--cert-file=@/client.cert --key-file=@/client.key --trusted-ca-file=@/client.ca --client-cert-auth",
+      "--peer-cert-file=@/peer.cert --peer-key-file=@/peer.key --peer-trusted-ca-file=@/peer.ca",
+    ];
+    await use(async (line: string, env = {}) => {
+      const flags = await read(`${usual.join(" ")} ${line}`.replaceAll("@", directory));
+      return (await startRequestOf(flags, { env })).etcd.member;
+    });
+    expect(existsSync(join(directory, "m"))).toBe(false);
+  });
+}
+
+const withoutClientCa = "--trusted-ca-file= --client-cert-auth=false";
+const plainPeers = "--listen-peer-urls=http://10.0.0.1:2380 --initial-cluster=m=http://10.0.0.1:2380";
+const loopbackClients = `--listen-client-urls=http://localhost:2379 ${withoutClientCa} ${plainPeers}`;
+
+test("settings that cannot be honoured are refused before anything is created", () =>
+  withTlsFlags(async (memberOf) => {
+    for (const [line, message] of [
+      ["--auth-token=jwt,pub-key=a", "expected a sign-method"],
+      ["--auth-token=jwt,sign-method=RS256,priv-key=@/peer.key", "cannot sign with RS256"],
+      ["--auth-token=jwt,sign-method=ES256,priv-key=@/peer.key,pub-key=@/client.cert", "does not belong"],
+      ["--peer-cert-file= --peer-auto-tls --peer-cert-allowed-cn=peer", "can be checked only with"],
+      ["--listen-peer-urls=unix://peer:1", "only for clients"],
+      ["--peer-client-cert-file=@/client.cert", "not supported"],
+      ["--trusted-ca-file=", "require --trusted-ca-file"],
+      ["--listen-client-urls=http://10.0.0.1:2379", "--client-cert-auth cannot be enforced"],
+      [`${withoutClientCa} ${plainPeers} --peer-client-cert-auth`, "--peer-client-cert-auth cannot be enforced"],
+      [loopbackClients, "the peer port would accept any client"],
+      [`--cert-file= --auto-tls ${plainPeers}`, "requires https peer URLs with a CA"],
+      ["--cipher-suites=ROT13", "unknown cipher suite"],
+      ["--peer-crl-file=@/peer.cert", "not a CRL"],
+      ["--name=stranger", "no member named"],
+      ["--initial-cluster-state=existing", "requires other members"],
+    ])
+      expect(await memberOf(line).catch(String), line).toContain(message);
+    expect((await memberOf(loopbackClients, { PROA_INSECURE: "true" })).peerTls).toBeNull();
+  }));
+
+test("the peer port admits no client that the client listeners exclude", () =>
+  withTlsFlags(async (memberOf) => {
+    expect((await memberOf(withoutClientCa)).clientTls.clientCertificates).toBe("optional");
+    for (const line of [plainPeers, "--peer-cert-file= --peer-auto-tls"]) {
+      const { clientTls, peerTls } = await memberOf(line);
+      expect([peerTls === clientTls, peerTls.clientCertificates]).toEqual([true, "required"]);
+    }
+    // The files are compared by their contents.
+    const copies = "--peer-client-cert-file=@/copy.cert --peer-client-key-file=@/copy.key";
+    const { peerTls } = await memberOf(`${copies} --peer-trusted-ca-file=@/both.ca --client-crl-file=@/client.crl`);
+    expect(peerTls.restrictions.checkRevocation({ issuer: "client", serialNumber: "1" })).toBe("is revoked");
+  }));

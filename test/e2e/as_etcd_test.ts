@@ -1,10 +1,7 @@
 /** The executable under the name etcd, used by etcdctl and curl. */
 import { expect } from "bun:test";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { EtcdClient } from "../protocols/etcd/etcd_cluster.ts";
-import { opPut, put, txn } from "../protocols/etcd/kv_calls.ts";
 import { proa, proaAsEtcd, type Site, siteTest, as } from "../helpers/etcd_site.ts";
-import { freePort } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
 
 const range = ["-d", '{"key":"aw=="}'];
@@ -39,7 +36,13 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
   await site.etcdctl(1, "user", "add", "root", "--no-password");
   await site.etcdctl(1, "auth", "enable");
   const root = (member: number, ...args: string[]): Promise<string> => site.etcdctl(member, ...as("root"), ...args);
-  const joining = [...site.flags(2, [2, 1]), allowed, "--initial-cluster-state", "existing"];
+  const joining = [
+    ...site.flags(2, [2, 1]),
+    allowed,
+    "--quota-backend-bytes=7000000",
+    "--initial-cluster-state",
+    "existing",
+  ];
   expect((await site.attempt(proaAsEtcd, ...joining)).stderr).toContain("etcdctl member add m2");
   await root(1, "member", "add", "m2", `--peer-urls=${site.peerUrl(2)}`);
   site.start("m2", [proaAsEtcd, ...joining]);
@@ -51,6 +54,7 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
   const put = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 1\n';
   for (const line of [
     "etcd_server_has_leader 1\n",
+    "etcd_server_quota_backend_bytes 7000000\n",
     "etcd_network_snapshot_send_inflights_total 0\n",
     "etcd_network_snapshot_receive_inflights_total 0\n",
     "etcd_server_proposals_failed_total 0\n",
@@ -71,11 +75,7 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
 
 siteTest("client restrictions hold on every port", async (site) => {
   writeFileSync(site.path("ca.conf"), "[ca]\ndefault_ca=ca\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\n");
-  const revoked = Array.from({ length: 50_000 }, (_, at) => (2 ** 28 + at).toString(16).toUpperCase());
-  writeFileSync(
-    site.path("index"),
-    revoked.map((serial) => `R\t400101000000Z\t240101000000Z\t${serial}\tunknown\t/CN=c${serial}\n`).join(""),
-  );
+  writeFileSync(site.path("index"), "");
   const ca = (...args: string[]): Promise<string> =>
     site.run("openssl", "ca", "-config", "ca.conf", "-cert", "client-ca.crt", "-keyfile", "client-ca.key", ...args);
   await ca("-gencrl", "-out", "client.crl");
@@ -109,18 +109,6 @@ siteTest("client restrictions hold on every port", async (site) => {
   await site.etcdctl(1, ...as("root"), "auth", "enable");
   // Without --client-cert-auth, a common name is not a user.
   for (const read of reads) expect(await get(site, ...read, ...as("root"))).toMatch(/user name is empty|UNAUTHORIZED/);
-
-  // The files are compared by their contents.
-  await site.run("sh", "-c", "cat peer-ca.crt client-ca.crt > bundle.crt && cp root.crt copy.crt");
-  const sharedCa = [
-    "--peer-trusted-ca-file=bundle.crt",
-    "--peer-client-cert-file=copy.crt",
-    "--peer-client-key-file=./root.key",
-    "--peer-cert-file=root.crt",
-    "--peer-key-file=root.key",
-  ];
-  await site.startCluster(proaAsEtcd, [3], [...sharedCa, "--client-crl-file=client.crl"]);
-  expect(await get(site, `https://${site.host(3)}:2380/v1/kv/k`, ...as("client"))).toContain("is revoked");
 });
 
 siteTest(
@@ -166,68 +154,34 @@ siteTest(
   },
 );
 
-siteTest("settings that cannot be honoured are refused before anything is created", async (site) => {
+siteTest("a restart drops protections only with PROA_INSECURE, and etcd cannot use the directory", async (site) => {
   expect(await site.run(proaAsEtcd, "--version")).toMatch(/^etcd Version: 3\.6\.\d+\n/);
-  const refusals = [
-    ["--auth-token=jwt,pub-key=a", "expected a sign-method"],
-    ["--auth-token=jwt,sign-method=RS256,priv-key=peer.key", "cannot sign with RS256"],
-    ["--auth-token=jwt,sign-method=ES256,priv-key=peer.key,pub-key=root.crt", "does not belong"],
-    ["--peer-cert-file= --peer-auto-tls --peer-cert-allowed-cn=peer", "can be checked only with"],
-    ["--listen-peer-urls=unix://peer:1", "only for clients"],
-    ["--peer-client-cert-file=other-peer.crt", "not supported"],
-    ["--trusted-ca-file=", "require --trusted-ca-file"],
-    [`--listen-client-urls=http://${site.host(1)}:2379`, "cannot be enforced"],
-    ["--cipher-suites=ROT13", "unknown cipher suite"],
-    ["--peer-crl-file=peer.crt", "not a CRL"],
-    ["--name=stranger", "no member named"],
-    [`--listen-client-urls=${site.clientUrl(1)},${site.peerUrl(1)}`, "must not overlap"],
-  ];
-  for (const [flags = "", message = ""] of refusals)
-    expect((await site.attempt(proaAsEtcd, ...site.flags(1, [1]), ...flags.split(" "))).stderr).toContain(message);
+  const overlap = `--listen-client-urls=${site.clientUrl(1)},${site.peerUrl(1)}`;
+  expect((await site.attempt(proaAsEtcd, ...site.flags(1, [1]), overlap)).stderr).toContain("must not overlap");
   expect(readdirSync(site.directory)).not.toContain("m1");
-});
 
-siteTest("a restart may add protection, and drops it only with PROA_INSECURE", async (site) => {
+  const names = ["--peer-cert-allowed-cn=peer", `--client-cert-allowed-hostname=${site.host(4)}`];
+  await site.startCluster(proaAsEtcd, [1], names);
+  await site.stop("m1");
   const plain = ["--data-dir=m1", `--listen-client-urls=http://${site.host(1)}:2379`];
   plain.push(`--listen-peer-urls=http://${site.host(1)}:2380`, `--listen-metrics-urls=http://${site.host(1)}:2381`);
-  const certificate = ["--cert-file=server.crt", "--key-file=server.key"];
-  const clientTls = [...plain, `--listen-client-urls=${site.clientUrl(1)}`, ...certificate];
-  const full = [...site.flags(1, [1]), "--peer-cert-allowed-cn=peer", `--client-cert-allowed-hostname=${site.host(4)}`];
-  const starts = async (flags: readonly string[], env = {}): Promise<void> => {
-    site.start("m1", [proaAsEtcd, ...flags], { env });
+  const { status, stderr } = await site.attempt(proaAsEtcd, ...plain);
+  const dropped = "client TLS, client certificates, client names, peer TLS, peer certificates, peer names\n";
+  expect([status, stderr]).toEqual([2, expect.stringContaining(dropped)]);
+  for (const env of [{ PROA_INSECURE: "true" }, {}]) {
+    site.start("m1", [proaAsEtcd, ...plain], { env });
     await site.untilHealthy(1);
     await site.stop("m1");
-  };
-  const refuses = async (flags: readonly string[], dropped: string): Promise<void> => {
-    const { status, stderr } = await site.attempt(proaAsEtcd, ...flags);
-    expect([status, stderr]).toEqual([2, expect.stringContaining(dropped)]);
-  };
-  await starts(clientTls);
-  await refuses(plain, "client TLS");
-  await refuses([...plain, ...certificate, `--listen-metrics-urls=https://${site.host(1)}:2381`], "client TLS");
-  await starts(full);
-  await refuses([...clientTls, "--trusted-ca-file=client-ca.crt", "--peer-cert-allowed-cn=peer"], "peer names");
-  await refuses(clientTls, "peer TLS");
-  await refuses([...site.flags(1, [1]), "--peer-cert-file=", "--peer-auto-tls"], "peer certificates");
-  await refuses([...site.flags(1, [1]), "--trusted-ca-file=", "--client-cert-auth=false"], "client certificates");
-  await refuses([...full, "--client-cert-allowed-hostname="], "client names");
-  await starts(plain, { PROA_INSECURE: "true" });
-  await starts(plain);
-});
+  }
 
-siteTest("etcd cannot start an empty member on proa's data", async (site) => {
-  await site.startCluster(proaAsEtcd, [1]);
-  await site.stop("m1");
   const createEtcdData = (): unknown => mkdirSync(site.path("m1/member/snap"), { recursive: true });
   expect(createEtcdData).toThrow("ENOTDIR");
-
   const recovered = await site.run(proa, "node", "recover", "--data=m1", "--yes");
   expect(recovered).toContain("proa etcd --initial-cluster-state existing --data-dir m1");
   expect(createEtcdData).toThrow("ENOTDIR");
-
   rmSync(site.path("m1/member"));
   createEtcdData();
-  expect((await site.attempt(proaAsEtcd, ...site.flags(1, [1]))).stderr).toContain("data of both proa and etcd");
+  expect((await site.attempt(proaAsEtcd, ...plain)).stderr).toContain("data of both proa and etcd");
 });
 
 siteTest("a member that lost its data is refused, and a removed member exits", async (site) => {
@@ -251,32 +205,4 @@ siteTest("a member that lost its data is refused, and a removed member exits", a
   await until("the member exits", () => Promise.resolve(site.children.get("m2")?.exitCode === 0));
   expect(site.log("m2")).toContain("has left the cluster");
   await site.untilHealthy(1);
-});
-
-siteTest("every member lists an alarm from its activation to its deactivation", async (site) => {
-  const members = [1, 2, 3];
-  await site.startCluster(proaAsEtcd, members);
-  const alarm = (member: number, action: string): string[] => [
-    ...["-k", "--noproxy", "*", ...as("client"), `${site.clientUrl(member)}/v3/maintenance/alarm`],
-    ...["-d", JSON.stringify({ action, alarm: "NOSPACE" })],
-  ];
-  for (const action of ["ACTIVATE", "DEACTIVATE", "ACTIVATE", "DEACTIVATE"]) {
-    // One curl process sends all requests, so they arrive before the next heartbeat.
-    const lists = members.flatMap((member) => ["--next", ...alarm(member, "GET")]);
-    const { stdout } = await site.curl(...alarm(1, action), ...lists);
-    expect(stdout.match(/NOSPACE/g)).toHaveLength(action === "ACTIVATE" ? 4 : 1);
-  }
-});
-
-siteTest("a write between the largest log entry and --max-request-bytes fails with etcd's error", async (site) => {
-  const port = await freePort();
-  const flags = [`--listen-client-urls=http://127.0.0.1:${port}`, `--listen-peer-urls=http://${site.host(1)}:2380`];
-  flags.push(`--listen-metrics-urls=http://${site.host(1)}:2381`, "--max-request-bytes=10485760");
-  site.start("m1", [proaAsEtcd, ...flags]);
-  await site.untilHealthy(1);
-  const client = await EtcdClient.connect(port);
-  const value = "v".repeat(9 * 1024 * 1024);
-  await expect(put(client, "k", value)).rejects.toThrow("etcdserver: request is too large");
-  await expect(txn(client, { then: [opPut("k", value)] })).rejects.toThrow("etcdserver: request is too large");
-  client.close();
 });

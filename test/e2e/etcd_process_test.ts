@@ -2,19 +2,51 @@
 import { expect } from "bun:test";
 import { createPublicKey, verify } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { as, proa, proaAsEtcd, siteTest } from "../helpers/etcd_site.ts";
+import { as, proa, proaAsEtcd, type Site, siteTest } from "../helpers/etcd_site.ts";
 import { faketimeArguments } from "../helpers/faketime.ts";
-import { until } from "../helpers/until.ts";
 
 const members = [1, 2, 3];
+const jwtFlag = "--auth-token=jwt,sign-method=ES256,priv-key=root.key,pub-key=root.crt,ttl=1h";
+
+/** Calls the JSON gateway of a member. */
+async function post(site: Site, member: number, path: string, body: object, token = ""): Promise<string> {
+  const request = ["-H", `authorization: ${token}`, "-d", JSON.stringify(body)];
+  return (await site.curl("-k", ...as("client"), ...request, `${site.clientUrl(member)}/v3/${path}`)).stdout;
+}
+
+/** Enables authentication, and returns a token of root. */
+async function signIn(site: Site): Promise<string> {
+  await site.etcdctl(1, "user", "add", "root:secret");
+  await site.etcdctl(1, "auth", "enable");
+  return JSON.parse(await post(site, 1, "auth/authenticate", { name: "root", password: "secret" })).token;
+}
+
+const putWith = (site: Site, member: number, token: string): Promise<string> =>
+  post(site, member, "kv/put", { key: "eA==" }, token);
+
+/** Returns a JWT that every member accepts. */
+async function expectJwtToBeValid(site: Site): Promise<string> {
+  const token = await signIn(site);
+  const [head, claims, signature] = token.split(".");
+  const key = { key: createPublicKey(readFileSync(site.path("root.crt"))), dsaEncoding: "ieee-p1363" } as const;
+  expect(verify("sha256", Buffer.from(`${head}.${claims}`), key, Buffer.from(signature, "base64url"))).toBe(true);
+  const decoded = JSON.parse(Buffer.from(claims, "base64url").toString());
+  expect(Object.keys(decoded)).toEqual(["username", "revision", "proa_cluster", "exp"]);
+  for (const member of members) expect(await putWith(site, member, token)).toContain("revision");
+  const encode = (json: object): string => Buffer.from(JSON.stringify(json)).toString("base64url");
+  const later = `${head}.${encode({ ...decoded, exp: 2 ** 40 })}.${signature}`;
+  for (const altered of [later, `${encode({ alg: "none" })}.${claims}.`])
+    expect(await putWith(site, 2, altered)).toContain("invalid auth token");
+  return token;
+}
 
 siteTest(
-  "members with --peer-auto-tls use only the ports of their flags, and one survivor forces a new cluster",
+  "members with --peer-auto-tls use only the ports of their flags and share a JWT, and a survivor forces a new cluster",
   async (site) => {
     const flags = (member: number): string[] => [
       ...site.identityFlags(member, members),
       ...[`--listen-peer-urls=${site.peerUrl(member)}`, `--listen-client-urls=${site.clientUrl(member)}`],
-      ...["--peer-auto-tls", "--cert-file=server.crt", "--key-file=server.key"],
+      ...["--peer-auto-tls", "--cert-file=server.crt", "--key-file=server.key", jwtFlag],
     ];
     const start = (member: number, ...more: string[]): void =>
       site.start(`m${member}`, [proaAsEtcd, ...flags(member), ...more]);
@@ -40,14 +72,18 @@ siteTest(
     for (const line of site.log("m1").trim().split("\n"))
       expect(Object.keys(JSON.parse(line)).slice(0, 4)).toEqual(["level", "ts", "caller", "msg"]);
 
+    const token = await expectJwtToBeValid(site);
     for (const member of members) await site.stop(`m${member}`);
     for (const starts of [2, 3]) {
       start(3, "--force-new-cluster");
       await site.untilReady("m3", starts);
-      expect(await site.etcdctl(3, "get", "k", "--prefix", "--keys-only")).toBe("k1\n\nk2\n\nk3\n\n");
+      const keys = await site.etcdctl(3, "--user=root:secret", "get", "k", "--prefix", "--keys-only");
+      expect(keys).toBe("k1\n\nk2\n\nk3\n\n");
+      expect(await putWith(site, 3, token)).toContain("invalid auth token");
       await site.stop("m3");
     }
     expect(site.log("m3").match(/now a new cluster/g)).toHaveLength(1);
+    expect(site.log("m3")).toContain("fencing tokens do not keep rising");
   },
 );
 
@@ -89,112 +125,19 @@ siteTest("a file of a launcher that has a reserved name is named and kept", asyn
   }
 });
 
-siteTest("a JWT is valid on every member until the password changes or the cluster is recovered", async (site) => {
-  const flags = [
-    "--client-cert-auth=false",
-    "--auth-token=jwt,sign-method=ES256,priv-key=root.key,pub-key=root.crt,ttl=1h",
-  ];
-  await site.startCluster(proaAsEtcd, [1, 2], flags);
-  await site.etcdctl(1, "user", "add", "root:secret");
-  await site.etcdctl(1, "auth", "enable");
-  const post = async (member: number, path: string, body: object, token = ""): Promise<string> => {
-    const request = [
-      "-H",
-      `authorization: ${token}`,
-      "-d",
-      JSON.stringify(body),
-      `${site.clientUrl(member)}/v3/${path}`,
-    ];
-    return (await site.curl("-k", ...as("client"), ...request)).stdout;
-  };
-  const { token } = JSON.parse(await post(1, "auth/authenticate", { name: "root", password: "secret" }));
-  const [head, claims, signature] = token.split(".");
-  const key = { key: createPublicKey(readFileSync(site.path("root.crt"))), dsaEncoding: "ieee-p1363" } as const;
-  expect(verify("sha256", Buffer.from(`${head}.${claims}`), key, Buffer.from(signature, "base64url"))).toBe(true);
-  const decoded = JSON.parse(Buffer.from(claims, "base64url").toString());
-  expect(Object.keys(decoded)).toEqual(["username", "revision", "proa_cluster", "exp"]);
-  const encode = (json: object): string => Buffer.from(JSON.stringify(json)).toString("base64url");
-  const altered = [
-    `${head}.${encode({ ...decoded, exp: 2 ** 40 })}.${signature}`,
-    `${encode({ alg: "none" })}.${claims}.`,
-  ];
-  for (const member of [1, 2]) {
-    expect(await post(member, "kv/put", { key: "aw==" }, token)).toContain("revision");
-    for (const other of altered)
-      expect(await post(member, "kv/put", { key: "aw==" }, other)).toContain("invalid auth token");
-  }
-  await post(1, "auth/user/changepw", { name: "root", password: "other" }, token);
-  for (const member of [1, 2])
-    expect(await post(member, "kv/put", { key: "aw==" }, token)).toContain("invalid auth token");
-
-  const { token: second } = JSON.parse(await post(1, "auth/authenticate", { name: "root", password: "other" }));
-  for (const member of [1, 2]) await site.stop(`m${member}`);
-  await site.startCluster(proaAsEtcd, [1], [...flags, "--force-new-cluster"]);
-  expect(site.log("m1")).toContain("fencing tokens do not keep rising");
-  expect(await post(1, "kv/put", { key: "aw==" }, second)).toContain("invalid auth token");
-});
-
 siteTest(
   "a token that is in use outlives its first lifetime and a restart",
   async (site) => {
     const flags = ["--client-cert-auth=false", "--auth-token-ttl=3600"];
-    const post = async (path: string, body: object, token = ""): Promise<string> =>
-      (
-        await site.curl(
-          "-k",
-          ...as("client"),
-          "-H",
-          `authorization: ${token}`,
-          "-d",
-          JSON.stringify(body),
-          `${site.clientUrl(1)}/v3/${path}`,
-        )
-      ).stdout;
     await site.startCluster(proaAsEtcd, [1], flags);
-    await site.etcdctl(1, "user", "add", "root:secret");
-    await site.etcdctl(1, "auth", "enable");
-    const { token } = JSON.parse(await post("auth/authenticate", { name: "root", password: "secret" }));
-    for (const [minutes, response] of [
-      [40, "revision"],
-      [80, "revision"],
-      [150, "invalid auth token"],
-    ]) {
+    const token = await signIn(site);
+    for (const minutes of [40, 80]) {
       await site.stop("m1", "SIGTERM");
       const clock = [...faketimeArguments("libfaketimeMT.so.1"), `FAKETIME=+${minutes}m`];
       site.start("m1", ["env", ...clock, proaAsEtcd, ...site.flags(1, [1]), ...flags]);
       await site.untilHealthy(1);
-      expect(await post("kv/put", { key: "aw==" }, token)).toContain(response);
+      expect(await putWith(site, 1, token)).toContain("revision");
     }
   },
   ["faketime"],
 );
-
-siteTest("--quota-backend-bytes counts the history, and its alarm stays until it is disarmed", async (site) => {
-  await site.startCluster(proaAsEtcd, [1, 2], ["--quota-backend-bytes=10000"]);
-  const put = (member: number, value: string, key = "k"): Promise<string> =>
-    site.etcdctl(member, "put", key, value).catch(String);
-  const value = "v".repeat(3000);
-  for (let count = 0; count < 3; count++) expect(await put(1, value)).toBe("OK\n");
-  await site.untilHealthy(1);
-  expect(await site.probe(1, "/metrics")).toMatch(/^etcd_mvcc_db_total_size_in_bytes 9\d{3}$/m);
-  expect(await put(1, value)).toContain("database space exceeded");
-  await site.etcdctl(1, "compact", "4");
-  expect(await site.etcdctl(2, "alarm", "list")).toContain("memberID:1 alarm:NOSPACE");
-  expect(await put(2, "small", "other")).toContain("database space exceeded");
-  expect(await put(2, "smaller")).toContain("database space exceeded");
-  await site.etcdctl(1, "alarm", "disarm");
-  expect(await put(1, value)).toBe("OK\n");
-  await site.run(
-    proa,
-    "kv",
-    "put",
-    "large",
-    value.repeat(3),
-    "-e",
-    site.peerUrl(1),
-    "--ca",
-    "peer-ca.crt",
-    ...as("peer"),
-  );
-  await until("the alarm is raised", async () => (await site.etcdctl(1, "alarm", "list")).includes("NOSPACE"));
-});

@@ -5,26 +5,27 @@ import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
-import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { post } from "../protocols/etcd/more_calls.ts";
 
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
 
-/** A node that also speaks etcd's API, as long as `use` takes. */
-async function withNode(use: (cluster: ProcessCluster, port: number) => Promise<void>): Promise<void> {
-  const port = await freePort();
-  const cluster = await ProcessCluster.start(1, ["--etcd-port", String(port)]);
-  await use(cluster, port).finally(() => cluster.stop());
-}
+const port = await freePort();
+const url = `http://127.0.0.1:${port}`;
+const onNode = shareCluster(1, ["--etcd-port", String(port)]);
 
-test("a command that is sent to the etcd port fails at once, and names the client port", () =>
-  withNode(async (_, port) => {
+test(
+  "a command that is sent to the etcd port fails at once, and names the client port",
+  onNode(async () => {
     for (const line of ["get a", "put a 1", "watch a", "cluster status", "lock a -- true"]) {
       // Waiting for this timeout would time the test out.
       const flags = ["-e", `127.0.0.1:${port}`, "--timeout", "1h"];
       const { status, stderr } = await run(proaBinary(), [...flags, ...line.split(" ")]);
       expect([line, status, /serves the etcd API.*\nhint: use the client port/.test(stderr)]).toEqual([line, 3, true]);
     }
-  }));
+  }),
+);
 
 /** What is typed, what it reads, and what it prints. */
 const typed: readonly (readonly [string, string | undefined, RegExp])[] = [
@@ -44,14 +45,18 @@ const typed: readonly (readonly [string, string | undefined, RegExp])[] = [
   ["del a --from-key", undefined, /^2$/],
 ];
 
-test.skipIf(!hasEtcdctl)("etcdctl works unmodified", () =>
-  withNode(async (cluster, port) => {
-    const env = { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: `http://127.0.0.1:${port}` };
+test.skipIf(!hasEtcdctl)(
+  "etcdctl works unmodified",
+  onNode(async (cluster) => {
+    const env = { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: url };
     for (const [line, stdin, expected] of typed) {
       const { stdout, stderr } = await run("etcdctl", line.split(" "), { env, ...(stdin !== undefined && { stdin }) });
       const pattern = new RegExp(expected.source.replace("PORT", String(port)));
       expect(`${stdout}${stderr}`.trim(), line).toMatch(pattern);
     }
+    await post({ url }, "maintenance/alarm", { action: "ACTIVATE", memberID: 1, alarm: "NOSPACE" });
+    for (const verb of ["list", "disarm"])
+      expect((await run("etcdctl", ["alarm", verb], { env })).stdout).toContain("memberID:1 alarm:NOSPACE");
     const file = `${cluster.directory}/snapshot`;
     expect((await run("etcdctl", ["snapshot", "save", file], { env })).stdout).toContain("Snapshot saved");
     const restored = ["--id", "1", "--servers", "1,127.0.0.1:4001", "--data", `${cluster.directory}/restored`];
@@ -59,40 +64,24 @@ test.skipIf(!hasEtcdctl)("etcdctl works unmodified", () =>
   }),
 );
 
-test("an import from etcd copies its keys and follows changes, also after the source restarts", () =>
-  withNode((source, port) =>
-    withNode(async (target) => {
-      const proa = (cluster: ProcessCluster, ...args: readonly string[]) =>
-        run(proaBinary(), ["-e", cluster.endpoints, ...args]).then(({ stdout }) => stdout);
-      for (const key of ["a/1", "a/2", "b"]) await proa(source, "kv", "put", key, "old");
-      for (const key of ["a/0", "a/2/old", "a/3", "c"]) await proa(target, "kv", "put", key, "left behind");
-      const url = `http://127.0.0.1:${port}`;
-      const args = [
-        "-e",
-        target.endpoints,
-        "kv",
-        "import",
-        "--from",
-        "etcd",
-        url,
-        "--prefix",
-        "a/",
-        "--delete",
-        "--follow",
-      ];
-      const child = spawn(proaBinary(), args, { stdio: "ignore" });
-      const keys = () => proa(target, "kv", "ls", "--values");
+test(
+  "an import from the etcd port copies the keys of a prefix, deletes the others, and follows changes",
+  onNode((source) =>
+    withSingleNode(async ({ client, endpoint }) => {
+      const write = (method: string, key: string, body?: string) => source.fetch(1, `/v1/kv/${key}`, { method, body });
+      for (const key of ["a/1", "a/2", "b"]) await write("PUT", key, "old");
+      for (const key of ["a/0", "a/2/old", "a/3", "c"]) await client.put(key, "own");
+      const line = `-e ${endpoint} kv import --from etcd ${url} --prefix a/ --delete --follow`;
+      const child = spawn(proaBinary(), line.split(" "), { stdio: "ignore" });
+      const keys = async () => (await client.range({ prefix: "" })).items.map((item) => `${item.keyText}=${item.text}`);
       try {
-        await until("the keys are there", async () => (await keys()) === "a/1\told\na/2\told\nc\tleft behind\n");
-        await proa(source, "kv", "put", "a/1", "new");
-        await proa(source, "kv", "del", "a/2");
-        await until("the changes are there", async () => (await keys()) === "a/1\tnew\nc\tleft behind\n");
-        await source.kill(1);
-        source.start(1);
-        await until("a change after a crash", async () => (await proa(source, "kv", "put", "a/3", "later")) !== "");
-        await until("it is followed again", async () => (await keys()) === "a/1\tnew\na/3\tlater\nc\tleft behind\n");
+        await until("the keys are copied", async () => (await keys()).join() === "a/1=old,a/2=old,c=own");
+        await write("PUT", "a/1", "new");
+        await write("DELETE", "a/2");
+        await until("the changes are copied", async () => (await keys()).join() === "a/1=new,c=own");
       } finally {
         child.kill();
       }
     }),
-  ));
+  ),
+);

@@ -17,12 +17,36 @@ export const proa = buildBinary();
 /** The link to proa in the directory of a site. */
 export const proaAsEtcd = "./etcd";
 
+/** The sites of one process share their addresses and certificates, so only one site may exist at a time. */
+const network = `127.${randomInt(1, 255)}.${randomInt(0, 256)}`;
+let certificates: Promise<ReadonlyMap<string, KeyPair>> | undefined;
+
+/** Servers, clients and peers each have their own CA. */
+async function createCertificates(): Promise<ReadonlyMap<string, KeyPair>> {
+  const validity = validFor(86_400_000);
+  const hosts = ["127.0.0.1", ...[1, 2, 3, 4].map((member) => `${network}.${member}`)]; // etcd checks the source address
+  const pairs = new Map<string, KeyPair>();
+  const issued = { server: ["server"], client: ["client", "root"], peer: ["peer", "other-peer"] };
+  for (const [side, names] of Object.entries(issued)) {
+    const ca = await createCa(`${side}-ca`, validity);
+    pairs.set(`${side}-ca`, ca);
+    const subject = { commonName: side };
+    pairs.set(`${side}-client-only`, await issueCertificate(ca, { kind: "client", subject, validity }));
+    for (const commonName of names)
+      pairs.set(commonName, await issueCertificate(ca, { kind: "node", subject: { commonName, hosts }, validity }));
+  }
+  return pairs;
+}
+
 /** Runs `body`, then kills its processes. An error includes the end of each log. */
 export function withSite(body: (site: Site) => Promise<void>): Promise<void> {
   return inTempDirectory(async (directory) => {
     const site = new Site(directory);
     symlinkSync(proa, site.path("etcd"));
-    await site.createCertificates();
+    for (const [name, { cert, key }] of await (certificates ??= createCertificates())) {
+      writeFileSync(site.path(`${name}.crt`), cert);
+      writeFileSync(site.path(`${name}.key`), key);
+    }
     try {
       await body(site);
     } catch (cause) {
@@ -36,7 +60,6 @@ export function withSite(body: (site: Site) => Promise<void>): Promise<void> {
 
 export class Site {
   readonly children = new Map<string, ChildProcess>();
-  private readonly network = `127.${randomInt(1, 255)}.${randomInt(0, 256)}`;
 
   constructor(readonly directory: string) {}
 
@@ -45,7 +68,7 @@ export class Site {
   }
 
   host(member: number): string {
-    return `${this.network}.${member}`;
+    return `${network}.${member}`;
   }
 
   clientUrl(member: number): string {
@@ -54,28 +77,6 @@ export class Site {
 
   peerUrl(member: number): string {
     return `https://${this.host(member)}:2380`;
-  }
-
-  /** Servers, clients and peers each have their own CA. */
-  async createCertificates(): Promise<void> {
-    const validity = validFor(86_400_000);
-    const hosts = ["127.0.0.1", ...[1, 2, 3, 4].map((member) => this.host(member))]; // etcd checks the source address
-    const write = (name: string, { cert, key }: KeyPair): void => {
-      writeFileSync(this.path(`${name}.crt`), cert);
-      writeFileSync(this.path(`${name}.key`), key);
-    };
-    const issued = { server: ["server"], client: ["client", "root"], peer: ["peer", "other-peer"] };
-    for (const [side, names] of Object.entries(issued)) {
-      const authority = await createCa(`${side}-ca`, validity);
-      write(`${side}-ca`, authority);
-      const subject = { commonName: side };
-      write(`${side}-client-only`, await issueCertificate(authority, { kind: "client", subject, validity }));
-      for (const commonName of names)
-        write(
-          commonName,
-          await issueCertificate(authority, { kind: "node", subject: { commonName, hosts }, validity }),
-        );
-    }
   }
 
   /** The flags that a restore and a start have in common. */
@@ -154,8 +155,10 @@ export class Site {
   }
 
   /** The response of the metrics listener; empty if there is none. */
-  async probe(member: number, path: string): Promise<string> {
-    return (await this.curl(`http://${this.host(member)}:2381${path}`)).stdout;
+  probe(member: number, path: string): Promise<string> {
+    return fetch(`http://${this.host(member)}:2381${path}`, { keepalive: false, signal: AbortSignal.timeout(20_000) })
+      .then((response) => response.text())
+      .catch(() => "");
   }
 
   curl(...args: readonly string[]): Promise<Finished> {
@@ -182,7 +185,7 @@ export class Site {
 
 export function siteTest(title: string, body: (site: Site) => Promise<void>, programs: string[] = []): void {
   const reason = missing(["etcdctl", "curl", "openssl", ...programs]);
-  test.skipIf(reason !== null)(title + leftOut(reason), () => withSite(body), 120_000);
+  test.skipIf(reason !== null)(title + leftOut(reason), () => withSite(body));
 }
 
 /** The flags of curl, etcdctl and proa for the certificate `name`. */

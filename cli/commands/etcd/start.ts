@@ -9,7 +9,7 @@ import { sourcedSettings, variableIn } from "../../config/resolve.ts";
 import type { Context, Environment } from "../../context.ts";
 import { out } from "../../output/output.ts";
 import { productVersion } from "../../version.ts";
-import { startNodeWith } from "../node/start.ts";
+import { startNodeWith, type StartRequest } from "../node/start.ts";
 import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 import { dataDirectoryOf, nameOf, initialClusterOf, type InitialCluster } from "./initial_cluster.ts";
 import { clientTlsOf, peerTlsOf, rejectUnenforceable, selfSignerOf } from "./security.ts";
@@ -34,6 +34,11 @@ export async function startAsEtcd({ flags: argv }: RequestOf<"etcd">, context: C
     out(`etcd Version: ${etcdVersion}\nproa Version: ${productVersion}\n`);
     return;
   }
+  await startNodeWith(await startRequestOf(flags, context), context);
+}
+
+/** Throws if a setting cannot be honoured. Writes nothing to the data directory. */
+export async function startRequestOf(flags: EtcdFlags, context: Context): Promise<StartRequest> {
   const data = dataDirectoryOf(flags);
   rejectEtcdData(data);
   if ((flags.text("proxy") ?? "off") !== "off")
@@ -43,7 +48,7 @@ export async function startAsEtcd({ flags: argv }: RequestOf<"etcd">, context: C
   const { clusterId, ...entry } = hasIdentity(data) ? {} : firstStartOf(flags, context.env);
   const etcd = await processOf(flags, ports, clusterId, context);
   const unset = { config: undefined, allowFaults: undefined, token: undefined, tokenFile: undefined };
-  await startNodeWith({ ...settings, ...entry, ...unset, newCa: false, exitWithParent: false, etcd }, context);
+  return { ...settings, ...entry, ...unset, newCa: false, exitWithParent: false, etcd };
 }
 
 /** How a member with an empty data directory enters its cluster. A joining member gets its id from the cluster. */

@@ -13,7 +13,7 @@ import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { dependsOnPipes } from "../../../src/lib/pipes.ts";
 
-interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, FlagOnlyOptions {
+export interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, FlagOnlyOptions {
   readonly config: string | undefined;
   readonly yes?: boolean;
   readonly detach?: boolean;

@@ -52,6 +52,15 @@ test("a certificate is revoked exactly if a list in the file has its serial numb
     fc.assert(property, { seed: 1, numRuns: 60 });
   }));
 
+test("a revocation list may have 50,000 entries", () =>
+  inTempDirectory((directory) => {
+    const path = join(directory, "list.crl");
+    writeFileSync(path, revocationList({ serials: Array.from({ length: 50_000 }, (_, at) => BigInt(at + 1)) }));
+    const check = revocationCheck(path);
+    const verdicts = [50_000, 50_001].map((serial) => check({ issuer: "ca", serialNumber: serial.toString(16) }));
+    expect(verdicts).toEqual(["is revoked", null]);
+  }));
+
 test("each change of a revocation list applies at once, and a missing or truncated list rejects all certificates", () =>
   inTempDirectory((directory) => {
     const path = join(directory, "list.crl");

@@ -122,6 +122,23 @@ test("a token stays valid while in use and expires when idle", () =>
     expect((await rejection(range(idle, "k"))).message).toContain("invalid auth token");
   }));
 
+test("a token that a restarted node has saved still expires when idle", () =>
+  withEtcdCluster(async (client, { cluster, world, follower }) => {
+    await enableUsers(client);
+    const { token } = await post(client, "auth/authenticate", { name: "app", password: "secret" });
+    const request = { method: "POST", headers: { authorization: token }, body: '{"key":"aw=="}' };
+    const statuses = [];
+    for (const minutes of [40, 80, 150]) {
+      await world.sleep(100);
+      for (const id of cluster.ids) cluster.kill(id);
+      for (const host of world.hosts) host.wallOffsetMs = minutes * 60_000;
+      for (const id of cluster.ids) cluster.start(id);
+      await cluster.agreedLeader();
+      statuses.push((await fetch(`http://n${follower.id}:3/v3/kv/put`, request)).status);
+    }
+    expect(statuses).toEqual([200, 200, 401]);
+  }));
+
 test("requests of up to 1.5 MiB are accepted by default", () =>
   withEtcdCluster(async (client) => {
     const value = "v".repeat(1.5 * 1024 * 1024 - 50);
@@ -144,6 +161,16 @@ test("the limits on request size and transaction operations are configurable", (
       expect((await rejection(txn(client, { then: [...then, opGet("a")] }))).message).toContain("too many operations");
     },
     { requestBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 1100 },
+  ));
+
+test("a write between the largest log entry and the request limit fails with etcd's error", () =>
+  withEtcdNode(
+    async (client) => {
+      const value = "v".repeat(9 * 1024 * 1024);
+      for (const write of [() => put(client, "k", value), () => txn(client, { then: [opPut("k", value)] })])
+        expect((await rejection(write())).message).toContain("etcdserver: request is too large");
+    },
+    { requestBytesMax: 10 * 1024 * 1024 },
   ));
 
 test("puts that exceed the quota are rejected until keys are deleted", () =>
