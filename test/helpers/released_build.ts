@@ -1,6 +1,15 @@
 /** The executables of released commits, built from this clone's history, for tests that run them beside this build. */
 import { installerEnvironment as env, spawnSync } from "./child_process.ts";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -41,7 +50,7 @@ export function obstacleToReleasedBuilds(): string | null {
   return missing === undefined ? null : `the history of this clone does not hold ${missing}`;
 }
 
-/** The path of a released executable. Takes three seconds the first time. */
+/** The path of a released executable. */
 export function releasedBinary(released: Release): string {
   const sources = releasedSources(released);
   const binary = join(sources, "dist", "proa");
@@ -52,7 +61,11 @@ export function releasedBinary(released: Release): string {
 
 /** A release that can be built or imported. It has no tests, which the runner would find there. */
 export function releasedSources(released: Release): string {
-  return extract(released, released, "src cli scripts package.json package-lock.json tsconfig.json");
+  return extract(released, released, "src cli scripts package.json package-lock.json tsconfig.json", (directory) => {
+    // These options take three quarters of the time of a build, and change no behaviour.
+    const script = join(directory, "scripts", "build.ts");
+    writeFileSync(script, readFileSync(script, "utf8").replaceAll(/"--(bytecode|sourcemap[=\w]*)",/g, ""));
+  });
 }
 
 /** A directory with the sources, the manual and the examples of a release. Its imports of `proa` resolve to this clone. */
@@ -60,7 +73,7 @@ export function releasedFiles(released: Release): string {
   return extract(released, `${released}-files`, "$(git ls-tree --name-only $1 src docs examples README.md)");
 }
 
-function extract(released: Release, name: string, parts: string): string {
+function extract(released: Release, name: string, parts: string, adapt?: (directory: string) => void): string {
   const directory = join(root, "dist", "released", name);
   if (existsSync(directory)) return directory;
   mkdirSync(dirname(directory), { recursive: true });
@@ -69,6 +82,7 @@ function extract(released: Release, name: string, parts: string): string {
     // The development dependencies include s3mini only because version 0.2.0 needs it.
     symlinkSync(join(root, "node_modules"), join(temporary, "node_modules"));
     must("sh", ["-c", `git archive "$1" ${parts} | tar -x -C "$2"`, "sh", released, temporary], root);
+    adapt?.(temporary);
     renameSync(temporary, directory);
   } catch (error) {
     if (!existsSync(directory)) throw error; // else another process was faster

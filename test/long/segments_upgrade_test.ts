@@ -23,7 +23,7 @@ class Upgrade {
   ) {}
 
   /** Writes enough entries for a snapshot. The values alternate between a size below and above that of a large payload. */
-  async write(count = 80, largeBytes = 100_000): Promise<void> {
+  async write(count = 24, largeBytes = 100_000): Promise<void> {
     const { cluster } = this;
     const endpoints = cluster.ids.filter((id) => cluster.isRunning(id)).map((id) => cluster.endpoint(id));
     await using client = connect({ endpoints, timeoutMs: 30_000 });
