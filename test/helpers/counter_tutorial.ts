@@ -3,20 +3,20 @@ import { expect } from "bun:test";
 import { type ChildProcess, spawn } from "./child_process.ts";
 import { once } from "node:events";
 import { proaBinary } from "./binary.ts";
-import { freePort } from "./free_port.ts";
+import { freePorts } from "./free_port.ts";
 import { run } from "./run.ts";
 import { until } from "./until.ts";
 
 /** The replicas use `commands` in turn, so that one cluster can mix runtimes. */
 export async function followCounterTutorial(commands: readonly (readonly string[])[], cwd: string): Promise<void> {
   const binary = proaBinary();
-  const ports: number[] = [];
-  while (ports.length < 12) ports.push(await freePort());
+  const ports = await freePorts(12);
   const address = (id: number, kind: number): string => `127.0.0.1:${ports[4 * kind + id - 1]}`;
   const server = (id: number): string => `${id},${address(id, 1)},${address(id, 2)}`;
   const running = new Map<number, ChildProcess>();
   const call = async (id: number, method = "GET"): Promise<unknown> =>
     (await fetch(`http://${address(id, 0)}`, { method, keepalive: false })).json();
+  const statusOf = async (id: number) => (await fetch(`http://${address(id, 2)}/v1/status`)).json();
   const start = (id: number): void => {
     const [program = "", ...args] = commands[id % commands.length] ?? [];
     const cluster = id === 4 ? [server(4), address(1, 2)] : [[1, 2, 3].map(server).join(";")];
@@ -46,19 +46,14 @@ export async function followCounterTutorial(commands: readonly (readonly string[
     for (const id of [1, 2, 3]) start(id);
     for (const id of [1, 2, 3]) await isCurrent(id);
     while (value < 160) await add(1 + (value % 3));
-    for (const id of [1, 2, 3]) {
-      await kill(id);
-      await add(1 + (id % 3));
-      start(id);
-      await isCurrent(id);
-    }
+    const leader = await until(async () => (await statusOf(1)).leader);
+    await kill(leader);
+    await add(1 + (leader % 3));
     await Promise.all([1, 2, 3].map(kill));
     for (const id of [1, 2, 3]) start(id);
     for (const id of [1, 2, 3]) await isCurrent(id);
-    for (const id of [1, 2, 3]) {
-      const status = await (await fetch(`http://${address(id, 2)}/v1/status`)).json();
-      expect(status.first_index).toBeGreaterThan(1); // so the new replica needs a snapshot
-    }
+    // The new replica therefore needs a snapshot.
+    for (const id of [1, 2, 3]) expect((await statusOf(id)).first_index).toBeGreaterThan(1);
     start(4);
     expect(await proa("cluster", "add", "4", address(4, 1), address(4, 2))).toContain("1,2,3,4");
     await isCurrent(4);

@@ -7,14 +7,17 @@ import process from "node:process";
 import { nightlyTest } from "../helpers/all_setups.ts";
 import { followCounterTutorial } from "../helpers/counter_tutorial.ts";
 import { freePort } from "../helpers/free_port.ts";
-import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const root = join(import.meta.dirname, "../..");
 const example = (name: string): string => join(root, "examples", "raft", name);
 
 test("the counter survives kill -9 of one or all replicas, and a fourth replica joins by snapshot", () =>
-  inTempDirectory((directory) => followCounterTutorial([[process.execPath, example("counter.ts")]], directory)));
+  inTempDirectory(async (outdir) => {
+    // The bundle starts several times as fast as the sources.
+    const { outputs } = await Bun.build({ entrypoints: [example("counter.ts")], target: "bun", outdir });
+    await followCounterTutorial([[process.execPath, outputs[0].path]], outdir);
+  }));
 
 test("the ledger rejects an overdraft and keeps its balances across a restart", () =>
   inTempDirectory(async (cwd) => {
@@ -27,12 +30,27 @@ test("the ledger rejects an overdraft and keeps its balances across a restart", 
     expect(session("balance alice\nbalance bob\n")).toBe("30\n70\n");
   }));
 
+/** Runs the simulation of the ledger in this process, after a replacement in its source. Returns the error or the report. */
+async function simulateLedger(find = "", replacement = ""): Promise<string> {
+  let outcome = "";
+  await inTempDirectory(async (directory) => {
+    for (const name of ["ledger.ts", "ledger_simulation.ts"]) {
+      const source = readFileSync(example(name), "utf8")
+        .replace(find, replacement)
+        .replace("console.log(", "export default (")
+        .replace('"proa/raft"', JSON.stringify(join(root, "src", "raft_library.ts")))
+        .replace('"proa/raft/testing"', JSON.stringify(join(root, "src", "raft_testing.ts")));
+      writeFileSync(join(directory, name), source);
+    }
+    outcome = await import(join(directory, "ledger_simulation.ts")).then((module) => module.default, String);
+  });
+  return outcome;
+}
+
 // raft_app/simulate_test.ts simulates a correct machine in every run.
-nightlyTest("the ledger passes its simulation", async () => {
-  const { status, stdout } = await run(process.execPath, [example("ledger_simulation.ts")]);
-  expect(status).toBe(0);
-  expect(JSON.parse(stdout).rejected).toBeGreaterThan(0);
-});
+nightlyTest("the ledger passes its simulation", async () =>
+  expect(JSON.parse(await simulateLedger()).rejected).toBeGreaterThan(0),
+);
 
 for (const [bug, find, replacement, report] of [
   [
@@ -49,17 +67,7 @@ for (const [bug, find, replacement, report] of [
   ],
   ["an overdraft", "this.query(from) < cents", "this.query(from) <= 0", /failed \(invariant\).*is overdrawn/],
 ] as const) {
-  test(`the simulator finds ${bug}`, () =>
-    inTempDirectory(async (directory) => {
-      for (const name of ["ledger.ts", "ledger_simulation.ts"]) {
-        const source = readFileSync(example(name), "utf8")
-          .replace(find, replacement)
-          .replace('"proa/raft"', JSON.stringify(join(root, "src", "raft_library.ts")))
-          .replace('"proa/raft/testing"', JSON.stringify(join(root, "src", "raft_testing.ts")));
-        writeFileSync(join(directory, name), source);
-      }
-      expect((await run(process.execPath, [join(directory, "ledger_simulation.ts")])).stderr).toMatch(report);
-    }));
+  test(`the simulator finds ${bug}`, async () => expect(await simulateLedger(find, replacement)).toMatch(report));
 }
 
 test("the guide's listings match the example files", () => {
