@@ -194,14 +194,15 @@ function isPublic({ valueDeclaration, name }: ts.Symbol): boolean {
   return !(flags & ts.ModifierFlags.NonPublicAccessibilityModifier) && !name.startsWith("#");
 }
 
-/** A program of declaration files, with the types of Node.js that are installed in `root`. */
-export function programOf(root: string, files: readonly string[]): ts.Program {
+/** A program of declaration files, with the global `types` that are installed in `root`. */
+export function programOf(root: string, files: readonly string[], types = ["node"]): ts.Program {
   const json = {
     strict: true,
     exactOptionalPropertyTypes: true,
     module: "preserve",
     target: "esnext",
-    types: ["node"],
+    lib: ["esnext"],
+    types,
   };
   const { options } = ts.convertCompilerOptionsFromJson({ ...json, typeRoots: ["node_modules/@types"] }, root);
   return ts.createProgram(files, options);

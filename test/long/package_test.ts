@@ -12,6 +12,7 @@ import { startNode } from "../../src/mod.ts";
 import { followCounterTutorial } from "../helpers/counter_tutorial.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { nodeBuild, nodeVersions } from "../helpers/node_builds.ts";
+import { obstacleToReleasedBuilds } from "../helpers/released_build.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { missing } from "../helpers/tools.ts";
@@ -34,8 +35,10 @@ import {
   root,
   withPackedPackage,
 } from "./project.ts";
+import { expectReleasedApi } from "./released_api.ts";
 
-const obstacle = missing(["micromamba"]) ?? (runsAllSetups ? await obstacleToRegistry() : null);
+const obstacle =
+  missing(["micromamba"]) ?? obstacleToReleasedBuilds() ?? (runsAllSetups ? await obstacleToRegistry() : null);
 if (obstacle !== null) console.error(`the npm package is not tested: ${obstacle}`);
 
 const program = `
@@ -98,7 +101,7 @@ interface Scene {
 }
 
 test.skipIf(obstacle !== null)(
-  `the npm package runs as a command, by import and by require${runsAllSetups ? ", in bundles and on every runtime" : ""}`,
+  `the npm package keeps the released declarations, and runs as a command, by import and by require${runsAllSetups ? ", in bundles and on every runtime" : ""}`,
   async () => {
     const nodes = {
       oldestClient: await nodeBuild(nodeVersions.oldestClient),
@@ -106,7 +109,12 @@ test.skipIf(obstacle !== null)(
       ...(runsAllSetups && { recent: await nodeBuild(nodeVersions.recent) }),
     };
     const check = async (scene: Scene): Promise<void> => {
-      const checks = [commandRuns, entryPointsRun, ...(runsAllSetups ? [programsRun, bundlesRun] : [])];
+      const checks = [
+        commandRuns,
+        entryPointsRun,
+        expectReleasedApi,
+        ...(runsAllSetups ? [programsRun, bundlesRun] : []),
+      ];
       const results = await Promise.allSettled(checks.map((check) => check(scene)));
       expect(results.flatMap((result) => (result.status === "rejected" ? String(result.reason) : []))).toEqual([]);
     };
@@ -213,7 +221,11 @@ async function entryPointsRun({ project, nodes, runConsumer }: Scene): Promise<v
 }
 
 async function commandRuns({ project, nodes }: Scene): Promise<void> {
-  const env = { XDG_STATE_HOME: join(project, "state"), PROA_DEMO_PORT: String(randomDemoPort()) };
+  const env = {
+    XDG_STATE_HOME: join(project, "state"),
+    PROA_DEMO_PORT: String(randomDemoPort()),
+    NODE_COMPILE_CACHE: join(project, "cache"),
+  };
   const proaOn =
     (node: string) =>
     (...args: readonly string[]): Promise<Finished> =>
