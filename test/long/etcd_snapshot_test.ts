@@ -6,6 +6,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readEtcdSnapshot } from "../../src/recovery/etcd_snapshot.ts";
 import { CorruptError, ProaError } from "../../src/lib/errors.ts";
+import { proa as inProcess } from "../cli/in_process.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
@@ -68,7 +69,7 @@ test.skipIf(reason !== null)(`an etcd snapshot is restored with its history, lea
 
     const node = (data) => ["--id=1", `--servers=1,127.0.0.1:${peer},127.0.0.1:${service}`, `--data=${data}`];
     const restore = (file, data, ...flags) =>
-      run(proaBinary(), ["snapshot", "restore", file, ...node(data), ...flags], { cwd });
+      inProcess(["snapshot", "restore", file, ...node(data), ...flags], { cwd });
     const start = (data) => ["node", "start", ...node(data), `--etcd-port=${port}`];
     const restored = await restore("etcd.db", "a");
     expect(restored.stderr + restored.stdout).toContain("restored revision 49, 40 keys");
@@ -169,11 +170,11 @@ test.skipIf(reason !== null)(
       };
       const start = async (...command) => {
         site.start("store", [...command, ...flags]);
-        await until("the store serves", async () => (await site.curl(`${url}/health`)).stdout.includes("true"));
+        await until("the store serves", async () => (await fetch(`${url}/health`).catch(() => null))?.ok);
       };
       const grant = (name, permType, key, end = "") =>
         post("auth/role/grant", { name, perm: { permType, key: btoa(key), range_end: btoa(end) } });
-      await start("etcd", "--data-dir=old", "--bcrypt-cost=4");
+      await start("etcd", "--data-dir=old", "--bcrypt-cost=4", "--unsafe-no-fsync");
       for (const name of ["root", "app, web", "wide", "\ufeffmarked"]) await post("auth/role/add", { name });
       await grant("app, web", "READ", "/app");
       for (const access of ["READ", "WRITE"]) await grant("app, web", access, "/app", "/apq");

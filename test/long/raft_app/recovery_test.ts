@@ -7,7 +7,8 @@ import { hashReplicas } from "../../../cli/commands/doctor/examination.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { type Platform, systemPlatform } from "../../../src/runtime/platform.ts";
 import { recoverReplica, type Replica, restoreReplica } from "../../../src/raft_library.ts";
-import { proa } from "../../cli/proa.ts";
+import { proa } from "../../cli/in_process.ts";
+import { proa as executable } from "../../cli/proa.ts";
 import { Journal, StableJournal } from "../../raft_app/journal.ts";
 import { variants } from "../../helpers/all_setups.ts";
 import { errorOf, nodeCertificate, patient, withReplicas } from "../../raft_app/replicas.ts";
@@ -27,7 +28,7 @@ async function expectWhole(replica: Replica): Promise<void> {
 }
 
 async function succeed(...args: string[]): Promise<string> {
-  const { status, stdout, stderr } = await proa([...args, "--timeout", "30s"]);
+  const { status, stdout, stderr } = await (args.includes("--ca") ? executable : proa)([...args, "--timeout", "30s"]);
   if (status !== 0) throw new Error(`proa ${args.join(" ")} exited with ${status}: ${stderr}`);
   return stdout;
 }
