@@ -2,10 +2,11 @@
  * Runs the black-box tests and manual transcripts of the newest release against this clone's executable and library.
  * docs/internals/testing.md describes the method.
  *
- *     bun scripts/released.ts [--jobs N] [--list] [WORD...]     the files whose paths contain a word; all without words
+ *     bun scripts/released.ts [--list] [WORD...]     the files whose paths contain a word; all without words
  *
  * Exits with 1 after a difference that scripts/released/exceptions.ts does not explain.
  */
+import { availableParallelism } from "node:os";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { latestRelease } from "../test/helpers/released_build.ts";
@@ -14,31 +15,22 @@ import { exceptions } from "./released/exceptions.ts";
 import { blackBoxTests } from "./released/selection.ts";
 import { judge } from "./released/verdict.ts";
 
-const { values, positionals: words } = parseArgs({
-  allowPositionals: true,
-  options: { jobs: { type: "string", default: "1" }, list: { type: "boolean", default: false } },
-});
-const jobs = Number(values.jobs);
+const { values, positionals: words } = parseArgs({ allowPositionals: true, options: { list: { type: "boolean" } } });
+/** As in the release's own `npm test`, because the tests mostly wait. */
+const jobs = 3 * availableParallelism();
 
-process.exitCode = await withCheckout(async (checkout) => {
-  const all = blackBoxTests(checkout);
-  const matching = (word: string): string[] => all.filter((file) => file.includes(word));
-  const mistakes = [
-    ...(Number.isSafeInteger(jobs) && jobs > 0 ? [] : [`--jobs must be a number from 1, not ${values.jobs}`]),
-    ...words.filter((word) => matching(word).length === 0).map((word) => `no file matches ${word}`),
-    ...exceptions
-      .filter(({ file }) => !all.includes(file))
-      .map(({ file }) => `${file} has an exception, but never runs`),
-  ];
-  if (mistakes.length > 0) {
-    console.error(mistakes.join("\n"));
-    return 2;
-  }
-  const files = words.length === 0 ? all : [...new Set(words.flatMap(matching))];
-  if (!values.list) return runFiles(checkout, files);
-  console.log(files.join("\n"));
-  return 0;
-});
+const all = blackBoxTests();
+const mistakes = [
+  ...words.filter((word) => !all.some((file) => file.includes(word))).map((word) => `no file matches ${word}`),
+  ...exceptions.filter(({ file }) => !all.includes(file)).map(({ file }) => `${file} has an exception, but never runs`),
+];
+if (mistakes.length > 0) {
+  console.error(mistakes.join("\n"));
+  process.exit(2);
+}
+const chosen = all.filter((file) => words.length === 0 || words.some((word) => file.includes(word)));
+if (values.list) console.log(chosen.join("\n"));
+else process.exitCode = await withCheckout((checkout) => runFiles(checkout, chosen));
 
 async function runFiles(checkout: string, files: readonly string[]): Promise<number> {
   const waiting = [...files];

@@ -1,11 +1,11 @@
-# Runs the steps of `npm run nightly` side by side. A failure prints the seed that repeats it.
+# Runs the steps of `npm run nightly` side by side. No release waits for them. A failure prints the seed that repeats it.
 name: Nightly
 
 on:
   schedule:
     - cron: "17 2 * * *"
+    - cron: "17 8 * * 0" # the weekly steps
   workflow_dispatch:
-  workflow_call:
 
 permissions:
   contents: read
@@ -17,23 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step:
-          [
-            core,
-            whole,
-            fuzz,
-            generated,
-            released,
-            variants,
-            suites,
-            memory,
-            browser,
-            deno,
-            node,
-            programs,
-            platforms,
-            mutants,
-          ]
+        step: ${{ fromJSON(github.event.schedule == '17 8 * * 0' && '["memory", "spaces"]' || '["core", "whole", "fuzz", "mutants"]') }}
     container:
       image: node:22-bookworm
       options: --privileged --init # tests create network namespaces and mount file systems

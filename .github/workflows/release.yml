@@ -1,5 +1,5 @@
 # Tests every change, then builds and runs the release files.
-# A tag v* also runs the nightly steps, and creates a draft release.
+# A tag v* runs the release check instead of the tests, and creates a draft release.
 name: Test and release
 
 on:
@@ -14,7 +14,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: ${{ github.ref_type == 'tag' && 120 || 30 }}
     container:
       image: node:22-bookworm
       options: --privileged --init # tests create network namespaces and mount file systems
@@ -27,11 +27,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: git config --global --add safe.directory '*'
-      - run: .ci/run
-
-  nightly:
-    if: github.ref_type == 'tag'
-    uses: ./.github/workflows/nightly.yml
+      - run: .ci/run ${{ github.ref_type == 'tag' && 'release' || '' }}
 
   build:
     runs-on: ubuntu-latest
@@ -62,6 +58,8 @@ jobs:
       options: --privileged --init # the emulator is registered in a private namespace
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the list of steps reads the newest release
       - uses: actions/download-artifact@v4
         with:
           name: release
@@ -71,11 +69,11 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: git config --global --add safe.directory '*'
-      - run: PROA_RELEASE=dist/release .ci/run nightly platforms
+      - run: PROA_RELEASE=dist/release .ci/run release platforms
 
   publish:
     if: github.ref_type == 'tag'
-    needs: [test, nightly, build, platforms]
+    needs: [test, build, platforms]
     runs-on: ubuntu-latest
     permissions:
       contents: write

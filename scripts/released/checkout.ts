@@ -7,12 +7,8 @@ import {
   appendFileSync,
   chmodSync,
   copyFileSync,
-  existsSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
-  readlinkSync,
-  realpathSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -22,6 +18,8 @@ import { join } from "node:path";
 import process from "node:process";
 import { latestRelease } from "../../test/helpers/released_build.ts";
 import { buildBinary } from "../build.ts";
+import { applyEdit } from "../mutants/plant.ts";
+import { toleratedAdditions } from "./additions.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 
@@ -52,6 +50,7 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
     execFileSync("git", ["checkout", "--quiet", "--detach", latestRelease], { cwd: checkout });
     for (const path of [...programModules, ...libraryModules, ...sharedModules, ...pageModules])
       forward(checkout, path);
+    for (const edit of toleratedAdditions) applyEdit(checkout, edit);
     // With the released lockfile, `npm test` would reinstall the packages of this clone.
     for (const path of ["package.json", "package-lock.json"]) copyFileSync(join(root, path), join(checkout, path));
     symlinkSync(join(root, "node_modules"), join(checkout, "node_modules"));
@@ -59,20 +58,7 @@ export async function withCheckout<T>(use: (checkout: string) => Promise<T>): Pr
     assertCurrentProduct(checkout);
     return await use(checkout);
   } finally {
-    killProcessesOf(checkout);
     rmSync(checkout, { recursive: true, force: true });
-  }
-}
-
-/** A test with an exception fails midway, and can leave detached nodes that would disturb later steps. Needs `/proc`. */
-function killProcessesOf(checkout: string): void {
-  const executable = join(realpathSync(checkout), "bin", "proa");
-  for (const pid of existsSync("/proc") ? readdirSync("/proc").filter((name) => /^\d+$/.test(name)) : []) {
-    try {
-      if (readlinkSync(`/proc/${pid}/exe`) === executable) process.kill(Number(pid), "SIGKILL");
-    } catch {
-      // The process has ended, or belongs to another user.
-    }
   }
 }
 

@@ -17,4 +17,50 @@ export interface Exception {
   readonly forwards?: readonly string[] | undefined;
 }
 
-export const exceptions: readonly Exception[] = [];
+const droppedHistory = "An alarm dropped the history even if that could not clear the alarm.";
+const newHost = "The advice for a corrupt raft.db demanded a new host, although the other voters can repair the node.";
+const compactBefore = (find: string) => [{ find, replace: `await succeed(cluster, "cluster", "compact"); ${find}` }];
+
+export const exceptions: readonly Exception[] = [
+  {
+    file: "test/long/alarms_test.ts",
+    title: "a follower's full disk blocks puts until keys are deleted",
+    corrects: droppedHistory,
+    runsOnlyCorrected: true,
+    edits: compactBefore('await until("node 3 has given space back"'),
+  },
+  {
+    file: "test/long/alarms_test.ts",
+    title: "deleting scattered keys on a nearly full disk clears the alarm and frees their space",
+    corrects: droppedHistory,
+    runsOnlyCorrected: true,
+    edits: compactBefore('await until("the garbage is reclaimed"'),
+  },
+  {
+    file: "test/long/disk_test.ts",
+    title: "P11 mid-log corruption is rejected with exit 9, and a torn tail is recovered",
+    corrects: newHost,
+    runsOnlyCorrected: true,
+    edits: [{ find: "hint: the log of this node cannot be trusted", replace: "hint: .*proa node repair --data" }],
+  },
+  {
+    file: "test/long/segment_repair_test.ts",
+    title: "a scrub replaces lost folders, and raises the alarm for a database that it cannot repair",
+    corrects: newHost,
+    edits: [{ find: "it may exit.*proa cluster remove 3", replace: "it may exit.*proa node repair --data" }],
+  },
+  {
+    file: "test/e2e/spares_test.ts",
+    title: "three voters and a spare survive the loss of two hosts, one after the other",
+    corrects:
+      "A replacement was reported as complete before the spaces had moved. The report now follows the last move.",
+    runsOnlyCorrected: true,
+    edits: [
+      {
+        find: "expect(b.log + c.log).toMatch(",
+        replace:
+          'await until("the report", () => (b.log + c.log).includes("takes its place")); expect(b.log + c.log).toMatch(',
+      },
+    ],
+  },
+];

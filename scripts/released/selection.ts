@@ -1,6 +1,8 @@
-/** Selects the black-box tests of a release by what they and their helpers import. */
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { join, posix } from "node:path";
+/** Selects the black-box tests of the newest release by what they and their helpers import. */
+import { execFileSync } from "node:child_process";
+import { posix } from "node:path";
+import { latestRelease } from "../../test/helpers/released_build.ts";
+import { slowestFirst } from "../checks/timings.ts";
 import { libraryModules, programModules } from "./checkout.ts";
 
 /** These fixtures assemble nodes from the released sources. Only their client is new, so they judge no server. */
@@ -9,30 +11,50 @@ const releasedNodes = ["test/cluster/single_node.ts", "test/cluster/virtual_clus
 /** Tests that use this helper pack or compile the sources around them, which are the released sources. */
 const packaging = "test/long/project.ts";
 
-/** `platforms` needs release files. `sim` mutates the sources and counts on seeds, which hold for one build only. */
-const otherFolders = /\/(platforms|sim)\//;
+const omitted = [
+  /\/platforms\//, // they need release files
+  /\/sim\//, // they mutate the sources and count on seeds, which hold for one build only
+  /\/nightly\/(?!runbook_test)/, // only the runbook follows procedures of the manual
+  /\/generated\/operator_test/, // it parses the wording of hints, which any release may change
+];
 
-/** The test files that use the executable or the library, relative to `checkout`. */
-export function blackBoxTests(checkout: string): readonly string[] {
-  const names = readdirSync(join(checkout, "test"), { recursive: true, encoding: "utf8" });
-  const files = names.filter((name) => name.endsWith(".ts")).map((name) => `test/${name}`);
-  const graph = new Map(files.map((file) => [file, modulesUsedBy(checkout, file)]));
+/** The test files that use the executable or the library, slowest first. */
+export function blackBoxTests(): readonly string[] {
+  const modules = releasedModules();
   const isBlackBox = (file: string): boolean => {
-    // Of the nightly tests, which take hours, only those that follow a page of the manual run.
-    if (file.startsWith("test/nightly/") && !readFileSync(join(checkout, file), "utf8").includes("docs/")) return false;
+    const testsClient = file.includes("/client/");
     const reached = new Set([file]);
     for (const module of reached) {
-      if (releasedNodes.includes(module) && !file.includes("/client/")) continue;
-      for (const used of graph.get(module) ?? []) reached.add(used);
+      if (releasedNodes.includes(module) && !testsClient) continue;
+      for (const used of modules.get(module)?.uses ?? []) reached.add(used);
     }
-    return !reached.has(packaging) && [...programModules, ...libraryModules].some((module) => reached.has(module));
+    const reaches = (paths: readonly string[]): boolean => paths.some((path) => reached.has(path));
+    const startsNode = reaches(programModules) || [...reached].some((path) => modules.get(path)?.startsNode);
+    if (reached.has(packaging) || (reaches(releasedNodes) && !testsClient && !startsNode)) return false;
+    return reaches([...programModules, ...libraryModules]);
   };
-  return files.filter((file) => file.endsWith("_test.ts") && !otherFolders.test(file) && isBlackBox(file)).sort();
+  const tests = [...modules.keys()].filter(
+    (file) => file.endsWith("_test.ts") && !omitted.some((each) => each.test(file)),
+  );
+  return slowestFirst(tests.filter(isBlackBox), git("show", `${latestRelease}:test/timings.json`));
 }
 
-/** The modules that a file imports or runs as a process. An import of types runs nothing. */
-function modulesUsedBy(checkout: string, file: string): readonly string[] {
-  const code = readFileSync(join(checkout, file), "utf8").replaceAll(/^import type [^;]*;/gm, "");
-  const paths = [...code.matchAll(/"(\.\.?\/[\w./]+\.ts)"/g)].map(([, path = ""]) => posix.join(file, "..", path));
-  return paths.filter((path) => existsSync(join(checkout, path)));
+/** The files in `test`, with the modules that each imports or runs as a process. An import of types runs nothing. */
+function releasedModules(): ReadonlyMap<string, { readonly uses: readonly string[]; readonly startsNode: boolean }> {
+  const lines = git("grep", "--null", "--no-line-number", "", latestRelease, "--", "test/*.ts").split("\n");
+  const files = Map.groupBy(lines, (line) => line.slice(latestRelease.length + 1, line.indexOf("\0")));
+  return new Map(
+    [...files].map(([file, own]) => {
+      const text = own.map((line) => line.slice(line.indexOf("\0") + 1)).join("\n");
+      const paths = text.replaceAll(/^import type [^;]*;/gm, "").match(/(?<=")\.\.?\/[\w./]+\.ts(?=")/g) ?? [];
+      return [
+        file,
+        { uses: paths.map((path) => posix.join(file, "..", path)), startsNode: text.includes("startNode(") },
+      ];
+    }),
+  );
+}
+
+function git(...args: readonly string[]): string {
+  return execFileSync("git", args, { cwd: `${import.meta.dirname}/../..`, encoding: "utf8", maxBuffer: Infinity });
 }

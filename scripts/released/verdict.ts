@@ -1,5 +1,6 @@
 /** Runs one released test file, and decides whether its exceptions explain exactly what failed. */
 import { spawn } from "node:child_process";
+import { join } from "node:path";
 import process from "node:process";
 import { text } from "node:stream/consumers";
 import { applyEdit } from "../mutants/plant.ts";
@@ -9,6 +10,14 @@ import type { Exception } from "./exceptions.ts";
 /** A test that spins in virtual time never reaches its own timeout. */
 const fileTimeoutMs = 30 * 60_000;
 
+/** A test with an exception fails midway, and can leave detached nodes behind. */
+const contained = join(import.meta.dirname, "../checks/contained.ts");
+
+interface Report {
+  readonly output: string;
+  readonly status: number | null;
+}
+
 export interface Verdict {
   /** The number of tests that passed unchanged. */
   readonly passed: number;
@@ -17,48 +26,44 @@ export interface Verdict {
   readonly output: string;
 }
 
-/** A file with exceptions runs again with their corrections, because a failed assertion hides the rest of its test. */
+/** The tests with exceptions run again with their corrections, because a failed assertion hides the rest of its test. */
 export async function judge(checkout: string, file: string, exceptions: readonly Exception[]): Promise<Verdict> {
   const own = exceptions.filter((exception) => exception.file === file);
-  const omitted = own.flatMap(({ title, runsOnlyCorrected }) => (runsOnlyCorrected === true ? title : []));
-  const titles = own.flatMap(({ title, runsOnlyCorrected }) => (runsOnlyCorrected === true ? [] : title));
-  const unchanged = await runFile(checkout, file, titles, omitted);
-  if (own.length === 0 || unchanged.problems.length > 0) return unchanged;
-  const { problems, output } = await withCheckout((corrected) => {
+  const omitted = own.filter(({ runsOnlyCorrected }) => runsOnlyCorrected === true);
+  const failing = own.filter((exception) => !omitted.includes(exception)).map(({ title }) => title);
+  const others = omitted.length === 0 ? [] : [`--test-name-pattern=^(?!.*${patternOf(omitted)})`];
+  const unchanged = verdictOf(await runFile(checkout, file, others), failing);
+  const hasNoOtherTest = omitted.length > 0 && unchanged.output.includes("matched 0 tests");
+  if (own.length === 0 || (unchanged.problems.length > 0 && !hasNoOtherTest)) return unchanged;
+  const { passed, problems, output } = await withCheckout(async (corrected) => {
     for (const { find, replace, path = file } of own.flatMap(({ edits }) => edits))
       applyEdit(corrected, { file: path, find, replace });
     for (const path of own.flatMap(({ forwards = [] }) => forwards)) forward(corrected, path);
-    return runFile(corrected, file, []);
+    return verdictOf(await runFile(corrected, file, [`--test-name-pattern=${patternOf(own)}`]), []);
   });
-  return { passed: unchanged.passed, problems: problems.map((problem) => `after the corrections, ${problem}`), output };
+  const missed = problems.length === 0 && passed < own.length ? ["a test with an exception did not run"] : [];
+  const all = [...problems, ...missed].map((problem) => `after the corrections, ${problem}`);
+  return { passed: unchanged.passed, problems: all, output };
+}
+
+function patternOf(exceptions: readonly Exception[]): string {
+  return `(${exceptions.map(({ title }) => RegExp.escape(title)).join("|")})$`;
 }
 
 /** The release's own script supplies the flags and variables that its tests expect. */
-async function runFile(
-  checkout: string,
-  file: string,
-  excepted: readonly string[],
-  omitted: readonly string[] = [],
-): Promise<Verdict> {
-  const filter =
-    omitted.length === 0
-      ? []
-      : [`--test-name-pattern=^(?!.*(${omitted.map((title) => RegExp.escape(title)).join("|")})$)`];
-  const child = spawn("node", ["scripts/run.mjs", "test", `./${file}`, ...filter], {
+async function runFile(checkout: string, file: string, filter: readonly string[]): Promise<Report> {
+  const child = spawn(process.execPath, [contained, "node", "scripts/run.mjs", "test", `./${file}`, ...filter], {
     cwd: checkout,
     env: { ...process.env, NO_COLOR: "1", FORCE_COLOR: undefined, UPDATE: undefined }, // UPDATE rewrites transcripts
-    stdio: ["ignore", "ignore", "pipe"],
-    timeout: fileTimeoutMs,
+    stdio: ["pipe", "ignore", "pipe"],
   });
+  setTimeout(() => child.stdin.end(), fileTimeoutMs).unref();
   const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
-  return verdictOf({ output: await text(child.stderr), status: await ended }, excepted);
+  return { output: await text(child.stderr), status: await ended };
 }
 
 /** Reads the report of `bun test`. The tests whose titles are `excepted` must fail, and all others must pass. */
-export function verdictOf(
-  { output, status }: { readonly output: string; readonly status: number | null },
-  excepted: readonly string[],
-): Verdict {
+export function verdictOf({ output, status }: Report, excepted: readonly string[]): Verdict {
   const count = (kind: string): number => Number(output.match(RegExp(`^ +\\d+(?= ${kind}$)`, "gm"))?.at(-1) ?? 0);
   const failed = new Set([...output.matchAll(/^\(fail\) (.*?)(?: \[[\d.]+m?s\])?$/gm)].map(([, title = ""]) => title));
   const problems = [

@@ -70,7 +70,7 @@ export function releasedSources(released: Release): string {
 
 /** A directory with the sources, the manual and the examples of a release. Its imports of `proa` resolve to this clone. */
 export function releasedFiles(released: Release): string {
-  return extract(released, `${released}-files`, "$(git ls-tree --name-only $1 src docs examples README.md)");
+  return extract(released, `${released}-files`, ". :!test ':(glob,exclude)*.json'");
 }
 
 function extract(released: Release, name: string, parts: string, adapt?: (directory: string) => void): string {

@@ -1,40 +1,38 @@
-/** A sample of the nightly step `released`, and the checks that keep that step from passing by mistake. */
+/** The checks that keep the step `released` from passing by mistake. */
 import { expect, test } from "bun:test";
-import { once } from "node:events";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
 import { applyEdit } from "../../scripts/mutants/plant.ts";
 import { assertCurrentProduct, withCheckout } from "../../scripts/released/checkout.ts";
 import { exceptions } from "../../scripts/released/exceptions.ts";
 import { blackBoxTests } from "../../scripts/released/selection.ts";
-import { judge, verdictOf } from "../../scripts/released/verdict.ts";
-import { nightlyTestUnless } from "../helpers/all_setups.ts";
-import { execFileSync, spawn } from "../helpers/child_process.ts";
+import { verdictOf } from "../../scripts/released/verdict.ts";
+import { execFileSync } from "../helpers/child_process.ts";
 import { obstacleToReleasedBuilds } from "../helpers/released_build.ts";
 import { leftOut } from "../helpers/tools.ts";
 
 const obstacle = obstacleToReleasedBuilds();
 
-/** The examples of the library guide, and the output and exit codes of some commands. */
-const sample = ["test/library_docs_test.ts", "test/cli/counter_test.ts"];
-
-nightlyTestUnless(obstacle !== null)(
-  `a sample of the released tests passes, and runs only on the new executable and library${leftOut(obstacle)}`,
+test.skipIf(obstacle !== null)(
+  `the released tests run only on the new executable and library, and their exceptions apply${leftOut(obstacle)}`,
   () =>
     withCheckout(async (checkout) => {
-      const selected = blackBoxTests(checkout);
+      const selected = blackBoxTests();
       const transcripts = ["test/e2e/transcripts_test.ts", "test/long/manual_test.ts", "test/long/readme_test.ts"];
       expect(selected).toEqual(
-        expect.arrayContaining([...sample, ...transcripts, ...exceptions.map(({ file }) => file)]),
+        expect.arrayContaining(["test/library_docs_test.ts", ...transcripts, ...exceptions.map(({ file }) => file)]),
       );
       expect(selected).not.toContain("test/protocols/rest/kv_test.ts"); // it would test a released node
-      for (const file of sample) {
-        const { problems, output } = await judge(checkout, file, exceptions);
-        expect(problems, output).toEqual([]);
-      }
       for (const { file, edits } of exceptions)
         for (const { path = file, ...edit } of edits) applyEdit(checkout, { file: path, ...edit });
+
+      const { deviations } = await import(join(checkout, "test/e2e/transcript.ts"));
+      const steps = [`{"a":1,"new":[2],"b":{"c":3,"d":"x"}}`, `{"a":1,"b":{}}`, `{"a":10,"b":{"c":3}}`];
+      const path = join(checkout, "steps.txt");
+      writeFileSync(path, steps.map((json) => `$ echo '${json}'\n{"a":1,"b":{"c":3}}\n`).join(""));
+      expect(await deviations(path, { directory: checkout, env: {} })).toEqual(
+        steps.slice(1).map((json) => expect.stringContaining(json)),
+      );
 
       execFileSync("git", ["checkout", "--quiet", "src/mod.ts"], { cwd: checkout });
       expect(() => assertCurrentProduct(checkout)).toThrow("proa is not the new library");
@@ -42,18 +40,6 @@ nightlyTestUnless(obstacle !== null)(
       writeFileSync(join(checkout, "dist", "proa"), "");
       expect(() => assertCurrentProduct(checkout)).toThrow("dist/proa is not the new executable");
     }),
-);
-
-nightlyTestUnless(obstacle !== null || process.platform !== "linux")(
-  `a process that a released test leaves behind ends with the checkout${leftOut(obstacle)}`,
-  async () => {
-    const { ended } = await withCheckout(async (checkout) => {
-      const child = spawn(join(checkout, "bin", "proa"), ["sim", "--seeds", "1..100000", "--timeout", "60s"]);
-      await once(child, "spawn");
-      return { ended: once(child, "exit") };
-    });
-    expect(await ended).toEqual([null, "SIGKILL"]);
-  },
 );
 
 const oneFailure = "(pass) a [1.00ms]\n(fail) b > c [2.00ms]\n\n 1 pass\n 1 fail\n";

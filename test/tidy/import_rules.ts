@@ -239,8 +239,8 @@ function problemOfTest(from: string, item: Import): string | null {
     return unknown.length === 0 ? null : `tests use describe, expect and test, not ${unknown.join(", ")}, of`;
   }
   if (target !== null || specifier.startsWith("node:")) return null;
-  const loaders = ["test/deno.ts", "test/long/raft_app/upgrade_test.ts", "test/long/raft_examples_test.ts"];
-  if (specifier === "(computed)" && loaders.includes(from)) return null;
+  const loaders = /^test\/(deno|long\/(raft_app\/upgrade|raft_examples|released_step)_test)\.ts$/;
+  if (specifier === "(computed)" && loaders.test(from)) return null;
   if (specifier === "bun:jsc" && from === "test/service/waiting_work_test.ts") return null;
   if (specifier === "fast-check") return null;
   if (specifier === "zod" && from.startsWith("test/runtime/client/")) return null;
