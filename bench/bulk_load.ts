@@ -1,6 +1,6 @@
 /**
  * Checks that bulk calls cannot end a node. Three nodes run in memory cgroups with 1,024 descriptors each. Concurrent
- * callers draw large calls of every protocol, with fast, slow and stalled readers, during backups and joins. A quiet
+ * callers take turns with large calls of every protocol, with fast, slow and stalled readers, during backups and joins. A quiet
  * client measures small requests meanwhile. Linux only; needs write access to its own memory cgroup.
  *
  *     bun bench/bulk_load.ts [--proa dist/proa | --etcd PROGRAM] [--minutes 60] [--seed 1] [--data 1GB]
@@ -8,6 +8,7 @@
  *
  * `--only` takes kinds such as `grpc-range-sorted` or `join`, or groups such as `rest` or `rpc-watch`. `--secure` creates
  * the cluster with `--init`, and makes the quiet client a separate user. The seed fixes the draws, but not their timing.
+ * A kind that has not succeeded after `--minutes` is repeated for up to five more minutes.
  * The ranges that calls delete, and a second space, add about 100 MB and 5% to `--data`.
  *
  * Exits with 1 if a node ended or raised an alarm, a put or renewal of the quiet client failed, a kind of call never
@@ -32,8 +33,9 @@ import { failuresOf, progressOf, tablesOf } from "./bulk_load/report.ts";
 import { messageOf } from "./bulk_load/retry.ts";
 import { headOf } from "./markdown.ts";
 
-/** How long the calls in flight may continue after the last draw. Calls that take longer are not counted. */
+/** How long the calls in flight may continue once every kind has succeeded. Calls that take longer are not counted. */
 const graceMs = 15_000;
+const overtimeMs = 300_000;
 const taskPauseMs = 5000;
 const slowMs = 1500;
 const notablePeakShare = 0.85;
@@ -77,14 +79,24 @@ async function run(): Promise<void> {
   const loops = [
     ...Array.from({ length: options.callers }, () => callers.runCaller(signal)),
     ...options.tasks.map(async ({ name, run: task }) => {
-      for (; !signal.aborted; await sleep(taskPauseMs)) await outcomes.record(name, () => task(cluster));
+      for (; !signal.aborted || !hasSucceeded({ name }); await sleep(taskPauseMs))
+        await outcomes.record(name, () => task(cluster));
     }),
   ];
+  const finish = async (): Promise<void> => {
+    while (!signal.aborted || ![...options.kinds, ...options.tasks].every(hasSucceeded)) await sleep(250);
+    await sleep(graceMs);
+  };
   await Promise.race([
     Promise.all(loops),
-    sleep(options.minutes * 60_000 + graceMs),
+    finish(),
+    sleep(options.minutes * 60_000 + overtimeMs),
     runQuietClient(cluster, onQuietSample),
   ]);
+}
+
+function hasSucceeded({ name }: { readonly name: string }): boolean {
+  return outcomes.tallyOf(name).succeeded > 0;
 }
 
 /** Logs at most one failed or slow request a second, with the calls that may have caused it. */

@@ -1,4 +1,4 @@
-/** Draws the kind, node, space, speed and multiplicity of each bulk call, and runs it. */
+/** Runs the kinds of bulk calls in turn, and draws the node, space, speed and multiplicity of each call. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
 import type { Cluster } from "./cluster.ts";
@@ -20,8 +20,6 @@ export interface Load {
 
 const burstCalls = 30;
 const burstShare = 0.1;
-/** The share of the draws that delete a pool, while a pool is full. */
-const poolShare = 0.3;
 /** The timeout that each request states. A call may consist of several requests, and of a stall. */
 const requestTimeoutMs = 30_000;
 const callDeadlineMs = 90_000;
@@ -30,8 +28,7 @@ const downloadDeadlineMs = 600_000;
 export class Callers {
   /** The kinds of the calls in flight, one entry for each caller. */
   readonly running: string[] = [];
-  /** Kinds are drawn without replacement, so that a short run reaches every kind. */
-  private readonly drawn = new Set<Kind>();
+  private readonly turns = new Map<Kind, number>();
   /** A download takes minutes, so without this limit most callers would be downloading. */
   private isDownloading = false;
 
@@ -40,43 +37,45 @@ export class Callers {
     private readonly random: Random,
   ) {}
 
-  /** Runs one call or burst after another, until `signal` aborts. */
+  /** Runs one call or burst after another. After `signal` aborts, only the kinds that have never succeeded continue. */
   async runCaller(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      const kind = this.drawKind();
+    const { kinds, outcomes } = this.load;
+    const isDue = ({ name }: Kind): boolean => !signal.aborted || outcomes.tallyOf(name).succeeded === 0;
+    while (kinds.some(isDue)) {
+      const kind = this.nextKind(isDue);
       this.isDownloading ||= kind?.isDownload === true;
-      if (kind !== null) await this.runDraw(kind, seededRandom(this.random.integer(0, 2 ** 32 - 1)));
+      const random = seededRandom(this.random.integer(0, 2 ** 32 - 1));
+      if (kind !== null) await this.runDraw(kind, random, { isPlain: signal.aborted });
       if (kind?.isDownload) this.isDownloading = false;
       await sleep(50); // a node that is down rejects calls at once
     }
   }
 
-  /** Null if every kind needs a pool and no pool is full. */
-  private drawKind(): Kind | null {
-    if (!this.load.pools.hasFull) return this.drawAmong(false);
-    const needsPool = this.random.next() < poolShare;
-    return this.drawAmong(needsPool) ?? this.drawAmong(!needsPool);
-  }
-
-  private drawAmong(needsPool: boolean): Kind | null {
-    const kinds = this.load.kinds.filter(
-      (kind) => (kind.pool !== undefined) === needsPool && !(kind.isDownload && this.isDownloading),
+  /** One of the kinds that have had the fewest turns. Null if every kind waits for a pool or for a download. */
+  private nextKind(isDue: (kind: Kind) => boolean): Kind | null {
+    const { kinds, pools } = this.load;
+    const ready = kinds.filter(
+      (kind) => isDue(kind) && (kind.pool === undefined || pools.hasFull) && !(kind.isDownload && this.isDownloading),
     );
-    if (kinds.length === 0) return null;
-    if (kinds.every((kind) => this.drawn.has(kind))) for (const kind of kinds) this.drawn.delete(kind);
-    const remaining = kinds.filter((kind) => !this.drawn.has(kind));
-    const kind = pick(this.random, remaining);
-    this.drawn.add(kind);
+    if (ready.length === 0) return null;
+    const turnsOf = (kind: Kind): number => this.turns.get(kind) ?? 0;
+    const fewest = Math.min(...ready.map(turnsOf));
+    const kind = pick(
+      this.random,
+      ready.filter((each) => turnsOf(each) === fewest),
+    );
+    this.turns.set(kind, fewest + 1);
     return kind;
   }
 
-  private async runDraw(kind: Kind, random: Random): Promise<void> {
+  /** A plain call is no burst, and has a fast reader. */
+  private async runDraw(kind: Kind, random: Random, { isPlain = false }): Promise<void> {
     const { cluster, datasets, pools } = this.load;
     const pool = kind.pool === undefined ? null : pools.take(random);
     const space =
       pool?.space ?? (kind.isDefaultSpaceOnly || random.next() < 0.75 ? "default" : pick(random, cluster.spaces));
-    const speed = kind.isAlwaysFast ? "fast" : pick(random, ["fast", "fast", "slow", "stalled"] as const);
-    const isBurst = random.next() < burstShare;
+    const speed = kind.isAlwaysFast || isPlain ? "fast" : pick(random, ["fast", "fast", "slow", "stalled"] as const);
+    const isBurst = !isPlain && random.next() < burstShare;
     const route = await routeTo(pick(random, cluster.members), { speed, durationMs: random.integer(3000, 12_000) });
     const connect = () =>
       new Link({ ports: route.ports, identity: cluster.identityOf("root"), space, timeoutMs: requestTimeoutMs });
@@ -95,8 +94,6 @@ export class Callers {
     this.running.push(label);
     await this.runCalls(kind, calls, pool);
     this.running.splice(this.running.indexOf(label), 1);
-    // A draw may exceed a size limit on purpose. The kind is then drawn again, because it must succeed once.
-    if (this.load.outcomes.tallyOf(kind.name).succeeded === 0) this.drawn.delete(kind);
     for (const { link } of calls) link.close();
     route.close();
     if (pool !== null) void pools.refill(pool);
