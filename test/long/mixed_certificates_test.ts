@@ -1,11 +1,12 @@
-/** A rotation of the CA in a cluster with a member of version 0.4.0. */
+/** Rotations of the CA and client certificates in a cluster with a member of version 0.4.0. */
 import { expect, test } from "bun:test";
 import { pki, withHosts } from "../e2e/host.ts";
+import { nightlyTestUnless } from "../helpers/all_setups.ts";
 import { release040, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 
 const mixedTest = test.skipIf(obstacleToReleasedBuilds() !== null);
 
-mixedTest(
+nightlyTestUnless(obstacleToReleasedBuilds() !== null)(
   "the old CA ends only while an older member runs",
   withHosts(async (a, b) => {
     // A new cluster of this build would have a level that 0.4.0 cannot join.
@@ -21,7 +22,6 @@ mixedTest(
     await a.fails("proa cert rotate --timeout 5s", 124, "The rotation waits for node 2");
     await b.start(command, "the old CA has ended");
   }),
-  240_000,
 );
 
 mixedTest(
@@ -36,5 +36,27 @@ mixedTest(
     }
     await c.ok("proa cert rotate && proa put k v");
   }),
-  240_000,
+);
+
+mixedTest(
+  "an older leader serves forwarded requests that name a certificate, and prevents a revocation until its upgrade",
+  withHosts(async (a, b) => {
+    await a.start(`${releasedBinary(release040)} node start --init --advertise ${a.at}`, "context saved");
+    const join = `proa node start --join ${a.service} --advertise ${b.at} --learner`;
+    await b.start(`PROA_JOIN_TOKEN=${await a.token()} ${join}`, "administrator context saved");
+    const onB = (line: string): string => `proa ${line} -e ${b.service} --cert ${pki}/root.crt`;
+    await b.ok(onB("user add ada --role root --no-password"));
+    await b.ok(onB("context export ada.json --for ada"));
+    expect((await a.run("proa context export ada.json --for ada -q")).stderr).not.toContain("cert ls");
+    for (const line of ["put k v", "cluster compact", "auth disable --yes", "put k w", "cluster compact", "get k"])
+      await b.ok(onB(line));
+    expect(await b.ok(onB("cert ls"))).toMatch(/\sada\s.*valid/);
+    await b.fails(onB("cert revoke ada.json"), 3, "an older build");
+    await b.fails(`proa cert ls -e ${a.service} --cert ${pki}/root.crt`, 3, "an older build");
+
+    await a.kill();
+    await a.start("proa node start --existing");
+    await b.ok(`${onB("wait ready")} && ${onB("cert revoke ada.json")} && proa context import ada.json --name ada`);
+    await b.fails("proa get k --context ada", 8, "was revoked");
+  }),
 );
