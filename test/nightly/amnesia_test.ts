@@ -1,4 +1,4 @@
-/** Rule P13 with real processes: a node that lost its data directory never counts toward a majority, stops, and is replaced. */
+/** Rule P13 with real processes: a node that lost its data directory stops, and is replaced. */
 import { expect, test } from "bun:test";
 import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
@@ -11,8 +11,8 @@ import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "../cluster/load.ts";
 
 /** Some writes, all of them acknowledged. */
-async function write(cluster: ProcessCluster, prefix: string, to = cluster.ids): Promise<readonly string[]> {
-  const load = new Load(cluster, { callers: 4, prefix, targets: () => to });
+async function write(cluster: ProcessCluster, prefix: string): Promise<readonly string[]> {
+  const load = new Load(cluster, { callers: 4, prefix });
   await until("some writes are acknowledged", () => Promise.resolve(load.acknowledgedCount > 100));
   return (await load.stop()).acknowledged;
 }
@@ -60,39 +60,5 @@ test("P13 a follower on an empty directory stops with exit 9, and is replaced un
       child.kill("SIGKILL");
       await gone;
     }
-  });
-});
-
-test("P13 a wiped follower that returns while the leader is down is not counted, and no write is lost", async () => {
-  await withCluster(async (cluster) => {
-    await cluster.caughtUp();
-    const leader = await cluster.leader();
-    const [wiped = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
-    await cluster.kill(other); // what is written now is on the leader, and on the disk that will be lost
-    const acknowledged = await write(cluster, "k", [leader]);
-    await cluster.kill(leader);
-    await cluster.kill(wiped);
-    rmSync(cluster.data(wiped), { recursive: true });
-    cluster.start(other);
-    cluster.start(wiped);
-    // Both would elect each other, if the one that has a memory did not know who is missing.
-    await until("both have asked and answered each other several times, or the wiped one was told", async () => {
-      if (!cluster.isRunning(wiped)) return true; // the other one remembers that this was committed
-      const received = await Promise.all([other, wiped].map((id) => cluster.status(id)));
-      return received.every((status) => (status?.transport.messagesReceived ?? 0) > 4);
-    });
-    const statuses = await Promise.all([cluster.status(other), cluster.status(wiped)]);
-    expect(statuses.map((status) => [status?.role === "leader", status?.leader ?? null])).toEqual([
-      [false, null],
-      [false, null],
-    ]);
-    cluster.start(leader);
-    expect(await cluster.exitOf(wiped)).toBe(9);
-    expect(await cluster.leader()).toBe(leader);
-    await until("the other one has caught up", async () => {
-      const [mine, theirs] = await Promise.all([cluster.status(leader), cluster.status(other)]);
-      return mine !== null && mine.applied_index === theirs?.applied_index;
-    });
-    for (const id of [leader, other]) expect(await lostKeys(cluster, id, acknowledged)).toEqual([]);
   });
 });

@@ -1,18 +1,17 @@
 /** Nodes are killed at random moments while clients write. `FUZZ_SEED` selects the victims and the moments. */
 import { expect, test } from "bun:test";
-import process from "node:process";
 import { seededRandom } from "../../src/lib/random.ts";
 import { Load, lostKeys } from "../cluster/load.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
+import { firstSeed as seed } from "../helpers/seeds.ts";
 import { until } from "../helpers/until.ts";
 
-const seed = Number(process.env["FUZZ_SEED"] ?? 1);
 const rounds = 20;
 /** Snapshots are frequent, so that nodes also die while they take, send and install them. */
 const flags = ["--snapshot-entries", "50", "--snapshot-size", "1MiB"];
 
 test(
-  `random kills of some or all nodes lose no acknowledged write and corrupt no directory (seed ${seed})`,
+  `random kills of some or all nodes lose no acknowledged write and corrupt no directory (FUZZ_SEED=${seed})`,
   () =>
     withCluster(
       async (cluster) => {
