@@ -17,18 +17,21 @@ const slotsOfCore = 3;
 export const allSlots = slotsOfCore * cores;
 
 const allSetups = { ALL_SETUPS: "1" };
+/** Nodes compile their code as early as in production, which matters for their memory but costs CPU time. */
+const productionNodes = { ...allSetups, TEST_NODE_JIT: "early" };
 const slowTests = /^test\/(long|e2e)\/.*_test\.ts$/;
 const quickTests = /^test\/(?!(long|e2e|browser|tidy|nightly|platforms)\/).*_test\.ts$/;
 /** The tests whose length `FUZZ_SECONDS` or `FUZZ_FRAMES` sets. */
 const fuzzTests = /^test\/long\/(fuzz|generated)\/.*_test\.ts$/;
-/** These inspect Bun's heap or promises, use matchers that Deno's shim lacks, or only run the executable. */
-const bunOnlyTests = /^test\/(long\/)?(server|recovery)\/|\/(waiting_work|sync_order|\w*seeds)_test\.ts$/;
+/** These inspect Bun's heap or promises, use matchers that Deno's shim lacks, or build the executable. */
+const bunOnlyTests = /^test\/(server|recovery)\/|\/(waiting_work|sync_order)_test\.ts$/;
 
 /** The steps that guard a release. Those that are most likely to fail come first. */
 export function releaseSteps(sources: Sources): readonly Step[] {
   const { single, testFiles, memory, fuzz } = buildersFor(sources);
   const lightSteps = { minutes: 15, slots: slotsOfCore, batch: Infinity };
-  const portable = readdirSync(join(sources.root, "src")).join("|");
+  // The folders that are named after those of the library, and the long tests of its sockets and replicas.
+  const portable = [...readdirSync(join(sources.root, "src")), "long/net", "long/raft_app"].join("|");
   const release = process.env["PROA_RELEASE"];
   return [
     {
@@ -37,12 +40,12 @@ export function releaseSteps(sources: Sources): readonly Step[] {
       files: () => sources.all,
     },
     // These compute more than they wait, and would starve each other until they count as hung.
-    { ...testFiles("suites", /^test\/nightly\/.*_test\.ts$/), minutes: 40, slots: 2 },
+    { ...testFiles("suites", /^test\/nightly\/.*_test\.ts$/), minutes: 45, slots: 2, env: productionNodes },
     { ...testFiles("long", slowTests), minutes: 30 },
     testFiles("browser", /^test\/browser\/.*_test\.ts$/),
     { ...testFiles("quick", quickTests), slots: 2, batch: 16 }, // loading takes longer than most of these tests
     {
-      ...testFiles("deno", RegExp(`^(?!.*(${bunOnlyTests.source}))test/(long/)?(${portable})/.*_test\\.ts$`)),
+      ...testFiles("deno", RegExp(`^(?!.*(${bunOnlyTests.source}))test/(${portable})/.*_test\\.ts$`)),
       ...lightSteps,
       batch: 50,
       command: (files) => ["deno", "task", "test", "--", ...files],
@@ -93,7 +96,11 @@ export function nightlySteps(sources: Sources, { day, seed, minutes }: Night): r
     fuzz({ seed, seconds: Math.ceil(seconds / 2) }),
     { ...single("mutants", mutants.split(" ")), minutes: 240 },
     memory({ seed, minutes: 60, data: "1GB" }),
-    { ...testFiles("spaces", /\/space_descriptors_test\.ts$/), slots: allSlots, env: { TEST_SPACES: "1000" } },
+    {
+      ...testFiles("spaces", /\/space_descriptors_test\.ts$/),
+      slots: allSlots,
+      env: { ...productionNodes, TEST_SPACES: "1000" },
+    },
   ];
 }
 
