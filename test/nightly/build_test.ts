@@ -60,92 +60,75 @@ async function saidBy(home: string, options: RunOptions = {}): Promise<unknown> 
 
 const silent = { version: "9.8.7", probe: null };
 
-test(
-  "concurrent builds compile the executable once, and a source or revision change rebuilds it",
-  () =>
-    inSources(async (home, build) => {
-      const together: readonly Finished[] = await Promise.all([build(), build(), build()]);
-      expect(together.map((finished) => finished.status)).toEqual([0, 0, 0]);
-      expect(together.map((finished) => finished.stderr).sort()).toEqual(["", "", "built dist/proa\n"]);
-      const first = inodeOf(home);
+test("concurrent builds compile the executable once, and a source or revision change rebuilds it", () =>
+  inSources(async (home, build) => {
+    const together: readonly Finished[] = await Promise.all([build(), build(), build()]);
+    expect(together.map((finished) => finished.status)).toEqual([0, 0, 0]);
+    expect(together.map((finished) => finished.stderr).sort()).toEqual(["", "", "built dist/proa\n"]);
+    const first = inodeOf(home);
 
-      const git = (...args: string[]): Promise<Finished> =>
-        run("git", ["-C", home, "-c", "user.name=x", "-c", "user.email=x@example.org", ...args]);
-      await git("init", "--quiet");
-      await build();
-      expect(inodeOf(home)).toBe(first); // nothing is committed yet
-      fs.rmSync(join(home, "src", "part.ts"));
-      await build();
-      expect(inodeOf(home)).not.toBe(first);
-      expect(await saidBy(home)).toEqual(silent);
+    const git = (...args: string[]): Promise<Finished> =>
+      run("git", ["-C", home, "-c", "user.name=x", "-c", "user.email=x@example.org", ...args]);
+    await git("init", "--quiet");
+    await build();
+    expect(inodeOf(home)).toBe(first); // nothing is committed yet
+    fs.rmSync(join(home, "src", "part.ts"));
+    await build();
+    expect(inodeOf(home)).not.toBe(first);
+    expect(await saidBy(home)).toEqual(silent);
 
-      await git("add", "cli", "src", "scripts");
-      expect((await git("commit", "--quiet", "--message", "first")).status).toBe(0);
-      const revision = (await git("rev-parse", "--short=12", "HEAD")).stdout.trim();
-      await build();
-      expect(await saidBy(home)).toEqual({ ...silent, version: `9.8.7+${revision}` });
+    await git("add", "cli", "src", "scripts");
+    expect((await git("commit", "--quiet", "--message", "first")).status).toBe(0);
+    const revision = (await git("rev-parse", "--short=12", "HEAD")).stdout.trim();
+    await build();
+    expect(await saidBy(home)).toEqual({ ...silent, version: `9.8.7+${revision}` });
 
-      fs.writeFileSync(join(home, "src", "other.ts"), "// changed");
-      await build();
-      expect(await saidBy(home)).toEqual({ ...silent, version: `9.8.7+${revision}.dirty` });
-      expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([
-        ".build-lock",
-        "proa",
-        "proa.inputs",
-        "proa.meta.json",
-      ]);
-    }),
-  60_000,
-);
+    fs.writeFileSync(join(home, "src", "other.ts"), "// changed");
+    await build();
+    expect(await saidBy(home)).toEqual({ ...silent, version: `9.8.7+${revision}.dirty` });
+    expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa", "proa.inputs", "proa.meta.json"]);
+  }));
 
-test(
-  "the Deno bundle is built next to the executable, reports its version and is directly executable",
-  () =>
-    inSources(async (home, build) => {
-      const together: readonly Finished[] = await Promise.all([build("module"), build("module")]);
-      expect(together.map((finished) => finished.status)).toEqual([0, 0]);
-      expect(together.map((finished) => finished.stderr).sort()).toEqual(["", "built dist/proa.mjs\n"]);
-      const file = join(home, "dist", "proa.mjs");
-      expect(fs.readFileSync(file, "utf8")).toMatch(/^#!\/usr\/bin\/env -S deno run --allow-all\n/);
-      expect(fs.statSync(file).mode & 0o111).toBe(0o111);
-      expect((await run(process.execPath, [file])).stdout).toBe("9.8.7 function\n");
-      const wrong = await build("modules");
-      expect([wrong.status, wrong.stderr]).toEqual([1, "Cannot build: the only argument is module\n"]);
-      expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa.mjs", "proa.mjs.inputs"]);
-    }),
-  60_000,
-);
+test("the Deno bundle is built next to the executable, reports its version and is directly executable", () =>
+  inSources(async (home, build) => {
+    const together: readonly Finished[] = await Promise.all([build("module"), build("module")]);
+    expect(together.map((finished) => finished.status)).toEqual([0, 0]);
+    expect(together.map((finished) => finished.stderr).sort()).toEqual(["", "built dist/proa.mjs\n"]);
+    const file = join(home, "dist", "proa.mjs");
+    expect(fs.readFileSync(file, "utf8")).toMatch(/^#!\/usr\/bin\/env -S deno run --allow-all\n/);
+    expect(fs.statSync(file).mode & 0o111).toBe(0o111);
+    expect((await run(process.execPath, [file])).stdout).toBe("9.8.7 function\n");
+    const wrong = await build("modules");
+    expect([wrong.status, wrong.stderr]).toEqual([1, "Cannot build: the only argument is module\n"]);
+    expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa.mjs", "proa.mjs.inputs"]);
+  }));
 
-test(
-  "the executable loads no external code or settings, and survives a failed build",
-  () =>
-    inSources(async (home, build) => {
-      await build();
-      const cwd = join(home, "elsewhere");
-      const hostile = join(cwd, "hostile.ts");
-      fs.mkdirSync(cwd);
-      fs.writeFileSync(join(cwd, ".env"), "PROBE=obeyed\n");
-      fs.writeFileSync(join(cwd, "bunfig.toml"), 'preload = ["./hostile.ts"]\n');
-      fs.writeFileSync(hostile, 'process.env["PROBE"] = "obeyed"; console.log("obeyed");');
-      expect(await saidBy(home, { cwd })).toEqual(silent);
+test("the executable loads no external code or settings, and survives a failed build", () =>
+  inSources(async (home, build) => {
+    await build();
+    const cwd = join(home, "elsewhere");
+    const hostile = join(cwd, "hostile.ts");
+    fs.mkdirSync(cwd);
+    fs.writeFileSync(join(cwd, ".env"), "PROBE=obeyed\n");
+    fs.writeFileSync(join(cwd, "bunfig.toml"), 'preload = ["./hostile.ts"]\n');
+    fs.writeFileSync(hostile, 'process.env["PROBE"] = "obeyed"; console.log("obeyed");');
+    expect(await saidBy(home, { cwd })).toEqual(silent);
 
-      const options = `--preload=${hostile}`;
-      const preloaded = await run(join(home, "dist", "proa"), [], { env: { BUN_OPTIONS: options } });
-      expect([preloaded.status, preloaded.stdout]).toEqual([1, ""]);
-      expect(await saidBy(home, { env: { NODE_OPTIONS: options, BUN_PRELOAD: hostile } })).toEqual(silent);
-      const inspected = await run(join(home, "dist", "proa"), [], { env: { BUN_INSPECT_PRELOAD: hostile } });
-      expect(inspected.stdout).not.toContain("obeyed");
+    const options = `--preload=${hostile}`;
+    const preloaded = await run(join(home, "dist", "proa"), [], { env: { BUN_OPTIONS: options } });
+    expect([preloaded.status, preloaded.stdout]).toEqual([1, ""]);
+    expect(await saidBy(home, { env: { NODE_OPTIONS: options, BUN_PRELOAD: hostile } })).toEqual(silent);
+    const inspected = await run(join(home, "dist", "proa"), [], { env: { BUN_INSPECT_PRELOAD: hostile } });
+    expect(inspected.stdout).not.toContain("obeyed");
 
-      const before = inodeOf(home);
-      fs.writeFileSync(join(home, "cli", "bun.ts"), 'import "../missing.ts";');
-      for (let attempt = 0; attempt < 2; attempt++) {
-        const failed = await build();
-        expect(failed.status).toBe(1);
-        expect(failed.stderr).toContain("Cannot build ");
-        expect(failed.stderr).toContain("./missing.ts");
-      }
-      expect(inodeOf(home)).toBe(before);
-      expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa", "proa.meta.json"]);
-    }),
-  60_000,
-);
+    const before = inodeOf(home);
+    fs.writeFileSync(join(home, "cli", "bun.ts"), 'import "../missing.ts";');
+    for (let attempt = 0; attempt < 2; attempt++) {
+      const failed = await build();
+      expect(failed.status).toBe(1);
+      expect(failed.stderr).toContain("Cannot build ");
+      expect(failed.stderr).toContain("./missing.ts");
+    }
+    expect(inodeOf(home)).toBe(before);
+    expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa", "proa.meta.json"]);
+  }));

@@ -26,7 +26,6 @@ for (const kind of ["tcp", "udp"]) {
   test.skipIf(networkReason !== null)(
     `nodes that listen on 0.0.0.0 and advertise other addresses form a cluster over ${kind}${leftOut(networkReason)}`,
     () => expectCluster([kind]),
-    120_000,
   );
 }
 
@@ -53,5 +52,4 @@ test.skipIf(imageReason !== null)(
       }
       await expectCluster(["tcp", directory]);
     }),
-  240_000,
 );

@@ -10,5 +10,4 @@ test.skipIf(!onBun || runFileElsewhere === null)(
     const wanted = Array.from({ length: 8 }, (_, at) => 151 + at);
     expect(await tracesOf(runFileElsewhere, wanted)).toBe(await tracesHere(wanted));
   },
-  600_000,
 );

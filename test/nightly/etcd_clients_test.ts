@@ -22,18 +22,15 @@ const clients = [
 
 for (const { language, program, library, start } of clients) {
   const reason = missing([program]) ?? (existsSync(library) ? null : `not installed: ${library}`);
-  test.skipIf(reason !== null)(
-    `the ${language} client of the manual writes and reads a key${leftOut(reason)}`,
-    () =>
-      withDemo(async (demo) => {
-        const port = await freePort();
-        expect((await demo.proa(`demo up --nodes 1 --etcd-port ${port}`)).status).toBe(0);
-        const [, code = ""] = new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\``, "m").exec(page) ?? [];
-        const { stdout, stderr, status } = await start(code.replace("2379", String(port)), demo.home);
-        expect({ stdout, status }, stderr).toEqual({ stdout: "hello\n", status: 0 });
-        expect((await demo.proa("kv get greeting")).stdout.trim()).toBe("hello");
-      }),
-    600_000, // Go compiles gRPC first
+  test.skipIf(reason !== null)(`the ${language} client of the manual writes and reads a key${leftOut(reason)}`, () =>
+    withDemo(async (demo) => {
+      const port = await freePort();
+      expect((await demo.proa(`demo up --nodes 1 --etcd-port ${port}`)).status).toBe(0);
+      const [, code = ""] = new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\``, "m").exec(page) ?? [];
+      const { stdout, stderr, status } = await start(code.replace("2379", String(port)), demo.home);
+      expect({ stdout, status }, stderr).toEqual({ stdout: "hello\n", status: 0 });
+      expect((await demo.proa("kv get greeting")).stdout.trim()).toBe("hello");
+    }),
   );
 }
 

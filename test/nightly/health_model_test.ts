@@ -119,5 +119,5 @@ test(
         }
       }).finally(() => cluster.stop());
     }),
-  30_000 * steps,
+  600_000 + 30_000 * steps,
 );

@@ -27,74 +27,67 @@ function shellOf(demo: LocalDemo) {
   return { ok, follow };
 }
 
-test(
-  "suggested commands repair a demo",
-  () =>
-    withDemo(async (demo) => {
-      const { ok, follow } = shellOf(demo);
-      await follow("proa demo status");
-      await ok("proa demo kill 2");
-      await follow("proa demo kill 2");
-      await follow('eval "$(proa demo env)"; proa doctor');
-      await follow("proa put a 1 --space app");
-      await ok("proa space set app --quota 1KiB");
-      await follow(`proa put big ${"x".repeat(2000)} --space app`);
-    }),
-  120_000,
-);
+test("suggested commands repair a demo", () =>
+  withDemo(async (demo) => {
+    const { ok, follow } = shellOf(demo);
+    await follow("proa demo status");
+    await ok("proa demo kill 2");
+    await follow("proa demo kill 2");
+    await follow('eval "$(proa demo env)"; proa doctor');
+    await follow("proa put a 1 --space app");
+    await ok("proa space set app --quota 1KiB");
+    await follow(`proa put big ${"x".repeat(2000)} --space app`);
+  }));
 
 const noTerminal = missing(["script"]);
 
-test.skipIf(noTerminal !== null)(
-  `suggested commands work with TLS, users and spaces${leftOut(noTerminal)}`,
-  () =>
-    withDemo(async (demo) => {
-      const { ok, follow } = shellOf(demo);
-      await ok("proa demo up --secure --nodes 1; proa role add app; proa role add ops");
-      expect(await ok("proa user add ada --role app --role ops")).toContain("roles=app,ops");
-      await follow("proa auth enable");
-      await follow("proa kv ls");
-      await follow("proa kv ls --space app");
+test.skipIf(noTerminal !== null)(`suggested commands work with TLS, users and spaces${leftOut(noTerminal)}`, () =>
+  withDemo(async (demo) => {
+    const { ok, follow } = shellOf(demo);
+    await ok("proa demo up --secure --nodes 1; proa role add app; proa role add ops");
+    expect(await ok("proa user add ada --role app --role ops")).toContain("roles=app,ops");
+    await follow("proa auth enable");
+    await follow("proa kv ls");
+    await follow("proa kv ls --space app");
 
-      // PROA_PASSWORD is the password of ada, so the suggested command must ask for that of root.
-      const hinted = /: (env .*proa .*)/.exec(
-        await ok("script -qc 'proa put denied 1 --user ada' /dev/null </dev/null"),
-      )?.[1];
-      await ok(`PROA_PASSWORD=other script -qec "${hinted ?? "false"}" /dev/null`);
-      await ok("proa put denied 1 --user ada");
+    // PROA_PASSWORD is the password of ada, so the suggested command must ask for that of root.
+    const hinted = /: (env .*proa .*)/.exec(
+      await ok("script -qc 'proa put denied 1 --user ada' /dev/null </dev/null"),
+    )?.[1];
+    await ok(`PROA_PASSWORD=other script -qec "${hinted ?? "false"}" /dev/null`);
+    await ok("proa put denied 1 --user ada");
 
-      await ok("proa user add bob");
-      await ok(/^hint: .*?: (proa .*)/m.exec(await ok("! proa put first 1 --user bob"))?.[1] ?? "false");
-      await ok("proa put first 1 --user bob");
+    await ok("proa user add bob");
+    await ok(/^hint: .*?: (proa .*)/m.exec(await ok("! proa put first 1 --user bob"))?.[1] ?? "false");
+    await ok("proa put first 1 --user bob");
 
-      for (const line of [
-        `put "it's a; key" 1`,
-        "put -- -dash 1",
-        `put ${"ü".repeat(70)} 1`,
-        "put ff00 1 --key-encoding hex",
-        "ls app/",
-        "del --prefix app/ --ignore-missing",
-        "ls --start b --end d",
-        "ls --start x",
-        "kv export --space app",
-        "user ls",
-      ])
-        await follow(`proa --user ada ${line}`);
-      expect(await ok("proa role show app --json")).toContain('"access":"readwrite","prefix":"app/"');
-      await ok(`proa put big ${"x".repeat(9500)} --space app; proa space set app --quota 10000`);
-      await follow("proa doctor");
+    for (const line of [
+      `put "it's a; key" 1`,
+      "put -- -dash 1",
+      `put ${"ü".repeat(70)} 1`,
+      "put ff00 1 --key-encoding hex",
+      "ls app/",
+      "del --prefix app/ --ignore-missing",
+      "ls --start b --end d",
+      "ls --start x",
+      "kv export --space app",
+      "user ls",
+    ])
+      await follow(`proa --user ada ${line}`);
+    expect(await ok("proa role show app --json")).toContain('"access":"readwrite","prefix":"app/"');
+    await ok(`proa put big ${"x".repeat(9500)} --space app; proa space set app --quota 10000`);
+    await follow("proa doctor");
 
-      // As after node start --init, the administrator has only a certificate.
-      await ok("proa user rm root; proa user revoke ada root");
-      await follow("script -qec 'proa put other 1 --user ada' /dev/null </dev/null");
+    // As after node start --init, the administrator has only a certificate.
+    await ok("proa user rm root; proa user revoke ada root");
+    await follow("script -qec 'proa put other 1 --user ada' /dev/null </dev/null");
 
-      // The current context has no valid user, so the hint works only if it repeats --context.
-      await ok(
-        'proa space rm app --yes; eval "$(proa demo env)"; proa context add other --user none; proa context add demo',
-      );
-      await follow("script -qec 'proa put a 1 --space app --context demo' /dev/null </dev/null");
-    }),
-  120_000,
+    // The current context has no valid user, so the hint works only if it repeats --context.
+    await ok(
+      'proa space rm app --yes; eval "$(proa demo env)"; proa context add other --user none; proa context add demo',
+    );
+    await follow("script -qec 'proa put a 1 --space app --context demo' /dev/null </dev/null");
+  }),
 );
 
 /** A mistake, and whether the same command succeeds after the suggested one. */
@@ -140,7 +133,6 @@ test.skipIf(noTerminal !== null)(
         if (isCured) await ok(line);
       }
     }),
-  120_000,
 );
 
 const noNamespace = missing(["unshare", "ip"], { root: true });

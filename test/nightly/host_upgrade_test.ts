@@ -95,6 +95,5 @@ for (const release of [latestRelease, release030, release020] as const) {
       expect(await a.ok(`PROA_USER=ada:secret-word ${old} kv get --space team kept`)).toBe("yes");
       expect(JSON.parse(await a.ok("proa cluster status --json")).health).toBe("healthy");
     }),
-    300_000,
   );
 }

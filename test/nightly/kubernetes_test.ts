@@ -53,5 +53,4 @@ test.skipIf(reason !== null)(
       expect(Math.max(...read("proa_cache_limit_bytes"))).toBeLessThan(largeObjects * large.length);
       expect(Math.max(...read("proa_cache_misses_total"))).toBeGreaterThan(0);
     }),
-  600_000, // it takes 35 s alone, and three minutes beside the other long tests
 );

@@ -5,8 +5,6 @@ import { withMeteredNode } from "../limits/metered_node.ts";
 import { loadAccess } from "../limits/states.ts";
 import { suites } from "../limits/suites.ts";
 
-const timeLimitMs = 600_000;
-
 for (const [name, { load, table }] of Object.entries(suites)) {
   const run = (): Promise<void> =>
     withMeteredNode(async (node) => {
@@ -17,5 +15,5 @@ for (const [name, { load, table }] of Object.entries(suites)) {
         if (problem !== null) problems.push(`${title}: ${problem}`);
       expect(problems).toEqual([]);
     });
-  test(`no call blocks the event loop: ${name}`, run, timeLimitMs);
+  test(`no call blocks the event loop: ${name}`, run);
 }

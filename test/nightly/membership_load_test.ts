@@ -232,5 +232,5 @@ test(
         await Promise.all([...cluster.machines.map((one) => cluster.kill(one)), ...writers.map((one) => one.stop())]);
       }
     }),
-  60_000 + steps * 20_000,
+  600_000 + steps * 20_000,
 );

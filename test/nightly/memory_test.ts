@@ -27,7 +27,6 @@ test.skipIf(process.platform !== "linux")(
     };
     await withCluster(use, 3, ["--memory", "small"]);
   },
-  120_000,
 );
 
 /** Without the pages of the executable, which processes share and the kernel can reclaim. */

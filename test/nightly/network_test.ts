@@ -24,7 +24,6 @@ for (const [kind, other, names] of [
         const went = stdout.trim().split("\n");
         expect([went, status === 0 ? "" : stderr]).toEqual([scenarios.map((scenario) => `ok: ${scenario.name}`), ""]);
       },
-      240_000,
     );
   }
 }

@@ -36,5 +36,4 @@ test.skipIf(reason !== null)(
     await a.start(`proa node start ${node} --data data`);
     await a.ok("proa kv export copy --prefix p/ --format dir && diff -r files copy");
   }),
-  600_000,
 );

@@ -12,5 +12,4 @@ test.skipIf(reason !== null)(
     console.log(JSON.stringify(report));
     expect(report.periodsRun).toBeGreaterThan(100);
   },
-  400_000,
 );

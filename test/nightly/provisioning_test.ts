@@ -20,7 +20,6 @@ test(
     await b.kill();
     await b.start(`${start} --advertise ${b.at}`, "proa cluster remove 2");
   }),
-  120_000,
 );
 
 test(
@@ -61,5 +60,4 @@ test(
     await b.logs(`${a.service} in --join belongs to another cluster`);
     await b.ok("proa node stop");
   }),
-  120_000,
 );

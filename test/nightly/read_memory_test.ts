@@ -36,5 +36,4 @@ test.skipIf(process.platform !== "linux")(
       ["--memory-limit", `${limitBytes}`, "--etcd-port", `${port}`],
     );
   },
-  180_000,
 );

@@ -45,4 +45,4 @@ test("a release for this machine installs and runs", async () => {
   } finally {
     fs.rmSync(home, { recursive: true });
   }
-}, 120_000);
+});

@@ -45,5 +45,4 @@ test(
       await c.ok("proa node stop --data data");
     }
   }),
-  120_000,
 );

@@ -39,64 +39,60 @@ class Writer {
   }
 }
 
-test(
-  "no put fails while a cluster migrates to TLS and rotates all its certificates",
-  () =>
-    withCluster(async (cluster) => {
-      const { directory, ids } = cluster;
-      const endpoints = cluster.endpoints.split(",");
-      const file = (name: string): string => join(directory, "tls", name);
-      const proa = async (line: string): Promise<string> => {
-        const args = line.replace("SERVERS", cluster.servers).split(" ");
-        const { status, stdout, stderr } = await run(proaBinary(), args, { cwd: directory });
-        expect([line, status, stderr]).toEqual([line, 0, ""]);
-        return stdout;
-      };
-      using plainClient = connect({ endpoints });
-      const plain = new Writer(plainClient, "plain");
-      await plain.goesOn();
-      await proa("cert ca");
-      await proa("cert node --servers SERVERS");
-      await proa("cert client ada");
+test("no put fails while a cluster migrates to TLS and rotates all its certificates", () =>
+  withCluster(async (cluster) => {
+    const { directory, ids } = cluster;
+    const endpoints = cluster.endpoints.split(",");
+    const file = (name: string): string => join(directory, "tls", name);
+    const proa = async (line: string): Promise<string> => {
+      const args = line.replace("SERVERS", cluster.servers).split(" ");
+      const { status, stdout, stderr } = await run(proaBinary(), args, { cwd: directory });
+      expect([line, status, stderr]).toEqual([line, 0, ""]);
+      return stdout;
+    };
+    using plainClient = connect({ endpoints });
+    const plain = new Writer(plainClient, "plain");
+    await plain.goesOn();
+    await proa("cert ca");
+    await proa("cert node --servers SERVERS");
+    await proa("cert client ada");
 
-      const change = async (flags: readonly string[], writer: Writer): Promise<void> => {
-        for (const id of ids) {
-          await cluster.kill(id, "SIGTERM");
-          cluster.start(id, cluster.data(id), ["--cert", file(`node-${id}.crt`), ...flags]);
-          const scheme = writer !== plain ? "https://" : "";
-          await proa(
-            `wait ready -e ${scheme}${endpoints[id - 1]} --timeout 20s${scheme === "" ? "" : " --cert tls/ada.crt"}`,
-          );
-          await writer.goesOn();
-        }
-      };
-      await change(["--tls", "both"], plain);
-      using secureClient = connect({ endpoints, tls: { cert: file("ada.crt") } });
-      const secure = new Writer(secureClient, "secure");
-      await secure.goesOn();
-      await plain.stop();
-      await change([], secure);
+    const change = async (flags: readonly string[], writer: Writer): Promise<void> => {
+      for (const id of ids) {
+        await cluster.kill(id, "SIGTERM");
+        cluster.start(id, cluster.data(id), ["--cert", file(`node-${id}.crt`), ...flags]);
+        const scheme = writer !== plain ? "https://" : "";
+        await proa(
+          `wait ready -e ${scheme}${endpoints[id - 1]} --timeout 20s${scheme === "" ? "" : " --cert tls/ada.crt"}`,
+        );
+        await writer.goesOn();
+      }
+    };
+    await change(["--tls", "both"], plain);
+    using secureClient = connect({ endpoints, tls: { cert: file("ada.crt") } });
+    const secure = new Writer(secureClient, "secure");
+    await secure.goesOn();
+    await plain.stop();
+    await change([], secure);
 
-      const serialOf = async (endpoint: string): Promise<unknown> =>
-        (JSON.parse(await proa(`cert show ${endpoint} --json`)) as readonly { readonly serial: string }[])[0]?.serial;
-      const serials = await Promise.all(endpoints.map(serialOf));
-      await proa("cert ca --renew");
-      await secure.goesOn();
-      await proa("cert node --servers SERVERS");
-      await proa("cert client ada");
-      await until("all nodes show their new certificates", async () => {
-        const now = await Promise.all(endpoints.map(serialOf));
-        return now.every((serial, at) => serial !== serials[at]);
-      });
-      await secure.goesOn();
-      await proa(`leader transfer -e ${endpoints.join(",")} --cert tls/ada.crt`);
-      await secure.goesOn();
-      expect(ids.filter((id) => cluster.isRunning(id))).toEqual(ids);
-      await secure.stop();
-      const kept = new Set<string>();
-      for await (const { key } of secureClient.scan({ prefix: "" }, { keysOnly: true }))
-        kept.add(String(Buffer.from(key)));
-      expect([...plain.written, ...secure.written].filter((key) => !kept.has(key))).toEqual([]);
-    }),
-  240_000,
-);
+    const serialOf = async (endpoint: string): Promise<unknown> =>
+      (JSON.parse(await proa(`cert show ${endpoint} --json`)) as readonly { readonly serial: string }[])[0]?.serial;
+    const serials = await Promise.all(endpoints.map(serialOf));
+    await proa("cert ca --renew");
+    await secure.goesOn();
+    await proa("cert node --servers SERVERS");
+    await proa("cert client ada");
+    await until("all nodes show their new certificates", async () => {
+      const now = await Promise.all(endpoints.map(serialOf));
+      return now.every((serial, at) => serial !== serials[at]);
+    });
+    await secure.goesOn();
+    await proa(`leader transfer -e ${endpoints.join(",")} --cert tls/ada.crt`);
+    await secure.goesOn();
+    expect(ids.filter((id) => cluster.isRunning(id))).toEqual(ids);
+    await secure.stop();
+    const kept = new Set<string>();
+    for await (const { key } of secureClient.scan({ prefix: "" }, { keysOnly: true }))
+      kept.add(String(Buffer.from(key)));
+    expect([...plain.written, ...secure.written].filter((key) => !kept.has(key))).toEqual([]);
+  }));

@@ -34,7 +34,6 @@ test.skipIf(browserIsMissing !== null)(
       await withUi(page, host, { query: "?view=access&key=shared/a" }, () => listsManyUsers(page));
     });
   }),
-  600_000,
 );
 
 async function listsManyUsers(page: Page): Promise<void> {
@@ -117,7 +116,6 @@ test.skipIf(reason !== null)(
       }),
     );
   }),
-  120_000,
 );
 
 async function inParallel(count: number, run: (at: number) => Promise<unknown>): Promise<void> {

@@ -12,44 +12,40 @@ import { withNginx } from "../e2e/nginx.ts";
 
 const reason = browserIsMissing ?? missing(["nginx"]);
 
-test.skipIf(reason !== null)(
-  `the dashboard works under a path prefix${leftOut(reason)}`,
-  async () => {
-    const front = `127.0.0.1:${await freePort()}`;
-    await withCluster(
-      async (cluster) => {
-        const url = `http://${cluster.endpoint(1)}`;
-        using client = connect({ endpoints: [url], timeoutMs: 30_000 });
-        await withNginx(
-          {
-            front,
-            locations: `location /tools/proa/ { proxy_pass ${url}/; client_max_body_size 8m; client_body_buffer_size 8m; }`,
-          },
-          () =>
-            withPage(`http://${front}/tools/proa`, async (page) => {
-              await listsEarlierElections(page, client);
-              await keepsBytes(page, client);
-              await undoesDeletes(page, client);
-              await followsHiddenKey(page, client);
-              await linksToKeys(page, client);
-              await showsThePast(page, client, url);
-              await rejectsRepeatedTime(page);
-              await leavesReleasedLock(page, client);
-              await client.put("secret", "x");
-              await limitsUser(page, url);
-              await cluster.kill(1);
-              await page.getByText("Keys and values may be stale: no node responds").waitFor();
-              await openView(page, "Overview");
-              await page.getByRole("region", { name: "Puts: –" }).waitFor();
-            }),
-        );
-      },
-      1,
-      ["--allowed-hosts", front],
-    );
-  },
-  120_000,
-);
+test.skipIf(reason !== null)(`the dashboard works under a path prefix${leftOut(reason)}`, async () => {
+  const front = `127.0.0.1:${await freePort()}`;
+  await withCluster(
+    async (cluster) => {
+      const url = `http://${cluster.endpoint(1)}`;
+      using client = connect({ endpoints: [url], timeoutMs: 30_000 });
+      await withNginx(
+        {
+          front,
+          locations: `location /tools/proa/ { proxy_pass ${url}/; client_max_body_size 8m; client_body_buffer_size 8m; }`,
+        },
+        () =>
+          withPage(`http://${front}/tools/proa`, async (page) => {
+            await listsEarlierElections(page, client);
+            await keepsBytes(page, client);
+            await undoesDeletes(page, client);
+            await followsHiddenKey(page, client);
+            await linksToKeys(page, client);
+            await showsThePast(page, client, url);
+            await rejectsRepeatedTime(page);
+            await leavesReleasedLock(page, client);
+            await client.put("secret", "x");
+            await limitsUser(page, url);
+            await cluster.kill(1);
+            await page.getByText("Keys and values may be stale: no node responds").waitFor();
+            await openView(page, "Overview");
+            await page.getByRole("region", { name: "Puts: –" }).waitFor();
+          }),
+      );
+    },
+    1,
+    ["--allowed-hosts", front],
+  );
+});
 
 const click = (page: Page, name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
 

@@ -44,7 +44,6 @@ test.skipIf(reason !== null)(
       await opensSecureDemo(page);
     });
   }),
-  120_000,
 );
 
 /** Runs `line` until `use` ends. Its browser is a script that records its argument in the file `opened`. */
