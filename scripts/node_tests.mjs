@@ -30,4 +30,7 @@ for (const [name, help] of Object.entries(helpers)) {
 }
 
 register("./node_hooks.mjs", import.meta.url);
-for (const file of process.argv.slice(2)) await import(pathToFileURL(resolve(file)).href); // in one process: loading takes the longest
+// One process runs all files, because loading takes the longest. They form one module, so no test starts before all have
+// loaded: a module that loaded during a test in virtual time would keep the simulated clock.
+const imports = process.argv.slice(2).map((file) => `import ${JSON.stringify(pathToFileURL(resolve(file)).href)};`);
+await import(`data:text/javascript,${encodeURIComponent(imports.join(""))}`);
