@@ -49,7 +49,7 @@ export function conformanceSuite(setups: readonly Setup[]): void {
         await expectFaultsToNeedRoot(cluster);
         expect(cluster.ids.filter((id) => !cluster.isRunning(id))).toEqual([]); // an internal error ends a node
       }).finally(() => site.cluster.stop());
-    }, 480_000);
+    });
   }
 }
 
@@ -103,10 +103,12 @@ async function runSetup({ cluster, authority, etcdPorts }: Site, setup: Setup): 
       ...(identity === "token" && { token: await tokenOf(cluster, name) }),
     });
   const clients = { ada: await connect("ada"), root: await connect("root"), anonymous: await connect("", "no users") };
+  const entry = { cluster, id, setup };
   try {
+    let counts = await countRequests(entry);
     for (const behaviour of behaviours.filter(({ only }) => only?.(setup) ?? true)) {
       const scene = { ...clients, key: `app/${++scenes}-`, secret: `secret-${scenes}` };
-      await check({ cluster, id, setup }, behaviour, scene).catch((cause: unknown) => {
+      counts = await check(entry, behaviour, scene, counts).catch((cause: unknown) => {
         throw new Error(`${Object.values(setup).join(", ")}: ${behaviour.title}: ${String(cause)}`, { cause });
       });
     }
@@ -122,10 +124,12 @@ interface Entry {
   readonly setup: Setup;
 }
 
-async function check(entry: Entry, { run, audit, requests }: Behaviour, scene: Scene): Promise<void> {
+type Counts = Readonly<Record<"total" | "failed", number>>;
+
+/** Takes the request counts before the behaviour, and returns those after it. */
+async function check(entry: Entry, { run, audit, requests }: Behaviour, scene: Scene, before: Counts): Promise<Counts> {
   const { cluster, id, setup } = entry;
   const hasUsers = setup.identity !== "no users";
-  const before = await countRequests(entry);
   const offsets = cluster.ids.map((one) => auditOf(cluster, one, Infinity).end);
   const linesAt = (one: number) => auditOf(cluster, one, offsets[one - 1] ?? 0).lines;
   await run(scene);
@@ -144,6 +148,7 @@ async function check(entry: Entry, { run, audit, requests }: Behaviour, scene: S
     expect(line).toMatchObject({ from: "127.0.0.1", ...(line["event"] === "write" && { space: setup.space }) });
   // Without users a node cannot prove that it forwards, so the leader records the request too.
   if (hasUsers) expect(cluster.ids.filter((one) => one !== id).flatMap(linesAt)).toEqual([]);
+  return after;
 }
 
 /** The lines about requests of known clients, from a byte offset on. Also returns the offset after them. */
@@ -158,7 +163,7 @@ function summaryOf({ user, event, outcome = "" }: AuditLine): string {
   return [user, event, outcome].map(String).join(" ").trim();
 }
 
-async function countRequests({ cluster, id, setup }: Entry): Promise<{ total: number; failed: number }> {
+async function countRequests({ cluster, id, setup }: Entry): Promise<Counts> {
   const { counter, success } = protocols[setup.protocol];
   const samples = (await (await asRoot(cluster, "GET /metrics", undefined, id)).text())
     .split("\n")
