@@ -11,6 +11,7 @@ import { EtcdClient, withEtcdNode, withEtcdCluster } from "../protocols/etcd/etc
 import { type RandomCall, RandomRequests } from "../protocols/etcd/random_requests.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
+import { firstSeed } from "../helpers/seeds.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 import { randomWatches } from "../protocols/etcd/random_watches.ts";
@@ -23,7 +24,7 @@ const isOld = hasEtcd && version.stdout.includes("Version: 3.4.");
 const isNewest = hasEtcd && version.stdout.includes("Version: 3.7.1");
 const files = ["kv", "txn", "lease", "watch", "auth", "maintenance", "web_socket", ...(isNewest ? ["gateway"] : [])];
 const faultOfState = /^error .*(key not found|compacted|future revision)$/;
-const seed = Number(process.env["SEED"] ?? 1);
+const repeat = `repeat with: FUZZ_SEED=${firstSeed} npm test -- test/long/real_etcd_test.ts`;
 
 /** Runs `use` with the client ports of an empty etcd cluster. */
 function withRealEtcd(size: number, use: (...ports: number[]) => Promise<void>): Promise<void> {
@@ -83,12 +84,12 @@ test.skipIf(!hasEtcd)("random requests get the same responses as from etcd", () 
             TTL: 900,
             ID,
           });
-      const requests = new RandomRequests(seed, leases);
+      const requests = new RandomRequests(firstSeed, leases);
       for (let count = 0; count < (runsAllSetups ? 5000 : 1000); count++) {
         const call = requests.next();
         const [theirs, own] = await Promise.all([answerTo(real, call), answerTo(ours, call)]);
         if (isNewest && call.path.endsWith("Txn") && [theirs, own].every((text) => faultOfState.test(text))) continue;
-        expect(own, `SEED=${seed}: ${call.path} ${textOf(call)}`).toBe(theirs);
+        expect(own, `${call.path} ${textOf(call)}; ${repeat}`).toBe(theirs);
         requests.revision = Math.max(requests.revision, Number(/"revision":"(\d+)"/.exec(own)?.[1] ?? 0));
       }
       real.close();
@@ -98,12 +99,12 @@ test.skipIf(!hasEtcd)("random requests get the same responses as from etcd", () 
 
 test.skipIf(!hasEtcd)("random watches on three nodes with users behave as with etcd", async () => {
   const rounds = Number(process.env["ROUNDS"] ?? (runsAllSetups ? 200 : 25));
-  const plan = { seed, rounds, startsAtCompacted: !isOld };
+  const plan = { seed: firstSeed, rounds, startsAtCompacted: !isOld };
   let ours: readonly string[] = [];
   await withEtcdCluster(async (_, { clients }) => void (ours = await randomWatches(clients, plan)));
   await withRealEtcd(3, async (...ports) => {
     const real = await Promise.all(ports.map((port) => EtcdClient.connect(port)));
-    expect(ours).toEqual(await randomWatches(real, { ...plan, isEtcd: true }));
+    expect(ours, repeat).toEqual(await randomWatches(real, { ...plan, isEtcd: true }));
     for (const client of real) client.close();
   });
   for (const kind of ["DELETE", "prev_kv", "compacted", "PermissionDenied", "progress"])
