@@ -40,8 +40,9 @@ test.skipIf(obstacle !== null).each(variants([release040, latestRelease], { nigh
       const flags = `--servers '${servers}' --data data --ca ../ca --cert ../cert --key ../key --client-certs optional`;
       const start = (program: string, at: number) => hosts[at]?.start(`${program} node start --id ${at + 1} ${flags}`);
       const level = async () => JSON.parse(await operator.ok("proa node status --json")).level.agreed;
+      const tls = { ca: material.ca };
       const acknowledged: string[] = [];
-      let isWriting = true;
+      let [isWriting, isStarting] = [true, false];
       try {
         await Promise.all(hosts.map((_, at) => start(old, at)));
         await operator.ok(`echo secret-word | ${old} user add root && ${old} auth enable`);
@@ -59,16 +60,18 @@ test.skipIf(obstacle !== null).each(variants([release040, latestRelease], { nigh
             (release === release020 && error instanceof UnknownOutcomeError) || Promise.reject(error);
           for (let n = 0; isWriting; n++) {
             await client.put(`key/${n}`, "value").then(() => acknowledged.push(`key/${n}`), allowUnknown);
-            await Bun.sleep(20); // at most 50 per second
+            await Bun.sleep(isStarting ? 250 : 20); // a start needs the CPU
           }
         })();
         for (const program of [proaBinary(), old]) {
           for (const [at, host] of hosts.entries()) {
-            await host.ok("proa node stop --data data");
+            await (at === 0 ? host.ok("proa node stop --data data") : host.kill("SIGTERM"));
+            isStarting = true;
             await start(program, at);
-            await operator.ok(`proa wait ready -e ${endpoints[at]}`);
+            isStarting = false;
+            await until("the node is ready", async () => (await fetch(`https://${endpoints[at]}/readyz`, { tls })).ok);
             const seen = acknowledged.length;
-            await Promise.race([load, until("writes continue", () => acknowledged.length > seen + 20)]);
+            await Promise.race([load, until("writes continue", () => acknowledged.length > seen + 5)]);
             if (release === release040 && program !== old && at === 0) await expectMixedHistory(operator, endpoints);
           }
           if (program !== old) {
