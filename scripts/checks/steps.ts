@@ -23,15 +23,11 @@ const slowTests = /^test\/(long|e2e)\/.*_test\.ts$/;
 const quickTests = /^test\/(?!(long|e2e|browser|tidy|nightly|platforms)\/).*_test\.ts$/;
 /** The tests whose length `FUZZ_SECONDS` or `FUZZ_FRAMES` sets. */
 const fuzzTests = /^test\/long\/(fuzz|generated)\/.*_test\.ts$/;
-/** These inspect Bun's heap or promises, use matchers that Deno's shim lacks, or build the executable. */
-const bunOnlyTests = /^test\/(server|recovery)\/|\/(waiting_work|sync_order)_test\.ts$/;
 
 /** The steps that guard a release. Those that are most likely to fail come first. */
 export function releaseSteps(sources: Sources): readonly Step[] {
   const { single, testFiles, memory, fuzz } = buildersFor(sources);
   const lightSteps = { minutes: 15, slots: slotsOfCore, batch: Infinity };
-  // The folders that are named after those of the library, and the long tests of its sockets and replicas.
-  const portable = [...readdirSync(join(sources.root, "src")), "long/net", "long/raft_app"].join("|");
   const release = process.env["PROA_RELEASE"];
   return [
     {
@@ -45,7 +41,7 @@ export function releaseSteps(sources: Sources): readonly Step[] {
     testFiles("browser", /^test\/browser\/.*_test\.ts$/),
     { ...testFiles("quick", quickTests), slots: 2, batch: 16 }, // loading takes longer than most of these tests
     {
-      ...testFiles("deno", RegExp(`^(?!.*(${bunOnlyTests.source}))test/(${portable})/.*_test\\.ts$`)),
+      ...testFiles("deno", portableTests(sources)),
       ...lightSteps,
       batch: 50,
       command: (files) => ["deno", "task", "test", "--", ...files],
@@ -114,8 +110,14 @@ function buildersFor(sources: Sources) {
     ...{ name, minutes: 15, slots: allSlots, parts: [name], command: () => command },
     files: () => sources.reachedFrom(...command.filter((word) => word.endsWith(".ts"))),
   });
-  const testFiles = (name: string, pattern: RegExp): Step => ({
-    ...{ name, minutes: 15, slots: 1, parts: slowestFirst(sources.matching(pattern), timings), env: allSetups },
+  const testFiles = (name: string, tests: RegExp | readonly string[]): Step => ({
+    ...{
+      name,
+      minutes: 15,
+      slots: 1,
+      parts: slowestFirst(tests instanceof RegExp ? sources.matching(tests) : tests, timings),
+      env: allSetups,
+    },
     command: (files) => [
       ...(files.some((file) => /\/package/.test(file)) ? ["flock", "dist/npm.lock"] : []), // each rebuilds dist/npm
       ...["node", "scripts/run.mjs", "test", "--parallel=1", ...files.map((file) => `./${file}`)],
@@ -133,6 +135,18 @@ function buildersFor(sources: Sources) {
     env: { FUZZ_SEED: `${seed}`, FUZZ_SECONDS: `${seconds}`, FUZZ_FRAMES: "200000", PROA_MODEL_OPERATIONS: "20000" },
   });
   return { single, testFiles, memory, fuzz };
+}
+
+/** The tests in the folders that are named after those of the library, and the long tests of its sockets and replicas. */
+function portableTests(sources: Sources): readonly string[] {
+  const folders = [...readdirSync(join(sources.root, "src")), "long/net", "long/raft_app"].join("|");
+  // These inspect Bun's heap or promises, use matchers that Deno's shim lacks, or import modules of Bun.
+  const bunOnlyTests = /^test\/(server|recovery)\/|\/(waiting_work|sync_order)_test\.ts$/;
+  const bunOnlyHelpers = ["test/helpers/binary.ts", "test/cli/in_process.ts"];
+  const needsBun = (file: string): boolean =>
+    bunOnlyTests.test(file) || sources.reachedFrom(file).some((path) => bunOnlyHelpers.includes(path));
+  const tests = sources.matching(RegExp(`^test/(${folders})/.*_test\\.ts$`));
+  return tests.filter((file) => file.startsWith("test/runtime/") || !needsBun(file));
 }
 
 /** The files of the newest release share one checkout. Its tests and its manual come from git. */
