@@ -1,4 +1,4 @@
-/** The two ways in which the product helps `proa sim --whole` to reach its rare branches. Neither acts outside a run. */
+/** The two ways in which the product helps `proa sim` to reach its rare branches. Neither acts outside a run. */
 
 /** The rare branches. The simulator reports those that its runs have not reached. */
 export const markNames = [
@@ -16,6 +16,7 @@ export const markNames = [
   "client: watch ahead of its node",
   "coalescer: batch of several callers",
   "coalescer: batch split",
+  "coalescer: policy changed while a batch waited",
   "etcd: condition holds again after a conflict",
   "etcd: events queued for a slow client",
   "etcd: lease of a waiter ended",
@@ -48,6 +49,7 @@ export const markNames = [
   "repair: snapshot requested",
   "repair: value from a peer",
   "repair: value from memory",
+  "scrub: repair in a later space",
   "segments: deletion waits for a reader",
   "segments: load of buffered bytes",
   "segments: power fails after a snapshot",

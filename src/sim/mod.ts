@@ -5,6 +5,7 @@
  *   and faults run concurrently; then a majority is healed and must work again.
  * - `world/` is what a node runs on: hosts with simulated disks and clocks, and the network between them.
  * - `faults/` breaks parts of the world, and `workload/` holds the clients and their requests.
+ * - `episodes/` holds scripts for the states that random faults reach too rarely.
  * - `model/` is the reference store, which independently computes each expected response from the log.
  * - `checks/` compares nodes with each other and with their disks (`checks/safety.ts`), checks the client history
  *   (`checks/linearizability.ts`), and requires that a healed majority makes progress (`checks/liveness.ts`).

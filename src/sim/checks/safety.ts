@@ -112,6 +112,12 @@ export class Safety {
     }
   }
 
+  /** V7: a repair writes the entry that a leader created at that index and term. */
+  onRewritten(entry: Entry): void {
+    const isSame = this.entries.get(keyOf(entry))?.checksum === entry.checksum;
+    check(isSame, "V7", () => `a repair has replaced entry ${entry.index}@${entry.term} by another entry`);
+  }
+
   private onEntry(entry: Entry, lastTerm: Term): void {
     const { index, term, kind, checksum, payload } = entry;
     const known = this.entries.get(keyOf(entry));

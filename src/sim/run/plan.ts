@@ -8,7 +8,7 @@ import type { DatagramLimits, DatagramPath } from "../../transport/mod.ts";
 
 /**
  * The modes of each fault, by the name that `proa sim --faults` accepts. The faults that whole nodes lack concern only
- * the core, or would break an assumption of locks.
+ * the core, or would break an assumption of locks. An episode follows a run of the fast mode, in a further cluster.
  */
 const faultModes = {
   loss: "both", // up to 30% of the frames
@@ -51,6 +51,10 @@ const faultModes = {
   members: "both",
   rules: "both", // changes of users and roles
   spaces: "both", // up to three further spaces are created, moved and removed
+  comebacks: "episode", // a leader with pending writes is replaced, and elected again before they are committed
+  "entry-rot": "episode", // a log entry is corrupt, and one peer has another term at its index
+  "space-rot": "episode", // values are corrupt in several spaces of one node, which then scrubs its disk
+  "lost-values": "episode", // an entry needs a corrupt value while no peer responds, and then a segment is lost
   silence: "whole", // connections stop delivering, and do not close
   disconnects: "whole", // connections break under requests, many of which go through followers and nodes outside their space
   ports: "whole", // some nodes and clients cannot reach a node's client ports
@@ -70,14 +74,18 @@ const faultModes = {
 } as const;
 
 export type FaultName = keyof typeof faultModes;
-export type CoreFaultName = {
-  [Name in FaultName]: (typeof faultModes)[Name] extends "whole" ? never : Name;
-}[FaultName];
+type NameOfMode<Mode> = { [Name in FaultName]: (typeof faultModes)[Name] extends Mode ? Name : never }[FaultName];
+export type CoreFaultName = NameOfMode<"fast" | "both">;
+export type EpisodeName = NameOfMode<"episode">;
 
 const allFaultNames = Object.keys(faultModes) as readonly FaultName[];
 /** The faults of the fast mode. */
 export const faultNames = allFaultNames.filter((name) => faultModes[name] !== "whole");
-export const wholeFaultNames = allFaultNames.filter((name) => faultModes[name] !== "fast");
+export const wholeFaultNames = allFaultNames.filter((name) => ["whole", "both"].includes(faultModes[name]));
+
+export function isEpisode(name: FaultName): name is EpisodeName {
+  return faultModes[name] === "episode";
+}
 
 /** The maximum relative deviation of a clock's rate under the "drift" fault. */
 export const driftMax = 0.1;

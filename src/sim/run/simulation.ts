@@ -10,10 +10,11 @@ import { startFaults, coreFaults } from "../faults/start_faults.ts";
 import { startHistoryReaders } from "../workload/history_readers.ts";
 import { checkLinearizability } from "../checks/linearizability.ts";
 import { checkLiveness } from "../checks/liveness.ts";
-import { describePlan, type Plan, type PlanOverrides } from "./plan.ts";
+import { describePlan, isEpisode, type Plan, type PlanOverrides } from "./plan.ts";
 import { keyModel, operationsByKey } from "../checks/registers.ts";
 import { between, pick, streamOf } from "./random_draws.ts";
-import { simulation } from "../../lib/simulation.ts";
+import { episodePlanOf, playEpisode } from "../episodes/episodes.ts";
+import { type MarkName, simulation } from "../../lib/simulation.ts";
 import { featureLevels, writeSet } from "../../wire/mod.ts";
 import { drawPlan } from "./swarm.ts";
 import { check, type Failure, failureOf } from "./violation.ts";
@@ -40,6 +41,8 @@ export interface RunResult {
   readonly changes: number;
   /** Keys for which the linearizability search reached its limit. */
   readonly undecided: number;
+  /** For the fast mode: the marks that the run has reached. */
+  readonly marks?: readonly MarkName[];
   /** For whole nodes: the calls and marks that the run has not reached. */
   readonly unreached?: readonly string[];
 }
@@ -59,15 +62,24 @@ export function runSeed(
   let failure: Failure | null = null;
   // The reference does not split the responses to history readers into pages.
   if (plan.historyReaders === 0) simulation.pageSizeMax = pick(streamOf(seed, "pages"), [1, 3, Infinity]);
+  const marks = new Set<MarkName>();
+  simulation.onMark = (name) => marks.add(name);
   try {
     runCluster(cluster, run);
+    for (const name of plan.faults.keys().filter(isEpisode)) {
+      const further = new Cluster(episodePlanOf(plan, name), write, () => undefined);
+      playEpisode(further, name);
+      run.undecided += checkHistories(further);
+      cluster.trace.note(further.trace.hash, () => `the cluster of ${name} stops`);
+    }
   } catch (error) {
     // Any exception in a run is a finding.
     failure = failureOf(error);
     write?.(`failed: ${failure.message}`);
   }
   simulation.pageSizeMax = Infinity;
-  return resultOf(cluster, failure, run);
+  simulation.onMark = null;
+  return { ...resultOf(cluster, failure, run), marks: [...marks] };
 }
 
 export function resultOf(
@@ -100,7 +112,8 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
   };
   startHistoryReaders(cluster, () => isOver);
   startUpgrade(cluster, () => isOver);
-  const endFaults = startFaults(cluster, plan, coreFaults);
+  const faults = new Map(plan.faults.entries().filter(([name]) => !isEpisode(name)));
+  const endFaults = startFaults(cluster, { ...plan, faults }, coreFaults);
   cluster.runUntil(() => false, plan.faultsMs);
   isOver = true;
   endFaults();

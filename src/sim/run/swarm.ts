@@ -119,6 +119,9 @@ const shares: Partial<Record<FaultName, number>> = {
   strandings: 0.2,
 };
 
+/** The seed number selects the runs with an episode, so that any range of seeds has its share. */
+const periods: Partial<Record<FaultName, number>> = { comebacks: 5, "entry-rot": 7, "space-rot": 9, "lost-values": 11 };
+
 /** The share of runs whose only faults delay, reorder and repeat frames, so that overtaken messages do arrive. */
 const lateShare = 0.15;
 const lateFaults: readonly FaultName[] = ["duplicates", "replays", "stragglers", "shuffles"];
@@ -146,7 +149,7 @@ function drawFaults(
   for (const name of names) {
     const random = streamOf(seed, `strength of ${name}`);
     const strength = between(random, 0.05, 1);
-    const isDrawn = happens(random, shares[name] ?? chance);
+    const isDrawn = periods[name] === undefined ? happens(random, shares[name] ?? chance) : seed % periods[name] === 0;
     if (chosen === null ? isDrawn : chosen.includes(name)) faults.set(name, strength);
   }
   return faults;

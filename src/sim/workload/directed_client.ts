@@ -1,5 +1,6 @@
-/** A client of `default` for faults that need a request at a certain node and moment. It uses one key, and never retries. */
+/** A client for faults that need a request at a certain node and moment. It uses one key, and never retries. */
 import type { Random } from "../../lib/random.ts";
+import type { GroupId } from "../../raft/mod.ts";
 import type { WatchedGroup } from "../checks/watched_groups.ts";
 import { pick } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
@@ -16,8 +17,8 @@ export class DirectedClient {
   private readonly generator: RequestGenerator;
   private readonly key: string;
 
-  constructor(cluster: Cluster, random: Random) {
-    this.watched = cluster.groups.of(0);
+  constructor(cluster: Cluster, random: Random, group: GroupId = 0) {
+    this.watched = cluster.groups.of(group);
     this.requester = new Requester(cluster, this.watched, clientNumber);
     this.generator = new RequestGenerator(cluster.plan, random, clientNumber);
     this.key = pick(random, cluster.plan.keys);
@@ -27,6 +28,16 @@ export class DirectedClient {
     const draft = { kind: "put", key: this.key, value: 0, length: 0, ifRevision: null, lease: 0, ttlMs: 0 } as const;
     const command = this.generator.withValues(draft, () => this.watched.history.newValueId());
     this.requester.write([command], { host, onEnd: () => undefined }, onApplied);
+  }
+
+  /** A transaction without operations, for which every node must load the value of the key. */
+  compareValue(host: Host): void {
+    const { value = 0, length = 0 } = this.watched.reference.store.keys.get(this.key) ?? {};
+    const condition = { key: this.key, target: "value", relation: "=", operand: { value, length } } as const;
+    this.requester.write([{ kind: "txn", conditions: [condition], then: [], else: [] }], {
+      host,
+      onEnd: () => undefined,
+    });
   }
 
   /** A linearizable read, which the history checks (I9). */

@@ -9,6 +9,7 @@ import type { Random } from "../../lib/random.ts";
 import { TaskQueue } from "../../lib/task_queue.ts";
 import type {
   DirectoryNumber,
+  Entry,
   EntryId,
   GroupId,
   HardState,
@@ -55,6 +56,8 @@ export interface DiskWatcher {
   onWrite(write: Persist, lastTerm: Term): void;
   /** After a write was accepted. May throw to end the incarnation right there. */
   onWritten(): void;
+  /** Before a repair replaces a stored entry. */
+  onRewritten?(group: GroupId, entry: Entry): void;
   /** After a segment was deleted. May throw too. */
   onRemoved?(): void;
   /** The durable state has just changed from `before` to `durable`. */
@@ -162,6 +165,7 @@ export class SimDisk {
       reader: (group) => memory.reader(group),
       intactEntries: (group, range) => memory.intactEntries(group, range),
       rewrite: (group, entry) => {
+        this.options.watcher.onRewritten?.(group, entry);
         this.references.onRewritten(group, entry.index);
         return memory.rewrite(group, entry);
       },
@@ -296,9 +300,13 @@ export class SimDisk {
   /** Flips a bit of some entry that is durable, if there is one. */
   rot(random: Random): void {
     const { compacted, count } = this.memory.stored(0);
-    if (count === 0) return;
+    if (count > 0) this.corruptEntry(compacted.index + random.integer(1, count), random);
+  }
+
+  /** Flips a bit of a durable entry of `default`. */
+  corruptEntry(index: Index, random: Random): void {
     this.hasBitRot = true;
-    this.memory.corrupt(0, { index: compacted.index + random.integer(1, count), bit: random.integer(0, 31) });
+    this.memory.corrupt(0, { index, bit: random.integer(0, 31) });
   }
 
   /** Flips a bit of a segment of one of `groups`, truncates that segment or deletes it. */

@@ -101,6 +101,7 @@ export class Host {
           if (environment.onWritten(this)) throw new PowerCutError("the power failed");
           this.maybeCutPower();
         },
+        onRewritten: (group, entry) => groups.of(group).safety.onRewritten(entry),
         onRemoved: () => this.maybeCutPower(removalFactor),
         onDurable: (group, before, durable) =>
           groups.of(group).safety.onDurable({ id, directory: disk.directoryNumber }, before, durable),

@@ -134,19 +134,7 @@ export class SimValues extends ValueCache {
     }
     const store = node.storeOf(group);
     if (store.isApplying) return false;
-    const large = store.files?.large;
-    for (let extent = 1; large !== undefined && this.disk.hasCorruptValues && extent < large.end; extent++) {
-      if (large.segmentOf(extent) === 0) continue;
-      const reference = large.referenceOf(extent);
-      const stored = large.storage.segments.read(reference);
-      const hasDecayed = this.disk.folder.hasDecayed(large.storage.segments.nameOf(reference.segment), reference);
-      const isIntact = stored !== null && crc32(stored) === reference.checksum && !hasDecayed;
-      check(
-        isIntact,
-        "V7",
-        () => `a scrub has left a corrupt value at offset ${reference.offset} of segment ${reference.segment}`,
-      );
-    }
+    if (this.disk.hasCorruptValues) checkScrubbedValues(store.files?.large, this.disk);
     const image = store.image();
     try {
       this.atOnce(() => {
@@ -156,5 +144,18 @@ export class SimValues extends ValueCache {
       image.close();
     }
     return true;
+  }
+}
+
+/** After a clean pass of a scrub, every value must be intact, in the page cache and on the disk (rule V7). */
+export function checkScrubbedValues(large: LargeValues | undefined, disk: SimDisk): void {
+  for (let extent = 1; large !== undefined && extent < large.end; extent++) {
+    if (large.segmentOf(extent) === 0) continue;
+    const reference = large.referenceOf(extent);
+    const name = large.storage.segments.nameOf(reference.segment);
+    const stored = large.storage.segments.read(reference);
+    const isIntact =
+      stored !== null && crc32(stored) === reference.checksum && !disk.folder.hasDecayed(name, reference);
+    check(isIntact, "V7", () => `a scrub has left a corrupt value at offset ${reference.offset} of ${name}`);
   }
 }

@@ -1,0 +1,50 @@
+/**
+ * A leader with pending writes is replaced and elected again, before any of them is committed (rules C2 and C3). If its
+ * rival had those entries, it keeps them. Otherwise they leave its log, and a third leader commits them: figure 8 of the
+ * paper. That needs five voters.
+ */
+import { happens, shuffled } from "../run/random_draws.ts";
+import { DirectedClient } from "../workload/directed_client.ts";
+import type { Host } from "../world/host.ts";
+import { type Scene, star } from "./scene.ts";
+
+export function comeBack(scene: Scene): void {
+  const { cluster, random } = scene;
+  const leader = scene.leaderOf(0);
+  const followers = shuffled(random, cluster.hosts).filter((host) => host !== leader);
+  const [witness, ...others] = followers as [Host, ...Host[]];
+  scene.connectOnly(star(leader, [witness]));
+  const { term } = leader.state;
+  const index = leader.state.log.lastIndex + 1;
+  new DirectedClient(cluster, random).put(leader, () => undefined);
+  scene.until("the witness has the write", () => witness.state.log.lastIndex >= index);
+  scene.drain();
+
+  const [newest, ...voters] = others.toSorted((a, b) => b.state.log.lastIndex - a.state.log.lastIndex);
+  const rival = happens(random, 0.75) ? (newest as Host) : witness;
+  electWithoutReplication(scene, { candidate: rival, voters, former: leader });
+  scene.connectOnly(star(rival, [leader]));
+  scene.until("the first leader has the entry of its rival", () => leader.state.log.last.term > term);
+  electWithoutReplication(scene, { candidate: leader, voters, former: rival });
+
+  const last = rival === witness ? leader : witness;
+  scene.connectOnly(star(last, voters));
+  scene.until("the write is applied", () => last.state.log.appliedIndex >= index);
+}
+
+/** The voters receive no message from the candidate after its request for their votes. */
+function electWithoutReplication(
+  scene: Scene,
+  { candidate, voters, former }: { candidate: Host; voters: readonly Host[]; former: Host },
+): void {
+  scene.connectOnly(star(candidate, voters));
+  scene.drain(); // a message of the former leader would cancel the report
+  for (const host of [candidate, ...voters]) host.reportDown(former.id);
+  const hasVoted = ({ state }: Host): boolean => state.term === candidate.state.term && state.vote === candidate.id;
+  scene.until(
+    `n${candidate.id} has its votes`,
+    () => candidate.state.role.kind === "candidate" && voters.every(hasVoted),
+  );
+  scene.connectOnly(voters.map(({ id }) => ({ from: id, to: candidate.id })));
+  scene.until(`n${candidate.id} leads`, () => candidate.state.role.kind === "leader");
+}
