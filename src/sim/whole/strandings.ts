@@ -13,6 +13,7 @@ import type { Host } from "../world/host.ts";
 import { serverOf } from "../world/incarnation.ts";
 import { makeCall, plainCall } from "./clients/caller.ts";
 import { Session } from "./clients/session.ts";
+import { forwardInChain, renewBeforeExpiry, stopWithHeldWrite, watchBeforeCatchUp } from "./late_requests.ts";
 import { recoveryMs, type WholeCluster } from "./world/whole_cluster.ts";
 
 const rounds = 2;
@@ -29,8 +30,14 @@ export async function strandLeaders(cluster: WholeCluster): Promise<void> {
   const session = new Session(cluster, "client", { user: null, space: defaultSpace, timeoutMs: 2000 });
   cluster.start();
   await awaitOneLeader(cluster);
-  await addLearner(session, cluster.host(cluster.plan.nodes + 1));
+  const learner = cluster.host(cluster.plan.nodes + 1);
+  await addLearner(session, learner);
+  await watchBeforeCatchUp(session, learner);
   for (let round = 0; round < rounds; round++) await strand(session, await awaitOneLeader(cluster), random);
+  await forwardInChain(session, await awaitOneLeader(cluster), learner);
+  const leader = await awaitOneLeader(cluster);
+  if (cluster.plan.seed % 2 === 0) await renewBeforeExpiry(session, leader);
+  else await stopWithHeldWrite(session, learner);
 }
 
 async function addLearner({ cluster, library }: Session, host: Host): Promise<void> {

@@ -17,7 +17,7 @@ import { type FoundKey, compareValues, namedValue, valueBytes } from "../../work
 import { type Requirement, anyUser, mayRun } from "../checks/access.ts";
 import { type Call, mapResponse } from "../checks/calls.ts";
 import { oneOf } from "../../checks/matches.ts";
-import { type CallDraw, type Draws, chosenLeaseIds } from "./draws.ts";
+import { type CallDraw, type Draws, type Keys, chosenLeaseIds } from "./draws.ts";
 import {
   drawMessage,
   etcdCall,
@@ -68,8 +68,7 @@ export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
     const request = draw.chance(0.4) ? drawSwap(draw) : drawTxn(draw, null);
     const operations = [...request.success, ...request.failure];
     return {
-      ...etcdCall(draw, "KV/Txn", request),
-      ...expectOperation({ ...noOperation, request_txn: request }),
+      ...txnCall(draw, request),
       isStale: operations.length > 0 && operations.every(({ request_range: range }) => range?.serializable === true),
     };
   },
@@ -113,6 +112,47 @@ export const etcdKeyCalls: Readonly<Record<string, CallDraw>> = {
     needs: anyUser,
     expect: ({ leases }) => ({ leases: Array.from(leases.keys(), (id) => ({ ID: etcdLeaseIdOf(id) })) }),
   }),
+};
+
+const txnCall = (draw: Draws, request: TxnRequest): Call => ({
+  ...etcdCall(draw, "KV/Txn", request),
+  ...expectOperation({ ...noOperation, request_txn: request }),
+});
+
+const plainPut = (draw: Draws, key: string): RequestOp => ({
+  ...noOperation,
+  request_put: drawMessage(draw.withoutOptions(), PutRequest, { key: keyBytes(key), value: valueBytes(draw.value()) }),
+});
+
+const plainRange = (draw: Draws, keys: Keys): RangeRequest =>
+  drawMessage(draw.withoutOptions(), RangeRequest, etcdRangeOf(keys));
+
+/** Calls without options, on the keys that an episode names. */
+export const plainEtcdCalls = {
+  range(draw: Draws, keys: Keys): Call {
+    const request = plainRange(draw, keys);
+    return { ...etcdCall(draw, "KV/Range", request), ...expectRange(request) };
+  },
+  delete(draw: Draws, key: string): Call {
+    const request = drawMessage(draw.withoutOptions(), DeleteRangeRequest, etcdRangeOf({ key }));
+    return {
+      ...etcdCall(draw, "KV/DeleteRange", request),
+      ...expectOperation({ ...noOperation, request_delete_range: request }),
+    };
+  },
+  /** Reads the key if it exists. */
+  create: (draw: Draws, key: string): Call =>
+    txnCall(draw, {
+      compare: [compareOf(draw.withoutOptions(), { key, target: "version", relation: "=", operand: 0 })],
+      success: [plainPut(draw, key)],
+      failure: [{ ...noOperation, request_range: plainRange(draw, { key }) }],
+    }),
+  putAndRange: (draw: Draws, key: string, keys: Keys): Call =>
+    txnCall(draw, {
+      compare: [],
+      success: [plainPut(draw, key), { ...noOperation, request_range: plainRange(draw, keys) }],
+      failure: [],
+    }),
 };
 
 function joinParts(parts: readonly { readonly range_response: RangeResponse }[]): object {

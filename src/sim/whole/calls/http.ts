@@ -71,13 +71,17 @@ function bodyOf({ status, headers, body }: HttpResponse): unknown {
 }
 
 /** A repeated request gets the first response, and another request cannot use its id (U2). */
-async function sendTwice({ session, host, mix, random }: Draws, request: HttpRequest): Promise<unknown> {
+export async function sendTwice(
+  { session, host, mix, random }: Draws,
+  request: HttpRequest,
+  alteredShare = 0.3,
+): Promise<unknown> {
   const { cluster, space, identity } = session;
   const id = `${cluster.ledger.of(space).reference.appliedIndex}-r${mix.count++}`;
   const headers = { ...request.headers, "idempotency-key": id };
   const first = await session.http(host, { ...request, headers }).then(bodyOf, asProaError);
   await session.sleep(random.integer(0, 100));
-  const isAltered = request.method === "PUT" && !(first instanceof ProaError) && random.next() < 0.3;
+  const isAltered = request.method === "PUT" && !(first instanceof ProaError) && random.next() < alteredShare;
   const repeated = { ...request, headers, ...(isAltered && { body: "other" }) };
   const second =
     session.identity !== identity

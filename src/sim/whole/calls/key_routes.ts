@@ -63,26 +63,7 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
       if (kind === "put" || kind === "delete") return kind === "put" ? draw.put() : draw.deletion();
       return kind === "get" ? { kind, key: draw.key() } : { kind, ...draw.range() };
     });
-    const batch = routeCall(draw, "POST /v1/batch", { body: { ops: operations.map(operationJson) } });
-    const [response, sequence] = [batch.send() as Promise<{ readonly results: readonly unknown[] }>, { position: 0 }];
-    return operations.map((operation, at): Call => ({
-      ...{ name: `operation ${at + 1} of a batch`, input: operation, sequence },
-      async send() {
-        const result = (await response).results[at];
-        const error = errorFromJson(result, { code: "INTERNAL" });
-        if (error !== null) throw error;
-        return result;
-      },
-      ...(operation.kind === "get" || operation.kind === "range"
-        ? expectRead(
-            draw,
-            operation,
-            { consistency: "linearizable" },
-            ([found]) => versionJson(found?.version) ?? { error: "NOT_FOUND" },
-          )
-        : expectWrite(operation)),
-      tolerates: ["FORBIDDEN"], // adjacent operations are authorized together
-    }));
+    return batchCalls(draw, operations);
   },
   "POST /v1/txn"(draw) {
     const txn = draw.txn();
@@ -183,6 +164,30 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
     };
   },
 };
+
+/** One call for each operation of the batch. */
+export function batchCalls(draw: Draws, operations: readonly Operation[]): readonly Call[] {
+  const batch = routeCall(draw, "POST /v1/batch", { body: { ops: operations.map(operationJson) } });
+  const [response, sequence] = [batch.send() as Promise<{ readonly results: readonly unknown[] }>, { position: 0 }];
+  return operations.map((operation, at): Call => ({
+    ...{ name: `operation ${at + 1} of a batch`, input: operation, sequence },
+    async send() {
+      const result = (await response).results[at];
+      const error = errorFromJson(result, { code: "INTERNAL" });
+      if (error !== null) throw error;
+      return result;
+    },
+    ...(operation.kind === "get" || operation.kind === "range"
+      ? expectRead(
+          draw,
+          operation,
+          { consistency: "linearizable" },
+          ([found]) => versionJson(found?.version) ?? { error: "NOT_FOUND" },
+        )
+      : expectWrite(operation)),
+    tolerates: ["FORBIDDEN"], // adjacent operations are authorized together
+  }));
+}
 
 function listChanges(draw: Draws): Call {
   const range = draw.range();

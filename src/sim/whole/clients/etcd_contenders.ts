@@ -39,6 +39,20 @@ export async function contend(draw: Draws): Promise<void> {
   await Promise.all([...others, revoke()]);
 }
 
+/** The lease of a contender is revoked while another contender holds the lock. */
+export async function revokeWaiter(draw: Draws): Promise<void> {
+  const { session } = draw;
+  const grant = async (): Promise<number> =>
+    ((await etcdCall(draw, "Lease/LeaseGrant", { TTL: 2 }).send()) as { readonly ID: number }).ID;
+  const [holder, waiter] = await Promise.all([grant(), grant()]);
+  const revoke = (lease: number): Promise<unknown> => makeCall(session, (next) => revokeLease(next, lease));
+  if (await new Contender(session, holder).acquire()) {
+    const revoked = session.sleep(draw.roundTripsMs(4)).then(() => revoke(waiter));
+    await Promise.all([new Contender(session, waiter).acquire(), revoked]);
+  }
+  await revoke(holder);
+}
+
 class Contender {
   private readonly key: string;
   /** The revisions that created its key. An earlier one no longer entitles it to anything. */

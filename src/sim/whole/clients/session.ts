@@ -38,6 +38,8 @@ export interface SessionOptions {
   readonly usesToken?: boolean;
   /** A token that the client has from the start. */
   readonly token?: string;
+  /** The nodes that the client knows. Default: all. */
+  readonly hosts?: readonly Host[];
   /** The option of the library. */
   readonly repeatUnknown?: boolean;
   /** Whether generated HTTP requests go through the client of the commands. */
@@ -234,7 +236,7 @@ export class Session {
   }
 
   private get endpoints(): readonly string[] {
-    return this.cluster.machines.map(({ id }) => serverOf(id).service);
+    return (this.options.hosts ?? this.cluster.machines).map(({ id }) => serverOf(id).service);
   }
 
   private get credentials(): Credentials | null {

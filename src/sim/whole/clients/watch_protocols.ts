@@ -50,15 +50,15 @@ export interface Watch {
   lastEventId?: string;
 }
 
-/** `replayShare` is the probability that the watch names its first revision. */
-export function drawWatch(draw: Draws, kind: WatcherKind, keys: Keys, replayShare: number): Watch {
+/** `replayShare` is the probability that the watch names its first revision. `start` is that revision otherwise. */
+export function drawWatch(draw: Draws, kind: WatcherKind, keys: Keys, replayShare: number, start?: number): Watch {
   const { session } = draw;
   const filter = {
     span: spanOf(keys),
     only: draw.of([undefined, undefined, undefined, "put", "delete"]),
     previous: draw.chance(0.4),
   };
-  const from = draw.chance(replayShare) ? Math.min(draw.revision(), draw.store.revision) + 1 : undefined;
+  const from = draw.chance(replayShare) ? Math.min(draw.revision(), draw.store.revision) + 1 : start;
   const initial = from === undefined && kind !== "etcd" && draw.chance(0.5);
   const watch = { keys, from, initial, check: new WatchCheck(session, filter, from, eventForms[kind]) };
   session.cluster.trace.note(from ?? 0, () => `${session.name} watches ${JSON.stringify({ filter, from, initial })}`);

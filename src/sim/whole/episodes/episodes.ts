@@ -10,12 +10,15 @@ import { adminMethodCalls } from "../calls/admin_methods.ts";
 import { type CallDraw, Draws } from "../calls/draws.ts";
 import { makeCall, protocols } from "../clients/caller.ts";
 import type { Counter } from "../clients/counter.ts";
+import { revokeWaiter } from "../clients/etcd_contenders.ts";
 import type { Session } from "../clients/session.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
 import { closeInMidCall } from "./closing.ts";
 import { contestLeases } from "./contested_leases.ts";
+import { compactDuringRanges, deleteDuringSwap, reuseRequestId } from "./interrupted_calls.ts";
 import { fallBehind } from "./lagging_followers.ts";
 import { raceForLock, raceForPeriod, raceWithLeases } from "./races.ts";
+import { revokeDuringBatch } from "./revocation.ts";
 import { Stage } from "./stage.ts";
 import { watchInCrowd } from "./watch_crowd.ts";
 
@@ -45,6 +48,11 @@ export function drawEpisodes(cluster: WholeCluster, counter: Counter): readonly 
     ["foreign leases", 3, useForeignLeases],
     ["rest crowd", 10, (stage) => watchInCrowd(stage, "rest")],
     ["contested leases", 2, contestLeases],
+    ["revocation", 1, revokeDuringBatch],
+    ["compacted ranges", 4, compactDuringRanges],
+    ["overtaken swap", 5, deleteDuringSwap],
+    ["reused id", 4, reuseRequestId],
+    ["revoked waiter", 6, async (stage) => revokeWaiter(new Draws(await stage.signIn()))],
   ];
   return episodes
     .filter(([, every], at) => (seed + at) % every === 0)
@@ -52,7 +60,9 @@ export function drawEpisodes(cluster: WholeCluster, counter: Counter): readonly 
       const stage = new Stage(cluster, name);
       // The tour needs keys, and waiting for leases would only postpone the faults.
       const isAmongFaults = play === tour || play === raceWithLeases;
-      const delayMs = !isAmongFaults && happens(stage.random, 0.5) ? null : between(stage.random, 0, 0.7 * faultsMs);
+      // A node that the episode pauses must not be one that a fault has paused.
+      const isBeforeFaults = play === revokeDuringBatch || (!isAmongFaults && happens(stage.random, 0.5));
+      const delayMs = isBeforeFaults ? null : between(stage.random, 0, 0.7 * faultsMs);
       return { delayMs, play: () => play(stage).catch(asProaError) };
     });
 }

@@ -3,7 +3,7 @@ import { nullIfFailed, ProaError } from "../../../lib/errors.ts";
 import type { Random } from "../../../lib/random.ts";
 import { pick, sample, streamOf } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
-import { Draws } from "../calls/draws.ts";
+import { Draws, type Keys } from "../calls/draws.ts";
 import { Session, type SessionOptions } from "../clients/session.ts";
 import { deliveryMs } from "../clients/watch_protocols.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
@@ -32,6 +32,10 @@ export class Stage {
     this.space = pick(this.random, cluster.ledger.spaces);
     this.prefix = `/${name}/`;
     this.keys = sample(this.random, letters, 8).map((letter) => this.prefix + letter);
+  }
+
+  get allKeys(): Keys {
+    return { start: this.prefix, end: `${this.prefix.slice(0, -1)}0`, isPrefix: true };
   }
 
   get isCalm(): boolean {

@@ -73,10 +73,6 @@ function drawKeys({ prefix, keys }: Stage, draw: Draws): Keys {
   return { start: `${prefix}${start}`, end: `${prefix}${end}`, isPrefix: false };
 }
 
-function allKeys({ prefix }: Stage): Keys {
-  return { start: prefix, end: `${prefix.slice(0, -1)}0`, isPrefix: true };
-}
-
 function etcdMember(stage: Stage, draw: Draws, stream: EtcdWatches): Member {
   const watch = drawWatch(draw, "etcd", drawKeys(stage, draw), 0.1);
   stream.create(watch);
@@ -89,7 +85,7 @@ function etcdMember(stage: Stage, draw: Draws, stream: EtcdWatches): Member {
 }
 
 function watchMember(stage: Stage, draw: Draws, kind: WatcherKind): Member {
-  const watch = drawWatch(draw, kind, draw.chance(0.5) ? allKeys(stage) : drawKeys(stage, draw), 0.3);
+  const watch = drawWatch(draw, kind, draw.chance(0.5) ? stage.allKeys : drawKeys(stage, draw), 0.3);
   if (kind === "library" && draw.chance(0.7)) {
     // Equal watches share their requests.
     const twin = startWatch(stage, draw, kind, { ...watch, check: watch.check.twin() });
@@ -130,7 +126,7 @@ function waitMember(stage: Stage, draw: Draws): Member {
   ]);
   /** Null if the condition does not hold. */
   const resultIn = (store: ReferenceStore): object | null => {
-    const found = store.find(spanOf(condition.key === undefined ? allKeys(stage) : { key }));
+    const found = store.find(spanOf(condition.key === undefined ? stage.allKeys : { key }));
     const { value, gone = false, count = 1 } = condition;
     const wanted = found.filter(({ version }) => value === undefined || textOf(valueBytes(version)) === value);
     if (gone ? found.length > 0 : wanted.length < count) return null;
