@@ -305,14 +305,14 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     tests: [
       "test/store/sessions_test.ts",
       ["test/client/repeat_test.ts", "a write that was not answered is sent again"],
-      ["test/long/sim/seeds_test.ts", "4 seeds"],
+      ["test/long/sim/core_seeds_test.ts", "new seeds"],
     ],
     mutants: ["a repeated request is carried out again", "sessions are not in the snapshot"],
   },
   C2: {
     tests: [
       ["test/store/groups/node_test.ts", "a partitioned leader reports an unknown outcome"],
-      ["test/long/sim/seeds_test.ts", "4 seeds"],
+      ["test/long/sim/core_seeds_test.ts", "new seeds"],
     ],
     mutants: ["lost leadership refuses what is in the log"],
   },
@@ -321,11 +321,14 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     mutants: ["waiter keyed by index only"],
   },
   C4: { tests: [["test/service/forwarding_test.ts", "a write in a forwarding loop"]] },
-  C5: { tests: [["test/long/sim/seeds_test.ts", "4 seeds"]], mutants: ["memory sorts a failed condition as done"] },
+  C5: {
+    tests: [["test/long/sim/core_seeds_test.ts", "new seeds"]],
+    mutants: ["memory sorts a failed condition as done"],
+  },
   X1: {
     tests: [
       ["test/tidy/tidy_test.ts", "the repository is tidy"],
-      ["test/long/sim/seeds_test.ts", "a three-node cluster survives each fault on its own"],
+      ["test/long/sim/core_seeds_test.ts", "new seeds"],
     ],
   },
   X2: {

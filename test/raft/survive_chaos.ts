@@ -24,7 +24,8 @@ function survive(seed: number): ChaosCounts {
   try {
     return chaos({ seed, steps });
   } catch (error) {
-    throw new Error(`SEED=${seed} fails: ${error instanceof Error ? error.message : String(error)}`, { cause: error });
+    const command = `SEED=${seed} npm run test:long test/long/raft/random_test.ts`;
+    throw new Error(`Seed ${seed} failed: ${String(error)}\nrepeat: ${command}`, { cause: error });
   }
 }
 

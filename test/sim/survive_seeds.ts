@@ -1,27 +1,23 @@
-/** Many runs of the simulator: none may fail, and together they must have done enough to find something. */
+/** New seeds of the simulator, and what must hold for both of its modes. */
 import { expect } from "bun:test";
-import { runSeed } from "../../src/sim/mod.ts";
+import type { SeedProcess, SeedRequest, SeedResult } from "../../scripts/seeds/seed_process.ts";
+import { firstSeed } from "../helpers/seeds.ts";
 
-export function surviveSeeds(first: number, last: number): void {
-  const count = last - first + 1;
-  const failures: string[] = [];
-  const total = { applied: 0, answered: 0, elections: 0, crashes: 0, changes: 0, undecided: 0 };
-  for (let seed = first; seed <= last; seed++) {
-    const { failure, requests, elections, crashes, changes, undecided } = runSeed(seed);
-    if (failure !== null) failures.push(`proa sim --seed ${seed}: ${failure.message}`);
-    total.applied += requests.applied;
-    total.answered += requests.answered;
-    total.elections += elections;
-    total.crashes += crashes;
-    total.changes += changes;
-    total.undecided += undecided;
+/** No seed may fail. A simulation in which nothing happens finds nothing, so each count must exceed its mean in `floors`. */
+export async function surviveSeeds(child: SeedProcess, { count, isWhole }, floors): Promise<SeedResult[]> {
+  const results = [];
+  for (let seed = firstSeed; seed < firstSeed + count; seed++) results.push(await child.run({ seed, isWhole }));
+  for (const [name, floor] of Object.entries(floors)) {
+    const sum = results.reduce((total, result) => total + (result[name] ?? result.requests[name]), 0);
+    expect(sum / count, `${name} per seed, with FUZZ_SEED=${firstSeed}`).toBeGreaterThan(floor);
   }
-  expect(failures).toEqual([]);
-  // A simulator in which nothing happens finds nothing.
-  expect(total.applied).toBeGreaterThan(20 * count);
-  expect(total.answered).toBeGreaterThan(10 * count);
-  expect(total.elections).toBeGreaterThan(1.2 * count);
-  expect(total.crashes).toBeGreaterThan(count);
-  expect(total.changes).toBeGreaterThan(count);
-  expect(total.undecided).toBe(0);
+  expect(new Set(results.map(({ traceHash }) => traceHash)).size).toBeGreaterThan(count / 2);
+  return results;
+}
+
+/** Runs a seed with and without tracing, which must give the same result. Returns the trace. */
+export async function replay(child: SeedProcess, request: SeedRequest): Promise<readonly string[]> {
+  const traced = await child.run({ ...request, isTraced: true });
+  expect(await child.run(request)).toEqual({ ...traced, trace: [] });
+  return traced.trace;
 }

@@ -1,21 +1,32 @@
-/** Runs of whole nodes. `npm run nightly` runs many more. */
+/** The parts of the simulation of whole nodes that need no seed. */
 import { expect, test } from "bun:test";
+import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { runInMode, wholeFaultNames } from "../../src/sim/mod.ts";
+import { markNames } from "../../src/lib/simulation.ts";
+import { libraryClasses } from "../../src/sim/whole/library_methods.ts";
 import { execFileSync } from "../helpers/child_process.ts";
 import { onBun } from "../helpers/runtime.ts";
 
-test("whole nodes survive all faults at once, and a seed replays exactly", async () => {
-  const overrides = { isWhole: true, nodes: 3, clients: 3, faultsMs: 1000, faults: wholeFaultNames };
-  const lines: string[] = [];
-  const first = await runInMode(1, overrides);
-  expect(first.failure).toBe(null);
-  expect(first.requests.applied).toBeGreaterThan(0);
-  expect(first.unreached).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)");
-  expect(first.unreached).not.toContain("log command put");
-  expect(await runInMode(1, overrides, (line) => lines.push(line))).toEqual(first);
-  expect(lines.filter((line) => line.includes("fault: ")).length).toBeGreaterThan(3);
+test("the simulator observes every class that the library exports", () => {
+  const exported = new Set(
+    readFileSync("src/connect.ts", "utf8")
+      .match(/^export (type )?\{[^}]+/gm)
+      .join()
+      .match(/\w+/g),
+  );
+  const files = readdirSync("src/client", { recursive: true }).filter((name) => name.endsWith(".ts"));
+  const classes = files.flatMap(
+    (name) => readFileSync(`src/client/${name}`, "utf8").match(/(?<=^export class )\w+/gm) ?? [],
+  );
+  const handles = classes.filter((name) => exported.has(name) && !name.endsWith("Error"));
+  expect(Object.keys(libraryClasses).sort()).toEqual(handles.sort());
+});
+
+test("each mark stands in one place", () => {
+  const files = readdirSync("src", { recursive: true }).filter((name) => name.endsWith(".ts"));
+  const used = files.flatMap((name) => readFileSync(`src/${name}`, "utf8").match(/(?<=\bmark\(")[^"]+/g) ?? []);
+  expect(used.sort()).toEqual([...markNames].sort());
 });
 
 test.skipIf(!onBun)("a call that a failed run has abandoned does not end the process", () => {

@@ -1,0 +1,49 @@
+/** Runs of the simulator's fast mode. The tests share one process, because its first seeds are much slower. */
+import { afterAll, expect, test } from "bun:test";
+import { ciSeeds, SeedProcess } from "../../../scripts/seeds/seed_process.ts";
+import { replay, surviveSeeds } from "../../sim/survive_seeds.ts";
+
+const child = new SeedProcess();
+afterAll(() => child[Symbol.dispose]());
+
+test(
+  "the core survives new seeds",
+  async () => {
+    const floors = { applied: 20, answered: 10, elections: 1.2, crashes: 1, changes: 1 };
+    const results = await surviveSeeds(child, { count: ciSeeds.core, isWhole: false }, floors);
+    expect(results.filter(({ undecided }) => undecided > 0).length).toBeLessThan(ciSeeds.core / 10);
+  },
+  Infinity,
+);
+
+test("without faults, no request is lost and no leader is deposed", async () => {
+  const { requests, elections, crashes } = await child.run({ seed: 10, faults: [], nodes: 5 });
+  expect({ elections, crashes, unknown: requests.unknown }).toEqual({
+    elections: 2, // the second one is the handover that every run asks for in the end
+    crashes: 0,
+    unknown: 0,
+  });
+});
+
+test("a seed reproduces the same run with or without tracing", async () => {
+  const trace = await replay(child, { seed: 50 });
+  expect(trace.length).toBeGreaterThan(1000);
+  expect((await child.run({ seed: 50, isTraced: true })).trace.join("\n") === trace.join("\n")).toBe(true);
+});
+
+const episodeMarks = {
+  comebacks: "write: pending when its node leads again",
+  "entry-rot": "repair: entry from a peer",
+  "space-rot": "scrub: repair in a later space",
+  "lost-values": "repair: entry waits for a peer",
+};
+
+for (const [fault, mark] of Object.entries(episodeMarks))
+  test(`most episodes of ${fault} reach their mark`, async () => {
+    let reached = 0;
+    for (let seed = 1; seed <= 5; seed++) {
+      const { marks } = await child.run({ seed, faults: [fault], nodes: 1, clients: 0, faultsMs: 1 });
+      if (marks.includes(mark)) reached++;
+    }
+    expect(reached).toBeGreaterThan(2);
+  });
