@@ -11,14 +11,14 @@ import { jsonError, jsonObject, proa, proaCommand, sourceCommand } from "../../c
 import { until } from "../../helpers/until.ts";
 import { type Finished, run } from "../../helpers/run.ts";
 
-/** The end of `proa sim` with `args` where the leader counts nobody but itself. */
-function simulateBug(args: readonly string[]): Promise<Finished> {
+/** `use` gets a function that runs `proa sim` on sources in which the leader counts only itself. */
+function withBug(use: (simulate: (args: readonly string[]) => Promise<Finished>) => Promise<void>): Promise<void> {
   const mutant = mutants.find(({ name }) => name === "acknowledge before quorum");
   if (mutant === undefined) throw new Error("the list of mutants has lost the simplest one");
   return withMutant(mutant, (directory) => {
     const [program, ...words] = sourceCommand;
     const entry = join(directory, "cli", basename(words.at(-1) ?? ""));
-    return run(program, [...words.slice(0, -1), entry, "sim", ...args]);
+    return use((args) => run(program, [...words.slice(0, -1), entry, "sim", ...args]));
   });
 }
 
@@ -73,31 +73,34 @@ describe("a passing simulation", () => {
 });
 
 describe("a failing simulation", () => {
-  test("prints the violated invariant, the end of the trace, a shrunk run and replay commands", async () => {
-    const { status, stdout, stderr } = await simulateBug(["--seeds", "1..3", "--shrink"]);
-    expect(status).toBe(7);
-    expect(stderr).toMatch(/^seed 1 failed: \d+@\d+ is committed and on \d of \d disks \(I7\)$/m);
-    expect(stderr).toContain("hint: repeat one with proa sim --seed 1 --trace");
-    expect(stdout).toMatch(/^failed: .*\(I7\)$/m);
-    expect(stdout).toMatch(/^proa sim --seed 1 {3}# I7$/m);
-    const smaller = /^smaller: proa (sim .*)$/m.exec(stdout)?.[1];
-    expect(smaller).toContain("--faults none");
-    const repeated = await simulateBug(String(smaller).split(" ").slice(1));
-    expect(repeated.status).toBe(7);
-    expect(repeated.stdout).toMatch(/\(I7\)/);
-  });
+  test("prints the violated invariant, the end of the trace, a shrunk run and replay commands", () =>
+    withBug(async (simulate) => {
+      const size = "--nodes 2 --clients 1 --duration 400ms --faults loss";
+      const { status, stdout, stderr } = await simulate(["--seeds", "1..2", ...size.split(" "), "--shrink"]);
+      expect(status).toBe(7);
+      expect(stderr).toMatch(/^seed 1 failed: \d+@\d+ is committed and on \d of \d disks \(I7\)$/m);
+      expect(stderr).toContain(`hint: repeat one with proa sim --seed 1 ${size} --trace`);
+      expect(stdout).toMatch(/^failed: .*\(I7\)$/m);
+      expect(stdout).toContain(`\nproa sim --seed 1 ${size}   # I7\n`);
+      const smaller = /^smaller: proa sim (.*)$/m.exec(stdout)?.[1];
+      expect(smaller).toContain("--faults none");
+      const repeated = await simulate(String(smaller).split(" "));
+      expect(repeated.status).toBe(7);
+      expect(repeated.stdout).toMatch(/\(I7\)/);
+    }));
 
-  test("reports failures from several processes as JSON in seed order", async () => {
-    const { status, stdout, stderr } = await simulateBug(["--seeds", "1..202", "--jobs", "2", "--first", "--json"]);
-    expect(status).toBe(7);
-    const { failures, seeds } = jsonObject(stdout);
-    expect(failures).toMatchObject([
-      { seed: 1, invariant: "I7", replay: "proa sim --seed 1" },
-      { seed: 201, invariant: "I7", replay: "proa sim --seed 201" },
-    ]);
-    expect(seeds).toBe(2);
-    expect(jsonError(stderr)).toMatchObject({ code: "CHECK_FAILED", exit: 7 });
-  });
+  test("reports failures from several processes as JSON in seed order", () =>
+    withBug(async (simulate) => {
+      const { status, stdout, stderr } = await simulate(["--seeds", "1..202", "--jobs", "2", "--first", "--json"]);
+      expect(status).toBe(7);
+      const { failures, seeds } = jsonObject(stdout);
+      expect(failures).toMatchObject([
+        { seed: 1, invariant: "I7", replay: "proa sim --seed 1" },
+        { seed: 201, invariant: "I7", replay: "proa sim --seed 201" },
+      ]);
+      expect(seeds).toBe(2);
+      expect(jsonError(stderr)).toMatchObject({ code: "CHECK_FAILED", exit: 7 });
+    }));
 });
 
 describe("usage errors", () => {
