@@ -2,8 +2,9 @@
  * Plants each mutant in a copy of the sources, and reports how many seeds the simulator needs to find it. If no seed
  * fails, the tests of the protocol rules run against the mutant. A mutant that names a scenario runs only that test.
  *
- *     bun run mutants [--seeds MOST] [--jobs N] [WORD...]     those whose names contain a word; all without words
+ *     bun run mutants [--seeds MOST] [--jobs N] [--part K/N] [WORD...]
  *
+ * Words select the mutants whose names contain one of them. `--part` takes every Nth of those, beginning with the Kth.
  * Exits with 7 when a bug was not found.
  */
 import { spawn } from "node:child_process";
@@ -25,7 +26,7 @@ const ruleTests = [
   "test/long/store/groups/snapshots_test.ts",
   "test/transport/datagram_test.ts",
 ];
-const usage = "bun run mutants [--seeds MOST] [--jobs N] [WORD...]";
+const usage = "bun run mutants [--seeds MOST] [--jobs N] [--part K/N] [WORD...]";
 
 /** What became of a mutant. `seeds`: how many were run, the failing one included. */
 type Outcome =
@@ -82,16 +83,22 @@ function optionsOf(args: readonly string[]): Options | string {
     const { values, positionals } = parseArgs({
       args: [...args],
       allowPositionals: true,
-      options: { seeds: { type: "string", default: "5000" }, jobs: { type: "string", default: "1" } },
+      options: {
+        seeds: { type: "string", default: "5000" },
+        jobs: { type: "string", default: "1" },
+        part: { type: "string", default: "1/1" },
+      },
     });
     const [seedsMax, jobs] = [Number(values.seeds), Number(values.jobs)];
     if (!Number.isSafeInteger(seedsMax) || seedsMax < 1) return `--seeds must be a number from 1, not ${values.seeds}`;
     if (!Number.isSafeInteger(jobs) || jobs < 1) return `--jobs must be a number from 1, not ${values.jobs}`;
-    const chosen = mutants.filter(
+    const [part = 0, parts = 0] = /^(\d+)\/(\d+)$/.exec(values.part)?.slice(1).map(Number) ?? [];
+    if (part < 1 || part > parts) return `--part must be K/N with K from 1 to N, not ${values.part}`;
+    const named = mutants.filter(
       ({ name }) => positionals.length === 0 || positionals.some((word) => name.includes(word)),
     );
-    if (chosen.length === 0) return `no mutant is named like ${positionals.join(" or ")}`;
-    return { seedsMax, jobs, chosen };
+    if (named.length === 0) return `no mutant is named like ${positionals.join(" or ")}`;
+    return { seedsMax, jobs, chosen: named.filter((_, position) => position % parts === part - 1) };
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
     return error.message;
@@ -101,7 +108,8 @@ function optionsOf(args: readonly string[]): Options | string {
 async function runBun(directory: string, args: readonly string[], env: Scenario["env"] = {}): Promise<Finished> {
   const child = spawn(process.execPath, args, {
     cwd: directory,
-    env: { ...process.env, FUZZ_SHRINK: "0", ...env },
+    // The default seed follows the hash of the sources, so it would differ between a mutant and its baseline.
+    env: { ...process.env, FUZZ_SEED: "1", FUZZ_SHRINK: "0", ...env },
     stdio: ["ignore", "pipe", "pipe"],
     timeout: patienceMs,
     killSignal: "SIGKILL", // a simulation in an endless loop cannot handle SIGTERM
@@ -132,8 +140,10 @@ function outcomeOfTests([, stderr, status]: Finished, seeds: number): Outcome {
 }
 
 /** Runs the simulator on a copy of the sources that has the bug. */
-async function simulate(directory: string, seedsMax: number, { isWhole = false }: Mutant): Promise<Outcome> {
-  const args = ["cli/bun.ts", "sim", "--seeds", `1..${seedsMax}`, "--first", "--json", ...(isWhole ? ["--whole"] : [])];
+async function simulate(directory: string, seedsMax: number, { isWhole = false, faults }: Mutant): Promise<Outcome> {
+  const args = ["cli/bun.ts", "sim", "--seeds", `1..${seedsMax}`, "--first", "--json"];
+  if (isWhole) args.push("--whole");
+  if (faults !== undefined) args.push("--faults", faults.join());
   const [stdout, stderr, status] = await runBun(directory, args, isWhole ? simulatorEnvironment : {});
   if (status !== 0 && status !== 7) return { kind: "broken", message: stderr.trim() };
   const { seeds, failures } = JSON.parse(stdout) as {

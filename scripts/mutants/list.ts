@@ -5,6 +5,7 @@ import { certificateMutants } from "./certificates.ts";
 import { datagramsMutants } from "./datagrams.ts";
 import { diskMutants } from "./disk.ts";
 import { electionsMutants } from "./elections.ts";
+import { episodeMutants } from "./episodes.ts";
 import { groupsMutants } from "./groups.ts";
 import { historyMutants } from "./history.ts";
 import { jobMutants } from "./jobs.ts";
@@ -64,4 +65,5 @@ export const mutants: readonly Mutant[] = [
   ...periodMutants,
   ...waitMutants,
   ...restartMutants,
+  ...episodeMutants,
 ];

@@ -1,4 +1,5 @@
 /** What a deliberate bug is: texts to be replaced in a copy of the sources. Nothing of it is ever run in place. */
+import type { FaultName } from "../../src/sim/mod.ts";
 
 /** One replacement. `find` must stand in the file exactly once. */
 export interface Edit {
@@ -13,6 +14,8 @@ export interface Mutant {
   readonly edits: readonly Edit[];
   /** Whether it is in a layer that only whole nodes run. */
   readonly isWhole?: boolean;
+  /** The only faults of its runs. They shorten the search for a bug that needs them. */
+  readonly faults?: readonly FaultName[];
   /** The test that must detect the bug, in place of the simulator. */
   readonly scenario?: Scenario;
 }
