@@ -49,7 +49,7 @@ for (const failure of failures) console.error(failure);
 process.exitCode = failures.length === 0 ? 0 : 7;
 
 async function runSeeds(): Promise<void> {
-  using child = new SeedProcess();
+  await using child = new SeedProcess();
   while (failures.length === 0 && performance.now() < minutes * 60_000) {
     const kind = started.whole / seedsMin.whole < started.core / seedsMin.core ? "whole" : "core";
     if (started[kind] >= seedsMin[kind] && missing.size === 0) return;

@@ -23,16 +23,18 @@ export const ciSeeds = { core: 100, whole: 32 } as const;
 /** A seed takes seconds, so this limit only ends an endless loop. Milliseconds. */
 const seedMsMax = 5 * 60_000;
 
-export class SeedProcess implements Disposable {
+export class SeedProcess implements AsyncDisposable {
   private readonly child = spawn(process.execPath, [join(import.meta.dirname, "worker.ts")], {
     env: { ...process.env, ...simulatorEnvironment },
     stdio: ["pipe", "pipe", "inherit"],
   });
+  private readonly exited = new Promise((resolve) => this.child.on("exit", resolve));
   private readonly lines = createInterface({ input: this.child.stdout })[Symbol.asyncIterator]();
 
   /** Calls must not overlap. If the seed fails, rejects with the command that repeats it. */
   async run(request: SeedRequest): Promise<SeedResult> {
-    const timer = setTimeout(() => this[Symbol.dispose](), seedMsMax);
+    // A simulation in an endless loop cannot handle SIGTERM.
+    const timer = setTimeout(() => this.child.kill("SIGKILL"), seedMsMax);
     this.child.stdin.write(`${JSON.stringify(request)}\n`);
     const line = await this.lines.next();
     clearTimeout(timer);
@@ -43,7 +45,9 @@ export class SeedProcess implements Disposable {
     throw new Error(`Seed ${request.seed} failed: ${reason}\nrepeat: ${command}`);
   }
 
-  [Symbol.dispose](): void {
-    this.child.kill("SIGKILL"); // a simulation in an endless loop cannot handle SIGTERM
+  /** Waits for the exit, because only then does the CPU time of the child count for this process. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.child.kill("SIGKILL");
+    await this.exited;
   }
 }

@@ -4,7 +4,7 @@ import { ciSeeds, SeedProcess } from "../../../scripts/seeds/seed_process.ts";
 import { replay, surviveSeeds } from "../../sim/survive_seeds.ts";
 
 const child = new SeedProcess();
-afterAll(() => child[Symbol.dispose]());
+afterAll(() => child[Symbol.asyncDispose]());
 
 test(
   "the core survives new seeds",

@@ -5,7 +5,7 @@ import { wholeFaultNames } from "../../../src/sim/mod.ts";
 import { replay, surviveSeeds } from "../../sim/survive_seeds.ts";
 
 const child = new SeedProcess();
-afterAll(() => child[Symbol.dispose]());
+afterAll(() => child[Symbol.asyncDispose]());
 
 test(
   "whole nodes survive new seeds, and a run names what it has not reached",
