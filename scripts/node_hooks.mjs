@@ -7,7 +7,6 @@ const options = {
   loader: "ts",
   target: "es2022",
   supported: { "import-attributes": true },
-  sourcemap: "inline",
   tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
 };
 

@@ -1,4 +1,5 @@
 /** Runs tests as they are on Node.js, in every version that clients support: `node scripts/node_tests.mjs test/client/*_test.ts`. */
+import { createHook } from "node:async_hooks";
 import { register } from "node:module";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -28,6 +29,11 @@ for (const [name, help] of Object.entries(helpers)) {
     return help([...this], argument);
   };
 }
+
+// node:test tracks every promise, only to name the test of an uncaught error. Such an error still fails the run.
+Object.getPrototypeOf(createHook({})).enable = function () {
+  return this;
+};
 
 register("./node_hooks.mjs", import.meta.url);
 // One process runs all files, because loading takes the longest. They form one module, so no test starts before all have
