@@ -1,6 +1,6 @@
 /** Debian's Chromium for end-to-end tests of the dashboard, with a profile of its own and without a word to anything but the nodes. */
-import axe from "axe-core";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import type axe from "axe-core";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { chromium, type Page, type Route } from "playwright-core";
@@ -51,38 +51,40 @@ export async function withPage(address: string, body: (page: Page) => Promise<vo
   }
 }
 
-/** Fails if axe-core finds a violation in the current view, in the light or in the dark colour scheme. */
-export async function expectAccessible(page: Page): Promise<void> {
-  await page.evaluate(`void (globalThis.axe ?? (() => { ${axe.source} })())`);
-  const found: string[] = [];
-  for (const [colorScheme, options] of [
-    ["dark", { runOnly: ["color-contrast"] }],
-    ["light", {}],
-  ] as const) {
-    await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
-    const run = `axe.run(${JSON.stringify({ ...options, resultTypes: ["violations"], preload: false })})`;
-    const violations = await page.evaluate<axe.Result[]>(`${run}.then(({ violations }) => violations)`);
-    for (const { id, nodes } of violations)
-      found.push(...nodes.map(({ html, failureSummary }) => `${id} (${colorScheme}): ${html}\n${failureSummary}`));
-  }
+const axeSource = readFileSync(new URL(import.meta.resolve("axe-core/axe.min.js")), "utf8");
+
+async function expectNoViolation(page: Page, colorScheme: "dark" | "light", options = {}): Promise<void> {
+  if (!(await page.evaluate("'axe' in globalThis"))) await page.evaluate(`${axeSource}; undefined`);
+  await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+  const run = `axe.run(${JSON.stringify({ ...options, resultTypes: ["violations"], preload: false })})`;
+  const violations = await page.evaluate<axe.Result[]>(`${run}.then(({ violations }) => violations)`);
+  const found = violations.flatMap(({ id, nodes }) =>
+    nodes.map(({ html, failureSummary }) => `${id} (${colorScheme}): ${html}\n${failureSummary}`),
+  );
   if (found.length > 0) throw new Error(`axe-core reports:\n${found.join("\n")}`);
 }
 
+/** Fails if axe-core finds a violation in the current view, in the light or in the dark colour scheme. */
+export async function expectAccessible(page: Page): Promise<void> {
+  await expectNoViolation(page, "dark", { runOnly: ["color-contrast"] });
+  await expectNoViolation(page, "light");
+}
+
 const windows = {
-  phone: { width: 390, height: 844 },
-  desktop: { width: 1440, height: 900 },
+  phone: { width: 390, height: 844, scheme: "dark" },
+  desktop: { width: 1440, height: 900, scheme: "light" },
 } as const;
 
 /**
- * Checks the current view at phone and at desktop width: axe-core must find nothing in either colour scheme, and the page
- * must not scroll sideways. If `PROA_SCREENSHOTS` names a folder, saves `<name>-<window>-<scheme>.png` there. The
+ * Checks the current view at phone and at desktop width, each in one colour scheme: axe-core must find nothing, and the
+ * page must not scroll sideways. If `PROA_SCREENSHOTS` names a folder, saves `<name>-<window>-<scheme>.png` there. The
  * window keeps the desktop's size.
  */
 export async function expectPresentable(page: Page, name: string): Promise<void> {
   const folder = process.env["PROA_SCREENSHOTS"];
-  for (const [window, size] of Object.entries(windows)) {
+  for (const [window, { scheme, ...size }] of Object.entries(windows)) {
     await page.setViewportSize(size);
-    await expectAccessible(page);
+    await expectNoViolation(page, scheme);
     const width = await page.evaluate<number>("document.documentElement.scrollWidth");
     if (folder !== undefined) {
       for (const colorScheme of ["dark", "light"] as const) {

@@ -8,7 +8,7 @@ import { button, focusFollowsForms, openView, showValue } from "./controls.ts";
 import { keysAreEdited, largeFolderIsCounted, valuesAreHidden } from "./keys_steps.ts";
 import { longNumbersFit } from "./long_numbers.ts";
 import { idleClusterShowsNoLoad, overviewNamesHosts, viewsHaveAddresses } from "./overview_steps.ts";
-import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { until } from "../helpers/until.ts";
 import { withHosts } from "../e2e/host.ts";
@@ -29,15 +29,16 @@ test.skipIf(browserIsMissing !== null)(name, async () => {
       await expectAccessible(page);
       await valuesAreHidden(page, demo);
       await keysAreEdited(page, demo);
-      await largeFolderIsCounted(page);
       await demo.proa("space create team-a --voters 1,2 --quota 1MiB");
       await demo.proa("kv put --space team-a from/shell other");
-      await longNumbersFit(page);
       await page.goto(String(url).replace("#", "?view=overview#"));
       await overviewNamesHosts(page, demo);
       await spacesAreEntered(page, demo);
       await linksAreCutAndHealed(page, demo);
       await leadersFollowEachOther(page, demo);
+      // These come last, because their 2,000 leases would slow down every later step.
+      await largeFolderIsCounted(page);
+      await longNumbersFit(page);
     });
   });
 });
@@ -129,15 +130,12 @@ test("only browsers get the page at /, and demo commands require the secret", as
   });
 });
 
-test("a node with --no-ui serves no page", async () => {
-  const cluster = await ProcessCluster.start(1, ["--no-ui"]);
-  try {
-    const answer = await fetch(`http://${cluster.endpoint(1)}/`, { headers: { accept: "text/html" } });
-    expect(answer.status).toBe(404);
-  } finally {
-    await cluster.stop();
-  }
-});
+test("a node with --no-ui serves no page", () =>
+  withCluster(
+    async (cluster) => expect((await cluster.fetch(1, "/", { headers: { accept: "text/html" } })).status).toBe(404),
+    1,
+    ["--no-ui"],
+  ));
 
 /** The whole page is about the space in its address, whose keys are changed there. */
 async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
