@@ -1,113 +1,82 @@
 /** Snapshots that a real etcd wrote are restored, and etcdctl sees the same data in both stores. */
-import { expect, test } from "bun:test";
-import { spawn } from "../helpers/child_process.ts";
-import { once } from "node:events";
+import { expect } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { readEtcdSnapshot } from "../../src/recovery/etcd_snapshot.ts";
 import { CorruptError, ProaError } from "../../src/lib/errors.ts";
-import { proa as inProcess } from "../cli/in_process.ts";
-import { proaBinary } from "../helpers/binary.ts";
-import { freePorts } from "../helpers/free_port.ts";
-import { run } from "../helpers/run.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { leftOut, missing } from "../helpers/tools.ts";
-import { until } from "../helpers/until.ts";
-import { withSite, proa, proaAsEtcd } from "../helpers/etcd_site.ts";
+import { proa } from "../cli/in_process.ts";
+import { proaAsEtcd, type Site, siteTest } from "../helpers/etcd_site.ts";
 
-const reason = missing(["etcd", "etcdctl"]);
 const longPassword = "ﬁ".repeat(24); // 72 bytes, which Unicode normalization would change
 
-test.skipIf(reason !== null)(`an etcd snapshot is restored with its history, leases and users${leftOut(reason)}`, () =>
-  inTempDirectory(async (cwd) => {
-    const [port, peer, service] = await freePorts(3);
-    const url = `http://127.0.0.1:${port}`;
-    const attempt = (...args) =>
-      run("etcdctl", ["--endpoints", url, "--dial-timeout=20s", "--command-timeout=20s", ...args], { cwd });
-    const ctl = async (...args) => {
-      const { status, stdout, stderr } = await attempt(...args);
-      expect(status === 0 ? "" : stderr).toBe("");
-      return stdout;
-    };
-    const root = (...args) => ctl("--user=root:secret", ...args);
-    const serving = async (program, args, body) => {
-      const child = spawn(program, args, { cwd, stdio: "ignore" });
-      const exited = once(child, "exit");
-      try {
-        await until("the store serves", () =>
-          fetch(`${url}/health`).then(
-            ({ ok }) => ok,
-            () => false,
-          ),
-        );
-        return await body();
-      } finally {
-        child.kill();
-        await exited;
-      }
-    };
-    const contents = async () => {
-      const listings = [43, 45, 47, 0].map((rev) => root("get", "", "--prefix", `--rev=${rev}`, "-w=fields"));
-      const others = [root("lease", "list"), root("role", "get", "app"), root("user", "get", "ada")];
-      return (await Promise.all([...listings, ...others]))
-        .join("")
-        .replaceAll(/^"(ClusterID|MemberID|RaftTerm).*/gm, "");
-    };
+/** One member without TLS, of etcd or of proa. */
+function storeIn(site: Site) {
+  const urlOf = (port: number): string => `http://${site.host(1)}:${port}`;
+  const flags = ["listen", "advertise"].map((verb) => `--${verb}-client-urls=${urlOf(2379)}`);
+  flags.push(`--listen-peer-urls=${urlOf(2380)}`, `--listen-metrics-urls=${urlOf(2381)}`);
+  const connection = [`--endpoints=${urlOf(2379)}`, "--dial-timeout=20s", "--command-timeout=20s"];
+  return {
+    async restart(program: string, data: string): Promise<void> {
+      await site.stop("store", "SIGTERM");
+      const fast = program === "etcd" ? ["--bcrypt-cost=4"] : [];
+      site.start("store", [program, `--data-dir=${data}`, ...flags, ...fast]);
+      await site.untilHealthy(1);
+    },
+    ctl: (...args: string[]) => site.run("etcdctl", ...connection, ...args),
+    async post(path: string, body: object, token = "") {
+      const request = { method: "POST", body: JSON.stringify(body), headers: token ? { authorization: token } : {} };
+      return (await fetch(`${urlOf(2379)}/v3/${path}`, request)).json();
+    },
+    restore: (...args: string[]) => proa(["snapshot", "restore", ...args], { cwd: site.directory }),
+  };
+}
 
-    const urls = [
-      "--listen-client-urls",
-      url,
-      "--advertise-client-urls",
-      url,
-      `--listen-peer-urls=http://127.0.0.1:${peer}`,
-    ];
-    const before = await serving("etcd", ["--data-dir=etcd", "--bcrypt-cost=4", ...urls], async () => {
-      await fill(ctl, url);
-      await root("snapshot", "save", "etcd.db");
-      return contents();
-    });
+async function restoresHistory(site: Site): Promise<void> {
+  const { restart, ctl, post, restore } = storeIn(site);
+  const root = (...args) => ctl("--user=root:secret", ...args);
+  const contents = async () => {
+    const listings = [43, 45, 47, 0].map((rev) => root("get", "", "--prefix", `--rev=${rev}`, "-w=fields"));
+    const others = [root("lease", "list"), root("role", "get", "app"), root("user", "get", "ada")];
+    return (await Promise.all([...listings, ...others])).join("").replaceAll(/^"(ClusterID|MemberID|RaftTerm).*/gm, "");
+  };
+  await restart("etcd", "old");
+  await fill(ctl, post);
+  await root("snapshot", "save", "etcd.db");
+  const before = await contents();
 
-    const node = (data) => ["--id=1", `--servers=1,127.0.0.1:${peer},127.0.0.1:${service}`, `--data=${data}`];
-    const restore = (file, data, ...flags) =>
-      inProcess(["snapshot", "restore", file, ...node(data), ...flags], { cwd });
-    const start = (data) => ["node", "start", ...node(data), `--etcd-port=${port}`];
-    const restored = await restore("etcd.db", "a");
-    expect(restored.stderr + restored.stdout).toContain("restored revision 49, 40 keys");
-    await serving(proaBinary(), start("a"), async () => {
-      expect(await contents()).toBe(before);
-      expect((await attempt("--user=root:secret", "get", "k", "--rev=42")).stderr).toContain("compacted");
-      expect((await attempt("--user=ada:wrong", "get", "app/1")).stderr).toContain("authentication failed");
-      expect((await attempt(`--user=ada:${longPassword}`, "get", "other")).stderr).toContain("permission denied");
-      expect(await ctl(`--user=ada:${longPassword}`, "get", "app/0", "--print-value-only")).toBe("again\n");
-      await root("lease", "revoke", (await root("lease", "list")).split("\n")[1]);
-      expect(await root("get", "leased")).toBe("");
-      await root("snapshot", "save", "proa.db");
-    });
+  const node = ["--id=1", `--servers=1,${site.host(1)}:2380,${site.host(1)}:3380`];
+  const restored = await restore("etcd.db", ...node, "--data=a");
+  expect(restored.stderr + restored.stdout).toContain("restored revision 49, 40 keys");
+  await restart(proaAsEtcd, "a");
+  expect(await contents()).toBe(before);
+  expect(await root("get", "k", "--rev=42").catch(String)).toContain("compacted");
+  expect(await ctl("--user=ada:wrong", "get", "app/1").catch(String)).toContain("authentication failed");
+  expect(await ctl(`--user=ada:${longPassword}`, "get", "other").catch(String)).toContain("permission denied");
+  expect(await ctl(`--user=ada:${longPassword}`, "get", "app/0", "--print-value-only")).toBe("again\n");
+  await root("lease", "revoke", (await root("lease", "list")).split("\n")[1]);
+  expect(await root("get", "leased")).toBe("");
+  await root("snapshot", "save", "proa.db");
 
-    expect((await restore("proa.db", "b", "--bump-revision=1000", "--mark-compacted")).stdout).toContain(
-      "revision 1050",
-    );
-    await serving(proaBinary(), start("b"), async () => {
-      expect((await attempt("--user=root:secret", "get", "k", "--rev=1049")).stderr).toContain("compacted");
-      expect(await root("put", "k", "v", "-w=fields")).toContain('"Revision" : 1051');
-    });
+  const bumped = await restore("proa.db", ...node, "--data=b", "--bump-revision=1000", "--mark-compacted");
+  expect(bumped.stdout).toContain("revision 1050");
+  await restart(proaAsEtcd, "b");
+  expect(await root("get", "k", "--rev=1049").catch(String)).toContain("compacted");
+  expect(await root("put", "k", "v", "-w=fields")).toContain('"Revision" : 1051');
 
-    expect((await restore("etcd/member/snap/db", "c")).stderr).toContain("--skip-hash-check");
-    expect((await restore("etcd/member/snap/db", "c", "--skip-hash-check")).stdout).toContain("revision 49");
-    const bytes = readFileSync(join(cwd, "etcd.db"));
-    writeFileSync(join(cwd, "corrupt.db"), bytes.with(20_000, bytes[20_000] ^ 1));
-    expect((await restore("corrupt.db", "d")).stderr).toContain("does not match its checksum");
-    expect(existsSync(join(cwd, "d"))).toBe(false);
-    expect(rejectedCorruptions(bytes)).toBeGreaterThan(10);
-  }),
-);
+  const copied = ["old/member/snap/db", ...node, "--data=c"];
+  expect((await restore(...copied)).stderr).toContain("--skip-hash-check");
+  expect((await restore(...copied, "--skip-hash-check")).stdout).toContain("revision 49");
+  const bytes = readFileSync(site.path("etcd.db"));
+  writeFileSync(site.path("corrupt.db"), bytes.with(20_000, bytes[20_000] ^ 1));
+  expect((await restore("corrupt.db", ...node, "--data=d")).stderr).toContain("does not match its checksum");
+  expect(existsSync(site.path("d"))).toBe(false);
+  expect(rejectedCorruptions(bytes)).toBeGreaterThan(10);
+}
+
+siteTest("an etcd snapshot is restored with its history, leases and users", restoresHistory, ["etcd"]);
 
 /** Writes revisions 2 to 49, compacted at 43, with branch and overflow pages. */
-async function fill(ctl, url) {
-  for (let n = 0; n < 40; n++) {
-    const body = JSON.stringify({ key: btoa(`app/${n}`), value: btoa("v".repeat(n * 150)) });
-    expect((await fetch(`${url}/v3/kv/put`, { method: "POST", body })).status).toBe(200);
-  }
+async function fill(ctl, post) {
+  for (let n = 0; n < 40; n++) await post("kv/put", { key: btoa(`app/${n}`), value: btoa("v".repeat(n * 150)) });
   const grant = async () => (await ctl("lease", "grant", "600")).split(" ")[1];
   const [live, ended] = [await grant(), await grant()];
   await ctl("put", "gone", "1", "--lease", ended);
@@ -150,64 +119,46 @@ function rejectedCorruptions(bytes) {
   return rejected;
 }
 
-test.skipIf(reason !== null)(
-  `a restore keeps the users and roles that only etcd allows, and names the rest${leftOut(reason)}`,
-  () =>
-    withSite(async (site) => {
-      const url = `http://${site.host(1)}:2379`;
-      const flags = [
-        `--listen-client-urls=${url}`,
-        `--advertise-client-urls=${url}`,
-        `--listen-peer-urls=http://${site.host(1)}:2380`,
-      ];
-      const post = async (path, body, token = "") => {
-        const response = await fetch(`${url}/v3/${path}`, {
-          method: "POST",
-          body: JSON.stringify(body),
-          headers: token ? { authorization: token } : {},
-        });
-        return response.json();
-      };
-      const start = async (...command) => {
-        site.start("store", [...command, ...flags]);
-        await until("the store serves", async () => (await fetch(`${url}/health`).catch(() => null))?.ok);
-      };
-      const grant = (name, permType, key, end = "") =>
-        post("auth/role/grant", { name, perm: { permType, key: btoa(key), range_end: btoa(end) } });
-      await start("etcd", "--data-dir=old", "--bcrypt-cost=4", "--unsafe-no-fsync");
-      for (const name of ["root", "app, web", "wide", "\ufeffmarked"]) await post("auth/role/add", { name });
-      await grant("app, web", "READ", "/app");
-      for (const access of ["READ", "WRITE"]) await grant("app, web", access, "/app", "/apq");
-      await grant("app, web", "READ", "/long", `/m${"x".repeat(70_000)}`);
-      for (let number = 0; number < 1001; number++) await grant("wide", "READ", `/wide/${number}`);
-      for (const [name, ...roles] of [
-        ["root", "root"],
-        ["system:node:a", "app, web", "wide"],
-      ]) {
-        await post("auth/user/add", { name, password: "secret" });
-        for (const role of roles) await post("auth/user/grant", { user: name, role });
-      }
-      await post("auth/enable", {});
-      const permissions = async () => {
-        const signIn = async (name) => (await post("auth/authenticate", { name, password: "secret" })).token;
-        const token = await signIn("system:node:a");
-        const calls = ["/app/x", "/m", "/my", "/wide/1000", "/other"].flatMap((key) =>
-          ["range", "put"].map((call) => [call, key]),
-        );
-        const allowed = [];
-        for (const [call, key] of calls)
-          if ((await post(`kv/${call}`, { key: btoa(key) }, token)).header) allowed.push(`${call} ${key}`);
-        return [allowed, (await post("auth/role/list", {}, await signIn("root"))).roles.slice(0, 3)];
-      };
-      const before = await permissions();
-      expect(before[0]).toEqual(["range /app/x", "put /app/x", "range /m", "range /wide/1000"]);
-      await site.run("etcdctl", `--endpoints=${url}`, "--user=root:secret", "snapshot", "save", "etcd.db");
-      await site.stop("store");
+siteTest(
+  "a restore keeps the users and roles that only etcd allows, and names the rest",
+  async (site) => {
+    const { restart, ctl, post, restore } = storeIn(site);
+    const grant = (name, permType, key, end = "") =>
+      post("auth/role/grant", { name, perm: { permType, key: btoa(key), range_end: btoa(end) } });
+    await restart("etcd", "old");
+    for (const name of ["root", "app, web", "wide", "\ufeffmarked"]) await post("auth/role/add", { name });
+    await grant("app, web", "READ", "/app");
+    for (const access of ["READ", "WRITE"]) await grant("app, web", access, "/app", "/apq");
+    await grant("app, web", "READ", "/long", `/m${"x".repeat(70_000)}`);
+    for (let number = 0; number < 1001; number++) await grant("wide", "READ", `/wide/${number}`);
+    for (const [name, ...roles] of [
+      ["root", "root"],
+      ["system:node:a", "app, web", "wide"],
+    ]) {
+      await post("auth/user/add", { name, password: "secret" });
+      for (const role of roles) await post("auth/user/grant", { user: name, role });
+    }
+    await post("auth/enable", {});
+    const permissions = async () => {
+      const signIn = async (name) => (await post("auth/authenticate", { name, password: "secret" })).token;
+      const token = await signIn("system:node:a");
+      const calls = ["/app/x", "/m", "/my", "/wide/1000", "/other"].flatMap((key) =>
+        ["range", "put"].map((call) => [call, key]),
+      );
+      const allowed = [];
+      for (const [call, key] of calls)
+        if ((await post(`kv/${call}`, { key: btoa(key) }, token)).header) allowed.push(`${call} ${key}`);
+      return [allowed, (await post("auth/role/list", {}, await signIn("root"))).roles.slice(0, 3)];
+    };
+    const before = await permissions();
+    expect(before[0]).toEqual(["range /app/x", "put /app/x", "range /m", "range /wide/1000"]);
+    await ctl("--user=root:secret", "snapshot", "save", "etcd.db");
 
-      const { stderr } = await site.attempt(proa, "snapshot", "restore", "etcd.db", "--data-dir=proa");
-      expect(stderr).toContain('marked" is not restored');
-      expect(stderr).toContain('the role "wide" can be deleted but not changed');
-      await start(proaAsEtcd, "--data-dir=proa");
-      expect(await permissions()).toEqual(before);
-    }),
+    const { stderr } = await restore("etcd.db", "--data-dir=proa");
+    expect(stderr).toContain('marked" is not restored');
+    expect(stderr).toContain('the role "wide" can be deleted but not changed');
+    await restart(proaAsEtcd, "proa");
+    expect(await permissions()).toEqual(before);
+  },
+  ["etcd"],
 );

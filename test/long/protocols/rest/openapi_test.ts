@@ -13,8 +13,14 @@ import { inVirtualTime, type VirtualCluster, type Scene } from "../../../cluster
 import { errorOf } from "../../../helpers/errors.ts";
 import { until } from "../../../helpers/until.ts";
 
+type Init = Omit<RequestInit, "method">;
+type Ask = (call: string, init?: Init) => Promise<Response>;
+
 const json = (value: unknown): { readonly body: string } => ({ body: JSON.stringify(value) });
 const quick = { headers: { "x-proa-timeout-ms": "60" } };
+const statusBy = (ask: Ask) => async (call: string, body?: unknown) => (await ask(call, json(body))).status;
+const examples = { key: "a", id: "7", name: "ada", space: "default" };
+const callOf = (operation: string): string => operation.replaceAll(/\{(\w+)\}/g, (_, name) => examples[name]);
 
 /** Collects the responses of all tests of this file. The last test compares them with the document. */
 let api: DescribedApi;
@@ -61,7 +67,7 @@ async function documentOf({ url }: TestNode): Promise<Schema> {
 
 async function askOne(api: DescribedApi, node: TestNode): Promise<void> {
   const { url } = node;
-  const ask = (call: string, init?: Omit<RequestInit, "method">): Promise<Response> => api.ask(url, call, init);
+  const ask = (call: string, init?: Init): Promise<Response> => api.ask(url, call, init);
   await askKeys(ask);
   await askLeases(ask);
   await askBatches(ask);
@@ -71,21 +77,14 @@ async function askOne(api: DescribedApi, node: TestNode): Promise<void> {
   await openRpc(api, node);
   await askUsers(ask);
   await askSpaces(ask);
-  for (const operation of api.operations) {
-    const call = operation
-      .replace("{key}", "a")
-      .replace("{id}", "7")
-      .replace("{name}", "ada")
-      .replace("{space}", "default");
+  for (const call of api.operations.map(callOf))
     expect((await ask(call, { headers: { origin: "https://evil.example" } })).status).toBe(403);
-  }
   await namesOfParameters(api, url);
   await askAsStranger(api, ask);
 }
 
 async function askSpaces(ask: Ask): Promise<void> {
-  const status = async (call: string, body?: unknown): Promise<number> =>
-    (await ask(call, body === undefined ? {} : json(body))).status;
+  const status = statusBy(ask);
   expect(await status("POST /v1/spaces", { name: "a", voters: [1], quota_bytes: 1000 })).toBe(200);
   expect(await status("POST /v1/spaces", { name: "a" })).toBe(409);
   expect(await status("POST /v1/spaces", { name: "b", voters: null })).toBe(200);
@@ -113,8 +112,7 @@ const rightsOfAllForms = [
 ];
 
 async function askUsers(ask: Ask): Promise<void> {
-  const status = async (call: string, body?: unknown): Promise<number> =>
-    (await ask(call, body === undefined ? {} : json(body))).status;
+  const status = statusBy(ask);
   expect(await status("POST /v1/roles", { name: "r", rights: rightsOfAllForms })).toBe(200);
   expect(await status("POST /v1/roles", { name: "r" })).toBe(409);
   expect(await status("POST /v1/users", { name: "ada", password: "x", roles: ["r"] })).toBe(200);
@@ -141,11 +139,7 @@ async function askAsStranger(api: DescribedApi, ask: Ask): Promise<void> {
   expect((await ask("POST /v1/auth", json({ enabled: true }))).status).toBe(200);
   const operations = api.operations.filter((operation) => Object.hasOwn(api.answersOf(operation), "401"));
   for (const operation of operations) {
-    const call = operation
-      .replace("{key}", "a")
-      .replace("{id}", "7")
-      .replace("{name}", "ada")
-      .replace("{space}", "default");
+    const call = callOf(operation);
     const body = operation.endsWith("/token")
       ? json({ user: "ada", password: "no", ttl: "1h" })
       : operation === "POST /v1/join"
@@ -158,8 +152,6 @@ async function askAsStranger(api: DescribedApi, ask: Ask): Promise<void> {
   expect((await ask("GET /v1/auth", { headers })).status).toBe(200);
   expect((await ask("DELETE /v1/users/eve", { headers })).status).toBe(200);
 }
-
-type Ask = (call: string, init?: Omit<RequestInit, "method">) => Promise<Response>;
 
 async function askKeys(ask: Ask): Promise<void> {
   for (const path of ["/v1/kv/a", "/v1/kv?key=b"]) {
@@ -311,7 +303,7 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
   await ask("PATCH /v1/settings", json({ history_bytes: 1 << 20, request_bytes: 1 << 20 }));
   expect((await ask("PATCH /v1/settings", json({ history_revisions: 1, request_answers: 1 }))).status).toBe(200);
   expect((await ask("PATCH /v1/settings", json({ history_revisions: 0 }))).status).toBe(400);
-  const anotherBody = (call: string): Omit<RequestInit, "method"> => (call.startsWith("PUT") ? { body: "2" } : {});
+  const anotherBody = (call: string): Init => (call.startsWith("PUT") ? { body: "2" } : {});
   // Two requests with an id, of which one answer is kept: the first again has expired.
   const calls = [
     ["PUT /v1/kv/i", { body: "1" }],
@@ -325,7 +317,7 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
   ] as const;
   for (const [call, init] of calls) {
     const born = (await ask("GET /v1/settings")).headers.get("x-proa-applied") ?? "";
-    const once = (seq: number, [asked, how]: readonly [string, Omit<RequestInit, "method">]): Promise<Response> =>
+    const once = (seq: number, [asked, how]: readonly [string, Init]): Promise<Response> =>
       ask(asked, { ...how, headers: { "idempotency-key": `${born}-s.${seq}` } });
     const [first, other] = [await once(1, [call, init]), await once(2, calls[0])];
     expect([call, first.status, other.status, (await once(1, [call, init])).status]).toEqual([call, 200, 200, 409]);
@@ -389,10 +381,7 @@ async function openRpc(api: DescribedApi, { url }: TestNode): Promise<void> {
 async function namesOfParameters(api: DescribedApi, url: string): Promise<void> {
   const asking = api.operations.filter((operation) => !/\/(livez|readyz|rpc)$/.test(operation));
   for (const operation of asking) {
-    const response = await api.ask(
-      url,
-      `${operation.replace("{key}", "a").replace("{id}", "7").replace("{name}", "ada").replace("{space}", "default")}?zzzzzzzzzzzz=1`,
-    );
+    const response = await api.ask(url, `${callOf(operation)}?zzzzzzzzzzzz=1`);
     expect([operation, response.status]).toEqual([operation, 400]);
     const accepted = /^this request takes (.*)$/.exec(String((await errorOf(response))["hint"]))?.[1] ?? "";
     const names = accepted === "no parameters" ? [] : accepted.split(", ");
@@ -442,7 +431,7 @@ async function askWhileBehind(api: DescribedApi, { url }: TestNode): Promise<voi
   });
 }
 
-const writes: readonly (readonly [call: string, init: Omit<RequestInit, "method">])[] = [
+const writes: readonly (readonly [call: string, init: Init])[] = [
   ["PUT /v1/kv/a", { body: "1" }],
   ["DELETE /v1/kv/a", {}],
   ["PUT /v1/kv?key=a", { body: "1" }],
