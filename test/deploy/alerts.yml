@@ -1,4 +1,4 @@
-# Each alert on the figures that should raise it. test/long/deploy/alerts_test.ts also runs every case with the labels of
+# Each alert on the figures that should raise it. test/long/deploy/alerts_test.ts runs every case with the labels of
 # Kubernetes, and beside the healthy cluster of the first case.
 rule_files: [../../deploy/prometheus/proa_rules.yml]
 evaluation_interval: 1m

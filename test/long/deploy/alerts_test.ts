@@ -1,14 +1,13 @@
 /** The Prometheus and Grafana files in deploy/ reference existing metrics and valid commands, and raise the right alerts. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "../../helpers/child_process.ts";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { metrics } from "../../../src/service/metrics/table.ts";
-import { variants } from "../../helpers/all_setups.ts";
 import { commandProblem } from "../../helpers/command_problem.ts";
 import { run } from "../../helpers/run.ts";
+import { inTempDirectory } from "../../helpers/temp_directory.ts";
 
 const pathOf = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 const rules = readFileSync(pathOf("deploy/prometheus/proa_rules.yml"), "utf8");
@@ -64,28 +63,18 @@ test("every panel uses the data source that the user selects", () => {
 });
 
 const missing = spawnSync("promtool", ["--version"]).error !== undefined;
-const withPromtool = (name: string, body: () => Promise<void>): void =>
-  test.skipIf(missing)(`${name}${missing ? " (promtool is not installed here)" : ""}`, body);
+const withPromtool = (name: string, body: (directory: string) => Promise<void>): void =>
+  test.skipIf(missing)(`${name}${missing ? " (promtool is not installed here)" : ""}`, () => inTempDirectory(body));
 
-withPromtool("Prometheus accepts the rules and the dashboard queries", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "proa-rules-"));
-  try {
-    const asRules = queries.map((query, at) => ({
-      record: `query_${at}`,
-      expr: query.replaceAll("$__rate_interval", "1m"),
-    }));
-    const file = join(directory, "queries.yml"); // JSON is YAML
-    writeFileSync(file, JSON.stringify({ groups: [{ name: "dashboard", rules: asRules }] }));
-    const checked = await run("promtool", ["check", "rules", pathOf("deploy/prometheus/proa_rules.yml"), file]);
-    expect([checked.status, checked.stderr]).toEqual([0, ""]);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
-});
-
-withPromtool("each alert fires in its test case, and none fires on a healthy cluster", async () => {
-  const { status, stderr } = await run("promtool", ["test", "rules", ...caseFiles]);
-  expect([status, stderr]).toEqual([0, ""]);
+withPromtool("Prometheus accepts the rules and the dashboard queries", async (directory) => {
+  const asRules = queries.map((query, at) => ({
+    record: `query_${at}`,
+    expr: query.replaceAll("$__rate_interval", "1m"),
+  }));
+  const file = join(directory, "queries.yml"); // JSON is YAML
+  writeFileSync(file, JSON.stringify({ groups: [{ name: "dashboard", rules: asRules }] }));
+  const checked = await run("promtool", ["check", "rules", pathOf("deploy/prometheus/proa_rules.yml"), file]);
+  expect([checked.status, checked.stderr]).toEqual([0, ""]);
 });
 
 interface Series {
@@ -96,79 +85,67 @@ interface Series {
 interface Case {
   readonly name: string;
   readonly input_series: readonly Series[];
+  readonly alert_rule_test?: unknown;
   readonly promql_expr_test: readonly { readonly expr: string }[];
 }
 
-/** Labels that differ between the nodes of one cluster, and the label that differs between clusters. */
-const deployments = [
-  { name: "static targets", cluster: "env", labels: (node: string) => ({ host: `host-${node}`, zone: `eu-${node}` }) },
-  {
-    name: "the Prometheus operator",
-    cluster: "namespace",
-    labels: (node: string) => ({ pod: `proa-${node}`, container: "proa", service: "proa", endpoint: "https" }),
-  },
-  {
-    name: "Kubernetes discovery with the labels of pods",
-    cluster: "cluster",
-    labels: (node: string) => ({
-      app_kubernetes_io_name: "proa",
-      apps_kubernetes_io_pod_index: String(node.charCodeAt(0)),
-      controller_revision_hash: node === "a" ? "old" : "new",
-      kubernetes_pod_name: `proa-${node}`,
-      node: `worker-${node}`,
-      statefulset_kubernetes_io_pod_name: `proa-${node}`,
-    }),
-  },
-];
+/** The labels that static targets, the Prometheus operator and Kubernetes discovery give a node. */
+function labelsOf(node: string): Record<string, string> {
+  return {
+    ...{ host: `host-${node}`, zone: `eu-${node}` },
+    ...{ pod: `proa-${node}`, container: "proa", service: "proa", endpoint: "https" },
+    app_kubernetes_io_name: "proa",
+    apps_kubernetes_io_pod_index: String(node.charCodeAt(0)),
+    controller_revision_hash: node === "a" ? "old" : "new",
+    kubernetes_pod_name: `proa-${node}`,
+    node: `worker-${node}`,
+    statefulset_kubernetes_io_pod_name: `proa-${node}`,
+  };
+}
 
-test("every rule that combines nodes drops the same labels", () => {
+function inCluster(cluster: string, all: readonly Series[]): Series[] {
+  return all.map(({ series, values }) => ({
+    values,
+    series: series.replace(/instance="(\w+)"/, (instance, node: string) =>
+      [instance, ...Object.entries({ ...labelsOf(node), cluster }).map(([k, v]) => `${k}="${v}"`)].join(","),
+    ),
+  }));
+}
+
+test("every rule that combines nodes drops the same labels, and keeps those that tell clusters apart", () => {
   const lists = [...rules.matchAll(/ without \((instance.*?)(?:, (?:space|reason|runtime))?\)/g)].map(
     ([, list]) => list,
   );
   expect(lists.length).toBeGreaterThan(5);
   expect(new Set(lists).size).toBe(1);
-  expect(rules).not.toContain(" by (");
+  expect(rules).not.toMatch(/ by \(| (without|ignoring) ?\([^)]*\b(env|namespace|cluster)\b/);
 });
 
-for (const { name, cluster, labels } of variants(deployments.slice(-1), { nightly: deployments.slice(0, -1) })) {
-  const inCluster = (value: string, all: readonly Series[]): Series[] =>
-    all.map(({ series, values }) => ({
-      values,
-      series: series.replace(/instance="(\w+)"/, (instance, node: string) =>
-        [instance, ...Object.entries({ ...labels(node), [cluster]: value }).map(([k, v]) => `${k}="${v}"`)].join(","),
-      ),
-    }));
-
-  withPromtool(`with ${name}, each alert fires for its cluster, and not for a healthy second cluster`, async () => {
-    const files: { readonly tests: readonly Case[] }[] = caseFiles.map((file) =>
-      Bun.YAML.parse(readFileSync(file, "utf8")),
-    );
-    // The second cluster has the same instance names, and its own version.
-    const healthy = inCluster("second", files[0].tests[0].input_series).map(({ series, values }) => ({
-      series: series.replace('version="1"', 'version="9"'),
-      values,
-    }));
-    const adapted = ({ name: title, input_series, promql_expr_test }: Case) => ({
-      name: title,
-      interval: "1m",
-      input_series: [...inCluster("first", input_series), ...healthy],
-      promql_expr_test: [
-        ...promql_expr_test,
-        { ...promql_expr_test.at(-1), expr: `ALERTS{alertstate="firing",${cluster}!="first"}`, exp_samples: [] },
-      ],
-    });
-    const directory = mkdtempSync(join(tmpdir(), "proa-rules-"));
-    try {
-      const paths = files.map((file, at) => {
-        const path = join(directory, `${at}.yml`);
-        const rule_files = [pathOf("deploy/prometheus/proa_rules.yml")];
-        writeFileSync(path, JSON.stringify({ ...file, rule_files, tests: file.tests.map(adapted) }));
-        return path;
-      });
-      const { status, stderr } = await run("promtool", ["test", "rules", ...paths]);
-      expect([status, stderr]).toEqual([0, ""]);
-    } finally {
-      rmSync(directory, { recursive: true });
-    }
+withPromtool("each alert fires for its cluster, and none for a healthy cluster", async (directory) => {
+  const files: { readonly tests: readonly Case[] }[] = caseFiles.map((file) =>
+    Bun.YAML.parse(readFileSync(file, "utf8")),
+  );
+  // The second cluster has the same instance names, and its own version.
+  const healthy = inCluster("second", files[0].tests[0].input_series).map(({ series, values }) => ({
+    series: series.replace('version="1"', 'version="9"'),
+    values,
+  }));
+  const adapted = ({ name, input_series, promql_expr_test }: Case) => ({
+    name: `${name}, with labels`,
+    interval: "1m",
+    input_series: [...inCluster("first", input_series), ...healthy],
+    promql_expr_test: [
+      ...promql_expr_test,
+      { ...promql_expr_test.at(-1), expr: 'ALERTS{alertstate="firing",cluster!="first"}', exp_samples: [] },
+    ],
   });
-}
+  const paths = files.map((file, at) => {
+    const path = join(directory, `${at}.yml`);
+    // A case that expects the exact labels of an alert also runs unchanged.
+    const tests = [...file.tests.map(adapted), ...file.tests.filter((each) => "alert_rule_test" in each)];
+    writeFileSync(path, JSON.stringify({ ...file, rule_files: [pathOf("deploy/prometheus/proa_rules.yml")], tests }));
+    return path;
+  });
+  const { status, stderr } = await run("promtool", ["test", "rules", ...paths]);
+  expect([status, stderr]).toEqual([0, ""]);
+});
