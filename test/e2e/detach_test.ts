@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync, statSync } from "node:fs";
 import { writeQuarantine } from "../../src/storage/mod.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
 import { type LocalHost, withHosts } from "./host.ts";
 
 /** Stops the nodes of the default directories, which are not children of the test. */
@@ -68,7 +67,7 @@ test(
   }),
 );
 
-nightlyTest(
+test(
   "a timeout of --detach says why the peers reject the node",
   withDetached(async (a, b) => {
     const start = `proa node start --servers '1,${a.at};2,${b.at}' --data .local/state/proa/node`;

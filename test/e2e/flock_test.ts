@@ -46,9 +46,10 @@ async function outputOf(
   return output;
 }
 
+const noTools = missing(["flock", "setsid", "script", "perl"]);
+
 for (const [at, { title, script, flock, proa = flock, isLockOnly, needs }] of situations.entries()) {
-  const tools = ["flock", "setsid", "script", "perl", ...(needs === undefined ? [] : [needs])];
-  const reason = missing(tools, { root: needs !== undefined });
+  const reason = noTools ?? (needs === undefined ? null : missing([needs], { root: true }));
   test.skipIf(reason !== null)(
     `${title}${leftOut(reason)}`,
     onCluster(async (cluster) => {
@@ -67,7 +68,6 @@ for (const [at, { title, script, flock, proa = flock, isLockOnly, needs }] of si
 /** The situations that do not need the C library, and that the tests of `lock` cover only in the executable. */
 const portable = /^(Exit status|A script without|Ctrl-C|SIGKILL|SIGTERM to the command|A background child|A prompt)/;
 const portableInCi = /^(Exit status|SIGKILL|SIGTERM to the command|A background child)/;
-const noTools = missing(["setsid", "script"]);
 
 for (const [at, { title, script, flock, proa = flock }] of situations.entries()) {
   if (!(runsAllSetups ? portable : portableInCi).test(title)) continue;

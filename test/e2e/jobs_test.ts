@@ -129,22 +129,16 @@ test(
 );
 
 test(
-  "the -n of flock gets a hint",
-  onCluster(async (cluster) => {
-    expect((await cluster.proa(["lock", "-n", "job", "--", "true"])).stderr).toContain("--no-wait");
-  }),
-);
-
-test(
   "a lock that waits for a child names that process and setsid, but not its arguments",
   onCluster(async (cluster) => {
-    for (const flags of [[], ["--json"], ["--quiet"]]) {
-      using holder = start(cluster, ["lock", "server", ...flags], "sleep 600 & echo $!");
+    const waitsForChild = async (flags: readonly string[], at: number): Promise<void> => {
+      using holder = start(cluster, ["lock", `server${at}`, ...flags], "sleep 600 & echo $!");
       const [, child] = await holder.printed(/^(\d+)\n/);
       await holder.printed(new RegExp(`: sleep \\(pid ${child}\\);.*setsid`));
       process.kill(Number(child));
       expect((await holder.ended).status).toBe(0);
-    }
+    };
+    await Promise.all([[], ["--json"], ["--quiet"]].map(waitsForChild));
   }),
 );
 

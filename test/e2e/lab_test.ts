@@ -4,15 +4,15 @@ import { spawn } from "../helpers/child_process.ts";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { proa } from "../cli/in_process.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 
 const binary = proaBinary();
-const lab = (...args: readonly string[]) => run(binary, ["lab", ...args], { env: { PROA_OUTPUT: "" } });
 
 test("experiments are verified against the nodes' own reports", async () => {
-  const { status, stdout, stderr } = await lab("run", "catch-up", "7", "--json");
+  const { status, stdout, stderr } = await run(binary, ["lab", "run", "catch-up", "7", "--json"]);
   expect([status, stderr]).toEqual([0, ""]);
   expect(JSON.parse(stdout)).toMatchObject({
     passed: true,
@@ -67,7 +67,7 @@ test("an experiment with an unexpected result exits with 7", async () => {
 
 test("docs/guides/lab.md lists all experiments", async () => {
   const manual = readFileSync(new URL("../../docs/guides/lab.md", import.meta.url), "utf8").replace(/ +/g, " ");
-  const rows = (await lab("ls", "--output", "jsonl")).stdout.trim().split("\n");
+  const rows = (await proa(["lab", "ls", "--output", "jsonl"])).stdout.trim().split("\n");
   expect(rows).toHaveLength(12);
   for (const row of rows) {
     const { number, name, title } = JSON.parse(row) as { number: number; name: string; title: string };
@@ -76,7 +76,7 @@ test("docs/guides/lab.md lists all experiments", async () => {
 });
 
 test("an unknown experiment name is rejected", async () => {
-  const { status, stderr } = await lab("run", "leader-die");
+  const { status, stderr } = await proa(["lab", "run", "leader-die"]);
   expect([status, stderr]).toEqual([
     2,
     'proa: error: Cannot run proa lab run: there is no experiment "leader-die"\nhint: did you mean proa lab run leader-dies?\n',

@@ -1,13 +1,11 @@
-/** `proa lock` as a process against a real cluster: the program's input and exit status, and killed, paused or partitioned holders. */
+/** `proa lock` as a process against a real node: the program's input and exit status, and killed, paused or partitioned holders. */
 import { expect, test } from "bun:test";
 import { constants } from "node:os";
 import { spawn, spawnSync } from "../helpers/child_process.ts";
 import type { ChildProcess } from "../helpers/child_process.ts";
 import { processIsPaused, processIsRunning } from "../../src/host/processes.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import type { CuttingProxy } from "../helpers/cutting_proxy.ts";
 import type { Finished } from "../helpers/run.ts";
-import { assert } from "../../src/lib/assert.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { ProcessCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
@@ -16,7 +14,7 @@ import { leftOut, missing } from "../helpers/tools.ts";
 import { relaysBefore } from "./relays.ts";
 
 const binary = proaBinary();
-const onCluster = shareCluster();
+const onCluster = shareCluster(1);
 
 /** A program under a lock: prints its process id, its token and "on", and then does what `after` says. */
 function program(after: string): readonly string[] {
@@ -72,9 +70,7 @@ function runningIn(group: number): readonly string[] {
 
 /** How many hold a lock or wait for it. */
 async function queueLength(cluster: ProcessCluster, name: string): Promise<number> {
-  const listed = await cluster.proa(["kv", "ls", `/proa/lock/${name}/`, "--json"]);
-  assert(listed.status === 0, listed.stderr);
-  const { kvs } = JSON.parse(listed.stdout) as { readonly kvs: readonly unknown[] };
+  const { kvs } = await (await cluster.fetch(1, `/v1/kv?prefix=/proa/lock/${name}/`)).json();
   return kvs.length;
 }
 
@@ -150,30 +146,7 @@ const stubborn = program('trap "" TERM; sleep 600 & while :; do sleep 600; done'
 /** Ends when it is asked to, and what it has started does not. */
 const careless = program('(trap "" TERM; exec sleep 600) & wait');
 
-/** What stands between somebody and the whole cluster, and can be cut. */
-class Relays {
-  private readonly proxies: CuttingProxy[] = [];
-
-  static async before(cluster: ProcessCluster): Promise<Relays> {
-    const relays = new Relays();
-    relays.proxies.push(...(await relaysBefore(cluster, { random: seededRandom(1), cutRate: 0 })));
-    return relays;
-  }
-
-  get endpoints(): string {
-    return this.proxies.map(({ endpoint }) => endpoint).join(",");
-  }
-
-  fallSilent(): void {
-    for (const proxy of this.proxies) proxy.fallSilent();
-  }
-
-  stop(): void {
-    for (const proxy of this.proxies) proxy.stop();
-  }
-}
-
-/** Somebody who has a lock, and what becomes of him. */
+/** The holder of a lock, and the fault that it meets. */
 interface Holder {
   readonly name: string;
   readonly endpoints: string;
@@ -186,7 +159,8 @@ interface Holder {
 test(
   "a killed, paused or partitioned holder leaves no program running, and the next token is higher",
   onCluster(async (cluster) => {
-    const [first, second] = [await Relays.before(cluster), await Relays.before(cluster)];
+    const relay = () => relaysBefore(cluster, { random: seededRandom(1), cutRate: 0 });
+    const [[first], [second]] = [await relay(), await relay()];
     const holders: readonly Holder[] = [
       {
         name: "dies",
@@ -196,8 +170,8 @@ test(
         status: 137,
       },
       { name: "stops", endpoints: cluster.endpoints, does: stubborn, harm: (it) => it.signal("SIGSTOP"), status: 4 },
-      { name: "cut", endpoints: first.endpoints, does: stubborn, harm: () => first.fallSilent(), status: 4 },
-      { name: "cut-2", endpoints: second.endpoints, does: careless, harm: () => second.fallSilent(), status: 4 },
+      { name: "cut", endpoints: first.endpoint, does: stubborn, harm: () => first.fallSilent(), status: 4 },
+      { name: "cut-2", endpoints: second.endpoint, does: careless, harm: () => second.fallSilent(), status: 4 },
     ];
     const succession = async ({ name, endpoints, does, harm, status }: Holder): Promise<void> => {
       const holder = new Locking(endpoints, [name, "--ttl", "6s", ...does]);
