@@ -54,7 +54,8 @@ function parse(command: Command, argv: readonly string[]) {
   try {
     const said = checkProgramWords(argv.map(exact), commands, () => false);
     for (const warning of said) warnings.printed.add(warning); // keeps it out of the test's output
-    const invocation = parseCommandLine(argv.map(lossy), commands, argv.map(exact));
+    const words = argv.map(lossy);
+    const invocation = parseCommandLine(words, commands, words.join().includes("\uFFFD") ? argv.map(exact) : words);
     if (invocation.kind !== "run") return null;
     const { [command.programIn]: program, ...settings } = { ...invocation.input.args, ...invocation.input.options };
     const warned = /does not get (.*), which/.exec(said.join())?.[1].split(" and ") ?? [];
