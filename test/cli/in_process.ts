@@ -15,6 +15,7 @@ import { splitLine } from "../../cli/input/shell_words.ts";
 import { main } from "../../cli/main.ts";
 import { warnings } from "../../cli/output/output.ts";
 import { setProcessAuthorization } from "../../src/client/credentials.ts";
+import { plainHttp, setProcessSecurity } from "../../src/client/security.ts";
 import { onLostAccess, warnOfLostAccess } from "../../src/lib/acl.ts";
 import { onAmbiguousUnit } from "../../src/lib/value_parsers.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
@@ -103,6 +104,7 @@ async function statusOf(args: readonly string[], { env, cwd = process.cwd() }: R
       for (const added of process.listeners(event)) if (!listeners[at].includes(added)) process.off(event, added);
     Object.assign(warnings, { printed: new Set(), asJson: () => false });
     setProcessAuthorization(null);
+    setProcessSecurity(plainHttp);
     onLostAccess(ownListener);
     onAmbiguousUnit(() => undefined);
   }
