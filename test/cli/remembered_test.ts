@@ -13,6 +13,8 @@ import { inheritedSecurity, securityRecordOf } from "../../src/server/recorded_s
 import { settingsAs } from "../../src/server/setting_options.ts";
 import { flagText } from "../../src/server/setting_types.ts";
 import { readStartRecord } from "../../src/server/start_record.ts";
+import { repeatCommand } from "../helpers/repeat_command.ts";
+import { firstSeed } from "../helpers/seeds.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 type Values = Partial<Record<NodeSettingName, unknown>>;
@@ -182,9 +184,10 @@ test("every sequence of starts inherits and reports the settings that the model 
         expect(inheritedSecurity({ data, servers: [] })).toEqual(settingsAs("option", model.security));
       }
     });
-    const seed = Number(process.env["FUZZ_SEED"] ?? 1);
     const numRuns = Number(process.env["FUZZ_RUNS"] ?? 130);
-    await fc.assert(property, { seed, numRuns, unbiased: true });
+    await fc.assert(property, { seed: firstSeed, numRuns, unbiased: true }).catch((cause) => {
+      throw new Error(`${repeatCommand({ FUZZ_SEED: firstSeed, FUZZ_RUNS: numRuns })} fails: ${cause}`, { cause });
+    });
   }));
 
 test("the security settings of 0.4.0 are recorded again with the same bytes, which a start on a full disk needs", () =>

@@ -9,7 +9,9 @@ import { sourceOf } from "../../../cli/import/source.ts";
 import { readTextChunks } from "../../../cli/input/text_chunks.ts";
 import { escapeBytes } from "../../../cli/output/escape.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
+import { repeatCommand } from "../../helpers/repeat_command.ts";
 import { run } from "../../helpers/run.ts";
+import { firstSeed } from "../../helpers/seeds.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { importedFrom } from "../../cli/imported.ts";
 
@@ -137,12 +139,14 @@ const oddities = [
   "long ".repeat(30),
 ];
 
+const seeds = Number(process.env["PROA_FORMAT_SEEDS"] ?? 200);
+const repeat = repeatCommand({ FUZZ_SEED: firstSeed, PROA_FORMAT_SEEDS: seeds });
+
 for (const format of ["json", "yaml", "env", "dir"] as const) {
-  test(`an export as ${format} round-trips through import, or reports the unsupported key`, () =>
+  test(`an export as ${format} round-trips through import, or reports the unsupported key (${repeat})`, () =>
     inTempDirectory(async (directory) => {
-      const seeds = Number(process.env["PROA_FORMAT_SEEDS"] ?? 200);
       let exported = 0;
-      for (let seed = 1; seed <= seeds; seed++) {
+      for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
         const items = randomItems(seed);
         const path = join(directory, String(seed));
         try {

@@ -1,8 +1,10 @@
-/** Malformed frames from a fixed seed: the server responds or closes the connection, and never leaks or throws. */
+/** Random malformed frames: the server responds or closes the connection, and never leaks or throws. */
 import { expect, test } from "bun:test";
 import { GrpcHandler } from "../../../src/net/http2/mod.ts";
 import { encodeHeaders } from "../../../src/net/http2/hpack_encoder.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
+import { repeatCommand } from "../../helpers/repeat_command.ts";
+import { firstSeed } from "../../helpers/seeds.ts";
 import { FakeSocket } from "../../net/http2/fake_socket.ts";
 import { frameTypes } from "../../../src/net/http2/frames.ts";
 
@@ -17,8 +19,10 @@ const requests = ["/a/b", "/a/c", "/a/d"].map((path) =>
   ]),
 );
 
-test("malformed frames neither crash the server nor leak streams or buffers", () => {
-  const random = seededRandom(4711);
+const repeat = repeatCommand({ FUZZ_SEED: firstSeed, FUZZ_FRAMES: frames });
+
+test(`malformed frames neither crash the server nor leak streams or buffers (${repeat})`, () => {
+  const random = seededRandom(firstSeed);
   const upTo = (max: number): number => Math.floor(random.next() * max);
   const receivingBytesMax = 1_000_000;
   let open = 0;

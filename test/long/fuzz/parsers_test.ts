@@ -11,19 +11,21 @@ import { connect } from "node:tls";
 import { type Random, seededRandom } from "../../../src/lib/random.ts";
 import { type ProcessCluster, withCluster } from "../../cluster/process_cluster.ts";
 import { freePort } from "../../helpers/free_port.ts";
+import { repeatCommand } from "../../helpers/repeat_command.ts";
+import { firstSeed } from "../../helpers/seeds.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { concat, RawClient } from "../../net/http/wire_bytes.ts";
 import { localNode, TestAuthority } from "../../net/tls/certificates.ts";
 import { edgeFields, mutated, truncations } from "./mutations.ts";
 import { limits, type Sample, samples } from "./samples.ts";
 
-const seed = Number(process.env["FUZZ_SEED"] ?? 1);
 const durationMs = 1000 * Number(process.env["FUZZ_SECONDS"] ?? 0);
 const timeoutMs = durationMs + 120_000;
+const repeat = repeatCommand({ FUZZ_SEED: firstSeed, FUZZ_SECONDS: durationMs / 1000 });
 const batchSize = 50;
 
 test(
-  "split, truncated, oversized and mutated requests cause no internal error",
+  `split, truncated, oversized and mutated requests cause no internal error (${repeat})`,
   async () => {
     const etcd = await freePort();
     await withCluster(
@@ -63,7 +65,7 @@ test(
 );
 
 test(
-  "client certificates with empty or corrupt fields cause no internal error",
+  `client certificates with empty or corrupt fields cause no internal error (${repeat})`,
   () =>
     inTempDirectory(async (directory) => {
       const authority = await TestAuthority.make();
@@ -133,7 +135,7 @@ async function expectResponse(client: RawClient, expected: string, what: string)
 async function roundTrip(cluster: ProcessCluster, after: string): Promise<void> {
   for (let i = 0; i < 2; i++) {
     const client = await new RawClient(cluster.portsOf(1).service).send("GET /livez HTTP/1.1\r\n\r\n");
-    await expectResponse(client, " 200 ", `the node after ${after}, FUZZ_SEED=${seed}`);
+    await expectResponse(client, " 200 ", `the node after ${after}`);
   }
 }
 
@@ -149,7 +151,7 @@ async function expectHealthy(cluster: ProcessCluster): Promise<void> {
 }
 
 async function randomRounds(round: (random: Random) => Promise<void>): Promise<void> {
-  const random = seededRandom(seed);
+  const random = seededRandom(firstSeed);
   const deadline = performance.now() + durationMs;
   do await round(random);
   while (performance.now() < deadline);

@@ -14,6 +14,8 @@ import {
   readResult,
   validateCommands,
 } from "../../../src/wire/mod.ts";
+import { repeatCommand } from "../../helpers/repeat_command.ts";
+import { firstSeed } from "../../helpers/seeds.ts";
 import {
   type TestCommand,
   type TestOnce,
@@ -270,8 +272,8 @@ function expectSame(actual: unknown, expected: unknown): void {
 }
 
 describe("the store and a reference model", () => {
-  for (const seed of [1, 2, 3]) {
-    test(`agree on ${operationsMin} random operations, seed ${seed}`, () => {
+  for (const seed of [firstSeed, firstSeed + 1, firstSeed + 2]) {
+    test(`agree on random operations (${repeatCommand({ FUZZ_SEED: seed, PROA_MODEL_OPERATIONS: operationsMin })})`, () => {
       const random = seededRandom(seed);
       pastRequests.length = 0;
       answeredOnTheWay = 0;
@@ -280,7 +282,8 @@ describe("the store and a reference model", () => {
       let operations = 0;
       let sizeMax = 0;
       let leasesMax = 0;
-      for (let turn = 0; operations < operationsMin; turn++) {
+      // Some seeds need more operations until many leases exist at once.
+      for (let turn = 0; operations < operationsMin || leasesMax <= 8; turn++) {
         operations += applyRandomEntry(random, stores, reference);
         operations += checkRandomQueries(random, stores.checked, reference);
         if (turn % 7 === 0)
@@ -295,7 +298,6 @@ describe("the store and a reference model", () => {
         leasesMax = Math.max(leasesMax, reference.leases.list.length);
       }
       expect(sizeMax).toBeGreaterThan(30);
-      expect(leasesMax).toBeGreaterThan(8);
       expect(answeredOnTheWay).toBeGreaterThan(1000);
       expect(imageOf(stores.twin)).toEqual(imageOf(stores.checked));
       const all = range(stores.checked);
