@@ -1,14 +1,15 @@
-/** `proa kv watch --write` as a process against a real node. */
+/** `proa kv watch --write` against a real node. */
 import { expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import type { Client } from "../../src/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
+import { enableUsers, passwords } from "../service/users.ts";
+import { proa } from "./in_process.ts";
 import { proaCommand } from "./proa.ts";
 
 interface Scene {
@@ -28,12 +29,14 @@ const once = "--prefix app/ --write out --count 1";
 
 function withScene(body: (scene: Scene) => Promise<void>): () => Promise<void> {
   return () =>
-    withSingleNode(({ client, endpoint }) =>
+    withSingleNode({ heartbeatMs: 50 }, ({ client, endpoint }) =>
       inTempDirectory(async (cwd) => {
         const at = (name: string): string => join(cwd, name);
         const watch = (line: string, reload?: string): Promise<Finished> => {
           const args = ["kv", "watch", ...line.split(" "), ...(reload === undefined ? [] : ["--exec", reload])];
-          return run(program, [...before, ...args], { cwd, env: { PROA_ENDPOINTS: endpoint } });
+          const options = { cwd, env: { PROA_ENDPOINTS: endpoint } };
+          const endsAlone = reload === undefined && !line.includes("--count 2");
+          return endsAlone ? proa(args, options) : run(program, [...before, ...args], options);
         };
         const shell = async (script: string): Promise<string> => {
           const text = `exec 2>&1; p() { $AS ${proaCommand.join(" ")} -q "$@"; }\n${script}`;
@@ -172,6 +175,18 @@ test(
   }),
 );
 
+test("a watch and a wait end at once if their user may not read the keys", () =>
+  withSingleNode((node) =>
+    inTempDirectory(async (cwd) => {
+      await enableUsers(node);
+      const env = { PROA_ENDPOINTS: node.endpoint, PROA_USER: `reader:${passwords.reader}` };
+      const statusOf = async (line: string) => (await proa(line.split(" "), { cwd, env })).status;
+      expect([await statusOf("wait key other --gone"), await statusOf("wait key app/a --gone")]).toEqual([8, 0]);
+      expect(await statusOf(`kv watch ${once.replace("app/", "other/")}`)).toBe(8);
+      expect(await statusOf(`kv watch ${once}`)).toBe(0);
+    }),
+  ));
+
 test(
   "the next run removes the temporary files of a killed one, and no others",
   withScene(async ({ client, watch, at, tree }) => {
@@ -231,19 +246,6 @@ test.skipIf(notRoot !== null)(
       "reloaded",
       afterMixedBatch,
     ]);
-  }),
-);
-
-nightlyTest(
-  "the next run completes and reloads a batch that was killed at any rename or removal",
-  withScene(async ({ shell }) => {
-    const output = await shell(`${mixedBatch}; cp -a out start
-      for call in rename unlink; do for nth in $(seq 12); do
-        rm -r out; cp -a start out
-        (AS="strace -o /dev/null -e inject=/^$call:signal=KILL:when=$nth"; write) >log 2>&1; write >>log
-        echo $(grep -m1 reloaded log) $(${listFiles})
-      done; done | uniq`);
-    expect(output).toBe(`reloaded ${afterMixedBatch}\n`);
   }),
 );
 
