@@ -10,6 +10,7 @@ import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
+import { commandsWith } from "./in_process.ts";
 import { proa, proaCommand } from "./proa.ts";
 
 const sample = fileURLToPath(new URL("../released/connection_1.json", import.meta.url));
@@ -19,6 +20,15 @@ const notRoot = missing(["setpriv", "setfacl"], { root: true });
 async function shell(HOME: string, script: string, env: Record<string, string> = {}): Promise<string> {
   const text = `exec 2>&1; p() { $AS ${proaCommand.join(" ")} -q "$@"; }\n${script}`;
   return (await run("/bin/sh", ["-c", text], { cwd: HOME, env: { HOME, ...env } })).stdout;
+}
+
+/** Returns a function that runs commands with `-q` in this process, in order, and gives the first line of each that prints. */
+function commandsIn(HOME: string, env: Record<string, string> = {}): (...lines: string[]) => Promise<string[]> {
+  const command = commandsWith({ cwd: HOME, env: { HOME, ...env } });
+  return async (...lines) => {
+    const outputs = await Array.fromAsync(lines, (line) => command(`proa ${line} -q`));
+    return outputs.map((text) => text.split("\n")[0]).filter(Boolean);
+  };
 }
 
 test("concurrent changes of contexts all take effect, and only one takes a name", () =>
@@ -61,23 +71,24 @@ test("concurrent commands create one CA, and certificates that match their keys"
   }));
 
 test("an empty certificate name is refused for its length", () =>
-  inTempDirectory(async (directory) => {
-    const { status, stderr } = await proa(["cert", "ca", "--name", "", "--dir", directory]);
-    expect([status, stderr.split("\n")[0]]).toEqual([
-      2,
-      'proa: error: Cannot use the name "": it must have 1 to 64 characters',
-    ]);
+  inTempDirectory(async (cwd) => {
+    expect(await commandsWith({ cwd })("proa cert ca --name ''")).toMatch(
+      /^proa: error: Cannot use the name "": it must have 1 to 64 characters\n.*exit 2$/s,
+    );
   }));
 
 test("certificates are written all or none, and never over the files of their CA", () =>
   inTempDirectory(async (HOME) => {
-    const script = `p cert ca --dir .; mkdir node-2.crt; p cert node --dir . --servers '1,a:1;2,b:1' 2>&1 | head -1
-      mv ca.crt root.crt; mv ca.key root.key; p cert client root --dir . --ca root.crt --ca-key root.key 2>&1 | head -1; ls -A`;
-    expect((await shell(HOME, script)).split("\n")).toEqual([
+    const p = commandsIn(HOME);
+    await shell(HOME, "mkdir node-2.crt");
+    expect(await p("cert ca --dir .", "cert node --dir . --servers '1,a:1;2,b:1'")).toEqual([
       "proa: error: Cannot write node-2.crt: the path is not a regular file",
-      "proa: error: Cannot write root.key: it is a file of the CA",
-      ...["node-2.crt", "root.crt", "root.key", ""],
     ]);
+    await shell(HOME, "mv ca.crt root.crt; mv ca.key root.key");
+    expect(await p("cert client root --dir . --ca root.crt --ca-key root.key")).toEqual([
+      "proa: error: Cannot write root.key: it is a file of the CA",
+    ]);
+    expect(readdirSync(HOME).sort()).toEqual(["node-2.crt", "root.crt", "root.key"]);
   }));
 
 test("exports go to descriptors and pipes without replacing them, and a failed export leaves nothing", () =>
@@ -126,14 +137,29 @@ test.skipIf(notRoot !== null)(
     inTempDirectory((HOME) =>
       withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
         const files = "app.env saved.json backup cursor ada.key ada.crt proa.1 .config/proa/contexts.json";
-        const script = `write() {
-          echo '{"revision":0}' >cursor; p kv export app.env; p context export saved.json --replace 2>/dev/null; p backup save backup; p cert client ada --dir .
-          p kv watch a --count 1 --cursor cursor >/dev/null; p man --dir . >/dev/null; p context add $1 -e ${endpoint}
-        }
-        p put a 1; p cert ca --dir .; write one
-        chown 1234:4321 ${files}; chmod 640 ${files}; write two; stat -c '%u:%g %a' ${files} | uniq -c
-        setfacl -m g::-,u:4001:r ${files}; getfacl ${files} >acls; write three; getfacl ${files} | diff acls -`;
-        expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).trim()).toBe("8 1234:4321 640");
+        const p = commandsIn(HOME, { PROA_ENDPOINTS: endpoint });
+        const write = async (context: string): Promise<void> => {
+          await shell(HOME, `echo '{"revision":0}' >cursor`);
+          const said = await p(
+            ...[
+              "kv export app.env",
+              "context export saved.json --replace",
+              "backup save backup",
+              "cert client ada --dir .",
+            ],
+            ...["man --dir .", `context add ${context} -e ${endpoint}`],
+          );
+          expect(said.join()).not.toContain("error");
+          expect(await shell(HOME, `p kv watch a --count 1 --cursor cursor -e ${endpoint} >/dev/null`)).toBe("");
+        };
+        await p("put a 1", "cert ca --dir .");
+        await write("one");
+        await shell(HOME, `chown 1234:4321 ${files}; chmod 640 ${files}`);
+        await write("two");
+        expect((await shell(HOME, `stat -c '%u:%g %a' ${files} | uniq -c`)).trim()).toBe("8 1234:4321 640");
+        const acls = await shell(HOME, `setfacl -m g::-,u:4001:r ${files}; getfacl -n ${files}`);
+        await write("three");
+        expect([acls.match(/user:4001:r/g).length, await shell(HOME, `getfacl -n ${files}`)]).toEqual([8, acls]);
       }),
     ),
 );
@@ -182,26 +208,31 @@ test.skipIf(notRoot !== null)(`a directory that the user may write but not read 
 
 test("two files of a set may not be the same file", () =>
   inTempDirectory(async (HOME) => {
-    const script = `p cert ca; p cert client a; cat tls/a.key >>tls/a.crt; ln -sf a.crt tls/a.key; cp tls/a.crt before
-      p cert client a 2>&1 | head -1; cmp before tls/a.crt; ls -A tls`;
-    expect((await shell(HOME, script)).split("\n")).toEqual([
-      "proa: error: Cannot write tls/a.crt: tls/a.key is the same file",
-      ...["a.crt", "a.key", "ca.crt", "ca.key", ""],
-    ]);
+    const p = commandsIn(HOME);
+    await p("cert ca", "cert client a");
+    await shell(HOME, "cat tls/a.key >>tls/a.crt; ln -sf a.crt tls/a.key; cp tls/a.crt before");
+    expect(await p("cert client a")).toEqual(["proa: error: Cannot write tls/a.crt: tls/a.key is the same file"]);
+    expect(await shell(HOME, "cmp before tls/a.crt; ls -A tls")).toBe("a.crt\na.key\nca.crt\nca.key\n");
   }));
 
 test("no command replaces a file of a node, but other files may be stored in its directory", () =>
   inTempDirectory((HOME) =>
     withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
-      const script = `p cert ca --dir n/pki; p cert node a --name node --dir n/pki; mkdir n/snapshots; ln -s n/raft.db link
-        (cd n; touch identity.json raft.db node.json pki/member.json snapshots/0-1-1.snapshot own.jsonl)
-        for words in 'kv export n/node.json' 'backup save link' 'backup save n/snapshots/0-1-1.snapshot' \\
-          'cert client node --dir n/pki' 'cert ca --renew --dir n/pki' 'kv export n/own.jsonl' 'cert client a --dir n/pki'
-        do p $words 2>&1 | grep error; done`;
-      const refused = ["n/node.json", "link", "n/snapshots/0-1-1.snapshot", "n/pki/node.crt", "n/pki/ca.crt"];
-      expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe(
-        refused.map((path) => `proa: error: Cannot write ${path}: it is a file of a node\n`).join(""),
+      const p = commandsIn(HOME, { PROA_ENDPOINTS: endpoint });
+      await p("cert ca --dir n/pki", "cert node a --name node --dir n/pki");
+      const files = "identity.json raft.db node.json pki/member.json snapshots/0-1-1.snapshot own.jsonl";
+      await shell(HOME, `mkdir n/snapshots; ln -s n/raft.db link; cd n; touch ${files}`);
+      const said = await p(
+        ...["kv export n/node.json", "backup save link", "backup save n/snapshots/0-1-1.snapshot"],
+        ...[
+          "cert client node --dir n/pki",
+          "cert ca --renew --dir n/pki",
+          "kv export n/own.jsonl",
+          "cert client a --dir n/pki",
+        ],
       );
+      const refused = ["n/node.json", "link", "n/snapshots/0-1-1.snapshot", "n/pki/node.crt", "n/pki/ca.crt"];
+      expect(said).toEqual(refused.map((path) => `proa: error: Cannot write ${path}: it is a file of a node`));
     }),
   ));
 
