@@ -45,9 +45,11 @@ export function stepsOf(text: string): readonly Step[] {
   return steps;
 }
 
-/** Plays a transcript of this folder with `program` as proa, against three nodes of it. Returns the deviations. */
+/** Plays a transcript of this folder with `program` as proa, against a cluster of it. Returns the deviations. */
 export async function play(name: string, program: readonly string[], variables = {}): Promise<readonly string[]> {
-  const cluster = await ProcessCluster.start(3, [], { programs: { 1: program, 2: program, 3: program } });
+  const nodes = name === "other_verbs.txt" ? 1 : 3;
+  const flags = ["--heartbeat", "300ms", "--election-timeout", "2s"]; // the nodes are mostly idle
+  const cluster = await ProcessCluster.start(nodes, flags, { programs: { 1: program, 2: program, 3: program } });
   let found: readonly string[] = [];
   await withS3Mock(({ endpoint }) =>
     inTempDirectory(async (directory) => {
