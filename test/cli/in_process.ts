@@ -6,7 +6,6 @@
  * any other command that exits before its end.
  * `PROA_E2E_PROGRAM` runs these commands as processes too.
  */
-import { dlopen } from "bun:ffi";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,6 +23,7 @@ import { fixedEnvironment } from "../helpers/child_process.ts";
 import { type Finished, run, type RunOptions } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
+const { dlopen } = process.getBuiltinModule("bun:ffi");
 const usesProcesses = process.platform !== "linux" || process.env["PROA_E2E_PROGRAM"] !== undefined;
 const libc = usesProcesses
   ? null
@@ -76,7 +76,7 @@ async function withStreams(stdin: string, body: () => Promise<number>): Promise<
 
 /** Runs the entry point until it exits, and undoes its changes to the process. */
 async function statusOf(args: readonly string[], { env, cwd = process.cwd() }: RunOptions): Promise<number> {
-  const own = { argv: process.argv, env: process.env, exit: process.exit };
+  const { argv, env: ownVariables, exit } = process;
   const [ownDirectory, ownTimeout, ownListener] = [process.cwd(), setTimeout, warnOfLostAccess];
   const listeners = events.map((event) => process.listeners(event));
   const started: Timer[] = [];
@@ -97,7 +97,7 @@ async function statusOf(args: readonly string[], { env, cwd = process.cwd() }: R
     await timers.run(started, () => main(bunRuntime));
     return statuses[0]; // here, an exit returns to its caller
   } finally {
-    Object.assign(process, own).chdir(ownDirectory);
+    Object.assign(process, { argv, env: ownVariables, exit }).chdir(ownDirectory);
     globalThis.setTimeout = ownTimeout;
     for (const timer of started) clearTimeout(timer);
     for (const [at, event] of events.entries())
