@@ -1,13 +1,14 @@
-/**
- * A leader with pending writes is replaced and elected again, before any of them is committed (rules C2 and C3). If its
- * rival had those entries, it keeps them. Otherwise they leave its log, and a third leader commits them: figure 8 of the
- * paper. That needs five voters.
- */
+/** Leaders that are replaced while their writes are pending. */
 import { happens, shuffled } from "../run/random_draws.ts";
 import { DirectedClient } from "../workload/directed_client.ts";
 import type { Host } from "../world/host.ts";
 import { type Scene, star } from "./scene.ts";
 
+/**
+ * A leader with pending writes is replaced and elected again, before any of them is committed (rules C2 and C3). If its
+ * rival had those entries, it keeps them. Otherwise they leave its log, and a third leader commits them: figure 8 of the
+ * paper. That needs five voters.
+ */
 export function comeBack(scene: Scene): void {
   const { cluster, random } = scene;
   const leader = scene.leaderOf(0);
@@ -30,6 +31,21 @@ export function comeBack(scene: Scene): void {
   const last = rival === witness ? leader : witness;
   scene.connectOnly(star(last, voters));
   scene.until("the write is applied", () => last.state.log.appliedIndex >= index);
+}
+
+/** A leader with a pending write is replaced, and returns when only a snapshot covers the index of that write (rule C2). */
+export function returnAfterCompaction(scene: Scene): void {
+  const { cluster, random } = scene;
+  const leader = scene.leaderOf(0);
+  const [second, third] = cluster.hosts.filter((host) => host !== leader) as [Host, Host];
+  scene.write([0], 1);
+  scene.connectOnly(star(second, [third]));
+  new DirectedClient(cluster, random).put(leader, () => undefined);
+  scene.drain();
+  for (const host of [second, third]) host.reportDown(leader.id);
+  scene.until("another node leads", () => cluster.leader !== null && cluster.leader !== leader);
+  scene.write([0], 2);
+  scene.compactLogs(cluster.leader ?? second, [0]);
 }
 
 /** The voters receive no message from the candidate after its request for their votes. */

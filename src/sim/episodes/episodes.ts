@@ -6,7 +6,7 @@ import { defaultLimits } from "../../store/groups/mod.ts";
 import type { EpisodeName, Plan } from "../run/plan.ts";
 import { startClients } from "../workload/clients.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { comeBack } from "./comeback.ts";
+import { comeBack, returnAfterCompaction } from "./comeback.ts";
 import { loseValues } from "./lost_values.ts";
 import { repairEntry, scrubSpaces } from "./repairs.ts";
 import { MissedStepError, Scene } from "./scene.ts";
@@ -19,6 +19,10 @@ interface Episode {
 
 const episodes: Readonly<Record<EpisodeName, Episode>> = {
   comebacks: { changes: () => ({ nodes: 5, clients: 1 }), play: comeBack },
+  "late-returns": {
+    changes: ({ limits }) => ({ limits: { ...limits, trailingEntries: 1 } }),
+    play: returnAfterCompaction,
+  },
   "entry-rot": { changes: forCorruption, play: repairEntry },
   "space-rot": { changes: forCorruption, play: scrubSpaces },
   "lost-values": { changes: forCorruption, play: loseValues },

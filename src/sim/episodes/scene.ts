@@ -1,5 +1,4 @@
 /** The cluster of one episode, whose script advances time event by event and decides which links work. */
-import type { Json } from "../../api/types.ts";
 import type { Random } from "../../lib/random.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { featureLevels } from "../../wire/mod.ts";
@@ -96,9 +95,9 @@ export class Scene {
   }
 
   /** Each corrupt part of the disk must have an intact copy on a connected peer, so the pass must repair all of them. */
-  scrub(host: Host): Json<"scrubPass"> {
+  scrub(host: Host): { readonly repaired: number } {
     const { timeline, plan } = this.cluster;
-    const passes: Json<"scrubPass">[] = [];
+    const passes: { readonly repaired: number; readonly unrepaired: number }[] = [];
     host.input(() => host.node?.integrity.scrub("episode", (pass) => passes.push(pass)));
     this.cluster.runUntil(() => passes.length > 0, timeline.now + scrubTimeouts * plan.limits.electionTimeoutMs);
     const [pass] = passes;

@@ -52,6 +52,7 @@ const faultModes = {
   rules: "both", // changes of users and roles
   spaces: "both", // up to three further spaces are created, moved and removed
   comebacks: "episode", // a leader with pending writes is replaced, and elected again before they are committed
+  "late-returns": "episode", // a leader with a pending write is replaced, and then needs a snapshot
   "entry-rot": "episode", // a log entry is corrupt, and one peer has another term at its index
   "space-rot": "episode", // values are corrupt in several spaces of one node, which then scrubs its disk
   "lost-values": "episode", // an entry needs a corrupt value while no peer responds, and then a segment is lost

@@ -120,7 +120,13 @@ const shares: Partial<Record<FaultName, number>> = {
 };
 
 /** The seed number selects the runs with an episode, so that any range of seeds has its share. */
-const periods: Partial<Record<FaultName, number>> = { comebacks: 5, "entry-rot": 7, "space-rot": 9, "lost-values": 11 };
+const periods: Partial<Record<FaultName, number>> = {
+  comebacks: 5,
+  "entry-rot": 7,
+  "space-rot": 9,
+  "lost-values": 11,
+  "late-returns": 13,
+};
 
 /** The share of runs whose only faults delay, reorder and repeat frames, so that overtaken messages do arrive. */
 const lateShare = 0.15;
