@@ -329,8 +329,7 @@ function sendUnnamed(from: VirtualNode, to: VirtualNode, item: CopyItem, copy?: 
 }
 
 test("V7 a peer supplies its entry at an index only for the term of that entry", () =>
-  inVirtualTime(async ({ client, world, leader, follower }) => {
-    await client.put("a", "1");
+  inVirtualTime(async ({ world, leader, follower }) => {
     const { index, term } = leader.state.log.last;
     sendUnnamed(follower, leader, { kind: "entry", index, term: term + 1 });
     await world.sleep(100);

@@ -1,7 +1,14 @@
 /** New seeds of the simulator, and what must hold for both of its modes. */
-import { expect } from "bun:test";
-import type { SeedProcess, SeedRequest, SeedResult } from "../../scripts/seeds/seed_process.ts";
+import { afterAll, expect } from "bun:test";
+import { SeedProcess, type SeedRequest, type SeedResult } from "../../scripts/seeds/seed_process.ts";
 import { firstSeed } from "../helpers/seeds.ts";
+
+/** One process for all tests of a file, because its first seeds are much slower. */
+export function shareProcess(): SeedProcess {
+  const child = new SeedProcess();
+  afterAll(() => child[Symbol.asyncDispose]());
+  return child;
+}
 
 /** No seed may fail. A simulation in which nothing happens finds nothing, so each count must exceed its mean in `floors`. */
 export async function surviveSeeds(child: SeedProcess, { count, isWhole }, floors): Promise<SeedResult[]> {

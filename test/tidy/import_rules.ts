@@ -201,7 +201,8 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
 const testNames = new Set(["describe", "expect", "test"]);
 
 /** Runs on Bun alone, and is the one place that needs a hook. */
-const sharedCluster = "test/cluster/shared_cluster.ts";
+/** These end the processes that the tests of a file share. */
+const sharedProcesses = ["test/cluster/shared_cluster.ts", "test/sim/survive_seeds.ts"];
 
 /** Every import that the tables do not allow. */
 export function checkImports(project: Project, sources: readonly Source[]): readonly Violation[] {
@@ -235,7 +236,9 @@ function problemOf(project: Project, from: string, item: Import): string | null 
 function problemOfTest(from: string, item: Import): string | null {
   const { specifier, target, names } = item;
   if (specifier === "bun:test") {
-    const unknown = names.filter((name) => !testNames.has(name) && !(name === "afterAll" && from === sharedCluster));
+    const unknown = names.filter(
+      (name) => !testNames.has(name) && !(name === "afterAll" && sharedProcesses.includes(from)),
+    );
     return unknown.length === 0 ? null : `tests use describe, expect and test, not ${unknown.join(", ")}, of`;
   }
   if (target !== null || specifier.startsWith("node:")) return null;

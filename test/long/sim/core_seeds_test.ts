@@ -1,10 +1,9 @@
-/** Runs of the simulator's fast mode. The tests share one process, because its first seeds are much slower. */
-import { afterAll, expect, test } from "bun:test";
-import { ciSeeds, SeedProcess } from "../../../scripts/seeds/seed_process.ts";
-import { replay, surviveSeeds } from "../../sim/survive_seeds.ts";
+/** Runs of the simulator's fast mode. */
+import { expect, test } from "bun:test";
+import { ciSeeds } from "../../../scripts/seeds/seed_process.ts";
+import { replay, shareProcess, surviveSeeds } from "../../sim/survive_seeds.ts";
 
-const child = new SeedProcess();
-afterAll(() => child[Symbol.asyncDispose]());
+const child = shareProcess();
 
 test(
   "the core survives new seeds",

@@ -1,11 +1,10 @@
-/** Runs of whole nodes. The tests share one process, because its first seeds are much slower. */
-import { afterAll, expect, test } from "bun:test";
-import { ciSeeds, SeedProcess } from "../../../scripts/seeds/seed_process.ts";
+/** Runs of whole nodes. */
+import { expect, test } from "bun:test";
+import { ciSeeds } from "../../../scripts/seeds/seed_process.ts";
 import { wholeFaultNames } from "../../../src/sim/mod.ts";
-import { replay, surviveSeeds } from "../../sim/survive_seeds.ts";
+import { replay, shareProcess, surviveSeeds } from "../../sim/survive_seeds.ts";
 
-const child = new SeedProcess();
-afterAll(() => child[Symbol.asyncDispose]());
+const child = shareProcess();
 
 test(
   "whole nodes survive new seeds, and a run names what it has not reached",
