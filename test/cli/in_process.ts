@@ -2,7 +2,7 @@
  * Runs a command in the test's process, at about a tenth of the cost of a process. The command gets its own arguments,
  * variables, working directory and standard streams, which are files.
  *
- * Use the executable for signals, pipes, terminals, time zones, TLS, a node's start, a job, an expired `--timeout`, and
+ * Use the executable for signals, pipes, terminals, time zones, a node's start, a job, an expired `--timeout`, and
  * any other command that exits before its end.
  * `PROA_E2E_PROGRAM` runs these commands as processes too.
  */

@@ -53,10 +53,14 @@ export class Host {
 
   async logs(text: string | RegExp): Promise<void> {
     const isLogged = (): boolean => (typeof text === "string" ? this.log.includes(text) : text.test(this.log));
-    const hasEnded = (): boolean => isLogged() || this.node?.exitCode !== null;
+    const hasEnded = (): boolean => isLogged() || !this.isRunning;
     await untilDone(String(text), hasEnded, { progress: () => loggedProgress(this.log) }).catch(() => undefined);
     if (typeof text === "string") expect(this.log).toContain(text);
     else expect(this.log).toMatch(text);
+  }
+
+  protected get isRunning(): boolean {
+    return this.node?.exitCode === null && this.node.signalCode === null;
   }
 
   /** Whether the node has ended, and all its output is in {@link log}. */
@@ -89,18 +93,38 @@ export class Host {
   }
 }
 
-/** A host on loopback. `at` is its pair of addresses. */
-export type LocalHost = Host & { readonly peer: string; readonly service: string; readonly at: string };
+/** A host on loopback. */
+export class LocalHost extends Host {
+  constructor(
+    home: string,
+    readonly peer: string,
+    readonly service: string,
+  ) {
+    super(home);
+  }
+
+  /** Its pair of addresses. */
+  get at(): string {
+    return `${this.peer},${this.service}`;
+  }
+}
 
 export const pki = ".local/state/proa/node/pki";
 
 export function withHosts(body: (a: LocalHost, b: LocalHost, c: LocalHost) => Promise<void>): () => Promise<void> {
+  return withHostsOf(LocalHost, body);
+}
+
+export function withHostsOf<H extends LocalHost>(
+  kind: new (home: string, peer: string, service: string) => H,
+  body: (a: H, b: H, c: H) => Promise<void>,
+): () => Promise<void> {
   return () =>
     inTempDirectory(async (directory) => {
       const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
-      const host = (name: string): LocalHost => {
+      const host = (name: string): H => {
         const [peer = "", service = ""] = addresses.splice(0, 2);
-        return Object.assign(new Host(join(directory, name)), { peer, service, at: `${peer},${service}` });
+        return new kind(join(directory, name), peer, service);
       };
       const hosts = [host("a"), host("b"), host("c")] as const;
       await body(...hosts).finally(() => Promise.all(hosts.map((each) => each.kill())));

@@ -257,7 +257,7 @@ function checkFirstStart(given: Configuration["atStart"], options: StartOptions)
     throw usage("--learner, --tls-san and --cert-lifetime require --init or a join token", "see proa help node start");
 }
 
-function startOptionsOf(
+export function startOptionsOf(
   values: ResolvedValues,
   flags: FlagOnlyOptions & { readonly configuration: Configuration },
   context: Context,
