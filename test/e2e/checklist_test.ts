@@ -1,9 +1,10 @@
 /** The doctor's advice from the production checklist, and its verdict, through the life of a cluster with its own CA. */
 import { expect, test } from "bun:test";
-import { nightlyTest, nightlyTestUnless } from "../helpers/all_setups.ts";
+import { nightlyTestUnless } from "../helpers/all_setups.ts";
 import { obstacleToReleasedBuilds, release040, releasedBinary } from "../helpers/released_build.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { type Host, type LocalHost, withHosts } from "./host.ts";
+import { withEmbeddedHosts } from "./embedded_host.ts";
+import type { Host } from "./host.ts";
 
 const noAge = missing(["age-keygen"]);
 const inheritedCa = "the disks from before the restore or recovery may hold the key of the CA → proa cert rotate";
@@ -17,17 +18,11 @@ async function adviceOn(host: Host, program = "proa"): Promise<readonly string[]
 
 const commandOf = (advice = ""): string => advice.split(" → ")[1] ?? "false";
 
-async function startCluster(first: LocalHost, others: readonly LocalHost[], program = "proa"): Promise<string> {
-  await first.start(`${program} node start --init --advertise ${first.at}`);
-  const join = `PROA_JOIN_TOKEN=${await first.token()} ${program} node start --join ${first.service} --advertise`;
-  for (const host of others) await host.start(`${join} ${host.at}`, "is a voter");
-  return join;
-}
-
 test.skipIf(noAge !== null)(
   `the advice for a new and for a recovered cluster ends when its commands are pasted${leftOut(noAge)}`,
-  withHosts(async (a, b) => {
-    await startCluster(a, [b]);
+  withEmbeddedHosts(async (a, b) => {
+    await a.init();
+    await b.join(a);
     const [token, backups, ...rest] = await adviceOn(a);
     expect([token, backups, rest]).toEqual([
       expect.stringContaining("a join token can still add a member"),
@@ -41,7 +36,7 @@ test.skipIf(noAge !== null)(
 
     await Promise.all([a.kill(), b.wipe()]);
     await a.ok("proa node recover --yes");
-    await a.start("proa node start --existing");
+    await a.embed("--existing");
     await a.ok("proa wait ready && proa cluster status --check");
     const [text, json] = await Promise.all([a.run("proa doctor"), a.run("proa doctor --json")]);
     expect(text.stdout).toContain("scheduled backups are paused");
@@ -55,36 +50,39 @@ test.skipIf(noAge !== null)(
   }),
 );
 
-nightlyTest(
+test(
   "the advice about the CA covers a replaced host, and outlasts a restore with --init until --new-ca",
-  withHosts(async (a, b, c) => {
-    const join = await startCluster(a, [b, c]);
+  withEmbeddedHosts(async (a, b, c) => {
+    await a.init();
+    for (const host of [b, c]) await host.join(a);
     await c.wipe();
-    await c.start(`${join} ${c.at}`, "is a voter");
+    await c.join(a);
     expect(await adviceOn(a)).toContain("the disk of the removed node 3 may hold the key of the CA → proa cert rotate");
 
     await a.ok("proa backup save backup.snapshot");
     await Promise.all([a.kill(), b.wipe(), c.kill()]);
     await b.ok(`proa backup restore ${a.home}/backup.snapshot`);
-    await b.start(`proa node start --existing --init --advertise ${b.at}`, "PROA_JOIN_TOKEN=");
+    await b.init("--existing");
     expect(await adviceOn(b)).toContain(inheritedCa);
     await b.kill();
-    await b.start("proa node start --existing --init --new-ca", "PROA_JOIN_TOKEN=");
+    await b.init("--existing --new-ca");
     expect((await adviceOn(b)).join()).not.toContain("key of the CA");
 
     // No other disk has ever held the new key.
     await b.kill();
     await b.ok("proa node recover --yes");
-    await b.start("proa node start --existing");
+    await b.embed("--existing");
     expect(await adviceOn(b)).toEqual([expect.stringContaining("no backups are scheduled")]);
   }),
 );
 
 nightlyTestUnless(obstacleToReleasedBuilds() !== null)(
   "the doctors of this build and of 0.4.0 examine each other's nodes, and a rotation by 0.4.0 ends the advice",
-  withHosts(async (a, b) => {
+  withEmbeddedHosts(async (a, b) => {
     const old = releasedBinary(release040);
-    await startCluster(a, [b], old);
+    await a.start(`${old} node start --init --advertise ${a.at}`);
+    const joining = `--join ${a.service} --advertise ${b.at}`;
+    await b.start(`PROA_JOIN_TOKEN=${await a.token()} ${old} node start ${joining}`, "is a voter");
     expect(await adviceOn(a)).toHaveLength(2);
 
     await Promise.all([a.kill(), b.kill()]);

@@ -1,7 +1,8 @@
 /** Connecting from another machine with `proa context export` and `import`, and the grants that denials suggest there. */
 import { expect, test } from "bun:test";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { type Host, pki, withHosts } from "./host.ts";
+import { type EmbeddedHost, staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
+import { type Host, pki } from "./host.ts";
 
 /** Runs the grant that the denial of `line` suggests as root on `host`, after which `line` must succeed. */
 async function followGrant(user: Host, host: Host, line: string): Promise<string> {
@@ -13,49 +14,33 @@ async function followGrant(user: Host, host: Host, line: string): Promise<string
   return grant;
 }
 
+async function addAda({ admin }: EmbeddedHost, password: string | null = null): Promise<void> {
+  await admin.addRole({ name: "app" });
+  await admin.addUser({ name: "ada", password, roles: ["app"] });
+  await admin.createSpace({ name: "shop" });
+}
+
 test(
-  "a user of an --init cluster connects with one file, and one suggested grant ends each denial",
-  withHosts(async (a, b, laptop) => {
-    await a.start(`proa node start --init --advertise ${a.at}`);
-    const join = `PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} --advertise ${b.at}`;
-    await b.start(join, "is a voter");
+  "a user of an --init cluster connects with one file, and the hint after a rotation replaces that file",
+  withEmbeddedHosts(async (a, b, laptop) => {
+    await a.init();
+    await b.join(a, "--learner");
     await b.fails("proa context export --for ada", 5, "proa user add ada --no-password");
-    await b.ok("proa role add app; proa user add ada --no-password --role app; proa space create shop");
+    await addAda(a);
     expect(await b.ok("proa context export --for ada > ada.json; stat -c %a ada.json")).toBe("600");
     await b.fails("proa context export ada.json", 6, "already exists");
     expect(await laptop.ok(`proa context import - < ${b.home}/ada.json`)).toContain(
       `imported context ada@proa (current): https://${a.service},https://${b.service}, certificate of ada until`,
     );
 
-    const follow = (line: string): Promise<string> => followGrant(laptop, a, line);
-    expect(await follow("proa lock nightly -- true")).toBe("proa role grant app --lock nightly");
-    expect(await follow("proa lock 'a b.c' -n 2 --space shop -- true")).toContain("--lock 'a b.c' --space shop");
-    expect(await follow("proa lock once --no-wait -- true")).toBe("proa role grant app --lock once");
-    await laptop.fails("proa wait key denied", 8, "Cannot read denied:");
-    await laptop.ok(`proa leader show --check --node ${JSON.parse(await a.ok("proa leader show --json")).leader}`);
-    expect(await follow("proa locks other")).toBe("proa role grant app read --lock other");
-    await a.ok(
-      "proa lease grant 1h --id 71; proa lease grant 1h --id 72; proa put x 1 --lease 71; proa put y 1 --lease 72",
-    );
-    for (const line of [
-      "proa locks",
-      "proa put new 1 --if-absent",
-      "proa kv incr counter",
-      "seq 20 | sed 's|.*|then put many/& 1|' | proa kv txn -f -",
-      "seq 20 | sed 's|.*|K&=1|' | proa kv import - --from env --prefix imported/",
-      "proa lease ttl 71 --keys",
-      "proa lease keepalive 71 --once",
-      "proa lease revoke 72",
-    ])
-      await follow(line);
-    await laptop.ok("proa get x"); // the grant to renew has kept the grant to read
-    await a.ok("proa role revoke app --lock nightly");
-    await laptop.fails("proa lock nightly -- true", 8, "--lock nightly");
+    await a.connect().put("x", "1");
+    expect(await followGrant(laptop, a, "proa get x")).toStartWith("proa role grant app ");
 
-    await a.ok("proa cert rotate");
+    await a.rotate();
     const { stderr } = await laptop.run("proa get x");
-    await laptop.fails("proa status", 8, "Cannot trust");
-    await laptop.fails("proa status", 8, stderr.slice(stderr.indexOf("hint: ")));
+    const status = await laptop.run("proa status");
+    expect([status.status, status.stderr]).toEqual([8, expect.stringContaining("Cannot trust")]);
+    expect(status.stderr).toContain(stderr.slice(stderr.indexOf("hint: ")));
     const [onHost, here] = [...stderr.matchAll(/: (proa context [^;\n]*)/g)].map(([, command]) => command);
     expect(here).toBe("proa context import ada.json --replace --name ada@proa");
     await laptop.ok(`HOME=${a.home} ${onHost} && ${here} && proa get x`);
@@ -65,7 +50,7 @@ test(
       `proa context add ada -e ${b.service} --ca ${pki}/ca.crt; mkdir own; cp ${pki}/ca.crt ${pki}/root.* own`,
     );
     await b.fails("proa context export --for ada --ca own/ca.crt", 2, "proa user passwd ada");
-    await b.ok("echo secret | proa user passwd ada");
+    await a.admin.changeUser("ada", { password: "secret" });
     const fields = async (flags: string): Promise<string> =>
       Object.keys(JSON.parse(await b.ok(`proa context export ${flags}`)) as object)
         .slice(4)
@@ -82,17 +67,53 @@ test(
 
     await b.kill();
     await b.ok(`mv "$(dirname ${pki})" moved`);
-    await b.start("proa node start --data moved");
-    await b.ok("proa get x; proa get x --context ada --user ada:secret");
+    await b.embed("--data ~/moved");
+    await b.ok("proa get x && proa get x --context ada --user ada:secret");
     expect(await b.ok("proa context ls")).not.toContain("proa-2");
   }),
 );
 
 test(
+  "one suggested grant ends each denial",
+  withEmbeddedHosts(async (a, _, laptop) => {
+    await a.embed(staticFlags(a));
+    await addAda(a, "secret");
+    await a.admin.addUser({ name: "root", password: "secret" });
+    await a.admin.setAuth(true);
+    Object.assign(a.options.env, { PROA_ENDPOINTS: a.service, PROA_USER: "root", PROA_PASSWORD: "secret" });
+    Object.assign(laptop.options.env, { PROA_ENDPOINTS: a.service, PROA_USER: "ada:secret" });
+    const root = a.connect();
+    const follow = (line: string): Promise<string> => followGrant(laptop, a, line);
+    expect(await follow("proa lock nightly -- true")).toStartWith("proa role grant app --lock nightly");
+    expect(await follow("proa lock 'a b.c' -n 2 --space shop -- true")).toContain("--lock 'a b.c' --space shop");
+    expect(await follow("proa lock once --no-wait -- true")).toStartWith("proa role grant app --lock once");
+    await laptop.fails("proa wait key denied", 8, "Cannot read denied:");
+    await laptop.ok("proa leader show --check --node 1");
+    expect(await follow("proa locks other")).toStartWith("proa role grant app read --lock other");
+    for (const key of ["x", "y"]) await root.put(key, "1", { ttlMs: 3_600_000 });
+    const [x, y] = [await root.get("x"), await root.get("y")];
+    for (const line of [
+      "proa locks",
+      "proa put new 1 --if-absent",
+      "proa kv incr counter",
+      "seq 20 | sed 's|.*|then put many/& 1|' | proa kv txn -f -",
+      "seq 20 | sed 's|.*|K&=1|' | proa kv import - --from env --prefix imported/",
+      `proa lease ttl ${x.lease} --keys`,
+      `proa lease keepalive ${x.lease} --once`,
+      `proa lease revoke ${y.lease}`,
+    ])
+      await follow(line);
+    await laptop.ok("proa get x"); // the grant to renew has kept the grant to read
+    await a.ok("proa role revoke app --lock nightly");
+    await laptop.fails("proa lock nightly -- true", 8, "--lock nightly");
+  }),
+);
+
+test(
   "an export for a user with a password warns of the private key that the nodes require",
-  withHosts(async (a, _, laptop) => {
-    await a.start(`proa node start --init --advertise ${a.at} --client-certs required`, "cluster initialized");
-    await a.ok("echo secret | proa user add ada");
+  withEmbeddedHosts(async (a, _, laptop) => {
+    await a.init("--client-certs required");
+    await a.admin.addUser({ name: "ada", password: "secret" });
     await a.fails("proa context export ada.json -q --user ada:secret --with-password", 0, "the private key of root");
     expect(await laptop.ok(`proa context import ${a.home}/ada.json -q && proa whoami`)).toContain("ada");
   }),
@@ -100,9 +121,10 @@ test(
 
 test(
   "the advice of doctor renews an imported certificate that is about to expire",
-  withHosts(async (a, _, laptop) => {
-    await a.start(`proa node start --init --advertise ${a.at}`, "cluster initialized");
-    await a.ok("proa user add 'a d;a' --no-password; proa context export ada.json --for 'a d;a' --days 2");
+  withEmbeddedHosts(async (a, _, laptop) => {
+    await a.init();
+    await a.admin.addUser({ name: "a d;a", password: null });
+    await a.ok("proa context export ada.json --for 'a d;a' --days 2");
     await laptop.ok(`proa context import ${a.home}/ada.json --name prod`);
     const advice = async (): Promise<string> =>
       /the client certificate .* → (.*)/.exec((await laptop.run("proa doctor --context prod")).stdout)?.[1] ?? "none";
@@ -117,9 +139,10 @@ const noTerminal = missing(["script"]);
 
 test.skipIf(noTerminal !== null)(
   `hints lead from a failed connection to a context, and carry no credentials to another user${leftOut(noTerminal)}`,
-  withHosts(async (a, _, laptop) => {
-    await a.start(`proa node start --init --advertise ${a.at}`, "cluster initialized");
-    await a.ok("proa role add app; proa user add ada --no-password --role app; proa context export ada.json --for ada");
+  withEmbeddedHosts(async (a, _, laptop) => {
+    await a.init();
+    await addAda(a);
+    await a.ok("proa context export ada.json --for ada");
     await laptop.fails(`proa status -e ${a.service}`, 8, "proa context import");
     await laptop.fails(`proa status -e https://${a.service}`, 8, "proa context import");
     await laptop.fails(`proa get x -e https://${a.service}`, 8, "proa context import");
@@ -131,20 +154,23 @@ test.skipIf(noTerminal !== null)(
     const atTerminal = (host: Host, line: string): Promise<string> =>
       host.ok(`script -qc '${line}' /dev/null </dev/null`);
     const files = ".config/proa/contexts/ada";
+    const grants = new Set<string>();
     for (const flags of ["", "--context ada", `--cert ${files}/client.crt --key ${files}/client.key`]) {
       const grant = /: (proa .*)/.exec(await atTerminal(laptop, `proa lock nightly ${flags} -- true`))?.[1] ?? "false";
       expect(grant).not.toMatch(/--(?:context|cert|key|user)/);
-      await a.ok(`${grant} && proa role revoke app --lock nightly`);
+      grants.add(grant);
     }
+    for (const grant of grants) await a.ok(grant);
     expect(await atTerminal(a, "proa get x --space none")).toContain(" proa space create none");
     const typed = "printf 'proa cert rotate --overlap 24h; exit\\nn\\n' | script -qc 'exec sh -i' /dev/null";
     expect(await a.ok(typed)).toContain("after an overlap of 1d");
 
-    await a.ok("proa role add 'a b;c'; proa user revoke ada app; proa user grant ada 'a b;c'");
+    await a.admin.addRole({ name: "a b;c" });
+    await a.admin.changeUser("ada", { revoke: ["app"], grant: ["a b;c"] });
     expect(await followGrant(laptop, a, "proa put quoted 1")).toContain("proa role grant 'a b;c' ");
 
     await a.fails("proa lock ls", 2, "proa locks");
-    await a.fails("proa space create shop; proa locks", 0, "no lock is held in the space default");
+    await a.fails("proa locks", 0, "no lock is held in the space default");
     await a.fails("proa locks x --space shop", 0, "the lock x is not held in the space shop");
   }),
 );

@@ -6,16 +6,16 @@ import { connect as connectHttp2 } from "node:http2";
 import { request } from "node:https";
 import { createServer } from "node:tls";
 import { dirname, join } from "node:path";
-import type { Json } from "../../src/api/types.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
 import { nullIfFailed } from "../../src/lib/errors.ts";
-import { connect } from "../../src/mod.ts";
+import { connect } from "../../src/connect.ts";
 import { keyIdOf } from "../../src/net/tls/inspect.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
 import { freePort } from "../helpers/free_port.ts";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 import { JsonSocket } from "../protocols/etcd/json_socket.ts";
-import { type LocalHost, pki, withHosts } from "./host.ts";
+import { type EmbeddedHost, staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
+import { type LocalHost, pki } from "./host.ts";
 
 interface Identity {
   readonly cert?: Buffer;
@@ -51,13 +51,16 @@ async function endOverlap(host: LocalHost): Promise<void> {
   await until("the old CA has ended", async () => (await status()).includes('"previous":null'));
 }
 
-/** Starts the voter `a` and the learner `b`. Returns the command that starts `b`. */
-async function startPair(a: LocalHost, b: LocalHost, flags = ""): Promise<string> {
-  await a.start(`proa node start --init --advertise ${a.at}`);
-  const command = `PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} --advertise ${b.at} --learner ${flags}`;
-  await b.start(command, "administrator context saved");
-  await a.ok("proa put k v");
-  return command;
+const hourMs = 3_600_000;
+const ada = { name: "ada", password: "secret", roles: ["root"] };
+
+/** Starts the voter `a` and the learner `b`. Returns the etcd port of `b`. */
+async function startPair(a: EmbeddedHost, b: EmbeddedHost): Promise<number> {
+  const etcdPort = await freePort();
+  await a.init();
+  await b.join(a, `--learner --allow-faults ~/faults --etcd-port ${etcdPort} --etcd-token-ttl 30s`);
+  await a.connect().put("k", "v");
+  return etcdPort;
 }
 
 async function setCutOff(learner: LocalHost, cut: boolean): Promise<void> {
@@ -73,15 +76,16 @@ async function setCutOff(learner: LocalHost, cut: boolean): Promise<void> {
 for (const hasUsers of [true, false]) {
   nightlyTest(
     `a node that is cut off, or restarts alone, serves only the new CA ${hasUsers ? "with" : "without"} users`,
-    withHosts(async (a, b) => {
-      const etcdPort = await freePort();
-      const command = await startPair(a, b, `--allow-faults faults --etcd-port ${etcdPort}`);
+    withEmbeddedHosts(async (a, b) => {
+      const etcdPort = await startPair(a, b);
       const old = [identityOf(a)];
       if (hasUsers) {
-        const token = await a.ok("echo secret | proa -q user add ada --role root && proa auth token --user ada:secret");
+        await a.admin.addUser(ada);
+        const { token } = await a.admin.signIn({ user: ada.name, password: ada.password });
         old.push({ headers: { authorization: `Bearer ${token}` } });
-      } else await a.ok("proa auth disable --yes");
-      await a.ok(`cp -r ${pki} old && proa cert rotate --overlap 1h`);
+      } else await a.admin.setAuth(false);
+      await a.ok(`cp -r ${pki} old`);
+      await a.rotate(hourMs);
       const statusesOf = async (identities: readonly Identity[]): Promise<readonly number[]> => {
         const paths = ["/v1/kv/k?consistency=stale", "/v1/snapshot?consistency=stale", "/api/status", "/metrics"];
         const responses = identities.flatMap((identity) => [
@@ -108,8 +112,7 @@ for (const hasUsers of [true, false]) {
       }
       expect(await statusesOf([identityOf(a)])).toEqual([200]);
 
-      await b.kill();
-      await b.start(command);
+      await b.restart();
       expect(await statusesOf(old)).toEqual([503]);
       await setCutOff(b, false);
       await b.logs("the old CA has ended");
@@ -120,11 +123,10 @@ for (const hasUsers of [true, false]) {
 
 test(
   "a node that is cut off serves no request of the old CA on an etcd stream that was opened earlier",
-  withHosts(async (a, b) => {
-    const etcdPort = await freePort();
-    await startPair(a, b, `--allow-faults faults --etcd-port ${etcdPort}`);
+  withEmbeddedHosts(async (a, b) => {
+    const etcdPort = await startPair(a, b);
     const old = { ...identityOf(a), rejectUnauthorized: false };
-    await a.ok("proa cert rotate --overlap 1h");
+    await a.rotate(hourMs);
     const session = connectHttp2(`https://127.0.0.1:${etcdPort}`, old).on("error", () => undefined);
     const path = "/etcdserverpb.Maintenance/Snapshot";
     const snapshot = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
@@ -156,10 +158,12 @@ test(
 
 test(
   "a node that is cut off sends no change of its own space to a watch of the old CA",
-  withHosts(async (a, b) => {
-    await startPair(a, b, "--allow-faults faults");
+  withEmbeddedHosts(async (a, b) => {
+    await startPair(a, b);
     const old = { ...identityOf(a), rejectUnauthorized: false, agent: false };
-    await a.ok("proa space create team --voters 2 && proa put --space team public v && proa cert rotate --overlap 1h");
+    await a.admin.createSpace({ name: "team", voters: [2] });
+    await a.connect({ space: "team" }).put("public", "v");
+    await a.rotate(hourMs);
     const space = `${b.service}/v1/spaces/team`;
     const [watch] = await once(request(`https://${space}/watch?from=1`, old).end(), "response");
     let received = "";
@@ -167,12 +171,9 @@ test(
     await until(() => received.includes("public"));
     await setCutOff(b, true);
     await endOverlap(a);
-    await using current = connect({
-      endpoints: [b.service],
-      space: "team",
-      tls: { cert: join(a.home, pki, "root.crt") },
-    });
-    await current.put("secret", "v", { timeoutMs: 30_000 });
+    await a
+      .connect({ endpoints: [b.service], space: "team", tls: { cert: join(a.home, pki, "root.crt") } })
+      .put("secret", "v");
     await until("the watch gets the change or ends", () => received.includes("secret") || watch.destroyed);
     expect(received).not.toContain("secret");
   }),
@@ -180,13 +181,12 @@ test(
 
 test(
   "the certificate of a removed node gets nothing on the connections that it opened earlier",
-  withHosts(async (a, b) => {
+  withEmbeddedHosts(async (a, b) => {
     const etcdPort = await freePort();
-    await a.start(`proa node start --init --advertise ${a.at} --etcd-port ${etcdPort}`);
-    const command = `proa node start --join ${a.service} --advertise ${b.at} --learner`;
-    await b.start(`PROA_JOIN_TOKEN=${await a.token()} ${command}`, "administrator context saved");
+    await a.init(`--etcd-port ${etcdPort}`);
+    await b.join(a, "--learner");
     await b.kill();
-    await a.ok("proa auth disable --yes");
+    await a.admin.setAuth(false);
     const identity = { ...identityOf(b, "node"), rejectUnauthorized: false };
     const watch = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/watch`, [], identity);
     const renewals = await JsonSocket.open(`wss://127.0.0.1:${etcdPort}/v3/lease/keepalive`, [], identity);
@@ -198,18 +198,18 @@ test(
       return [put !== null, "result" in (await watch.next()), "result" in (await renewals.next())];
     };
     expect(await areServed(30_000)).toEqual([true, true, true]);
-    await a.ok("proa cluster remove 2");
+    await a.admin.removeMember(2);
     expect(await areServed(1000)).toEqual([false, false, false]);
   }),
 );
 
 test(
   "deleting a CA from the operator's own CA file closes the connections of that CA only",
-  withHosts(async (a) => {
+  withEmbeddedHosts(async (a) => {
     await a.ok("proa cert ca && proa cert client old && proa cert ca --renew");
     await a.ok("proa cert node 127.0.0.1 --name node && proa cert client new");
     const etcdPort = await freePort();
-    await a.start(`proa node start --data data --id 1 --servers 1,${a.at} --cert tls/node.crt --etcd-port ${etcdPort}`);
+    await a.embed(`${staticFlags(a)} --cert ~/tls/node.crt --etcd-port ${etcdPort}`);
     const read = (file: string): Buffer => readFileSync(join(a.home, "tls", file));
     const identity = (name: string) => ({
       cert: read(`${name}.crt`),
@@ -234,10 +234,10 @@ test(
 
 nightlyTest(
   "an etcd call that waits for a leader during an overlap extends its token",
-  withHosts(async (a, b) => {
-    const etcdPort = await freePort();
-    await startPair(a, b, `--allow-faults faults --etcd-port ${etcdPort} --etcd-token-ttl 30s`);
-    await a.ok("echo secret | proa -q user add ada --role root && proa cert rotate --overlap 1h");
+  withEmbeddedHosts(async (a, b) => {
+    const etcdPort = await startPair(a, b);
+    await a.admin.addUser(ada);
+    await a.rotate(hourMs);
     const signIn = await send({}, `127.0.0.1:${etcdPort}/v3/auth/authenticate`, { name: "ada", password: "secret" });
     const headers = { authorization: JSON.parse(signIn.text).token, "grpc-metadata-hasleader": "true" };
     await setCutOff(b, true);
@@ -250,11 +250,11 @@ nightlyTest(
 
 nightlyTest(
   "a node that has confirmed the new CA and restarts alone takes no certificate of the old CA for a node",
-  withHosts(async (a, b) => {
-    const command = await startPair(a, b);
+  withEmbeddedHosts(async (a, b) => {
+    await startPair(a, b);
     const old = identityOf(a, "node");
     const oldKeyId = keyIdOf(await a.ok(`cat ${pki}/ca.crt`));
-    await a.ok("proa cert rotate --overlap 1h");
+    await a.rotate(hourMs);
     await Promise.all([a.kill(), b.kill()]);
     expect(await b.ok(`cat ${pki}/ca.superseded`)).toBe(oldKeyId);
     const outcome = Promise.withResolvers<string>();
@@ -266,7 +266,7 @@ nightlyTest(
     await once(peerPort.listen(Number(a.peer.split(":")[1]), "127.0.0.1"), "listening");
     await once(clientPort.listen(Number(a.service.split(":")[1]), "127.0.0.1"), "listening");
     try {
-      await b.start(command, "this certificate was signed by the old CA");
+      await b.restart("this certificate was signed by the old CA");
       const { status } = await send(old, `${b.service}/v1/join/members`);
       expect([status, await outcome.promise]).toEqual([401, "disconnected"]);
     } finally {
@@ -276,17 +276,17 @@ nightlyTest(
   }),
 );
 
-nightlyTest(
+test(
   "a rotation waits for a node that has the new key but still accepts old node certificates",
-  withHosts(async (a, b, c) => {
-    const command = (await startPair(a, b)).replace(b.at, c.at);
-    await c.start(command, "administrator context saved");
+  withEmbeddedHosts(async (a, b, c) => {
+    await startPair(a, b);
+    await c.join(a, "--learner");
     await c.kill();
     const status = async (): Promise<string> => (await send(identityOf(a), `${a.service}/v1/ca`)).text;
     await send(identityOf(a), `${a.service}/v1/ca/rotation`, { replace: JSON.parse(await status()).fingerprint });
     await until("only node 3 lacks the new CA", async () => (await status()).includes('"waiting_for":[3]'));
     await b.kill();
-    await c.start(command);
+    await c.restart();
     await until("node 3 has confirmed", async () => (await status()).includes('"waiting_for":[2]'));
     expect(await status()).not.toContain('"previous":null');
     await a.fails("proa cert rotate --force", 7, "node 2 missed the end of the old CA, and may pass");
@@ -295,12 +295,12 @@ nightlyTest(
 
 nightlyTest(
   "a repaired node that a rotation had left out drops the old CA",
-  withHosts(async (a, b) => {
-    const command = await startPair(a, b);
+  withEmbeddedHosts(async (a, b) => {
+    await startPair(a, b);
     const old = identityOf(a);
     await b.kill();
     await a.ok(`proa cert rotate --force && proa node repair --yes --data ${b.home}/${pki}/..`);
-    await b.start(command, "the old CA has ended");
+    await b.restart("the old CA has ended");
     expect((await send(old, `${b.service}/v1/snapshot?consistency=stale`)).status).toBe(401);
     expect(await b.ok(`proa get k -e ${b.service}`)).toBe("v");
   }),
@@ -308,11 +308,11 @@ nightlyTest(
 
 test(
   "a restore and a recovery end the overlap of their data, and name the CA that they trust",
-  withHosts(async (a) => {
-    await a.start(`proa node start --init --advertise ${a.at}`, "administrator context saved");
+  withEmbeddedHosts(async (a) => {
+    await a.init();
     const old = identityOf(a);
     await a.ok("proa backup save before");
-    const status = JSON.parse(await a.ok("proa cert rotate --overlap 1h --json")) as Json<"caStatus">;
+    const status = JSON.parse(await a.ok("proa cert rotate --overlap 1h --json"));
     const current = identityOf(a);
     await a.ok("proa backup save during");
     await a.kill();
@@ -323,7 +323,7 @@ test(
       ["node recover --yes", dirname(pki)],
     ]) {
       const result: unknown = JSON.parse(await a.ok(`proa ${command} --data ${data} --json`));
-      await a.start(`proa node start --existing --data ${data}`);
+      await a.embed(`--existing --data ~/${data}`);
       expect((await send(current, `${a.service}/v1/ca`)).text).toContain('"previous":null');
       expect((await send(old, `${a.service}/v1/users`)).status).toBe(401);
       expect(result).toMatchObject({ trusted_ca: { fingerprint: status.fingerprint } });

@@ -6,7 +6,8 @@ import { ClientFiles } from "../../src/net/tls/client_files.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
 import { writePut } from "../../src/wire/mod.ts";
 import { until } from "../helpers/until.ts";
-import { type Host, withHosts } from "./host.ts";
+import { staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
+import type { Host } from "./host.ts";
 
 async function errorOf(host: Host, line: string): Promise<Record<string, unknown>> {
   const { stderr } = await host.run(`${line} --json`);
@@ -14,21 +15,22 @@ async function errorOf(host: Host, line: string): Promise<Record<string, unknown
 }
 
 test(
-  "a suggested command works as printed, and a denial names the missing permission",
-  withHosts(async (a) => {
-    await a.start(`proa node start --id 1 --servers 1,${a.at} --data n1`);
+  "a suggested command works as printed, a denial names the missing permission, and probe reports a denial",
+  withEmbeddedHosts(async (a) => {
+    await a.embed(staticFlags(a));
     const proa = `proa -e ${a.service}`;
-    await a.ok(`${proa} wait ready && ${proa} space create shop && ${proa} put dir/k v --space shop`);
+    await a.admin.createSpace({ name: "shop" });
+    for (const key of ["dir/k", "-k"]) await a.connect({ space: "shop" }).put(key, "v");
     const follow = async (line: string, prefix = ""): Promise<string> => {
       const [, command = "false"] = /^hint: .*: (proa .*)/m.exec((await a.run(line)).stderr) ?? [];
       return a.ok(prefix + command);
     };
     expect(await follow(`${proa} get dir/x --space shop`)).toBe("dir/k");
     expect(await follow(`${proa} put dir/k w --if-absent --space shop`)).toContain('"value":"v"');
-    await a.ok(`${proa} put --space shop -- -k v`);
     expect(await follow(`${proa} put --if-absent --space shop -- -k w`)).toContain('"key":"-k"');
 
-    await a.ok(`echo pw | ${proa} user add root && echo pw | ${proa} user add ada && ${proa} auth enable`);
+    for (const name of ["root", "ada"]) await a.admin.addUser({ name, password: "pw" });
+    await a.admin.setAuth(true);
     const denied = `${proa} kv incr 'a b' --space shop --user ada:pw`;
     const { permission, hint_parts } = await errorOf(a, denied);
     expect(permission).toEqual({ user: "ada", access: "read", space: "shop", key: "a%20b" });
@@ -36,15 +38,27 @@ test(
     expect(hint_parts).toContainEqual({ command: ["proa", "role", "grant", "ada", "readwrite", "a b", ...flags] });
     await follow(denied, "export PROA_PASSWORD=pw; ");
     expect(await a.ok(denied)).toBe("1");
+
+    const probe = `${proa} probe --count 2 --interval 1ms`;
+    const codes = { "": "UNAUTHORIZED", "--user ada:wrong": "UNAUTHORIZED", "--user ada:pw": "FORBIDDEN" };
+    for (const [user, code] of Object.entries(codes))
+      expect(await errorOf(a, `${probe} ${user}`)).toMatchObject({ code, exit: 8 });
+    expect((await a.run(`${probe} --user ada:pw`)).stdout).toEndWith("2 puts: 0 ok, 2 not applied, 0 unknown\n");
   }),
 );
 
 test(
-  "commands name a changed CA as the cause, also while they run",
-  withHosts(async (a, laptop) => {
-    await a.start(`proa node start --init --advertise ${a.at}`);
-    await a.ok("proa wait ready && proa context export root.json");
+  "commands name a wrong host name or a changed CA as the cause, also while they run",
+  withEmbeddedHosts(async (a, laptop) => {
+    await a.init("--listen-client 0.0.0.0");
+    await a.ok("proa context export root.json");
     await laptop.ok(`proa context import ${a.home}/root.json`);
+    const endpoint = a.service.replace("127.0.0.1", "https://127.0.0.9");
+    for (const line of ["get k", "kv watch k", "cluster status", "doctor", "wait leader --timeout 2s"]) {
+      const { hint } = await errorOf(laptop, `proa --context proa -e ${endpoint} ${line}`);
+      expect([line, hint]).toEqual([line, expect.stringContaining("--tls-san 127.0.0.9")]);
+    }
+
     // The lease must outlast the rotation, so that a renewal is refused before the lock is lost.
     const holder = errorOf(
       laptop,
@@ -72,35 +86,6 @@ test(
   }),
 );
 
-test(
-  "a wrong host name is not blamed on an imported context",
-  withHosts(async (a, laptop) => {
-    await a.start(`proa node start --init --advertise ${a.at} --listen-client 0.0.0.0`);
-    await a.ok("proa wait ready && proa context export root.json");
-    await laptop.ok(`proa context import ${a.home}/root.json`);
-    const endpoint = a.service.replace("127.0.0.1", "https://127.0.0.9");
-    for (const line of ["get k", "kv watch k", "cluster status", "doctor", "wait leader --timeout 2s"]) {
-      const { hint } = await errorOf(laptop, `proa --context proa -e ${endpoint} ${line}`);
-      expect([line, hint]).toEqual([line, expect.stringContaining("--tls-san 127.0.0.9")]);
-    }
-  }),
-);
-
-test(
-  "probe reports denied puts as a denial, and not as downtime",
-  withHosts(async (a) => {
-    await a.start(`proa node start --id 1 --servers 1,${a.at} --data n1`);
-    const proa = `proa -e ${a.service}`;
-    await a.ok(`${proa} wait ready && echo pw | ${proa} user add root && echo pw | ${proa} user add ada`);
-    await a.ok(`${proa} auth enable`);
-    const probe = `${proa} probe --count 2 --interval 1ms`;
-    const codes = { "": "UNAUTHORIZED", "--user ada:wrong": "UNAUTHORIZED", "--user ada:pw": "FORBIDDEN" };
-    for (const [user, code] of Object.entries(codes))
-      expect(await errorOf(a, `${probe} ${user}`)).toMatchObject({ code, exit: 8 });
-    expect((await a.run(`${probe} --user ada:pw`)).stdout).toEndWith("2 puts: 0 ok, 2 not applied, 0 unknown\n");
-  }),
-);
-
 /** Waits for the node's response. A command gives up at the node's own deadline, and may then not know the outcome. */
 async function rpcPutError(endpoint: string, tls: string): Promise<unknown> {
   const security = new ClientFiles({ ca: `${tls}/ca.crt`, cert: `${tls}/root.crt`, key: null });
@@ -114,7 +99,7 @@ async function rpcPutError(endpoint: string, tls: string): Promise<unknown> {
 
 test(
   "a forwarding node names the certificate of the leader as the cause",
-  withHosts(async (a, b) => {
+  withEmbeddedHosts(async (a, b) => {
     // The certificate does not cover the address of the client port of node 1.
     const servers = `'1,${a.peer},${a.service.replace("127.0.0.1", "127.0.0.2")};2,${b.at}'`;
     await a.ok("proa cert ca && proa cert node 127.0.0.1 --name node && proa cert client root");

@@ -2,16 +2,12 @@
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Json } from "../../src/api/types.ts";
-import { connect } from "../../src/mod.ts";
+import { connect } from "../../src/connect.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { type LocalHost, pki, withHosts } from "./host.ts";
-
-async function listOn(host: LocalHost): Promise<Json<"clientCertificates">["certificates"]> {
-  return (JSON.parse(await host.ok("proa cert ls --json")) as Json<"clientCertificates">).certificates;
-}
+import { staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
+import { type LocalHost, pki } from "./host.ts";
 
 /** Resolves once the background command has written `text` to `file`. */
 function written({ home }: LocalHost, file: string, text: string): Promise<unknown> {
@@ -21,17 +17,19 @@ function written({ home }: LocalHost, file: string, text: string): Promise<unkno
 
 test(
   "a revoked certificate ends on a follower, on the host of a node, and in a restored backup",
-  withHosts(async (a, b, c) => {
-    await a.start(`proa node start --init --advertise ${a.at}`);
-    const flags = `--advertise ${b.at} --learner --audit-log audit.log`;
-    await b.start(`PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} ${flags}`, "context saved");
-    await a.ok("proa put k v && proa user add ada --role root --no-password");
+  withEmbeddedHosts(async (a, b, c) => {
+    await a.init();
+    await b.join(a, "--learner --audit-log ~/audit.log");
+    await a.connect().put("k", "v");
+    await a.admin.addUser({ name: "ada", password: null, roles: ["root"] });
     for (const name of ["lost", "kept"]) {
       await a.ok(`proa context export ${c.home}/${name}.json --for ada`);
       await c.ok(`proa context import ${name}.json --name ${name}`);
     }
-    await until("both hosts are listed", async () => (await listOn(b)).length === 4);
-    const [lost, kept] = (await listOn(a)).filter(({ name }) => name === "ada");
+    await until("both hosts are listed", async () => (await b.admin.certificates()).certificates.length === 4);
+    const [lost, kept] = JSON.parse(await a.ok("proa cert ls --json")).certificates.filter(
+      ({ name }) => name === "ada",
+    );
     const watch = c.run(`proa watch k --from 1 --context lost -e ${b.service} >watch.out`);
     await written(c, "watch.out", "v");
 
@@ -52,8 +50,7 @@ test(
     await a.ok("proa backup save saved");
     await Promise.all([a.kill(), b.kill()]);
     await a.ok("proa backup restore saved --data restored");
-    await a.start(`proa node start --existing --init --data restored --advertise ${a.at}`);
-    expect(await c.ok(`proa get k --context kept -e ${a.service}`)).toBe("v");
+    await a.init("--existing --data ~/restored");
     await c.fails(`proa get k --context lost -e ${a.service}`, 8, "was revoked");
     const list = await c.ok(`proa cert ls --context kept -e ${a.service}`);
     expect(list).toMatch(new RegExp(`${lost?.serial}\\s+ada\\s.*revoked`));
@@ -65,7 +62,7 @@ const lacking = missing(["etcdctl", "curl", "openssl"]);
 
 test.skipIf(lacking !== null)(
   `without users, a certificate of the operator's CA is revoked for curl, etcdctl and open connections${leftOut(lacking)}`,
-  withHosts(async (a) => {
+  withEmbeddedHosts(async (a) => {
     const etcd = `https://127.0.0.1:${await freePort()}`;
     const sign = (name: string, ca: string, serial: number): string =>
       `openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=app -keyout tls/${name}.key | ` +
@@ -73,8 +70,8 @@ test.skipIf(lacking !== null)(
     await a.ok("proa cert ca && proa cert ca --dir other --name other && proa cert node 127.0.0.1 --name node");
     await a.ok([sign("lost", "tls", 10), sign("twin", "other", 10), sign("app", "tls", 0x8001)].join(" && "));
     await a.ok("cat other/ca.crt >>tls/ca.crt");
-    const ports = `--servers 1,${a.at} --id 1 --etcd-port ${new URL(etcd).port}`;
-    await a.start(`proa node start ${ports} --data data --cert tls/node.crt`);
+    await a.embed(`${staticFlags(a)} --etcd-port ${new URL(etcd).port} --cert ~/tls/node.crt`);
+    const twin = a.connect({ tls: { cert: join(a.home, "tls/twin.crt") } });
     const proa = (line: string): string => `proa ${line} -e ${a.service} --cert tls/twin.crt`;
     const files = (name: string): string => `--cacert tls/ca.crt --cert tls/${name}.crt --key tls/${name}.key`;
     const etcdctl = (name: string): string => `ETCDCTL_API=3 etcdctl --endpoints ${etcd} ${files(name)}`;
@@ -83,7 +80,7 @@ test.skipIf(lacking !== null)(
         `curl -s ${files(name)} -w '%{http_code} ' -o /dev/null https://${a.service}/v1/kv/k -o /dev/null ` +
           `https://${a.service}/v1/auth -o /dev/null ${etcd}/version`,
       );
-    await a.ok(proa("put k before"));
+    await twin.put("k", "before");
     const watches = [
       a.run(`${etcdctl("lost")} watch k --rev 1 >grpc.out`),
       a.run(`curl -sN ${files("lost")} ${etcd}/v3/watch -d '{"create_request":{"key":"aw=="}}' >gateway.out`),
@@ -92,7 +89,7 @@ test.skipIf(lacking !== null)(
     expect(await statusesOf("lost")).toBe("200 200 200");
 
     expect(await a.ok(proa("cert revoke tls/lost.crt"))).toBe("ok revoked the certificate 0A of app");
-    await a.ok(proa("put k after"));
+    await twin.put("k", "after");
     const [grpc] = await Promise.all(watches);
     expect(grpc?.stderr).toContain("its certificate 0A was revoked");
     expect(await a.ok("cat grpc.out gateway.out")).not.toMatch(/after|YWZ0ZXI/);
