@@ -192,7 +192,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   M12: { tests: ["test/raft/rules_members_test.ts"], mutants: ["snapshot without configuration"] },
   M13: {
     tests: [
-      "test/long/hostile_test.ts",
+      "test/e2e/other_cluster_test.ts",
       ["test/runtime/storage/data_directory_test.ts", "a directory of another node, another cluster or a newer format"],
     ],
   },

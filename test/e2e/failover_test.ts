@@ -1,112 +1,79 @@
-/** Node crashes: no acknowledged write is lost, and the other nodes keep serving. bench/failover.ts measures the failover times. */
+/** Processes that crash or stop. test/long/cluster/common_test.ts has more faults, in virtual time. */
 import { expect, test } from "bun:test";
-import { shareCluster } from "../cluster/shared_cluster.ts";
 import { Load, lostKeys } from "../cluster/load.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
 
 const onCluster = shareCluster();
-const onStableCluster = shareCluster(3);
+const othersThan = (id: number): number[] => [1, 2, 3].filter((other) => other !== id);
 
 test(
-  "after the leader is killed, the next put succeeds and the node catches up on restart",
+  "no put fails while leadership is transferred by a command, and a stopping leader transfers it too",
   onCluster(async (cluster) => {
-    const acknowledged: string[] = [];
-    for (let round = 0; round < 2; round++) {
-      const leader = await cluster.leader();
-      await cluster.kill(leader);
-      const key = `after-${round}`;
-      const put = await cluster.proa(["kv", "put", key, key]);
-      expect(put).toEqual({ status: 0, stdout: expect.stringMatching(/^ok rev=\d+\n$/), stderr: "" });
-      acknowledged.push(key);
-      const degraded = await cluster.proa(["cluster", "status", "--check"]);
-      expect(degraded.status).toBe(7);
-      cluster.start(leader);
-      await cluster.caughtUp();
-    }
-    const status = await cluster.proa(["cluster", "status", "--check"]);
-    expect(status.stdout).toContain("healthy");
-    expect(status.status).toBe(0);
-    for (const id of cluster.ids) {
-      for (const key of acknowledged) {
-        const get = await cluster.proa(["kv", "get", key, "--consistency", "stale"], {
-          endpoints: cluster.endpoint(id),
-        });
-        expect(get.stdout).toBe(key);
-      }
-    }
+    const from = await cluster.leader();
+    const [to] = othersThan(from);
+    const load = new Load(cluster, { callers: 3, prefix: "t", restMs: 20 });
+    await load.progress(10);
+    expect(await cluster.ok("leader", "transfer", "--to", `${to}`)).toMatch(
+      new RegExp(`^leader ${from} → ${to}, term \\d+ → \\d+, \\d+ ms\\n$`),
+    );
+    await load.progress(10);
+    expect(await load.stop()).toMatchObject({ refused: 0, unknown: 0, unreachable: 0 });
+
+    const logged = cluster.ids.map((id) => cluster.log(id).length);
+    await cluster.kill(to, "SIGTERM");
+    const next = await cluster.leader();
+    const since = cluster.log(next).slice(logged[next - 1]);
+    expect(since).toContain("role=leader");
+    expect(since).not.toContain("role=preCandidate"); // a transfer has no pre-vote
   }),
 );
 
 test(
-  "no put fails during a leadership transfer under load",
-  onStableCluster(async (cluster) => {
-    const load = new Load(cluster, { callers: 16, prefix: "t" });
-    for (let round = 0; round < 2; round++) {
-      await load.progress(100);
-      const from = await cluster.leader();
-      const to = cluster.ids.find((id) => id !== from) ?? 0;
-      const transfer = await cluster.proa(["leader", "transfer", "--to", `${to}`]);
-      expect(transfer.stderr).toBe("");
-      expect(transfer.stdout).toMatch(new RegExp(`^leader ${from} → ${to}, term \\d+ → \\d+, \\d+ ms\\n$`));
-      expect(await cluster.leader()).toBe(to);
-    }
-    const report = await load.stop();
-    expect([report.refused, report.unknown, report.unreachable]).toEqual([0, 0, 0]);
+  "every acknowledged write survives killing all nodes during writes",
+  onCluster(async (cluster) => {
+    const load = new Load(cluster, { callers: 6, prefix: "k" });
+    await load.progress(30);
+    await Promise.all(cluster.ids.map((id) => cluster.kill(id)));
+    const { acknowledged } = await load.stop();
+    for (const id of cluster.ids) cluster.start(id);
+    await cluster.leader();
     await cluster.caughtUp();
-    for (const id of cluster.ids) expect(await lostKeys(cluster, id, report.acknowledged)).toEqual([]);
+    for (const id of cluster.ids) expect(await lostKeys(cluster, id, acknowledged)).toEqual([]);
   }),
 );
 
 test(
-  "without a quorum, writes are not acknowledged and only stale reads succeed",
+  "commands go on after the leader is killed, count on no killed node, and acknowledge nothing without a quorum",
   onCluster(async (cluster) => {
-    expect((await cluster.proa(["kv", "put", "a", "1"])).status).toBe(0);
-    await cluster.caughtUp();
-    const leader = await cluster.leader();
-    const follower = cluster.ids.find((id) => id !== leader) ?? 0;
-    for (const id of cluster.ids) if (id !== follower && id !== leader) await cluster.kill(id);
-    await cluster.kill(leader);
-
-    const put = await cluster.proa(["kv", "put", "a", "2", "--timeout", "1s"]);
-    expect([3, 4]).toContain(put.status ?? -1);
-    expect(put.stderr).toMatch(/^proa: error: .+\nhint: .+\n$/);
-    const get = await cluster.proa(["kv", "get", "a", "--timeout", "1s"]);
-    expect([get.status, get.stdout]).toEqual([3, ""]);
-    const stale = await cluster.proa(["kv", "get", "a", "--consistency", "stale"]);
-    expect([stale.status, stale.stdout]).toEqual([0, "1"]);
-    expect((await cluster.proa(["wait", "leader", "--timeout", "300ms"])).status).toBe(124);
-  }),
-);
-
-test(
-  "a leader that loses its quorum during a write does not acknowledge the write",
-  onCluster(async (cluster) => {
-    const leader = await cluster.leader();
-    await Promise.all(cluster.ids.filter((id) => id !== leader).map((id) => cluster.kill(id)));
-    const put = await cluster.proa(["kv", "put", "b", "1", "--timeout", "3s", "--json"], {
-      endpoints: cluster.endpoint(leader),
-    });
-    expect([3, 4]).toContain(put.status ?? -1);
-    const { error } = JSON.parse(put.stderr) as { error: { exit: number; applied: string } };
-    expect(error.exit).toBe(put.status ?? -1);
-    expect(error.applied).toBe(put.status === 4 ? "unknown" : "no");
-  }),
-);
-
-test(
-  "leader show --check succeeds only on a leader that a majority confirms",
-  onCluster(async (cluster) => {
-    const leader = await cluster.leader();
-    const others = cluster.ids.filter((id) => id !== leader);
-    const check = async (...args: readonly string[]) => {
-      const { status, stdout, stderr } = await cluster.proa(["leader", "show", "--check", "--json", ...args]);
+    const run = async (line: string) => {
+      const { status, stdout, stderr } = await cluster.proa(line.split(" "));
       return [status, stdout + stderr];
     };
-    for (const args of [[], ["--node", `${leader}`]])
-      expect(await check(...args)).toEqual([0, expect.stringContaining(`"leader":${leader}`)]);
-    expect(await check("--node", `${others[0]}`)).toEqual([7, expect.stringContaining(`node ${leader} leads`)]);
-    for (const id of others) await cluster.kill(id);
-    expect((await check("-e", cluster.endpoint(others[0] ?? 0), "--timeout", "1s"))[0]).toBe(3);
-    const alone = await check("-e", cluster.endpoint(leader), "--node", `${leader}`, "--timeout", "3s");
-    expect(alone).toEqual([7, expect.not.stringContaining('"leader":')]);
+    const has = expect.stringContaining;
+    const first = await cluster.leader();
+    await cluster.kill(first);
+    const { leader } = JSON.parse(await cluster.ok("leader", "show", "--json"));
+    expect(othersThan(first)).toContain(leader);
+    expect(await cluster.ok("put", "a", "1")).toMatch(/^ok rev=\d+\n$/);
+    expect(await run("cluster status --check --json")).toEqual([7, has('"health":"degraded"')]);
+    const follower = 6 - first - leader;
+    for (const line of ["leader show --check --json", `leader show --check --json --node ${leader}`])
+      expect(await run(line)).toEqual([0, has(`"leader":${leader}`)]);
+    expect(await run(`leader show --check --node ${follower}`)).toEqual([7, has(`node ${leader} leads`)]);
+
+    // The leader does not know yet that it has lost its quorum.
+    await cluster.kill(follower);
+    const [status, check, put] = await Promise.all([
+      cluster.proa(["cluster", "status", "--json"]),
+      run(`leader show --check --json --node ${leader} -e ${cluster.endpoint(leader)} --timeout 3s`),
+      cluster.proa(["put", "a", "2", "--timeout", "3s", "--json"], { endpoints: cluster.endpoint(leader) }),
+    ]);
+    expect(JSON.parse(status.stdout)).toMatchObject({ health: "no_quorum", voters_active: 1 });
+    expect(check).toEqual([7, expect.not.stringContaining('"leader":')]);
+    const { exit, applied } = JSON.parse(put.stderr).error;
+    expect(`${put.status} ${exit} ${applied}`).toMatch(/^(3 3 no|4 4 unknown)$/);
+    expect(await run("get a --timeout 1s")).toEqual([3, expect.stringMatching(/^proa: error: .+\nhint: .+\n$/)]);
+    expect(await run("get a --consistency stale")).toEqual([0, "1"]);
+    expect((await run(`leader show --check -e ${cluster.endpoint(first)} --timeout 1s`))[0]).toBe(3);
   }),
 );

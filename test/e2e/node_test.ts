@@ -1,64 +1,79 @@
-/** `proa node` with one process on one directory: startup, shutdown and invalid invocations. */
+/** `proa node` with one process on one directory: startup, shutdown and starts that are rejected. */
 import { expect, test } from "bun:test";
-import { spawn } from "../helpers/child_process.ts";
-import { existsSync, readFileSync } from "node:fs";
+import { once } from "node:events";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { proaBinary } from "../helpers/binary.ts";
-import { freePorts } from "../helpers/free_port.ts";
-import { type Finished, run } from "../helpers/run.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { spawn } from "../helpers/child_process.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { withHosts } from "./host.ts";
+import { type EmbeddedHost, staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
 
-test("a single node serves requests, stop shuts it down gracefully, and a second stop finds no node", async () => {
-  await inTempDirectory(async (directory) => {
-    const node = await startNode(directory);
-    expect(node.log()).toMatch(/info {2}node 1 serving http:\/\/127\.0\.0\.1:\d+ \(peer 127\.0\.0\.1:\d+, data .*\)/);
-    expect((await proa(["kv", "put", "a", "1", "-e", node.endpoint])).status).toBe(0);
-    const file = JSON.parse(readFileSync(join(node.data, "node.json"), "utf8")) as unknown;
-    expect(file).toMatchObject({ pid: node.pid, id: 1, service: node.endpoint });
-    const status = await proa(["node", "status", "--data", node.data, "--json"]);
-    expect(JSON.parse(status.stdout)).toMatchObject({ node_id: 1, pid: node.pid, role: "leader", cluster: "proa" });
-    expect((await proa(["node", "status", "-e", node.endpoint])).stdout).toMatch(/^role +leader$/m);
-
-    const stopped = await proa(["node", "stop", "--data", node.data]);
-    expect(stopped).toEqual({ status: 0, stdout: `stopped node 1 (pid ${node.pid})\n`, stderr: "" });
-    expect(await node.ended).toBe(143);
-    expect(existsSync(join(node.data, "node.json"))).toBe(false);
-    expect((await proa(["node", "stop", "--data", node.data])).status).toBe(5);
-    expect((await proa(["node", "status", "--data", node.data])).status).toBe(5);
-    expect((await proa(["node", "status", "-e", node.endpoint])).status).toBe(3);
-
-    const again = await startNode(directory, { servers: node.servers });
-    expect((await proa(["kv", "get", "a", "-e", again.endpoint])).stdout).toBe("1");
-    expect((await proa(["node", "stop", "--data", again.data, "--force", "--json"])).status).toBe(0);
-    expect(await again.ended).toBe(null);
-    expect((await proa(["node", "stop", "--data", again.data])).status).toBe(5); // what node.json says is not true any more
-  });
-});
-
-for (const [signal, status] of [
-  ["SIGINT", 130],
-  ["SIGTERM", 143],
-] as const) {
-  test(`a node exits with ${status} on ${signal}`, async () => {
-    await inTempDirectory(async (directory) => {
-      const node = await startNode(directory);
-      process.kill(node.pid, signal);
-      expect(await node.ended).toBe(status);
-    });
-  });
+/** Runs `body` once the node serves. `ended` resolves to its exit status, or to null after a signal. */
+async function withProcess(host: EmbeddedHost, flags: string, body): Promise<void> {
+  const child = spawn("sh", ["-c", `exec proa node start ${staticFlags(host)} ${flags}`], host.options);
+  const ended = once(child, "close").then(([status]) => status);
+  host.log = "";
+  child.stderr.on("data", (text) => (host.log += text));
+  try {
+    await until("the node serves", () => host.log.includes(" serving "));
+    await body({ child, ended });
+  } finally {
+    child.kill("SIGKILL");
+    await ended;
+  }
 }
 
+const uselessTls = "have no effect without a certificate";
+
 test(
-  "a node without a certificate warns of the TLS settings that have no effect",
-  withHosts(async (host) => {
-    for (const flags of ["", "--client-certs required", "--tls required"]) {
-      await host.start(`proa node start --id 1 --data data --servers 1,${host.at} ${flags}`);
-      await host.kill();
-      expect([flags, host.log.includes("have no effect without a certificate")]).toEqual([flags, flags !== ""]);
-    }
+  "a node outlives its stdin, stop shuts it down gracefully or by force, and a second stop finds no node",
+  withEmbeddedHosts(async (host) => {
+    const nodeFile = join(host.home, "data/node.json");
+    const exitOf = async (line: string) => (await host.run(`proa node ${line}`)).status;
+    await withProcess(host, "", async ({ child, ended }) => {
+      const { pid } = child;
+      child.stdin.end();
+      expect(host.log).toContain(`info  node 1 serving http://${host.service} (peer ${host.peer}, data `);
+      expect(host.log).not.toContain(uselessTls);
+      await host.connect().put("a", "1");
+      expect(JSON.parse(readFileSync(nodeFile, "utf8"))).toMatchObject({ pid, id: 1, service: host.service });
+      const status = JSON.parse(await host.ok("proa node status --data data --json"));
+      expect(status).toMatchObject({ node_id: 1, pid, role: "leader", cluster: "proa" });
+      expect(await host.ok(`proa node status -e ${host.service}`)).toMatch(/^role +leader$/m);
+      const second = await host.run(`proa node start ${staticFlags(host)}`);
+      expect([second.status, second.stderr]).toEqual([9, expect.stringMatching(/error: .*another process.*\nhint: /)]);
+
+      child.kill("SIGSTOP");
+      const stopped = await host.run("proa node stop --data data");
+      expect(stopped).toEqual({ status: 0, stdout: `stopped node 1 (pid ${pid})\n`, stderr: "" });
+      expect([await ended, existsSync(nodeFile)]).toEqual([143, false]);
+    });
+    expect(
+      await Promise.all(["stop --data data", "status --data data", `status -e ${host.service}`].map(exitOf)),
+    ).toEqual([5, 5, 3]);
+
+    await withProcess(host, "--client-certs required", async ({ child, ended }) => {
+      expect(host.log).toContain(uselessTls);
+      expect((await host.connect().get("a")).text).toBe("1");
+      child.kill("SIGSTOP");
+      expect([await exitOf("stop --data data --force"), await ended, existsSync(nodeFile)]).toEqual([0, null, true]);
+    });
+    expect(await exitOf("stop --data data")).toBe(5);
+  }),
+);
+
+test(
+  "a node exits with 130 on SIGINT, and with --exit-with-parent at the end of its stdin",
+  withEmbeddedHosts(async (host) => {
+    await withProcess(host, "--tls required", async ({ child, ended }) => {
+      expect(host.log).toContain(uselessTls);
+      child.kill("SIGINT");
+      expect(await ended).toBe(130);
+    });
+    await withProcess(host, "--exit-with-parent", async ({ child, ended }) => {
+      child.stdin.end();
+      expect(await ended).toBe(0);
+    });
   }),
 );
 
@@ -66,139 +81,80 @@ const noStrace = missing(["strace"]);
 
 test.skipIf(noStrace !== null)(
   `a signal that arrives before a node re-executes itself ends the node${leftOut(noStrace)}`,
-  withHosts(async (host) => {
-    const start = `proa node start --id 1 --data $PWD/data --servers 1,${host.at}`;
-    await host.start(start);
+  withEmbeddedHosts(async (host) => {
+    await host.embed(staticFlags(host));
     await host.kill();
     // The node reads its identity directly before the execve. A node that lost the signal would end with 0, at the end of stdin.
     for (const [signal, exit] of Object.entries({ SIGINT: "130", SIGTERM: "143" })) {
-      const strace = `strace -f -o /dev/null -P $PWD/data/identity.json -e inject=openat:signal=${signal}:when=1`;
-      expect(await host.ok(`${strace} ${start} --exit-with-parent; echo $?`)).toBe(exit);
+      const strace = `strace -f -o /dev/null -P ~/data/identity.json -e inject=openat:signal=${signal}:when=1`;
+      expect(await host.ok(`${strace} proa node start ${staticFlags(host)} --exit-with-parent; echo $?`)).toBe(exit);
     }
   }),
 );
 
-test("a paused node (SIGSTOP) can be stopped gracefully or by force", async () => {
-  await inTempDirectory(async (directory) => {
-    for (const [flags, exit] of [
-      [[], 143],
-      [["--force"], null],
-    ] as const) {
-      const node = await startNode(directory);
-      process.kill(node.pid, "SIGSTOP");
-      expect((await proa(["node", "stop", "--data", node.data, ...flags])).status).toBe(0);
-      expect(await node.ended).toBe(exit);
+test(
+  "a node restarts from its directory alone, and may change its addresses but not its identity or its members",
+  withEmbeddedHosts(async (a, b) => {
+    await a.embed(`${staticFlags(a)} --cluster sea`);
+    await a.connect().put("a", "a value in the log");
+    await a.kill();
+    for (const [flags, message] of Object.entries({
+      [`--id 1 --servers '1,${a.at};2,${b.at}'`]: "the server list names nodes 1, 2, but",
+      [`--id 2 --servers 2,${a.at}`]: "node 1",
+      "--cluster other": "other",
+    }))
+      expect(await a.refusal(`--data ~/data ${flags}`)).toMatch(new RegExp(`^9 .*${message}`));
+    for (const [flags, { service }] of Object.entries({ "": a, [`--servers 1,${b.at}`]: b })) {
+      await a.embed(`--data ~/data ${flags}`);
+      expect((await a.connect({ endpoints: [service] }).get("a")).text).toBe("a value in the log");
+      await a.kill("SIGTERM");
     }
-  });
-});
 
-test("a node exits when its stdin closes only with --exit-with-parent", async () => {
-  await inTempDirectory(async (directory) => {
-    const tied = await startNode(join(directory, "tied"), { more: ["--exit-with-parent"] });
-    const free = await startNode(join(directory, "free"));
-    tied.closeInput();
-    free.closeInput();
-    expect(await tied.ended).toBe(0);
-    expect((await proa(["kv", "put", "a", "1", "-e", free.endpoint])).status).toBe(0);
-    expect((await proa(["node", "stop", "--data", free.data])).status).toBe(0);
-  });
-});
-
-test("a node restarts from its directory alone, and may change its addresses but not its members", async () => {
-  await inTempDirectory(async (directory) => {
-    const node = await startNode(directory, { more: ["--cluster", "sea"] });
-    expect((await proa(["kv", "put", "a", "1", "-e", node.endpoint])).status).toBe(0);
-    await proa(["node", "stop", "--data", node.data]);
-    const again = await startNode(directory, { servers: node.servers, named: [] });
-    expect((await proa(["kv", "get", "a", "-e", node.endpoint])).stdout).toBe("1");
-    await proa(["node", "stop", "--data", again.data]);
-    const [one, two] = await servers(2);
-    const others = await proa([
-      "node",
-      "start",
-      "--id",
-      "1",
-      "--servers",
-      `1,${one};2,${two}`,
-      "--data",
-      node.data,
-      "--cluster",
-      "sea",
+    const file = join(a.home, "data/raft.db");
+    writeFileSync(file, readFileSync(file, "latin1").replaceAll("a value in", "A value in"), "latin1");
+    const { status, stderr } = await a.run("proa node start --data data");
+    expect([status, stderr]).toEqual([
+      9,
+      expect.stringMatching(/^proa: error: .*entry \d+ of group 0.*\nhint: .+\n$/m),
     ]);
-    expect(others.status).toBe(9);
-    expect(others.stderr).toContain("the server list names nodes 1, 2, but");
-    const moved = await startNode(directory, { servers: `1,${one}` });
-    expect((await proa(["kv", "get", "a", "-e", moved.endpoint])).stdout).toBe("1");
-    await proa(["node", "stop", "--data", moved.data]);
-  });
-});
+  }),
+);
 
-test("an invalid invocation is rejected before anything is modified", async () => {
-  await inTempDirectory(async (directory) => {
-    const data = join(directory, "n1");
-    const list = "1,127.0.0.1:4001;2,127.0.0.1:4002";
-    const wrong: readonly (readonly [args: readonly string[], says: string])[] = [
-      [["--id", "1", "--servers", list], "--data"],
-      [["--servers", list, "--data", data], "--id"],
-      [["--id", "1", "--data", data], "--servers"],
-      [["--id", "3", "--servers", list, "--data", data], "names 1, 2"],
-      [["--id", "0", "--servers", list, "--data", data], "--id"],
-      [["--id", "1", "--servers", "1,127.0.0.1", "--data", data], 'element 1 ("1,127.0.0.1")'],
-      [["--id", "1", "--servers", list, "--data", data, "--heartbeat", "1s"], "three heartbeats"],
-      [["--id", "1", "--servers", list, "--data", data, "--cluster", "a b"], "cluster name"],
-      [["--id", "1", "--servers", list, "--data", data, "--log-level", "loud"], "expected one of"],
-    ];
-    for (const [args, says] of wrong) {
-      const { status, stderr } = await proa(["node", "start", ...args]);
-      expect([args, status, stderr.includes(says) ? says : stderr]).toEqual([args, 2, says]);
+test(
+  "invalid flags and busy ports are rejected before anything is modified",
+  withEmbeddedHosts(async (a, b) => {
+    const list = `--servers '1,${a.at};2,${b.at}'`;
+    for (const [flags, message] of Object.entries({
+      [`--id 1 ${list}`]: "--data",
+      [`${list} --data ~/data`]: "--id",
+      "--id 1 --data ~/data": "--servers",
+      [`--id 3 ${list} --data ~/data`]: "names 1, 2",
+      [`--id 0 ${list} --data ~/data`]: "--id",
+      "--id 1 --servers 1,127.0.0.1 --data ~/data": 'element 1 ("1,127.0.0.1")',
+      [`${staticFlags(a)} --heartbeat 1s`]: "three heartbeats",
+      [`${staticFlags(a)} --cluster 'a b'`]: "cluster name",
+      [`${staticFlags(a)} --log-level loud`]: "expected one of",
+    })) {
+      const refusal = await a.refusal(flags);
+      expect([flags, refusal[0], refusal]).toEqual([flags, "2", expect.stringContaining(message)]);
     }
-    expect(existsSync(data)).toBe(false);
-  });
-});
+    await b.embed(staticFlags(b));
+    for (const [taken, at] of [
+      [b.peer, `${b.peer},${a.service}`],
+      [b.service, `${a.peer},${b.service}`],
+    ])
+      expect(await a.refusal(`--id 1 --servers 1,${at} --data ~/data`)).toMatch(new RegExp(`^9 .*${taken}`));
+    expect(existsSync(join(a.home, "data"))).toBe(false);
+  }),
+);
 
-interface RunningNode {
-  readonly pid: number;
-  readonly endpoint: string;
-  readonly servers: string;
-  readonly data: string;
-  /** Resolves with its exit status; null after a signal. */
-  readonly ended: Promise<number | null>;
-  readonly log: () => string;
-  readonly closeInput: () => void;
-}
-
-/** A node alone in `directory`, once it is ready. */
-async function startNode(
-  directory: string,
-  options: { readonly servers?: string; readonly named?: readonly string[]; readonly more?: readonly string[] } = {},
-): Promise<RunningNode> {
-  const list = options.servers ?? `1,${(await servers(1))[0]}`;
-  const data = join(directory, "n1");
-  const { named = ["--id", "1", "--servers", list], more = [] } = options;
-  const args = ["node", "start", ...named, "--data", data, ...more];
-  const child = spawn(proaBinary(), args, { stdio: ["pipe", "ignore", "pipe"] });
-  const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
-  let log = "";
-  child.stderr.setEncoding("utf8").on("data", (text: string) => (log += text));
-  const endpoint = list.split(",")[2] ?? "";
-  await until("the node is ready", async () => (await proa(["wait", "ready", "-e", endpoint])).status === 0);
-  return {
-    pid: child.pid ?? 0,
-    endpoint,
-    servers: list,
-    data,
-    ended,
-    log: () => log,
-    closeInput: () => child.stdin.end(),
-  };
-}
-
-/** What follows the id in `count` elements of a server list, on ports that are free. */
-async function servers(count: number): Promise<readonly string[]> {
-  const ports = await freePorts(2 * count);
-  return Array.from({ length: count }, (_, at) => `127.0.0.1:${ports[2 * at]},127.0.0.1:${ports[2 * at + 1]}`);
-}
-
-function proa(args: readonly string[]): Promise<Finished> {
-  return run(proaBinary(), args);
-}
+test(
+  "a large listing passes through a pipe, and a reader that closes the pipe causes no error",
+  withEmbeddedHosts(async (host) => {
+    await host.embed(staticFlags(host));
+    for (const key of "abcd") await host.connect().put(key, "x".repeat(200_000));
+    const list = `proa kv ls --json --values -e ${host.service}`;
+    expect(await host.run(`${list} | head -c 10 | wc -c`)).toEqual({ status: 0, stdout: "10\n", stderr: "" });
+    expect(Number(await host.ok(`${list} | wc -c`))).toBeGreaterThan(800_000);
+  }),
+);

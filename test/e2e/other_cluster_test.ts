@@ -1,46 +1,45 @@
-/** Nodes that were started with different server lists log the mismatch once, on each transport. */
+/** Unknown peers on the ports of a node are counted and logged, and change no state. */
 import { expect, test } from "bun:test";
-import { spawn } from "../helpers/child_process.ts";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { proaBinary } from "../helpers/binary.ts";
-import { freePort } from "../helpers/free_port.ts";
+import { connect } from "node:net";
+import { seededRandom } from "../../src/lib/random.ts";
 import { until } from "../helpers/until.ts";
+import { staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
 
-const binary = proaBinary();
+for (const transport of ["tcp", "udp"])
+  test(
+    `M13 over ${transport}, a node of another cluster gets no vote, and is logged with both server lists and a fix`,
+    withEmbeddedHosts(async (a, b, c) => {
+      await a.embed(`${staticFlags(a, [a, b])} --transport ${transport}`);
+      await b.embed(`${staticFlags(b, [a, b, c])} --transport ${transport}`);
+      const [short, long] = [`1,${a.at};2,${b.at}`, `1,${a.at};2,${b.at};3,${c.at}`];
+      await a.logs(`node 2 belongs to another cluster its_servers=${long} our_servers=${short} change=`);
+      await b.logs(`node 1 belongs to another cluster its_servers=${short} our_servers=${long} change=`);
+      expect(a.log).toContain("give all nodes the same --servers");
+      for (const host of [a, b]) {
+        await until("a frame is counted", async () => (await host.admin.status()).transport.framesForeign > 0);
+        expect(await host.admin.status()).toMatchObject({ term: 0, leader: null, transport: { messagesReceived: 0 } });
+      }
+    }),
+  );
 
-for (const transport of ["tcp", "udp"]) {
-  test(`over ${transport}, a node of another cluster is logged with both server lists and a fix`, async () => {
-    const directory = mkdtempSync(join(tmpdir(), "proa other "));
-    const places = await Promise.all(
-      [1, 2, 3].map(async (id) => `${id},127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`),
-    );
-    const lists = { 1: places.slice(0, 2).join(";"), 2: places.join(";") };
-    const nodes = ([1, 2] as const).map((id) => {
-      const args = ["node", "start", "--id", `${id}`, "--servers", lists[id], "--transport", transport];
-      const child = spawn(binary, [...args, "--data", join(directory, `${id}`)], {
-        stdio: ["ignore", "ignore", "pipe"],
-      });
-      const node = { child, log: "" };
-      child.stderr.setEncoding("utf8").on("data", (text: string) => (node.log += text));
-      return node;
-    });
-    try {
-      const told = (log: string): readonly string[] =>
-        log.split("\n").filter((line) => line.includes("another cluster"));
-      await until("both are told", () => Promise.resolve(nodes.every(({ log }) => told(log).length > 0)));
-      const [first, second] = nodes.map(({ log }) => told(log)[0] ?? "");
-      expect(first).toContain(
-        `node 2 belongs to another cluster its_servers=${lists[2]} our_servers=${lists[1]} change=`,
-      );
-      expect(second).toContain(
-        `node 1 belongs to another cluster its_servers=${lists[1]} our_servers=${lists[2]} change=`,
-      );
-      expect(first).toContain("give all nodes the same --servers");
-    } finally {
-      for (const { child } of nodes) child.kill("SIGKILL");
-      rmSync(directory, { recursive: true, force: true });
+test(
+  "100,000 random bytes on each port change nothing but a counter",
+  withEmbeddedHosts(async (a) => {
+    await a.embed(`${staticFlags(a)} --transport tcp`);
+    await a.connect().put("a", "1");
+    const { term, revision } = await a.admin.status();
+    const random = seededRandom(42);
+    for (const address of [a.peer, a.service]) {
+      const socket = connect({ host: "127.0.0.1", port: Number(address.split(":")[1]) });
+      socket.on("error", () => undefined).resume(); // the node may close the connection early
+      socket.end(Uint8Array.from({ length: 100_000 }, () => random.integer(0, 255)));
+      await new Promise((resolve) => socket.on("close", resolve));
     }
-  });
-}
+    await until("the bytes are counted", async () => {
+      const { framesCorrupt, framesForeign } = (await a.admin.status()).transport;
+      return framesCorrupt + framesForeign > 0;
+    });
+    expect(await a.admin.status()).toMatchObject({ term, revision, leader: 1 });
+    expect((await a.connect().get("a")).text).toBe("1");
+  }),
+);

@@ -1,90 +1,62 @@
-/** Spaces on real nodes: they survive the loss of their leader, and are restored from a backup. */
+/** The commands for spaces against real nodes, and the spaces of a restored or recovered node. */
 import { expect, test } from "bun:test";
-import { renameSync } from "node:fs";
-import { join } from "node:path";
-import { withCluster } from "../cluster/process_cluster.ts";
-import { shareCluster } from "../cluster/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
-
-const onCluster = shareCluster();
+import { staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
 
 test(
-  "each space elects its own leader, and a full backup restores all spaces",
-  onCluster(async (cluster) => {
+  "a full backup restores all spaces on each node, and a recovery keeps them",
+  withEmbeddedHosts(async (a, b) => {
+    await Promise.all([a, b].map((host) => host.embed(staticFlags(host, [a, b]))));
+    a.options.env["PROA_ENDPOINTS"] = a.service;
     for (const space of ["a", "b"]) {
-      expect(await cluster.ok("space", "create", space)).toBe(`ok space ${space} voters=1,2,3\n`);
-      for (const value of ["1", "2"]) {
-        const url = `http://${cluster.endpoint(1)}/v1/spaces/${space}/kv/k`;
-        expect((await fetch(url, { method: "PUT", body: space + value })).status).toBe(200);
-      }
+      await a.admin.createSpace({ name: space });
+      for (const value of ["1", "2"]) await a.connect({ space }).put("k", space + value);
     }
-    const { leader } = JSON.parse(await cluster.ok("leader", "show", "--space", "a", "--json")) as {
-      readonly leader: number;
-    };
-    await cluster.kill(leader);
-    expect(await cluster.ok("kv", "put", "--space", "a", "k", "a3")).toBe("ok rev=4\n");
-    expect(await cluster.ok("kv", "get", "--space", "b", "k")).toBe("b2");
-    cluster.start(leader);
-    await cluster.caughtUp();
+    await a.ok("proa backup save --all backup");
+    await Promise.all([a.kill(), b.kill()]);
+    expect(JSON.parse(await a.ok("proa log show data --space b --json")).group).toBe(2);
+    expect(await a.ok("proa log diff data ../b/data --space b")).toContain("same from 1 to ");
+    expect((await a.run("proa log show data --space c")).stderr).toContain("the node knew the spaces default, a, b");
 
-    const backup = join(cluster.directory, "backup");
-    await cluster.ok("snapshot", "save", "--all", backup, "--quiet");
-    await Promise.all(cluster.ids.map((id) => cluster.kill(id)));
-    const [one, two] = [cluster.data(1), cluster.data(2)];
-    const log = JSON.parse(await cluster.ok("log", "show", one, "--space", "b", "--json")) as {
-      readonly group: number;
-    };
-    expect(log.group).toBe(2);
-    expect(await cluster.ok("log", "diff", one, two, "--space", "b")).toContain("same from 1 to ");
-    expect((await cluster.proa(["log", "show", one, "--space", "c"])).stderr).toContain(
-      "the node knew the spaces default, a, b",
-    );
-    await Promise.all(
-      cluster.ids.map((id) => {
-        renameSync(cluster.data(id), join(cluster.directory, `old${id}`));
-        const where = ["--id", `${id}`, "--servers", cluster.servers, "--data", cluster.data(id)];
-        return cluster.ok("snapshot", "restore", backup, ...where, "--quiet");
-      }),
-    );
-    for (const id of cluster.ids) cluster.start(id);
-    await cluster.leader();
-    expect(await cluster.ok("kv", "history", "--space", "a", "k")).toBe("4\tput\ta3\n3\tput\ta2\n2\tput\ta1\n");
-    expect(await cluster.ok("kv", "put", "--space", "b", "k", "b3")).toBe("ok rev=1000000004\n");
-    expect((await fetch(`http://${cluster.endpoint(1)}/v1/kv/k`)).status).toBe(404);
+    for (const host of [a, b])
+      await host.ok(`rm -r data; proa backup restore ../a/backup ${staticFlags(host, [a, b])}`);
+    await Promise.all([a.restart(), b.restart()]);
+    expect(await a.ok("proa kv history --space a k")).toBe("3\tput\ta2\n2\tput\ta1");
+    expect((await b.connect({ space: "b" }).put("k", "b3")).revision).toBe(1_000_000_004);
+    expect(await b.connect().get("k")).toBeNull();
 
-    // And what is on one disk makes a cluster of that node alone.
-    await Promise.all(cluster.ids.map((id) => cluster.kill(id, "SIGTERM")));
-    await cluster.ok("node", "recover", "--data", cluster.data(1), "--yes", "--quiet");
-    const [, endpoint] = cluster.addresses(1);
-    cluster.start(1);
-    expect((await cluster.proa(["wait", "ready"], { endpoints: endpoint })).status).toBe(0);
-    const alone = await cluster.proa(["kv", "get", "--space", "a", "k"], { endpoints: endpoint });
-    expect([alone.stdout, alone.stderr]).toEqual(["a3", ""]);
+    await Promise.all([a.kill(), b.kill()]);
+    await a.ok("proa node recover --data data --yes");
+    await a.restart();
+    expect((await a.connect({ space: "a" }).get("k")).text).toBe("a2");
   }),
 );
 
-test("a node that relays a stream ends it when the host of the space crashes, and keeps running", () =>
-  withCluster(async (cluster) => {
-    await cluster.ok("space", "create", "alone", "--voters", "2");
-    const streams = await Promise.all(["watch", "events"].map((path) => cluster.fetch(1, `/v1/spaces/alone/${path}`)));
+test(
+  "the crash of a host ends the streams that are relayed from it, and a space that waits for it is shown as moving",
+  withEmbeddedHosts(async (a, b, c) => {
+    const flags = staticFlags(c, [a, b, c]);
+    await Promise.all([
+      c.start(`proa node start ${flags}`),
+      ...[a, b].map((host) => host.embed(staticFlags(host, [a, b, c]))),
+    ]);
+    a.options.env["PROA_ENDPOINTS"] = a.service;
+    await a.admin.createSpace({ name: "alone", voters: [3] });
+    await a.admin.createSpace({ name: "team", voters: [1] });
+    const streams = await Promise.all(
+      ["watch", "events"].map((path) => fetch(`http://${a.service}/v1/spaces/alone/${path}`)),
+    );
     expect(streams.map(({ status }) => status)).toEqual([200, 200]);
     const ends = Promise.allSettled(streams.map((response) => response.text()));
-    await cluster.kill(2);
+    await c.kill();
     expect((await ends).map(({ status }) => status)).toEqual(["rejected", "rejected"]);
-    expect((await cluster.proa(["kv", "put", "k", "v"], { endpoints: cluster.endpoint(1) })).status).toBe(0);
-  }));
+    await a.connect().put("k", "v");
 
-test("a space that waits for a voter of the cluster is shown as moving", () =>
-  withCluster(async (cluster) => {
-    await cluster.ok("space", "create", "a", "--voters", "1");
-    await cluster.kill(3);
-    await cluster.leader();
-    const { status, stdout } = await cluster.proa(["space", "set", "a", "--voters", "all", "--timeout", "5s"]);
-    expect([status, stdout]).toEqual([0, expect.stringContaining(" → 1,2,3 ")]);
-    expect(await cluster.ok("space", "show", "a")).toMatch(/^voters +[\d,]+ → 1,2,3, as the cluster$/m);
-    expect(await cluster.ok("space", "ls")).toMatch(/^a\s.* → 1,2,3\s/m);
-    cluster.start(3);
-    await until("the end of the move", async () =>
-      (await cluster.ok("space", "show", "a")).includes("voters    1,2,3, as the cluster"),
-    );
-  }));
+    expect(await a.ok("proa space set team --voters all --timeout 5s")).toContain(" → 1,2,3 ");
+    expect(await a.ok("proa space show team")).toMatch(/^voters +[\d,]+ → 1,2,3, as the cluster$/m);
+    expect(await a.ok("proa space ls --timeout 5s")).toMatch(/^team\s.* → 1,2,3\s/m);
+    await c.embed(flags);
+    await until("the end of the move", async () => (await a.admin.space("team")).voters.length === 3);
+    expect(await a.ok("proa space show team")).toContain("voters    1,2,3, as the cluster");
+  }),
+);
