@@ -1,6 +1,7 @@
 /** At a terminal, a command that cannot be undone asks first, and changes nothing unless the answer is yes. */
 import { expect, test } from "bun:test";
 import { retentionQuestion } from "../../cli/commands/cluster/settings.ts";
+import { connect } from "../../src/connect.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 import { proa, proaCommand } from "../cli/proa.ts";
 import { report } from "../cli/reports.ts";
@@ -24,13 +25,23 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
       }
       return { status: await terminal.ended, output: terminal.output };
     };
-    for (const line of [
-      ...["demo up", "put a 1", "put a 2", "user add ada --no-password", "lease grant 1h --id 7"],
-      "put held 1 --lease 7",
-    ])
-      expect((await demo.proa(line)).status).toBe(0);
-    const state = (): Promise<unknown> =>
-      Promise.all(["cluster members", "cluster set", "user ls", "kv history a"].map((line) => demo.json(line)));
+    expect((await demo.proa("demo up")).status).toBe(0);
+    const { nodes } = await demo.status();
+    await using client = connect({ endpoints: nodes.map(({ service }) => service), timeoutMs: 30_000 });
+    const { admin } = client;
+    const hold = async (key: string, id: number): Promise<void> => {
+      await fetch(`http://${nodes[0].service}/v1/leases`, { method: "POST", body: JSON.stringify({ id, ttl: "1h" }) });
+      expect(
+        (await fetch(`http://${nodes[0].service}/v1/kv/${key}?lease=${id}`, { method: "PUT", body: "1" })).ok,
+      ).toBe(true);
+    };
+    for (const value of ["1", "2"]) await client.put("a", value);
+    await admin.addUser({ name: "ada", password: null });
+    await hold("held", 7);
+    const state = async (): Promise<unknown> => [
+      (await admin.members()).voters,
+      await Promise.all([admin.settings(), admin.users(), client.history("a"), client.get("held")]),
+    ];
     const before = await state();
     for (const [line, question] of [
       ["cluster set 3", "permanently, leaving the voters 3? [y/N]"],
@@ -39,7 +50,7 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
       ["cluster set history_bytes=1MiB", "Lower history_bytes from 256MiB to 1MiB"],
       ["user rm ada", "Delete the user ada"],
       ["lease revoke 7", "Revoke the lease 7, and delete its key held?"],
-      [`node repair --data ${(await demo.status()).nodes[1].data}`, "Stop node 2"],
+      [`node repair --data ${nodes[1].data}`, "Stop node 2"],
       ["demo down --wipe", "Delete the demo"],
     ] as const) {
       const { status, output } = await converse(line, [question, "n"]);
@@ -53,9 +64,6 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
       await terminal.ended;
       expect(terminal.output).toContain(message);
     };
-    await demo.proa("space create team");
-    expect((await converse("space rm team", ["Remove the space team", "n"])).output).toContain("Cancelled: nothing");
-    await demo.proa("space rm team --yes");
     await rejects("cluster set history_revisions=0", "history_revisions");
     await rejects("cluster set history_revisions=5 history_age=garbage", "a duration");
     await rejects("cluster compact 99", "Cannot compact the history");
@@ -67,6 +75,8 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
     await rejects("lease revoke 6", "Cannot revoke lease 6");
     expect((await converse("cluster set")).output).toMatch(/history_age=none\s+backup_to=none/);
     expect(await state()).toEqual(before);
+    await admin.createSpace({ name: "team" });
+    expect((await converse("space rm team", ["Remove the space team", "n"])).output).toContain("Cancelled: nothing");
 
     /** Whether a question appears if `line` is the command of a terminal. */
     const asks = async (line: string, typed = ""): Promise<boolean> => {
@@ -85,10 +95,10 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
       [true, "exec sh -i", `timeout 60 ${revoke}; exit\n`],
       [true, "$P del --prefix ''"],
       [false, "$P del --prefix ''; exit"],
-      [false, "$P space create team; ! $P space rm team && $P space rm team --yes"],
+      [false, "! $P space rm team && $P space rm team --yes"],
       [true, "$P cluster set 3"],
     ] as const) {
-      for (const setup of ["lease grant 1h --id 8", "put other 1 --lease 8"]) await demo.proa(setup);
+      await hold("other", 8);
       expect([line, typed, await asks(line, typed)]).toEqual([line, typed, isAsked]);
     }
     const prompt = new Terminal(demo, "shell");
@@ -108,7 +118,8 @@ test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a termin
     const afterPassword = await converse("user rm ada --user root", ["password of root", "pw"], ["[y/N]", "y"]);
     expect(afterPassword.output).toContain("ok deleted user ada");
 
-    for (const line of ["user add root:pw", "auth enable"]) expect((await demo.proa(line)).status).toBe(0);
+    await admin.addUser({ name: "root", password: "pw" });
+    await admin.setAuth(true);
     await rejects("user rm root --user root:pw", "no user with the role root would be left");
     expect((await converse("auth disable --user root:pw", ["Disable authentication", "y"])).status).toBe(0);
 

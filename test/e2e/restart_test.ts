@@ -1,20 +1,20 @@
 /** What a restart inherits from the last start of a node. */
 import { expect, test } from "bun:test";
-import { nightlyTest } from "../helpers/all_setups.ts";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stoppedNodeHint } from "../../cli/client/stopped_node.ts";
 import { freePorts } from "../helpers/free_port.ts";
-import { withHosts } from "./host.ts";
+import { withEmbeddedHosts } from "./embedded_host.ts";
 
 test(
   "--existing keeps flags, variables and the file, also in a moved directory, and other starts name what they drop",
-  withHosts(async (a) => {
+  withEmbeddedHosts(async (a) => {
     const [port] = await freePorts(1);
     const servesEtcd = async (): Promise<boolean> => (await a.run(`curl -s 127.0.0.1:${port}/version`)).status === 0;
     await a.ok(`echo 'log_format = "json"' > node.toml`);
     await a.start(`PROA_NO_UI=1 proa node start --data n --advertise ${a.at} --etcd-port ${port} --config node.toml`);
-    await a.ok("proa node stop --data n && mkdir other && mv n other/moved");
+    await a.kill();
+    await a.ok("mkdir other && mv n other/moved");
 
     await a.start("env -C other proa node start --existing --data moved");
     expect(a.log).toContain(`"settings":"--no-ui --etcd-port ${port} --config ${a.home}/node.toml"`);
@@ -26,13 +26,14 @@ test(
     await a.ok("rm node.toml");
     a.signal("SIGHUP");
     await a.logs(" configuration not reloaded");
-    await a.ok("proa node stop --data other/moved");
+    await a.kill();
 
     // A script may delete its temporary file after the first start.
     await a.start("proa node start --existing --data other/moved");
     expect(a.log).toContain(`starting without the configuration file of the last start file=${a.home}/node.toml`);
     expect(a.log).toContain(`using settings of the last start settings="--no-ui --etcd-port ${port}"`);
-    await a.ok("proa node stop --data other/moved && echo nonsense > node.toml");
+    await a.kill();
+    await a.ok("echo nonsense > node.toml");
     await a.fails("proa node start --existing --data other/moved", 2, "the node was last started with this file");
 
     // The released unit sets this variable.
@@ -44,45 +45,35 @@ test(
 
 test(
   "a restart says which settings it cannot repeat: those without a record, those of proa etcd, and a key from a pipe",
-  withHosts(async (a) => {
-    await a.start(`proa node start --data n --advertise ${a.at}`);
-    await a.ok("proa node stop --data n");
+  withEmbeddedHosts(async (a) => {
+    await a.embed(`--data ~/n --advertise ${a.at}`);
+    await a.kill();
     const path = join(a.home, "n", "security.json");
     writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, "utf8")), start: undefined }));
     await a.start("proa node start --existing --data n");
     expect(a.log).toContain("the settings of the last start were not recorded");
-    await a.ok("proa node stop --data n");
+    await a.kill();
 
     await a.ok(": > n/member"); // proa etcd marks its directories with this file
     await a.start("proa node start --existing --data n");
     expect(a.log).toContain("this member of proa etcd starts without its etcd port");
-    await a.ok("proa node stop --data n && rm n/member");
+    await a.kill();
+    await a.ok("rm n/member");
 
     const key = `--cluster-key-file <(echo ${"k".repeat(32)})`;
     await a.ok(`bash -c 'proa node start --existing --data n ${key} --detach' && proa node stop --data n`);
-    await a.fails("proa node start --existing --data n", 2, "pass --cluster-key-file again");
+    expect(await a.refusal("--existing --data ~/n")).toMatch(/^2 .*pass --cluster-key-file again/s);
   }),
 );
 
 test(
-  "the command that node recover prints keeps the transport",
-  withHosts(async (a) => {
-    await a.start(`proa node start --id 1 --servers 1,${a.at} --data n --transport udp`);
-    await a.ok(`proa put a 1 -e ${a.service} && proa node stop --data n`);
-    const { next } = JSON.parse(await a.ok("proa node recover --data n --yes --json"));
-    await a.start(next);
-    expect(a.log).toContain('using settings of the last start settings="--transport udp"');
-  }),
-);
-
-test(
-  "config print shows what a start takes from the data directory, as a file that starts the same node",
-  withHosts(async (a) => {
+  "config print shows what a start takes from the data directory, as a file that starts the same node, and a recovery keeps it",
+  withEmbeddedHosts(async (a) => {
     const print = async (line: string): Promise<unknown> => JSON.parse(await a.ok(`${line} --data n --json`));
     await a.fails("proa config print --existing --data n", 0, "a start would fail");
     await a.ok(`echo 'no_ui = true' > node.toml`);
-    const flags = "--cluster blue --transport udp --audit-log audit --heartbeat 50ms --memory-limit 900MiB";
-    await a.start(`proa node start --id 7 --servers 7,${a.at} --data n ${flags} --config node.toml`);
+    const flags = "--cluster blue --transport udp --audit-log ~/audit --heartbeat 50ms --memory-limit 900MiB";
+    await a.embed(`--id 7 --servers 7,${a.at} --data ~/n ${flags} --config ~/node.toml`);
     const recorded = {
       "transport.kind": { value: "udp", source: "n/security.json" },
       "audit.log": { value: `${a.home}/audit` },
@@ -96,22 +87,28 @@ test(
       log_level: { source: "PROA_LOG_LEVEL" },
       memory: { value: "small" },
     });
-    expect(await print("proa config print")).toMatchObject({ ...recorded, "timing.heartbeat": { source: "default" } });
+    const plain = await print("proa config print");
+    expect(plain).toMatchObject({ ...recorded, "timing.heartbeat": { source: "default" } });
+    expect(plain).not.toHaveProperty("id");
     await a.fails("proa config print --data n", 0, "would drop these settings of the last start: --heartbeat 50ms");
-    expect(await print("proa config print")).not.toHaveProperty("id");
     await a.fails("proa config print --existing --data n --id 2", 0, "belongs to node 7");
     expect(await print("proa config print --existing --insecure")).not.toHaveProperty(["audit.log"]);
 
-    await a.ok("proa config print --existing --data n > all.toml && proa node stop --data n");
-    await a.start("proa node start --config all.toml", "node 7 serving");
+    await a.ok("proa config print --existing --data n > all.toml");
+    await a.kill();
+    await a.embed("--config ~/all.toml", "node 7 serving");
+
+    await a.kill();
+    await a.start(JSON.parse(await a.ok("proa node recover --data n --yes --json")).next);
+    expect((await a.admin.status()).transport.kind).toBe("udp");
   }),
 );
 
-nightlyTest(
+test(
   "the hints for a single voter and for an empty directory never create a second cluster",
-  withHosts(async (a, b) => {
+  withEmbeddedHosts(async (a, b) => {
     await a.start(`proa node start --data n --advertise ${a.at} --no-ui`);
-    await a.ok(`proa put greeting hello -e ${a.service}`);
+    await a.connect().put("greeting", "hello");
     const { stdout } = await a.run(`proa doctor --json -e ${a.service}`);
     const [, stop = "", grow = ""] = /(proa node stop [^;"]*); ([^;"]*--init[^;"]*)/.exec(stdout) ?? [];
     await a.ok(stop);
@@ -125,6 +122,6 @@ nightlyTest(
     const [rejoin = ""] = /PROA_JOIN_TOKEN=.*?lost/.exec(stderr) ?? [];
     await b.start(`${rejoin.replace("=TOKEN", `=${await a.token()}`).replace("HOST", a.service)} --advertise ${b.at}`);
     await b.logs("administrator context saved");
-    expect(await b.ok("proa get greeting")).toBe("hello");
+    expect((await b.connect().get("greeting")).text).toBe("hello");
   }),
 );

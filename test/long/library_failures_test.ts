@@ -1,5 +1,6 @@
 /** What a program that uses the libraries sees after a restore of the cluster, and after an error of its own disk. */
 import { expect, test } from "bun:test";
+import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { connect, startNode } from "../../src/mod.ts";
@@ -19,7 +20,7 @@ test("follow reloads after a restore, although the new cluster has passed its re
     {
       await using _before = await startNode({ id: 1, servers, data: join(directory, "before") });
       await client.put("app/a", "good");
-      await proa("snapshot", "save", backup, "-e", service, "--timeout", "30s");
+      await client.admin.saveBackup((bytes) => appendFileSync(backup, bytes));
       await client.put("app/a", "bad");
       await client.put("app/lost", "bad");
       expect(Object.fromEntries((await maps.next()).value)).toEqual({ a: "bad", lost: "bad" });
@@ -27,7 +28,8 @@ test("follow reloads after a restore, although the new cluster has passed its re
     await proa("snapshot", "restore", backup, "--id", "1", "--servers", servers, "--data", data);
     {
       await using _unseen = await startNode({ id: 1, servers, data, listenService: hidden });
-      for (const key of ["other", "app/b"]) await proa("kv", "put", key, "new", "-e", hidden, "--timeout", "30s");
+      await using writer = connect({ endpoints: [hidden], timeoutMs: 30_000 });
+      for (const key of ["other", "app/b"]) await writer.put(key, "new");
     }
     await using _after = await startNode({ id: 1, servers, data });
     expect(Object.fromEntries((await maps.next()).value)).toEqual({ a: "good", b: "new" });
@@ -42,7 +44,7 @@ test("a disk error of a replica rejects closed, and raises no other exception", 
       const machine = () => ({ apply: () => 0, query: () => 0, snapshot: () => 0, restore() {} });
       const replica = await startReplica({ id: 1, servers: "1,${addresses.join()}", data: "data", machine });
       replica.closed.catch((error) => console.log(error.code));
-      while ("result" in (await replica.propose("x".repeat(50_000), { timeoutMs: 30_000 })));`;
+      while ("result" in (await replica.propose("x".repeat(500_000), { timeoutMs: 30_000 })));`;
     const script = 'trap "" XFSZ; ulimit -f 8000; exec "$0" -e "$1"';
     const finished = await run("bash", ["-c", script, process.execPath, program], { cwd: directory });
     expect(finished).toEqual({ status: 0, stdout: "DISK_FAILED\n", stderr: "" });
