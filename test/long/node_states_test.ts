@@ -16,6 +16,8 @@ import { callNames } from "../conformance/call_names.ts";
 import { asRoot, enforceUsers, populate, spaces, tokenOf } from "../conformance/administration.ts";
 import { inVirtualTime, type VirtualCluster } from "../cluster/virtual_cluster.ts";
 import { connectGrpc } from "../cluster/virtual_network.ts";
+import { repeatCommand } from "../helpers/repeat_command.ts";
+import { firstSeed } from "../helpers/seeds.ts";
 import { until } from "../helpers/until.ts";
 
 const secret = "CLASSIFIED";
@@ -24,6 +26,7 @@ const secretPattern = new RegExp([secret, btoa(secret).slice(0, 12), btoa(`secre
 /** How long calls wait while the node is in its state. */
 const briefMs = 700;
 const patientMs = 30_000;
+const repeat = repeatCommand({ FUZZ_SEED: firstSeed });
 
 /** What the node under test may still believe. */
 const disabled = "authentication is disabled";
@@ -167,7 +170,7 @@ for (const [name, state] of Object.entries(states)) {
 
         for (const { title, attempt } of [...brief, ...waiting])
           if (secretPattern.test(attempt.received)) faults.push(`${title}: received the secret`);
-        expect([...new Set(faults)]).toEqual([]);
+        expect([...new Set(faults)], repeat).toEqual([]);
         expect(stateOf(cluster)).toEqual(before);
       }));
   }
@@ -227,9 +230,9 @@ async function sendAll(
   const samples = accessSamples("/backups");
   const [{ world }, host] = [cluster, `n${state.id}`];
   const sent: Sent[] = [];
-  // Outside the nightly run, the callers share the calls to a node that is not current. Each state shifts the shares.
+  // Outside the nightly run, the callers share the calls to a node that is not current. The state and the seed shift the shares.
   const shares = runsAllSetups || state === states["current"] ? 1 : Object.keys(callers).length;
-  let share = Object.values(states).indexOf(state);
+  let share = firstSeed + Object.values(states).indexOf(state);
   for (const space of spaces) {
     for (const [caller, token] of Object.entries(callers)) {
       const metadata = { "proa-space": space, ...(token !== undefined && { token }) };
