@@ -76,6 +76,6 @@ export const operatorMutants: readonly Mutant[] = [
 /** `seed` draws a script that meets the fault. A change of the generator may call for another seed. */
 function edge(name: string, seed: number, ...edits: readonly Edit[]): Mutant {
   const file = "test/long/generated/operator_test.ts";
-  const env = { FUZZ_SEED: String(seed), FUZZ_RUNS: "1" };
+  const env = { FUZZ_SEED: String(seed), FUZZ_RUNS: "1", ALL_SETUPS: "1" };
   return { name: `edge: ${name}`, edits, scenario: { file, title: "an operator", env } };
 }

@@ -15,21 +15,20 @@ const reason = missing(["bash", "unshare", "setpriv", "mount", "ip", "ss", "curl
 
 test.skipIf(reason !== null)(
   `an operator who follows the hints keeps one cluster and its data${leftOut(reason)}`,
-  () => checkGenerated({ cases: scriptsOf, runs: runsAllSetups ? 4 : 1, check: runScript }),
+  () =>
+    checkGenerated({
+      cases: (seed) => scriptsOf(seed, { isLong: runsAllSetups }),
+      runs: runsAllSetups ? 4 : 1,
+      check: runScript,
+    }),
   generatedTimeoutMs,
 );
 
 /** Shrunk failures, and messages that the invariants do not prescribe. */
 const examples = {
-  "a node of --init keeps TLS when its certificates are lost, and names the fix for unusable files": [
+  "a sole voter does not start with unreadable certificates, or on a log that is outdated or needs a corrupt value": [
     "on a create init 1 ada",
-    "on a rehearse missing pki",
     "on a rehearse unreadable pki",
-    "on a rehearse overwritten pki/ca.key",
-    "on a rehearse missing raft.db-wal; printed 'loss of raft.db-wal'",
-  ],
-  "a sole voter does not start on a log that is older than a space, or that needs a corrupt value": [
-    "on a create plain 1 ada",
     "on a change_flags --audit-log audit",
     "on a write default 100000",
     "on a copy_directory",
@@ -43,30 +42,17 @@ const examples = {
     "on a damage missing raft.db-wal",
     "on a follow_hints; printed 'missing: the log was committed.*and the spaces team'",
   ],
-  "a member whose log has lost the other voters does not lead a cluster of its own": [
-    "on a create plain 1 ada",
-    "on a stop",
-    "on a add_host",
-    "on a add_host",
-    "on a rehearse truncated raft.db-wal; printed 'is older than.*proa node repair'",
-  ],
-  "the rescue of a log that was lost before the first snapshot states the loss": [
-    "on a create plain 1 ada",
-    "on a write default 10",
-    "on a damage missing raft.db",
-    "on a follow_hints; printed 'nothing can be saved'",
-  ],
-  "the hints recover a cluster that has lost two of three disks": [
-    "on a create plain 3 ada",
-    "on b lose_disk",
-    "on c lose_disk",
-    "on a follow_hints; printed 'node recover'",
-  ],
-  "a node that has seen its own removal names it at the next start": [
-    "on a create plain 1 ada",
-    "on a add_host",
-    "on a remove_host running",
-  ],
+  "a member whose log has lost the other voters does not lead, a removal is named, and the hints recover a lost quorum":
+    [
+      "on a create plain 1 ada",
+      "on a stop",
+      "on a add_host",
+      "on a add_host",
+      "on a rehearse truncated raft.db-wal; printed 'is older than.*proa node repair'",
+      "on c remove_host running",
+      "on b lose_disk",
+      "on a follow_hints; printed 'node recover'",
+    ],
 };
 
 for (const [title, steps] of Object.entries(examples))

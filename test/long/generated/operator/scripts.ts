@@ -120,15 +120,17 @@ const interlude = onOneHost(
 
 /**
  * The seed selects the setup and a quarter of the episodes, so that a few cases cover much: seeds 1 to 4 have each setup
- * and each episode, and seeds 1 to 16 each pair of them. Later seeds add episodes of any kind, and shuffle them.
+ * and each episode, and seeds 1 to 16 each pair of them. Later seeds shuffle the episodes, and a long case adds episodes
+ * of any kind.
  */
-export function scriptsOf(seed: number): Lines {
+export function scriptsOf(seed: number, { isLong }: { readonly isLong: boolean }): Lines {
   const { length } = setups;
-  const setup = setups[seed % length] ?? "";
+  const turn = (seed % 1000) + Math.floor(seed / 1000); // the first seed of every build is a multiple of 1,000
+  const setup = setups[turn % length] ?? "";
   const all = episodesOf(setup);
-  const share = (seed + Math.floor((seed - 1) / length)) % length;
+  const share = (turn + Math.floor((turn - 1) / length)) % length;
   const isLater = seed > length ** 2;
-  const added = isLater ? [fc.oneof(...all), fc.oneof(...all), interlude] : [];
+  const added = isLater && isLong ? [fc.oneof(...all), fc.oneof(...all), interlude] : [];
   const episodes = fc
     .tuple(...all.filter((_, at) => at % length === share), ...(seed > length ? [interlude] : []), ...added)
     .chain((drawn) => (isLater ? fc.shuffledSubarray(drawn, { minLength: drawn.length }) : fc.constant(drawn)))
