@@ -55,10 +55,10 @@ export class ProcessCluster extends Cluster {
   /** The server list that the first nodes are started with. */
   readonly servers: string;
 
-  private constructor(
+  protected constructor(
     private readonly ports: Map<number, NodePorts>,
-    private readonly flags: readonly string[],
-    private readonly place: Place,
+    protected readonly flags: readonly string[],
+    protected readonly place: Place,
   ) {
     super();
     this.servers = this.ids.map((id) => [id, ...this.addresses(id)].join()).join(";");
@@ -72,7 +72,7 @@ export class ProcessCluster extends Cluster {
       ports.set(id, { replicate: free[2 * id - 2] ?? 0, service: free[2 * id - 1] ?? 0 });
     place.prepare?.([...ports.values()]);
     for (const { replicate } of ports.values()) silence(replicate);
-    const cluster = new ProcessCluster(ports, flags, place);
+    const cluster = new this(ports, flags, place);
     place.fill?.(cluster.directory);
     for (const id of cluster.ids) cluster.start(id);
     try {

@@ -30,6 +30,8 @@ interface Options {
   /** Starts at feature level 0, like a cluster that was upgraded from 0.1.0. */
   readonly level?: 0;
   readonly electionTimeoutMs?: number;
+  /** Heartbeats are most of the cost of a long wait. */
+  readonly heartbeatMs?: number;
   readonly limits?: Partial<ServiceLimits>;
   readonly etcd?: EtcdOptions;
   readonly values?: Partial<ValuePlan>;
@@ -68,7 +70,8 @@ export function inVirtualTime(...args: [Body] | [Options, Body]): Promise<void> 
 /** Runs `body` as soon as the nodes listen. */
 export async function beforeFirstElection(body: (cluster: VirtualCluster) => Promise<void>, options: Options = {}) {
   const plan = drawWholePlan(1, { nodes: options.nodes ?? 3, faults: options.level === 0 ? ["levels"] : [] });
-  const limits = { ...defaultLimits, electionTimeoutMs: options.electionTimeoutMs ?? defaultLimits.electionTimeoutMs };
+  const { electionTimeoutMs = defaultLimits.electionTimeoutMs, heartbeatMs = defaultLimits.heartbeatMs } = options;
+  const limits = { ...defaultLimits, electionTimeoutMs, heartbeatMs };
   const settings = { joiners: options.joiners ?? 0, limits, delayMs: 2, writeMs: 1, turnMs: 0 };
   const values = { limits: defaultSegmentLimits, cacheBytes: Infinity, loadMs: 1, loadWeight: 1, ...options.values };
   const world = new WholeCluster({ ...plan, ...settings, values }, null);
