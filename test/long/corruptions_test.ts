@@ -20,6 +20,7 @@ import { type Random, seededRandom } from "../../src/lib/random.ts";
 import { connect } from "../../src/mod.ts";
 import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
+import { firstSeed } from "../helpers/seeds.ts";
 import { until } from "../helpers/until.ts";
 
 /** Seed `n` corrupts kind `n` modulo their number. Each kind is a pattern for the paths in the data directory. */
@@ -41,13 +42,12 @@ const keyCount = 12;
 const blockBytes = 4096;
 
 const range = (from: number, count: number): number[] => Array.from({ length: count }, (_, at) => from + at);
-const firstSeed = Number(process.env["FUZZ_SEED"] ?? 0);
 const runs = Number(process.env["FUZZ_RUNS"] ?? (runsAllSetups ? 200 : 0));
 /** Without a number of runs: raft.db, a snapshot, the identity and the CA. */
-const seeds = runs > 0 ? range(firstSeed, runs) : [0, 2, 4, 6];
+const seeds = runs > 0 ? range(firstSeed, runs) : [0, 2, 4, 6].map((kind) => firstSeed + kind);
 
 test(
-  `the printed command repairs each of ${seeds.length} corruptions`,
+  `the printed command repairs each of ${seeds.length} corruptions (FUZZ_SEED=${firstSeed})`,
   withHosts(async (a, b, c) => {
     await using cluster = new Cluster([a, b, c]);
     await cluster.create();
@@ -79,8 +79,7 @@ class Cluster {
 
   async create(): Promise<void> {
     const [first, ...others] = this.hosts;
-    const flags = "--data data --snapshot-entries 20";
-    for (const host of this.hosts) host.options.env["TEST_PROA_WARM_UP"] = "off";
+    const flags = "--data data --snapshot-entries 20 --heartbeat 300ms";
     await first.start(`proa node start --init --advertise ${first.at} ${flags}`);
     const joining = `PROA_JOIN_TOKEN=${await first.token()} proa node start --join ${first.service} ${flags}`;
     for (const host of others) await host.start(`${joining} --advertise ${host.at}`, "is a voter");
@@ -89,7 +88,7 @@ class Cluster {
     this.spaces = ["default", "team"].map((name) => {
       return { name, client: connect({ endpoints, tls, space: name, timeoutMs: 60_000 }), values: {}, revision: 0 };
     });
-    await this.write(seededRandom(1), 3 * keyCount);
+    await this.write(seededRandom(1), 2 * keyCount);
   }
 
   async round(seed: number): Promise<{ readonly description: string; readonly outcome: string }> {

@@ -13,9 +13,10 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { startNode } from "../../src/mod.ts";
 import { readSurvivors } from "../../src/recovery/survivor.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
-import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
+import { type EmbeddedCluster, withEmbedded } from "../cluster/embedded_cluster.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
+import { freePorts } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
 const noStrace = missing(["strace"]);
@@ -54,23 +55,16 @@ function digestOf(directory: string): string {
 }
 
 /** Returns the number of states on which no node starts. */
-async function check(
-  cluster: ProcessCluster,
-  command: (data: string) => string[],
-  data: string,
-  id: number,
-  servers: string,
-) {
-  const states = await statesDuring([...command(data), "--timeout", "2m"], data);
+async function check(cluster: EmbeddedCluster, command: (data: string) => string, data: string, servers: string) {
+  const states = await statesDuring([...command(data).split(" "), "--timeout", "2m"], data);
   let rejected = 0;
   for (const state of [...states, data]) {
-    const options = { id, servers, data: state, existing: true };
-    const node = await startNode(options).catch((error: unknown) =>
+    const node = await startNode({ id: 3, servers, data: state, existing: true }).catch((error: unknown) =>
       error instanceof ProaError ? null : Promise.reject(error),
     );
     if (node === null) {
       if (rejected++ % 4 !== 0 && !runsAllSetups) continue; // most of the time goes into repeating the operation
-      expect([state, await cluster.proa(command(state))]).toMatchObject([state, { status: 0 }]);
+      await cluster.exits(0, command(state));
     }
     await node?.stop();
     const { survivor, spaces } = readSurvivors(bunRuntime, state);
@@ -84,22 +78,22 @@ async function check(
 test.skipIf(noStrace !== null)(
   `an interrupted restore, recovery or repair loses nothing and can be repeated${leftOut(noStrace)}`,
   () =>
-    withCluster(async (cluster) => {
+    withEmbedded(async (cluster) => {
       const [backup, restored] = [join(cluster.directory, "backup"), join(cluster.directory, "restored")];
-      for (const line of ["space create team", "put a 1", "put b 2 --space team", `snapshot save ${backup}`])
-        expect((await cluster.proa(line.split(" "))).status).toBe(0);
-      await cluster.proa(["get", "b", "--space", "team"], { endpoints: cluster.endpoint(3) });
+      for (const line of ["space create team", "put a 1", "put b 2 --space team", "backup save backup"])
+        await cluster.exits(0, line);
+      await cluster.client("team", [3]).get("b");
       await cluster.caughtUp();
-      await cluster.kill(3, "SIGTERM");
+      await cluster.kill(3);
       // No peer reaches the copies at these addresses, so they cannot catch up and hide a loss.
-      const servers = `3,${cluster.addresses(3).join().replaceAll("127.0.0.1", "127.0.0.2")}`;
-      const isolated = `1,127.0.0.2:1,127.0.0.2:2;2,127.0.0.2:3,127.0.0.2:4;${servers}`;
-      const where = (data: string) => ["--data", data, "--servers", servers];
-      const restore = (data: string) => ["snapshot", "restore", backup, "--id", "3", ...where(data)];
-      const repair = (data: string) => ["node", "repair", "--data", data, "-e", cluster.endpoints];
-      const recover = (data: string) => ["node", "recover", ...where(data), "--yes"];
-      expect(await check(cluster, restore, restored, 3, servers)).toBeGreaterThan(10);
-      expect(await check(cluster, recover, restored, 3, servers)).toBeGreaterThan(3);
-      expect(await check(cluster, repair, cluster.data(3), 3, isolated)).toBeGreaterThan(1);
+      const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
+      const isolated = cluster.ids.map((id) => [id, ...addresses.splice(0, 2)].join());
+      const repair = (data: string) => `node repair --data ${data} -e ${cluster.endpoints}`;
+      const restore = (data: string) => `backup restore ${backup} --id 3 --data ${data} --servers ${isolated[2]}`;
+      const recover = (data: string) => `node recover --data ${data} --servers ${isolated[2]} --yes`;
+      expect(await check(cluster, repair, cluster.data(3), isolated.join(";"))).toBeGreaterThan(1);
+      for (const id of [1, 2]) await cluster.kill(id);
+      expect(await check(cluster, restore, restored, isolated[2])).toBeGreaterThan(10);
+      expect(await check(cluster, recover, restored, isolated[2])).toBeGreaterThan(3);
     }),
 );

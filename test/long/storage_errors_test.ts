@@ -1,7 +1,8 @@
 /** Fails one sync, write, rename or truncate of a storage run: every third in turn, and each in the nightly run. */
-import { expect, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { spawnSync } from "../helpers/child_process.ts";
-import { readFileSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { openDataDirectory, snapshotName } from "../../src/storage/mod.ts";
@@ -13,7 +14,11 @@ import { testIdentity } from "../storage/identities.ts";
 import { group, threeVoters } from "../storage/writes.ts";
 
 const absent = missing(["strace"]);
-const child = fileURLToPath(new URL("../storage/fault_child.ts", import.meta.url));
+// As one file with bytecode, the child starts in a fraction of the time.
+const outdir = mkdtempSync(join(tmpdir(), "proa-test-"));
+const entrypoints = [fileURLToPath(new URL("../storage/fault_child.ts", import.meta.url))];
+const [{ path: child }] = (await Bun.build({ entrypoints, outdir, target: "bun", bytecode: true })).outputs;
+afterAll(() => rmSync(outdir, { recursive: true }));
 const files = ["", "raft.db", "raft.db-wal", "raft.db-journal", "identity.json.tmp", "snapshots"];
 const faults = [
   { call: "fsync", error: "EIO", entryBytes: 4_300_000 },

@@ -6,16 +6,13 @@ import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { type Client, connect } from "../../src/mod.ts";
-import { silentLogger } from "../../src/lib/logger.ts";
-import { bunRuntime } from "../../src/runtime/bun.ts";
-import { startOptionsOf } from "../../src/server/library_options.ts";
-import { startStoreNode } from "../../src/server/store_node.ts";
+import type { Client } from "../../src/mod.ts";
 import { namesIn, openSnapshotFiles, SegmentStore, snapshotName } from "../../src/storage/mod.ts";
 import { payloadRangeOf } from "../../src/storage/payload_reference.ts";
 import { openSqliteStorage } from "../../src/storage/sqlite.ts";
 import { Store, ValueCache } from "../../src/store/mod.ts";
-import { type Place, ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
+import { type EmbeddedCluster, withEmbedded } from "../cluster/embedded_cluster.ts";
+import type { Place } from "../cluster/process_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { openSqlite } from "../helpers/runtime.ts";
@@ -36,10 +33,10 @@ class Scenario {
   readonly client: Client;
 
   constructor(
-    readonly cluster: ProcessCluster,
+    readonly cluster: EmbeddedCluster,
     readonly id: number,
   ) {
-    this.client = connect({ endpoints: [cluster.endpoint(1)], timeoutMs: 60_000 });
+    this.client = cluster.client("default", [1]);
   }
 
   async put(name: string, bytes: number): Promise<void> {
@@ -78,9 +75,7 @@ class Scenario {
       writeImage(image, data);
       const found: Record<string, string> = {};
       try {
-        const options = await startOptionsOf({ id, servers: cluster.servers, data });
-        const limits = { ...options.limits, leaderlessTimeoutMs: 10 };
-        const node = await startStoreNode({ ...options, limits }, { runtime: bunRuntime, logger: silentLogger });
+        const node = await cluster.embed(id, data, [], { leaderlessTimeoutMs: 10 });
         await using _running = { [Symbol.asyncDispose]: () => node.running.disposeAsync() };
         const consistency = cluster.ids.length === 1 ? "linearizable" : "stale";
         const response = await cluster.fetch(id, `/v1/kv?prefix=k/&consistency=${consistency}`, { keepalive: false });
@@ -118,30 +113,25 @@ function referencedSegments(directory: string): ReadonlySet<string> {
   return new Set(numbers.map((number) => segments.nameOf(number)));
 }
 
-async function withScenario(count: number, place: Place, body: (scenario: Scenario) => Promise<void>): Promise<void> {
+/** The last node is the process under test. */
+function withScenario(nodes: number, place: Place, body: (scenario: Scenario) => Promise<void>): Promise<void> {
   const flags = [
     "--snapshot-size",
     "256KiB",
     "--snapshot-entries",
     "20",
     "--election-timeout",
-    count === 1 ? "5s" : "1s",
+    nodes > 1 ? "1s" : "5s",
   ];
-  const cluster = await ProcessCluster.start(count, flags, place);
-  const scenario = new Scenario(cluster, count);
-  try {
-    await withLogs(cluster, () => body(scenario));
-  } finally {
-    scenario.client.close();
-    await cluster.stop();
-  }
+  const options = { nodes, flags, programs: { [nodes]: [proaBinary()] }, ...place };
+  return withEmbedded(options, (cluster) => body(new Scenario(cluster, nodes)));
 }
 
 /** Node 1 keeps its log for a follower that has responded recently. Afterwards, an absent follower needs a snapshot. */
-export async function writeUntilCompacted(cluster: ProcessCluster, client: Client): Promise<void> {
+export async function writeUntilCompacted(cluster: EmbeddedCluster, client: Client): Promise<void> {
   const { applied_index: index } = await cluster.statusOf(1);
   await until("the log is compacted", async () => {
-    for (let count = 0; count < 30; count++) await client.put("filler", "");
+    for (let count = 0; count < 10; count++) await client.put("filler", "");
     return [...cluster.log(1).matchAll(/compacted=(\d+)/g)].some(([, compacted]) => Number(compacted) > index);
   });
 }
@@ -187,7 +177,7 @@ export function crashTests(statesMax: number): void {
       withScenario(1, {}, async (scenario) => {
         const { client, cluster } = scenario;
         await client.admin.createSpace({ name: "removed" });
-        await using inSpace = connect({ endpoints: [cluster.endpoint(1)], space: "removed", timeoutMs: 60_000 });
+        const inSpace = cluster.client("removed");
         for (const bytes of [10, medium, large])
           for (const each of [client, inSpace]) await each.put(`secret/${bytes}`, "hunter2".padEnd(bytes, "."));
         await client.admin.erase(); // moves the values into snapshots
@@ -244,8 +234,7 @@ export function crashTests(statesMax: number): void {
           const wanted = count(id, "snapshot taken") + more;
           await scenario.fillUntil("snapshots are taken", () => count(id, "snapshot taken") >= wanted);
         };
-        await until("the level is 7", async () => (await cluster.statusOf(3)).level.agreed >= 7);
-        if ((await cluster.leader()) !== 1) await cluster.ok("leader", "transfer", "--to", "1");
+        await cluster.makeLeader(1);
         for (const [at, bytes] of [large, medium].entries()) await scenario.put(`${at}`, bytes);
         await snapshots(3, 2);
         const old = scenario.acknowledged;

@@ -3,8 +3,8 @@ import { writeSync } from "node:fs";
 import process from "node:process";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { Persist } from "../../src/raft/mod.ts";
+import { openBunSqlite as openSqlite } from "../../src/runtime/bun_sqlite.ts";
 import { GroupCommitStorage, openDataDirectory } from "../../src/storage/mod.ts";
-import { openSqlite } from "../helpers/runtime.ts";
 import { testIdentity } from "./identities.ts";
 import { entryOf, group, threeVoters, Writer } from "./writes.ts";
 
