@@ -16,6 +16,9 @@ import { withSingleNode, type TestNode } from "../../cluster/single_node.ts";
 import { inVirtualTime, type Scene } from "../../cluster/virtual_cluster.ts";
 import { until } from "../../helpers/until.ts";
 
+const threeNodes = { heartbeatMs: 300 };
+const oneNode = { ...threeNodes, nodes: 1 };
+
 test("a node validates the settings, writes private files and reports the state of its backups", () =>
   inTempDirectory((directory) =>
     withSingleNode(async (single) => {
@@ -51,7 +54,7 @@ test("a node validates the settings, writes private files and reports the state 
   ));
 
 test("every node reports the leader's backups, and the next leader continues", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(threeNodes, async (scene) => {
     const { cluster, leader, follower } = scene;
     const statusAt = ({ node, service }: TestNode) => backupStatus(node, service.context.platform.wallTime());
     await schedule(scene, "1s", 5);
@@ -88,7 +91,7 @@ for (const [fault, outcome] of [
   ["lost-response", { state: "ok", last_run: { written: true, verified: true, pruned: true } }],
 ] as const) {
   test(`a target with the fault "${fault}" gets one backup in each interval, also from a new leader`, () =>
-    inVirtualTime(async (scene) => {
+    inVirtualTime(threeNodes, async (scene) => {
       const { world, leader } = scene;
       world.targetFaults.add(fault);
       const { files, status } = await schedule(scene, "1h", 2);
@@ -101,7 +104,7 @@ for (const [fault, outcome] of [
 }
 
 test("a change of the CA is followed by one backup, also if the leader fails", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(threeNodes, async (scene) => {
     const { world, leader } = scene;
     const { files } = await schedule(scene, "24h", 5);
     await world.sleep(5000);
@@ -115,7 +118,7 @@ test("a change of the CA is followed by one backup, also if the leader fails", (
   }));
 
 test("a failed verification is repeated for the same file", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(oneNode, async (scene) => {
     const { world } = scene;
     world.targetFaults.add("read");
     const { files, status } = await schedule(scene, "1h", 2);
@@ -128,7 +131,7 @@ test("a failed verification is repeated for the same file", () =>
   }));
 
 test("retries of a failed write back off, and a corrupt file is deleted", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(oneNode, async (scene) => {
     const { world } = scene;
     world.targetFaults.add("corruption");
     const { files, status } = await schedule(scene, "1h", 2);
@@ -145,7 +148,7 @@ test("retries of a failed write back off, and a corrupt file is deleted", () =>
   }));
 
 test("unverified backups are pruned, and the last verified backup stays", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(threeNodes, async (scene) => {
     const { world } = scene;
     const { files, status } = await schedule(scene, "2s", 2);
     await world.sleep(5000);
@@ -158,7 +161,7 @@ test("unverified backups are pruned, and the last verified backup stays", () =>
   }));
 
 test("backups from a clock that was ahead expire like any other", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(oneNode, async (scene) => {
     const { world, leader } = scene;
     const correct = shiftWallClock(world, leader, 40 * 86_400_000);
     const { files } = await schedule(scene, "2s", 2);
@@ -170,7 +173,7 @@ test("backups from a clock that was ahead expire like any other", () =>
   }));
 
 test("a backup that lacks a space is repeated before the next interval", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(threeNodes, async (scene) => {
     const { world, follower, newSession } = scene;
     await newSession().library.admin.createSpace({ name: "s", voters: [follower.id] });
     await world.sleep(1000);
@@ -185,7 +188,7 @@ test("a backup that lacks a space is repeated before the next interval", () =>
   }));
 
 test("a schedule that is turned off and on keeps its interval and retention", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(oneNode, async (scene) => {
     const { admin } = scene.newSession().library;
     const { files, status } = await schedule(scene, "1s", 30);
     await admin.changeSettings({ backup_keep_daily: 7 });
@@ -219,7 +222,7 @@ for (const [cause, leave] of [
   ["another target was used", useOtherTarget],
 ] as const) {
   test(`after ${cause}, earlier backups stay until backup_keep is set`, () =>
-    inVirtualTime(async (scene) => {
+    inVirtualTime(oneNode, async (scene) => {
       const { admin } = scene.newSession().library;
       const { files, status } = await schedule(scene, "1s", 100);
       await scene.world.until(() => files().length > 26, 100_000);
@@ -236,7 +239,7 @@ for (const [cause, leave] of [
 }
 
 test("the backups of an earlier cluster with the same id are neither pruned nor counted", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(threeNodes, async (scene) => {
     const { world, leader } = scene;
     const parts = { cluster: leader.node?.clusterId ?? "", complete: true, encrypted: true };
     const earlier = [2, 20, 21].map((index) => backupName({ ...parts, at: index, index }));
@@ -251,7 +254,7 @@ test("the backups of an earlier cluster with the same id are neither pruned nor 
   }));
 
 test("a full target is pruned, but only of this cluster's backups, and only while it is this cluster's target", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime(oneNode, async (scene) => {
     const { world, leader, client } = scene;
     const stored = world.backupsAt("/backups");
     const nameOf = (cluster: string, at: number) =>

@@ -5,6 +5,9 @@ import { shiftWallClock } from "../../../src/sim/whole/faults.ts";
 import { wallEpochMs } from "../../../src/sim/whole/world/platform.ts";
 import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 
+const threeNodes = { heartbeatMs: 300 };
+const oneNode = { ...threeNodes, nodes: 1 };
+
 function failure(call: Promise<unknown>): Promise<string> {
   return call.then(
     () => "succeeded",
@@ -13,7 +16,7 @@ function failure(call: Promise<unknown>): Promise<string> {
 }
 
 test("reads take a duration or a timestamp on any node, and an idle cluster writes nothing", () =>
-  inVirtualTime(async ({ world, client, leader, follower, newSession }) => {
+  inVirtualTime(threeNodes, async ({ world, client, leader, follower, newSession }) => {
     await client.put("app/a", "1");
     const first = new Date(wallEpochMs + world.timeline.now);
     const lastIndex = leader.state.log.lastIndex;
@@ -42,7 +45,7 @@ test("reads take a duration or a timestamp on any node, and an idle cluster writ
   }));
 
 test("a user with one permission reads by time in a space, which has its own times", () =>
-  inVirtualTime(async ({ world, client, newSession }) => {
+  inVirtualTime(oneNode, async ({ world, client, newSession }) => {
     await client.admin.createSpace({ name: "team" });
     await client.admin.addRole({ name: "app", rights: [{ space: "team", prefix: "app/", access: "readwrite" }] });
     await client.admin.addUser({ name: "alice", password: "alice", roles: ["app"] });
@@ -58,7 +61,7 @@ test("a user with one permission reads by time in a space, which has its own tim
   }));
 
 test("history_age retains more than history_revisions, even if the leader's clock jumps ahead", () =>
-  inVirtualTime(async ({ world, client, leader }) => {
+  inVirtualTime(oneNode, async ({ world, client, leader }) => {
     await client.admin.changeSettings({ history_age: "10s", history_revisions: 1 });
     const writeFor = async (seconds: number): Promise<number> => {
       for (let second = 0; second < seconds; second++) {
@@ -82,7 +85,7 @@ test("history_age retains more than history_revisions, even if the leader's cloc
   }));
 
 test("a new leader keeps the history that is younger than history_age", () =>
-  inVirtualTime(async ({ world, client, leader }) => {
+  inVirtualTime(threeNodes, async ({ world, client, leader }) => {
     expect(await failure(client.admin.changeSettings({ history_age: "1M" }))).toMatch(/^INVALID_REQUEST/);
     await client.admin.changeSettings({ history_age: "30s", history_revisions: 1 });
     for (const ms of [0, 0, 20_000, 0, 0]) await client.put("a", "1").then(() => world.sleep(ms));
@@ -109,37 +112,40 @@ const clockFaults: Readonly<Record<string, readonly (number | "write" | "idle" |
 
 for (const [title, steps] of Object.entries(clockFaults)) {
   test(`a read by time is right or rejected after a clock that ${title}`, () =>
-    inVirtualTime(async ({ world, client, leader, follower }) => {
-      const nowSecond = (): number => Math.floor((wallEpochMs + world.timeline.now) / 1000);
-      const written: number[] = [];
-      const write = async (): Promise<void> => {
-        await world.sleep(1100 - ((wallEpochMs + world.timeline.now) % 1000));
-        written.push(nowSecond());
-        await client.put("a", "1");
-      };
-      const checkEverySecond = async (): Promise<void> => {
-        for (let second = nowSecond(); second >= (written[0] ?? 0); second--) {
-          const read = client.revision({ at: new Date(1000 * second) });
-          if ((await failure(read)).startsWith("TIME_UNKNOWN")) continue;
-          expect(await read).toBe(1 + written.filter((one) => one <= second).length);
+    inVirtualTime(
+      steps.includes("transfer") || steps.includes("kill") ? threeNodes : oneNode,
+      async ({ world, client, leader, follower }) => {
+        const nowSecond = (): number => Math.floor((wallEpochMs + world.timeline.now) / 1000);
+        const written: number[] = [];
+        const write = async (): Promise<void> => {
+          await world.sleep(1100 - ((wallEpochMs + world.timeline.now) % 1000));
+          written.push(nowSecond());
+          await client.put("a", "1");
+        };
+        const checkEverySecond = async (): Promise<void> => {
+          for (let second = nowSecond(); second >= (written[0] ?? 0); second--) {
+            const read = client.revision({ at: new Date(1000 * second) });
+            if ((await failure(read)).startsWith("TIME_UNKNOWN")) continue;
+            expect(await read).toBe(1 + written.filter((one) => one <= second).length);
+          }
+        };
+        for (const step of ["write", ...steps, "idle"] as const) {
+          if (step === "write") await write();
+          else if (step === "kill") world.kill(leader);
+          else if (step === "transfer") await client.admin.transferLeadership(follower.id);
+          else if (step !== "idle") shiftWallClock(world, leader, 1000 * step);
+          await world.sleep(step === "idle" ? 30_000 : 2000);
         }
-      };
-      for (const step of ["write", ...steps, "idle"] as const) {
-        if (step === "write") await write();
-        else if (step === "kill") world.kill(leader);
-        else if (step === "transfer") await client.admin.transferLeadership(follower.id);
-        else if (step !== "idle") shiftWallClock(world, leader, 1000 * step);
-        await world.sleep(step === "idle" ? 30_000 : 2000);
-      }
-      await checkEverySecond();
-      for (let count = 0; count < 4; count++) await write();
-      await checkEverySecond();
-      expect(await client.revision({ at: new Date(1000 * (written.at(-2) ?? 0)) })).toBe(written.length);
-    }));
+        await checkEverySecond();
+        for (let count = 0; count < 4; count++) await write();
+        await checkEverySecond();
+        expect(await client.revision({ at: new Date(1000 * (written.at(-2) ?? 0)) })).toBe(written.length);
+      },
+    ));
 }
 
 test("a clock that jumps and returns without a write leaves every time readable", () =>
-  inVirtualTime(async ({ world, client, leader }) => {
+  inVirtualTime(oneNode, async ({ world, client, leader }) => {
     await client.put("a", "old");
     for (const offsetMs of [1e10, 0, -1e10, 0]) {
       shiftWallClock(world, leader, offsetMs);
@@ -151,7 +157,7 @@ test("a clock that jumps and returns without a write leaves every time readable"
   }));
 
 test("an idle space notices that its leader's clock was set back", () =>
-  inVirtualTime(async ({ world, client, newSession }) => {
+  inVirtualTime(threeNodes, async ({ world, client, newSession }) => {
     await client.admin.createSpace({ name: "team" });
     const team = newSession({ space: "team" }).library;
     await team.put("a", "old");
@@ -165,7 +171,7 @@ test("an idle space notices that its leader's clock was set back", () =>
   }));
 
 test("restarts and elections during writes leave the earlier times readable", () =>
-  inVirtualTime(async ({ world, client, newSession }) => {
+  inVirtualTime(threeNodes, async ({ world, client, newSession }) => {
     await client.admin.createSpace({ name: "team" });
     const clients = [client, newSession({ space: "team" }).library];
     for (const each of clients) await each.put("a", "old");
@@ -184,7 +190,7 @@ test("restarts and elections during writes leave the earlier times readable", ()
   }));
 
 test("a follower with a wrong clock uses the leader's, and a leader with a wrong clock rejects reads by time", () =>
-  inVirtualTime(async ({ world, client, leader, follower, other, newSession }) => {
+  inVirtualTime(threeNodes, async ({ world, client, leader, follower, other, newSession }) => {
     const session = newSession();
     const get = async (host, query: string): Promise<string> =>
       new TextDecoder().decode((await session.http(host, { method: "GET", path: `/v1/kv/a?${query}` })).body);
