@@ -208,7 +208,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   T2: { tests: ["test/raft/rules_transfer_test.ts"] },
   T3: { tests: ["test/raft/rules_members_test.ts", "test/raft/rules_transfer_test.ts"] },
   S1: {
-    tests: ["test/raft/rules_snapshots_test.ts", "test/e2e/snapshots_test.ts"],
+    tests: ["test/raft/rules_snapshots_test.ts", "test/long/store/groups/snapshots_test.ts"],
     mutants: ["log compacted before the snapshot is durable", "snapshot says that it holds what is committed"],
   },
   S2: {

@@ -1,5 +1,6 @@
 /** The doctor's advice from the production checklist. */
 import { expect, test } from "bun:test";
+import { backupFindings } from "../../src/doctor/checks/backups.ts";
 import { checklistFindings } from "../../src/doctor/checks/checklist.ts";
 import { examinationOf } from "./reports.ts";
 
@@ -15,6 +16,15 @@ test("a demo gets no advice, also from a doctor that did not start it", () => {
   expect(adviceOf({ backup })).toHaveLength(1);
   expect(adviceOf({ backup, isDemo: true })).toEqual([]);
   expect(adviceOf({ backup, machines: new Map([[1, { start: { takes_faults: true } }]]) })).toEqual([]);
+});
+
+test("scheduled backups are reported if they expose the CA key", () => {
+  const messagesOf = (isManaged: boolean, recipients: readonly string[]): readonly string[] =>
+    backupFindings({ backup: { state: "ok", to: "/backups", last: null, recipients }, isManaged }).map(
+      ({ message }) => message,
+    );
+  expect(messagesOf(true, [])).toEqual([expect.stringContaining("backups are not encrypted")]);
+  expect([messagesOf(true, ["age1"]), messagesOf(false, [])]).toEqual([[], []]);
 });
 
 test("the first backups get a new key only if they would expose the CA key", () => {

@@ -1,15 +1,15 @@
 /** A backup that is cut off is never reported as saved, and a reader that is killed leaves no copy. */
 import { expect, test } from "bun:test";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { once } from "node:events";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
-import { run } from "../helpers/run.ts";
-import { proaBinary } from "../helpers/binary.ts";
+import { withEmbedded } from "../cluster/embedded_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
 import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { withHosts } from "./host.ts";
 
 const identity = join(import.meta.dirname, "..", "released", "level_5", "identity.txt");
 const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
@@ -40,31 +40,33 @@ async function saveThroughProxy(service: string, cut: Cut, space = "default"): P
 for (const isReleased of [false, true]) {
   test.skipIf(isReleased && obstacleToReleasedBuilds() !== null)(
     `saveBackup rejects a truncated backup from ${isReleased ? "version 0.3.0" : "this build"}`,
-    withHosts(async (a) => {
-      await a.start(
-        `${isReleased ? releasedBinary(release030) : "proa"} node start --servers 1,${a.at} --id 1 --data data`,
-      );
-      await using client = connect({ endpoints: [a.service], timeoutMs: 30_000 });
-      await client.put("large", "x".repeat(200_000));
-      await client.admin.createSpace({ name: "team" });
-      const expectOnlyWholeFiles = async (cuts: readonly Cut[]): Promise<void> => {
-        for (const space of ["default", "team"]) {
-          const stdin = await saveThroughProxy(a.service, ({ length }) => length, space);
-          const info = await run(proaBinary(), ["backup", "info", "-", "--identity", identity], { stdin });
-          expect([info.status, info.stdout]).toEqual([0, expect.stringContaining("team")]);
-        }
-        for (const cut of cuts)
-          await expect(saveThroughProxy(a.service, cut)).rejects.toMatchObject({ code: "UNREACHABLE" });
-      };
-      const anywhere: Cut[] = [() => 528, ({ length }) => length - 1, ({ length }) => length - 32];
-      const afterFirstSpace: Cut = (backup) => backup.indexOf(backup.subarray(0, 8), 8);
-      await expectOnlyWholeFiles([() => 0, afterFirstSpace, ...anywhere]);
+    () =>
+      withEmbedded(
+        { nodes: 1, ...(isReleased && { programs: { 1: [releasedBinary(release030)] } }) },
+        async (cluster) => {
+          const [client, service] = [cluster.client(), cluster.endpoint(1)];
+          await client.put("large", "x".repeat(200_000));
+          await client.admin.createSpace({ name: "team" });
+          const expectOnlyWholeFiles = async (cuts: readonly Cut[]): Promise<void> => {
+            for (const space of ["default", "team"]) {
+              writeFileSync(
+                join(cluster.directory, "saved"),
+                await saveThroughProxy(service, ({ length }) => length, space),
+              );
+              expect(await cluster.ok("backup", "info", "saved", "--identity", identity)).toContain("team");
+            }
+            for (const cut of cuts) expect((await rejection(saveThroughProxy(service, cut))).code).toBe("UNREACHABLE");
+          };
+          const anywhere: Cut[] = [() => 528, ({ length }) => length - 1, ({ length }) => length - 32];
+          const afterFirstSpace: Cut = (backup) => backup.indexOf(backup.subarray(0, 8), 8);
+          await expectOnlyWholeFiles([() => 0, afterFirstSpace, ...anywhere]);
 
-      await client.admin.changeSettings({ backup_recipients: recipient });
-      const afterAgeChunk: Cut = (backup) => backup.indexOf("\n--- ") + 49 + 16 + 65_552;
-      const byCrash: Cut = () => a.kill().then(() => 100_000);
-      await expectOnlyWholeFiles([() => 40, afterAgeChunk, ...(isReleased ? [] : anywhere), byCrash]);
-    }),
+          await client.admin.changeSettings({ backup_recipients: recipient });
+          const afterAgeChunk: Cut = (backup) => backup.indexOf("\n--- ") + 49 + 16 + 65_552;
+          const byCrash: Cut = () => cluster.kill(1).then(() => 100_000);
+          await expectOnlyWholeFiles([() => 40, afterAgeChunk, ...(isReleased ? [] : anywhere), byCrash]);
+        },
+      ),
   );
 }
 
@@ -72,20 +74,21 @@ const noStrace = missing(["strace"]);
 
 test.skipIf(noStrace !== null)(
   `no temporary copy of a backup or a log has a name while it holds data${leftOut(noStrace)}`,
-  withHosts(async (a) => {
-    await a.start(`proa node start --servers 1,${a.at} --id 1 --data data`);
-    await a.ok(`proa put key value -e ${a.service} && mkdir scratch`);
-    await a.kill(); // the write-ahead log stays
-    const traced = "TMPDIR=$PWD/scratch strace -fy -o trace -e trace=/write,copy_file_range,sendfile proa";
-    for (const line of [
-      `${traced} backup save saved --data data --recipient ${recipient}`,
-      `gzip < saved | ${traced} backup info - --identity ${identity} | grep -E 'keys:? +1$'`,
-      `${traced} backup restore saved --identity ${identity} --data restored`,
-    ]) {
-      await a.ok(line);
-      const writes = (await a.ok(`grep -F '/scratch/' trace`)).split("\n");
-      expect(writes.filter((write) => !write.includes("(deleted)"))).toEqual([]);
-    }
-    expect(await a.ok("ls -A scratch")).toBe("");
-  }),
+  () =>
+    withEmbedded({ nodes: 1 }, async (cluster) => {
+      const { host } = cluster;
+      await cluster.client().put("key", "value");
+      await host.ok("mkdir scratch && cp -a n1 data"); // with the write-ahead log
+      const traced = "TMPDIR=$PWD/scratch strace -fy -o trace -e trace=/write,copy_file_range,sendfile proa";
+      for (const line of [
+        `${traced} backup save saved --data data --recipient ${recipient}`,
+        `gzip < saved | ${traced} backup info - --identity ${identity} | grep -E 'keys:? +1$'`,
+        `${traced} backup restore saved --identity ${identity} --data restored`,
+      ]) {
+        await host.ok(line);
+        const writes = (await host.ok(`grep -F '/scratch/' trace`)).split("\n");
+        expect(writes.filter((write) => !write.includes("(deleted)"))).toEqual([]);
+      }
+      expect(await host.ok("ls -A scratch")).toBe("");
+    }),
 );

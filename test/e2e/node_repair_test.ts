@@ -1,67 +1,58 @@
 /** Repairs that test/long/corruptions_test.ts does not draw: static clusters, and one or two voters. */
 import { expect, test } from "bun:test";
+import { withEmbedded } from "../cluster/embedded_cluster.ts";
+import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
-import { type LocalHost, withHosts } from "./host.ts";
+import { type Host, withHosts } from "./host.ts";
 
 const restart = "proa node start --existing --data data";
 
 /** The repair that `line` suggests when it fails. */
-async function suggestedRepair(host: LocalHost, line = restart): Promise<string> {
+async function suggestedRepair(host: Host, line = restart): Promise<string> {
   const { stderr } = await host.run(line);
   return /proa node repair .*$/m.exec(stderr)?.[0] ?? expect.unreachable(stderr);
 }
 
-function startStatic(hosts: readonly LocalHost[], flags = ""): Promise<unknown> {
-  const servers = hosts.map(({ at }, index) => `${index + 1},${at}`).join(";");
-  const start = (host: LocalHost, index: number): Promise<void> =>
-    host.start(`proa node start --data data --id ${index + 1} --servers '${servers}' ${flags}`);
-  return Promise.all(hosts.map(start));
-}
+test("a repair takes a space of two voters from the other voter, and never drops that of a sole voter by itself", () =>
+  withEmbedded({ programs: { 3: [proaBinary()] } }, async (cluster) => {
+    const { host } = cluster;
+    for (const line of ["pair --voters 2,3", "solo --voters 3"]) await cluster.exits(0, `space create ${line}`);
+    for (const space of ["default", "pair", "solo"]) await cluster.client(space, [3]).put("key", space);
+    await cluster.kill(3);
+    delete host.options.env["PROA_ENDPOINTS"];
+    const start = "proa node start --existing --data n3";
+    await host.ok(String.raw`printf '\006' | dd of=n3/raft.db bs=1 seek=18 conv=notrunc status=none`); // read-only for SQLite
+    await suggestedRepair(host, start);
+    await host.ok("rm n3/raft.db n3/raft.db-wal");
+    const repair = await suggestedRepair(host, start);
+    expect(await cluster.exits(5, "log verify n3")).toContain(repair);
+    await cluster.leader([1, 2]);
+    const refusal = await cluster.exits(3, "node repair --data n3");
+    expect(refusal).toContain("space solo has no quorum without it");
+    await cluster.exits(0, `${/(?<=proa )space rm solo[^,]*/.exec(refusal)[0]} --yes`);
+    expect(await host.ok(repair)).toContain("(spaces: default, pair)");
+    await cluster.restart(3);
+    for (const space of ["default", "pair"]) expect((await cluster.client(space, [3]).get("key")).text).toBe(space);
+    await until("a healthy cluster", async () => (await cluster.proa("cluster status --check")).status === 0);
+  }));
 
-test(
-  "a repair takes a space of two voters from the other voter, and never drops that of a sole voter by itself",
-  withHosts(async (a, b, c) => {
-    await startStatic([a, b, c]);
-    const on = (host: LocalHost, line: string): Promise<string> =>
-      host.ok(`export PROA_ENDPOINTS=${host.service}; ${line}`);
-    await on(c, "proa space create pair --voters 2,3 && proa space create solo --voters 3");
-    await on(c, "for space in default pair solo; do proa put key $space --space $space; done");
-    await c.kill();
-    await c.ok(String.raw`printf '\006' | dd of=data/raft.db bs=1 seek=18 conv=notrunc status=none`); // read-only for SQLite
-    await suggestedRepair(c);
-    await c.ok("rm data/raft.db data/raft.db-wal");
-    const repair = await suggestedRepair(c);
-    expect(await suggestedRepair(c, "proa log verify data")).toBe(repair);
-    const { status, stderr } = await c.run(repair);
-    expect([status, stderr]).toEqual([3, expect.stringContaining("space solo has no quorum without it")]);
-    await on(a, `${/proa space rm solo[^,]*/.exec(stderr)?.[0]} --yes`);
-    expect(await c.ok(repair)).toContain("(spaces: default, pair)");
-    await c.start(restart);
-    expect(await on(c, "proa get key; echo; proa get key --space pair")).toMatch(/^default\s+pair$/);
-    await until(
-      "a healthy cluster",
-      async () => (await a.run(`proa cluster status --check -e ${a.service}`)).status === 0,
-    );
-  }),
-);
-
-test(
-  "the repair of one of two voters needs no quorum, and suggests no removal of a space, which would need one",
-  withHosts(async (a, b) => {
-    await startStatic([a, b], "--election-timeout 3s"); // the leader outlives its follower by that long
-    await a.ok(`export PROA_ENDPOINTS=${a.service}; proa space create solo --voters 2 && proa leader transfer --to 1`);
-    await b.kill();
-    await b.ok("rm data/raft.db data/raft.db-wal");
-    await b.fails(`proa node repair --data data -e ${a.service}`, 3, "continue from the other voter");
-  }),
-);
+test("the repair of one of two voters needs no quorum, and suggests no removal of a space, which would need one", () =>
+  // The leader outlives its follower by an election timeout.
+  withEmbedded({ nodes: 2, flags: ["--election-timeout", "3s"] }, async (cluster) => {
+    await cluster.exits(0, "space create solo --voters 2");
+    await cluster.makeLeader(1);
+    await cluster.kill(2);
+    await cluster.host.ok("rm n2/raft.db");
+    expect(await cluster.exits(3, "node repair --data n2")).toContain("continue from the other voter");
+  }));
 
 test(
   "one of two running voters loses its raft.db, and its repair uses the certificate of its last start",
   withHosts(async (a, b) => {
     const tls = `${a.home}/tls`;
     await a.ok(`proa cert ca --dir ${tls} && proa cert node localhost --dir ${tls}`);
-    await startStatic([a, b], `--cert ${tls}/localhost.crt`);
+    const flags = `--data data --servers '1,${a.at};2,${b.at}' --cert ${tls}/localhost.crt`;
+    await Promise.all([a, b].map((host, at) => host.start(`proa node start --id ${at + 1} ${flags}`)));
     const client = `--cert ${tls}/localhost.crt -e ${a.service}`;
     await a.ok(`proa put key value ${client}`);
     await b.kill("SIGTERM");

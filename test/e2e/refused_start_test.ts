@@ -1,208 +1,151 @@
-/** The checks of a start in situations that the generated operator does not draw, such as several file systems. */
+/** The checks of a start that need another user or several file systems. The generated operator draws the others. */
 import { expect, test } from "bun:test";
-import { createServer } from "node:net";
 import { once } from "node:events";
+import { createServer } from "node:net";
+import { type EmbeddedCluster, withEmbedded } from "../cluster/embedded_cluster.ts";
 import { variants } from "../helpers/all_setups.ts";
+import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { until } from "../helpers/until.ts";
-import { type Scene, withScene } from "./directory_scene.ts";
-import { withHosts } from "./host.ts";
+import type { Host } from "./host.ts";
+
+/** The executable as a node of an unprivileged user on the directory `n1`, which root damages and examines. */
+class Scene {
+  readonly host: Host;
+  readonly flags: string;
+
+  constructor(readonly cluster: EmbeddedCluster) {
+    this.host = cluster.host;
+    this.flags = `--data n1 --id 1 --servers ${cluster.servers}`;
+  }
+
+  /** Stops the embedded node that has prepared the directory, and gives it to the user. */
+  async handOver(): Promise<void> {
+    await this.cluster.kill(1);
+    // The user may have no access to the checkout.
+    await this.host.ok(`chown -R 65534:65534 .; ln ${proaBinary()} proa || cp ${proaBinary()} proa`);
+  }
+
+  startCommand(flags = this.flags): string {
+    return `setpriv --reuid 65534 --regid 65534 --clear-groups ./proa node start ${flags}`;
+  }
+
+  /** The output of a refused start; null if the node runs. */
+  refusal(flags = this.flags): Promise<string | null> {
+    return this.host.start(this.startCommand(flags)).then(
+      () => null,
+      () => this.host.log,
+    );
+  }
+
+  /** The names, owners, modes and contents. */
+  fingerprint(): Promise<string> {
+    return this.host.ok("find n1 -printf '%p %U %m\\n' -type f -exec cksum {} + | sort");
+  }
+}
 
 const noRoot = missing(["setpriv", "unshare", "mount"], { root: true });
 const rootTest = (title: string, body: (scene: Scene) => Promise<void>): void =>
-  test.skipIf(noRoot !== null)(`${title}${leftOut(noRoot)}`, withScene(body));
+  test.skipIf(noRoot !== null)(`${title}${leftOut(noRoot)}`, () =>
+    withEmbedded({ nodes: 1 }, (cluster) => body(new Scene(cluster))),
+  );
 
-rootTest(
-  "errors name a lost or unreadable file, and a read of such a segment leaves the node running",
-  async (scene) => {
-    const { host } = scene;
-    await scene.fill();
-    await scene.reset("rm raft.db-wal");
-    const saved = await host.ok("proa backup save partial.snapshot --data data 2>&1");
-    expect(saved).toContain("missing: the log was committed up to index");
-    expect(saved).not.toContain("nothing follows");
-    await scene.reset("truncate -s 100 snapshots/0-*");
-    expect((await host.run("proa backup save none.snapshot --data data")).stderr).toContain("corrupt or missing");
-
-    for (const [file, hint] of Object.entries({ "identity.json": "put back the", "raft.db": "put raft.db back" })) {
-      await scene.reset(`rm ${file}`);
-      expect((await host.run("proa log verify data")).stderr).toContain(`hint: ${hint}`);
-    }
-
-    await scene.reset("chown root:root segments/1-1.segment");
-    expect(await scene.refusal()).not.toBeNull();
-    await host.ok(/run as root: (.*)/.exec(host.log)?.[1] ?? "false");
-    expect(await scene.refusal()).toBeNull();
-    await host.ok("chown root data/segments/0-1.segment; truncate -s 100 data/snapshots/1-*");
-    await host.fails("proa get first0", 9, "0-1.segment");
-    const { stdout } = await host.run("proa doctor");
-    expect(stdout).toMatch(/0-1\.segment: its owner is uid 0, .* → run as root: chown -R 65534/);
-    expect(stdout).toMatch(/cannot use a file that it needs: snapshot 1-/);
-  },
-);
-
-rootTest("a rescue saves the snapshots of a lost log, and names the losses of every space", async (scene) => {
-  const { host } = scene;
-  await scene.fill();
-  for (const damage of [": >raft.db", ": >raft.db; rm raft.db-wal", "rm raft.db*", "echo text >raft.db"]) {
-    await scene.reset(`rm -f ../rescued; ${damage}`);
-    expect(await scene.refusal()).toContain("proa backup save FILE --data DIR");
-    await host.fails("proa backup save rescued --data data", 9, "left out the log");
-    const saved = await host.ok("grep -aoE 'first[0-9]' rescued | wc -l");
-    expect([damage, Number(saved) >= 40]).toEqual([damage, true]);
-  }
-  await scene.reset("rm raft.db raft.db-wal snapshots/1-*");
-  const withoutSpace = await host.run("proa backup save rescued --data data");
-  expect(withoutSpace.stdout).toContain("missing: the log was committed up to index");
-  expect(withoutSpace.stderr).toContain("it has no log or snapshot of the space team");
-  expect(withoutSpace.stderr).toMatch(/error: .*left out the log.*; these spaces are missing: team/);
-  await host.fails("proa node recover --data data --yes", 5, "proa backup save FILE --data DIR");
-  await scene.reset("rm segments/*-1.segment");
-  const { stderr } = await host.run("proa backup save partial --data data");
-  expect(stderr).toMatch(/"first0" .*0-1\.segment.*in the space team: left out .*"first0" .*1-1\.segment/);
-});
-
-rootTest("a rescue of a lost log without a snapshot states that nothing can be saved", async (scene) => {
-  const { host } = scene;
-  await host.start(scene.startCommand());
-  await host.ok("proa put a 1 && proa node stop --data data");
-  await scene.keep();
-  for (const [damage, exit] of Object.entries({ "rm raft.db": 5, "truncate -s 5000 raft.db": 9, ": >raft.db": 9 })) {
-    await scene.reset(damage);
-    await host.fails("proa backup save rescued --data data", exit, "nothing can be saved from this directory");
-  }
-});
-
-rootTest("log verify and a start agree about an empty raft.db and a truncated raft.db-wal", async (scene) => {
-  const { host } = scene;
-  await host.start(scene.startCommand());
-  await host.ok("proa put a 1 && proa put b marker && proa put c 3");
-  const { last_index: last } = await (await fetch(`http://${host.service}/api/status`)).json();
-  await until("the commit note", async () => Number.parseInt(await host.ok("cat data/raft.db-committed")) >= last);
-  await scene.keep();
-  await scene.reset(": >raft.db"); // the write-ahead log of the first run has every page
-  await host.fails("proa log verify data", 7, "raft.db is missing");
-  expect(await scene.refusal()).toContain("raft.db is missing");
-
-  await scene.reset("truncate -s $(grep -abo marker raft.db-wal | head -n 1 | cut -d: -f1) raft.db-wal");
-  const loss = /ends at entry \d+, but entry \d+ was committed/;
-  expect(await host.ok("proa log verify data 2>&1")).toMatch(loss);
-  expect([await scene.refusal(), host.log]).toEqual([null, expect.stringMatching(loss)]);
+rootTest("errors name an unreadable file, and a read of such a segment leaves the node running", async (scene) => {
+  const { host, cluster } = scene;
+  await cluster.exits(0, "space create team");
+  for (const space of ["default", "team"]) await cluster.client(space).put("k", "v".repeat(100_000));
+  await cluster.compactLogs(1);
+  await scene.handOver();
+  await host.ok("chown root:root n1/segments/1-1.segment");
+  await host.ok(/run as root: (.*)/.exec(await scene.refusal())[1]);
+  expect(await scene.refusal()).toBeNull();
+  await host.ok("chown root n1/segments/0-1.segment; truncate -s 100 n1/snapshots/1-*");
+  expect(await cluster.exits(9, "get k")).toContain("0-1.segment");
+  const findings = await cluster.exits(7, "doctor");
+  expect(findings).toMatch(/0-1\.segment: its owner is uid 0, .* → run as root: chown -R 65534/);
+  expect(findings).toMatch(/cannot use a file that it needs: snapshot 1-/);
 });
 
 rootTest("a start that its flags or ports prevent changes nothing", async (scene) => {
-  const { host } = scene;
+  const { host, cluster } = scene;
   const port = await freePort();
   const squatter = createServer().listen(port, "127.0.0.1").unref();
   await once(squatter, "listening");
-  expect(await scene.refusal(`${scene.flags} --etcd-port ${port}`)).toContain("the port is in use");
-  await host.ok("test ! -e data");
-  expect(await scene.refusal()).toBeNull();
-  await host.ok("echo a-long-password | proa user add root && proa auth enable");
-  await host.ok("PROA_USER=root PROA_PASSWORD=a-long-password proa put a 1");
-  await host.kill();
-  const before = await scene.fingerprint();
-  const rows = variants(
-    [
-      [`--id 1 --servers 1,127.0.0.1:${port},${host.service}`, "the port is in use"],
-      [`--id 1 --servers '1,${host.at};2,127.0.0.1:${port}'`, "the server list names"],
-      ["--listen 0.0.0.0", "accepts any sender"],
-    ],
-    {
-      nightly: [[`--listen-client 127.0.0.1:${port}`, "the port is in use"]],
-    },
+  const { admin } = cluster.client();
+  await admin.addUser({ name: "root", password: "a-long-password", roles: ["root"] });
+  await admin.setAuth(true);
+  await scene.handOver();
+  expect(await scene.refusal(`${scene.flags.replace("n1", "new")} --etcd-port ${port}`)).toContain(
+    "the port is in use",
   );
-  for (const [flags, message] of rows) {
-    expect(await scene.refusal(`--data data ${flags}`)).toContain(message);
+  await host.ok("test ! -e new");
+  const before = await scene.fingerprint();
+  for (const [flags, message] of [
+    [`--servers 1,127.0.0.1:${port},${cluster.endpoint(1)}`, "the port is in use"],
+    [`--servers ${cluster.servers} --listen-client 127.0.0.1:${port}`, "the port is in use"],
+    [`--servers '${cluster.servers};2,127.0.0.1:${port}'`, "the server list names"],
+    [`--servers ${cluster.servers} --listen 0.0.0.0`, "accepts any sender"],
+  ]) {
+    expect(await scene.refusal(`--data n1 --id 1 ${flags}`)).toContain(message);
     expect([flags, await scene.fingerprint()]).toEqual([flags, before]);
   }
   squatter.close();
 });
 
-for (const [folder, filler, alarm, finding] of variants(
-  [["segments", "seq 999 | xargs touch", "low on inodes for its segments", "0 of 200 inodes free for"]],
-  { nightly: [["snapshots", "cat /dev/zero > 1", "low on disk space for its snapshots", "0 B of 16"]] },
-)) {
-  rootTest(`a node starts with an alarm if it is ${alarm}`, async (scene) => {
-    const { host } = scene;
-    expect(await scene.refusal()).toBeNull();
-    await host.kill();
-    await host.ok(`mkdir volume; rm -rf data/${folder}; ln -s ../volume data/${folder}`);
-    const fill = `mount -t tmpfs -o size=16m,nr_inodes=200 none volume; (cd volume; ${filler}) 2>/dev/null`;
-    await host.start(`unshare -m sh -c '${fill}; proa log verify data; exec "$@"' sh ${scene.startCommand()}`);
-    expect(host.log).toContain("the node will reject puts");
-    expect((await host.run("proa put a 1")).stderr).toContain(alarm);
-    expect((await host.run("proa doctor")).stdout).toContain(finding);
+for (const [folder, filler, alarm, finding] of [
+  ["segments", "seq 999 | xargs touch", "low on inodes for its segments", "0 of 200 inodes free for"],
+  ["snapshots", "cat /dev/zero > 1", "low on disk space for its snapshots", "0 B of 16"],
+])
+  rootTest(`a node starts with an alarm if it is ${alarm}`, async ({ host, cluster }) => {
+    await cluster.kill(1);
+    await host.ok(`mkdir volume; rm -rf n1/${folder}; ln -s ../volume n1/${folder}`);
+    await host.ok(`mount -t tmpfs -o size=16m,nr_inodes=200 none volume; (cd volume; ${filler}) || true`);
+    await using _mount = { [Symbol.asyncDispose]: () => host.ok("umount -l volume") };
+    expect(await cluster.exits(0, "log verify n1")).toContain("the node will reject puts");
+    await cluster.restart(1);
+    expect((await cluster.proa("put a 1")).stderr).toContain(alarm);
+    expect(await cluster.exits(7, "doctor")).toContain(finding);
   });
-}
 
 rootTest("the start and log verify refuse a file system without bytes or inodes", async (scene) => {
-  const { host } = scene;
-  expect(await scene.refusal()).toBeNull();
-  await host.ok("proa space create team");
-  await host.ok("proa node stop --data data; rm -f data/raft.db-reserve; mv data kept; mkdir data");
+  const { host, cluster } = scene;
+  await cluster.exits(0, "space create team");
+  await scene.handOver();
+  await host.ok("rm -f n1/raft.db-reserve; mv n1 kept; mkdir n1");
   const fillers = ["seq 99 | xargs touch", "cat /dev/zero > 1; truncate -s -16K 1"];
   for (const filler of variants(fillers, { nightly: ["cat /dev/zero > 1"] })) {
     const { stdout, stderr } = await host.run(`unshare -m sh -c '
-      mount -t tmpfs -o size=1m,nr_inodes=30 none data; cp -a kept/. data; (cd data; ${filler}) 2>/dev/null
-      before=$(cksum data/*.*); proa log verify data >/dev/null; echo $?; ${scene.startCommand()}; echo $?
-      test "$before" = "$(cksum data/*.*)" && echo unchanged'`);
+      mount -t tmpfs -o size=1m,nr_inodes=30 none n1; cp -a kept/. n1; (cd n1; ${filler}) 2>/dev/null
+      before=$(cksum n1/*.*); proa log verify n1 >/dev/null; echo $?; ${scene.startCommand()}; echo $?
+      test "$before" = "$(cksum n1/*.*)" && echo unchanged'`);
     expect(stdout).toBe("7\n9\nunchanged\n");
     expect(stderr.match(/that a start needs/g)).toHaveLength(2);
   }
 });
 
-rootTest("log verify passes root's node in the private folder of another user", async (scene) => {
-  await scene.host.ok("install -d -m 700 -o 65534 data");
-  await scene.host.start(`proa node start ${scene.flags}`);
-  await scene.host.kill();
-  await scene.host.ok("proa log verify data");
+rootTest("log verify passes root's node in the private folder of another user", async ({ host, cluster }) => {
+  await cluster.kill(1);
+  await host.ok("chown 65534 n1; chmod 700 n1");
+  await cluster.exits(0, "log verify n1");
 });
 
 rootTest("the start, log verify and the doctor agree about files outside the directory", async (scene) => {
-  const { host } = scene;
+  const { host, cluster } = scene;
   const restore = "rm -rf logs n.toml; install -d -o 65534 logs; install -m 644 -o 65534 /dev/null n.toml";
+  await scene.handOver();
   await host.ok(restore);
   expect(await scene.refusal(`${scene.flags} --config n.toml --audit-log logs/audit`)).toBeNull();
-  expect((await host.run("rm -r logs; proa doctor")).stdout).toContain("Cannot write the audit log");
+  await host.ok("rm -r logs");
+  expect(await cluster.exits(7, "doctor")).toContain("Cannot write the audit log");
   await host.kill();
-  scene.flags = "--data data --existing";
   await host.ok(restore);
   const before = await scene.fingerprint();
+  const start = scene.startCommand("--data n1 --existing");
   const { stderr } = await host.run(
-    `unshare -m sh -c 'mount -t tmpfs -o nr_inodes=1 none logs; proa log verify data || ${scene.startCommand()}'`,
+    `unshare -m sh -c 'mount -t tmpfs -o nr_inodes=1 none logs; proa log verify n1 || ${start}'`,
   );
   expect(stderr.match(/no free inode/g)).toHaveLength(2);
   expect(await scene.fingerprint()).toBe(before);
-
-  expect(await host.ok("rm -r logs n.toml; proa log verify data 2>&1")).toMatch(/cannot start here: .* audit log/);
+  await host.ok("rm -r logs n.toml");
+  expect(await cluster.exits(0, "log verify n1")).toMatch(/cannot start here: .* audit log/);
 });
-
-test(
-  "a member that has lost raft.db-wal keeps its snapshot for a rescue until it has caught up",
-  withHosts(async (a, b) => {
-    const start = (id: number): string => `proa node start --data data --id ${id} --servers '1,${a.at};2,${b.at}'`;
-    await Promise.all([a.start(start(1)), b.start(start(2))]);
-    await b.ok(`proa put first 1 -e ${b.service} && proa node stop --data data`);
-    await b.start(`${start(2)} --snapshot-entries 10 --log-level debug`);
-    await b.ok(`printf %050000d 1 | proa put large - -e ${b.service}`);
-    await until("a snapshot", async () => {
-      await b.ok(`proa put small 1 -e ${b.service}`);
-      return b.log.includes("snapshot taken");
-    });
-    await until("the commit note", async () => Number.parseInt(await b.ok("cat data/raft.db-committed")) >= 10);
-    await Promise.all([a.kill(), b.kill()]);
-    await b.fails("rm data/raft.db-wal; proa log verify data", 7, "raft.db-wal is lost");
-
-    const files = await b.ok("ls data/snapshots/*.snapshot data/segments/*");
-    await b.start(start(2), " role=");
-    await b.ok("proa node stop --data data");
-    expect(await b.ok("ls data/snapshots/*.snapshot data/segments/*")).toBe(files);
-    expect(await b.ok("proa backup save rescued.snapshot --data data --json")).toMatch(/"keys": ?3/);
-
-    await Promise.all([a.start(start(1)), b.start(start(2))]);
-    await until("the removal of the snapshot", async () => (await b.ok("ls data/snapshots")) === "");
-    expect(await b.ok(`proa get large --consistency stale -e ${b.service}`)).toHaveLength(50_000);
-  }),
-);

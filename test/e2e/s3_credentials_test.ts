@@ -196,20 +196,34 @@ test("the status of scheduled backups and doctor name the cause, and nodes reach
       expect(await cluster.proa(["cluster", "set", "backup_to=s3://bucket", ...onFollower])).toMatchObject({
         status: 0,
       });
-      const status = async (): Promise<Record<string, string>> =>
-        JSON.parse((await cluster.proa(["backup", "status", "--json"])).stdout);
+      const status = async () => (await cluster.fetch(1, "/v1/backup")).json();
       await until("the backup has failed", async () => (await status()).state === "failing");
       const denial = `the token service ${hidden} denied the request`;
-      expect(await status()).toMatchObject({ reason: "token_denied", error: expect.stringContaining(denial) });
+      const { stdout } = await cluster.proa(["backup", "status", "--json"]);
+      expect(JSON.parse(stdout)).toMatchObject({ reason: "token_denied", error: expect.stringContaining(denial) });
       expect((await cluster.proa(["doctor", "--json"])).stdout).toContain(denial);
     }).finally(() => cluster.stop());
   }));
 
-test("the credentials of a container are requested without the proxy", () =>
-  withS3Mock(async (mock) => {
-    const keys = { AccessKeyId: "id", SecretAccessKey: "s", Token: "t", Expiration: "2099-01-01T00:00:00Z" };
-    mock.fault = (_, { url }, response) => url === "/keys" && Boolean(response.end(JSON.stringify(keys)));
-    const env = { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${mock.endpoint}/keys`, HTTP_PROXY: mock.endpoint };
-    const done = await run(proaBinary(), ["backup", "ls", `s3://bucket?endpoint=http://${hidden}`], { env });
-    expect(done).toMatchObject({ status: 0 });
-  }));
+test("credentials come from an instance, a profile, or a container without the proxy, and their absence is explained", () =>
+  withS3Mock((mock) =>
+    inTempDirectory(async (HOME) => {
+      // The same mock serves as the instance metadata service and as the credentials endpoint of a container.
+      const keys = { AccessKeyId: "role", SecretAccessKey: "s", Token: "t", Expiration: "2099-01-01T00:00:00Z" };
+      mock.fault = (_, { url = "" }, response) =>
+        url.startsWith("/latest/") && Boolean(response.end(url.endsWith("/name") ? JSON.stringify(keys) : "name"));
+      const keyUsedWith = async (env: object, endpoint = mock.endpoint): Promise<string> => {
+        const args = ["backup", "ls", `s3://bucket?endpoint=${endpoint}`];
+        const { stderr } = await run(proaBinary(), args, { env: { HOME, ...env } });
+        return stderr || /Credential=(\w+)/.exec(mock.requests.at(-1).request.headers.authorization)[1];
+      };
+      expect(await keyUsedWith({})).toContain("no credentials were found");
+      const metadata = { AWS_EC2_METADATA_SERVICE_ENDPOINT: mock.endpoint, AWS_EC2_METADATA_DISABLED: "false" };
+      expect(await keyUsedWith(metadata)).toBe("role");
+      const file = join(HOME, "credentials");
+      writeFileSync(file, "[backup]\naws_access_key_id = profile\naws_secret_access_key = secret\n");
+      expect(await keyUsedWith({ AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: "backup" })).toBe("profile");
+      const container = { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${mock.endpoint}/latest/name` };
+      expect(await keyUsedWith({ ...container, HTTP_PROXY: mock.endpoint }, `http://${hidden}`)).toBe("role");
+    }),
+  ));

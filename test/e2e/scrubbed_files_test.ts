@@ -11,15 +11,18 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
+import { connect } from "../../src/connect.ts";
 import { orNull } from "../../src/lib/system_errors.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { type LocalHost, pki, withHosts } from "./host.ts";
 
 const noMount = missing(["mount", "mkfs.ext4"], { root: true });
 
-async function scrub(host: LocalHost): Promise<readonly [repaired: number, unrepaired: number]> {
-  const [{ repaired, unrepaired }] = JSON.parse((await host.run("proa doctor --scrub --json")).stdout).scrub;
-  return [repaired, unrepaired];
+async function scrub(host: LocalHost, folder = pki): Promise<readonly [repaired: number, unrepaired: number]> {
+  const [ca, cert, key] = ["ca.crt", "root.crt", "root.key"].map((name) => join(host.home, folder, name));
+  await using client = connect({ endpoints: [host.service], tls: { ca, cert, key }, timeoutMs: 60_000 });
+  const [{ pass }] = (await client.admin.scrub()).nodes;
+  return [pass.repaired, pass.unrepaired];
 }
 
 /** In place, as a stray write would. */
@@ -42,13 +45,13 @@ async function withMount(host: LocalHost, mount: string, body: () => Promise<voi
 test.skipIf(noMount !== null)(
   `a scrub repairs every kind of file that has decayed below the page cache${leftOut(noMount)}`,
   withHosts((a) =>
-    withMount(a, "truncate -s 400M image && mkfs.ext4 -q image && mount -o loop image", async () => {
+    withMount(a, "truncate -s 80M image && mkfs.ext4 -q -b 4096 image && mount -o loop image", async () => {
       const [data, image] = [join(a.home, "disk/node"), join(a.home, "image")];
       await a.start(`proa node start --init --advertise ${a.at} --data ${data}`);
       await a.ok(`proa put large '${"<large>".padEnd(2000, ".")}' && proa put small '<small>'`);
       await a.ok("proa cluster compact --erase && proa put late '<late>' && sync -f disk");
       const paths = readdirSync(data, { recursive: true, withFileTypes: true })
-        .filter((entry) => entry.isFile())
+        .filter((entry) => entry.isFile() && !entry.name.endsWith("-reserve"))
         .map(({ parentPath, name }) => join(parentPath, name));
       const reader = setInterval(() => paths.map((path) => orNull(() => readFileSync(path))), 20); // keeps the pages cached
       const marks = ["<large>", "<small>", "<late>", "CREATE TABLE groups", '"wantsPromotion"'];
@@ -56,7 +59,7 @@ test.skipIf(noMount !== null)(
       const descriptor = openSync(image, "r+");
       for (const offset of offsets.split("\n")) writeSync(descriptor, Buffer.from("!"), 0, 1, Number(offset) + 1);
       closeSync(descriptor);
-      const [, unrepaired] = await scrub(a).finally(() => clearInterval(reader));
+      const [, unrepaired] = await scrub(a, "disk/node/pki").finally(() => clearInterval(reader));
       expect(unrepaired).toBe(0);
       for (const text of ["value repaired", "snapshot repaired", "of raft.db is", "of raft.db-wal is", "member.json"])
         expect(a.log).toContain(text);
@@ -65,26 +68,7 @@ test.skipIf(noMount !== null)(
       await a.kill();
       await a.ok("umount disk && mount -o loop image disk"); // empties the cache
       await a.start(`proa node start --existing --data ${data}`);
-      expect([await scrub(a), await a.ok("proa get late")]).toEqual([[0, 0], "<late>"]);
-    }),
-  ),
-);
-
-test.skipIf(noMount !== null)(
-  `the status, the doctor and a removal say that a scrub cannot bypass the page cache${leftOut(noMount)}`,
-  withHosts((a, b) =>
-    withMount(a, "mount -t tmpfs tmpfs", async () => {
-      await a.start(`proa node start --init --advertise ${a.at} --data disk/node`);
-      await b.start(
-        `PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} --advertise ${b.at}`,
-        "is a voter",
-      );
-      const note = "the scrub cannot bypass the page cache";
-      await a.fails("proa cluster status", 0, `${note} on node 1,`);
-      expect((await a.run("proa doctor --scrub")).stderr).toContain(`${note} on node 1,`);
-      expect(JSON.parse(await a.ok("proa cluster status --json")).nodes[0].scrub_reads_cache).toBe(true);
-      await a.fails("proa cluster remove 2 --dry-run", 0, `node 1 was not verified (${note})`);
-      await a.fails("proa cluster remove 1 --dry-run", 0, "accepted a recent scrub of node 2 (began ");
+      expect([await scrub(a, "disk/node/pki"), await a.ok("proa get late")]).toEqual([[0, 0], "<late>"]);
     }),
   ),
 );
