@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
+import { securityCopy } from "../../src/storage/mod.ts";
 import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
 import { nightlyTestUnless } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
@@ -104,7 +105,11 @@ nightlyTestUnless(obstacle !== null)(
       await upgrade.catchUpFrom(2, old);
       await upgrade.catchUpFrom(1, proaBinary());
       await upgrade.write();
-      const namesOf = (id: number): readonly string[] => readdirSync(cluster.data(id)).sort();
+      // 0.3.0 neither writes nor reads the copy.
+      const namesOf = (id: number): readonly string[] =>
+        readdirSync(cluster.data(id))
+          .filter((name) => name !== securityCopy)
+          .sort();
       for (const id of [2, 3]) {
         expect(namesOf(id)).toEqual(namesOf(1));
         await upgrade.restart(id, old);
