@@ -44,10 +44,10 @@ const testEnvironment = {
 const longTests = ["test/long/", "test/e2e/"];
 const browserTests = "test/browser/";
 const tidyTests = "test/tidy/"; // `npm run check` runs them
-const nightlyTests = ["test/nightly/", "test/platforms/"];
+const extendedTests = ["test/extended/", "test/platforms/"];
 const [verb, ...rest] = process.argv.slice(2);
 const hasFiles = rest.some((word) => word.includes("test/"));
-const ignored = [...longTests, browserTests, tidyTests, ...nightlyTests].map(
+const ignored = [...longTests, browserTests, tidyTests, ...extendedTests].map(
   (path) => `--path-ignore-patterns=${path}**`,
 );
 const startedBy = ancestors();

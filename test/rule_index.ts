@@ -21,11 +21,11 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
     ],
   },
   P3: {
-    tests: ["test/raft/rules_storage_test.ts", "test/nightly/power_cut_test.ts"],
+    tests: ["test/raft/rules_storage_test.ts", "test/extended/power_cut_test.ts"],
     mutants: ["term persisted after its entries"],
   },
   P4: { tests: ["test/raft/rules_storage_test.ts"], mutants: ["vote forgotten on restart", "two votes in a term"] },
-  P5: { tests: ["test/raft/rules_storage_test.ts", "test/nightly/power_cut_test.ts"] },
+  P5: { tests: ["test/raft/rules_storage_test.ts", "test/extended/power_cut_test.ts"] },
   P6: { tests: ["test/raft/rules_storage_test.ts"], mutants: ["late disk completion after truncation counted"] },
   P7: { tests: ["test/long/disk_test.ts", "test/runtime/storage/data_directory_test.ts"] },
   P8: { tests: ["test/long/disk_test.ts", "test/runtime/storage/data_directory_test.ts"] },
@@ -43,7 +43,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
       "test/raft/rules_directory_test.ts",
       "test/raft/rules_reversion_test.ts",
       "test/runtime/storage/data_directory_test.ts",
-      "test/nightly/amnesia_test.ts",
+      "test/extended/amnesia_test.ts",
     ],
     mutants: ["removed node is taken back", "empty directory may vote"],
   },
@@ -73,7 +73,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
   E5: {
     tests: [
       "test/raft/rules_adaptive_timeouts_test.ts",
-      ["test/nightly/busy_test.ts", "machines that are busy for a hundred election timeouts"],
+      ["test/extended/busy_test.ts", "machines that are busy for a hundred election timeouts"],
       "test/raft/rules_elections_test.ts",
       "test/store/groups/node_test.ts",
     ],
@@ -338,7 +338,7 @@ export const ruleIndex: Readonly<Record<string, RuleEvidence>> = {
       "test/store/groups/process_rules_test.ts",
     ],
   },
-  X3: { tests: ["test/nightly/power_cut_test.ts", "test/long/store/groups/process_test.ts"] },
+  X3: { tests: ["test/extended/power_cut_test.ts", "test/long/store/groups/process_test.ts"] },
   X4: {
     tests: [
       "test/raft/rules_members_test.ts",

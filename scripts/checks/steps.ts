@@ -20,7 +20,7 @@ const allSetups = { ALL_SETUPS: "1" };
 /** Nodes compile their code as early as in production, which matters for their memory but costs CPU time. */
 const productionNodes = { ...allSetups, TEST_NODE_JIT: "early" };
 const slowTests = /^test\/(long|e2e)\/.*_test\.ts$/;
-const quickTests = /^test\/(?!(long|e2e|browser|tidy|nightly|platforms)\/).*_test\.ts$/;
+const quickTests = /^test\/(?!(long|e2e|browser|tidy|extended|platforms)\/).*_test\.ts$/;
 /** The tests whose length `FUZZ_SECONDS` or `FUZZ_FRAMES` sets. */
 const fuzzTests = /^test\/long\/(fuzz|generated)\/.*_test\.ts$/;
 
@@ -36,7 +36,7 @@ export function releaseSteps(sources: Sources): readonly Step[] {
       files: () => sources.all,
     },
     // These compute more than they wait, and would starve each other until they count as hung.
-    { ...testFiles("suites", /^test\/nightly\/.*_test\.ts$/), minutes: 45, slots: 2, env: productionNodes },
+    { ...testFiles("suites", /^test\/extended\/.*_test\.ts$/), minutes: 45, slots: 2, env: productionNodes },
     { ...testFiles("long", slowTests), minutes: 30 },
     testFiles("browser", /^test\/browser\/.*_test\.ts$/),
     { ...testFiles("quick", quickTests), slots: 2, batch: 16 }, // loading takes longer than most of these tests

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 
@@ -26,7 +26,7 @@ test("bench runs a checked mixed load on a temporary cluster and cleans up after
   expect([report.in_flight, report.not_applied, report.unknown]).toEqual([16, 0, 0]);
 });
 
-nightlyTest("bench reports one row per transport under packet loss and cleans up afterwards", async () => {
+extendedTest("bench reports one row per transport under packet loss and cleans up afterwards", async () => {
   const line = "bench --local 3 --transport tcp,udp --loss 2 --callers 8 --duration 300ms";
   const rows: readonly Readonly<Record<string, unknown>>[] = await measure(line);
   expect(rows.map(({ transport, loss_percent }) => [transport, loss_percent])).toEqual([

@@ -7,7 +7,7 @@ import { connect as connectTls } from "node:tls";
 import { connect } from "../../src/connect.ts";
 import { withEmbeddedHosts } from "./embedded_host.ts";
 import { type LocalHost, pki } from "./host.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 import { signAuthority } from "../../src/net/tls/issue.ts";
 
@@ -84,7 +84,7 @@ test(
   }),
 );
 
-nightlyTest(
+extendedTest(
   "a rotation waits for a node that is down, and a node that was left out returns with a copy of the CA",
   withEmbeddedHosts(async (a, b, c) => {
     await a.init();
@@ -105,7 +105,7 @@ nightlyTest(
   }),
 );
 
-nightlyTest(
+extendedTest(
   "nodes whose CA is not valid yet still connect, and a rotation replaces it",
   withEmbeddedHosts(async (a, b) => {
     await a.init();

@@ -1,6 +1,6 @@
 /** The doctor's advice from the production checklist, and its verdict, through the life of a cluster with its own CA. */
 import { expect, test } from "bun:test";
-import { nightlyTestUnless } from "../helpers/all_setups.ts";
+import { extendedTestUnless } from "../helpers/all_setups.ts";
 import { obstacleToReleasedBuilds, release040, releasedBinary } from "../helpers/released_build.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { withEmbeddedHosts } from "./embedded_host.ts";
@@ -76,7 +76,7 @@ test(
   }),
 );
 
-nightlyTestUnless(obstacleToReleasedBuilds() !== null)(
+extendedTestUnless(obstacleToReleasedBuilds() !== null)(
   "the doctors of this build and of 0.4.0 examine each other's nodes, and a rotation by 0.4.0 ends the advice",
   withEmbeddedHosts(async (a, b) => {
     const old = releasedBinary(release040);

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "bun:test";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { faketimeArguments } from "../helpers/faketime.ts";
 import type { Finished } from "../helpers/run.ts";
@@ -26,7 +26,7 @@ function found({ stdout, status }: Finished) {
   return { list: JSON.parse(stdout).findings.map(({ check, nodes }) => `${check} ${nodes.join()}`), status };
 }
 
-nightlyTest("doctor passes a healthy demo, and reports an at-risk or lost quorum with a fix", () =>
+extendedTest("doctor passes a healthy demo, and reports an at-risk or lost quorum with a fix", () =>
   withDemo(async (demo) => {
     await demo.proa("demo up");
     const healthy = await demo.proa("doctor");

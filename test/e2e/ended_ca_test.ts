@@ -11,7 +11,7 @@ import { nullIfFailed } from "../../src/lib/errors.ts";
 import { connect } from "../../src/connect.ts";
 import { keyIdOf } from "../../src/net/tls/inspect.ts";
 import { freePort } from "../helpers/free_port.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 import { JsonSocket } from "../protocols/etcd/json_socket.ts";
 import { type EmbeddedHost, staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
@@ -74,7 +74,7 @@ async function setCutOff(learner: LocalHost, cut: boolean): Promise<void> {
 }
 
 for (const hasUsers of [true, false]) {
-  nightlyTest(
+  extendedTest(
     `a node that is cut off, or restarts alone, serves only the new CA ${hasUsers ? "with" : "without"} users`,
     withEmbeddedHosts(async (a, b) => {
       const etcdPort = await startPair(a, b);
@@ -232,7 +232,7 @@ test(
   }),
 );
 
-nightlyTest(
+extendedTest(
   "an etcd call that waits for a leader during an overlap extends its token",
   withEmbeddedHosts(async (a, b) => {
     const etcdPort = await startPair(a, b);
@@ -248,7 +248,7 @@ nightlyTest(
   }),
 );
 
-nightlyTest(
+extendedTest(
   "a node that has confirmed the new CA and restarts alone takes no certificate of the old CA for a node",
   withEmbeddedHosts(async (a, b) => {
     await startPair(a, b);
@@ -293,7 +293,7 @@ test(
   }),
 );
 
-nightlyTest(
+extendedTest(
   "a repaired node that a rotation had left out drops the old CA",
   withEmbeddedHosts(async (a, b) => {
     await startPair(a, b);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 import { staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
 import { pki } from "./host.ts";
@@ -138,7 +138,7 @@ test(
   }),
 );
 
-nightlyTest(
+extendedTest(
   "a repair without the root role and a replacement without a space's quorum change nothing",
   withEmbeddedHosts(async (a, b, c) => {
     await a.init("--cert-lifetime 7d");

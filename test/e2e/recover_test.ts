@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { PATH } from "../helpers/binary.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
@@ -43,7 +43,7 @@ function type(line: string, cluster: ProcessCluster): Promise<Finished> {
   });
 }
 
-nightlyTest("a sole surviving node is recovered into a three-node cluster with all its keys", async () => {
+extendedTest("a sole surviving node is recovered into a three-node cluster with all its keys", async () => {
   await withCluster(async (cluster) => {
     const load = new Load(cluster, { callers: 4, prefix: "r" });
     await until("something is acknowledged", () => Promise.resolve(load.acknowledgedCount > 50));

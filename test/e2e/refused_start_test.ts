@@ -113,7 +113,7 @@ rootTest("the start and log verify refuse a file system without bytes or inodes"
   await scene.handOver();
   await host.ok("rm -f n1/raft.db-reserve; mv n1 kept; mkdir n1");
   const fillers = ["seq 99 | xargs touch", "cat /dev/zero > 1; truncate -s -16K 1"];
-  for (const filler of variants(fillers, { nightly: ["cat /dev/zero > 1"] })) {
+  for (const filler of variants(fillers, { extended: ["cat /dev/zero > 1"] })) {
     const { stdout, stderr } = await host.run(`unshare -m sh -c '
       mount -t tmpfs -o size=1m,nr_inodes=30 none n1; cp -a kept/. n1; (cd n1; ${filler}) 2>/dev/null
       before=$(cksum n1/*.*); proa log verify n1 >/dev/null; echo $?; ${scene.startCommand()}; echo $?

@@ -1,4 +1,4 @@
-/** TLS clusters, set up as the manual describes. test/nightly/tls_change_test.ts covers the migration to TLS. */
+/** TLS clusters, set up as the manual describes. test/extended/tls_change_test.ts covers the migration to TLS. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";

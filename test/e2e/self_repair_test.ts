@@ -4,7 +4,7 @@ import { closeSync, openSync, readdirSync, readFileSync, statSync, writeSync } f
 import { join } from "node:path";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
 import { type EmbeddedCluster, withEmbedded } from "../cluster/embedded_cluster.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { firstSeed } from "../helpers/seeds.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -122,7 +122,7 @@ test(`1,000 bit flips and bad blocks on all nodes cause no wrong byte and no fai
     );
   }));
 
-nightlyTest(
+extendedTest(
   "the replacement of a host warns of a value that is corrupt on every other node",
   withHosts(async (a, b, c) => {
     await a.start(`proa node start --data data --init --advertise ${a.at}`);

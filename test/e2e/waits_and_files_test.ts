@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 import { type Host, pki, withHosts } from "./host.ts";
 
@@ -58,7 +58,7 @@ test(
   }),
 );
 
-nightlyTest(
+extendedTest(
   "a restricted user waits for keys and keeps files current in a space, across a restore",
   withHosts(async (a) => {
     await a.start(`proa node start --init --advertise ${a.at}`);

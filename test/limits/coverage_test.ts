@@ -1,4 +1,4 @@
-/** A new call fails this test until it has a largest request. test/nightly/limits_test.ts sends the requests. */
+/** A new call fails this test until it has a largest request. test/extended/limits_test.ts sends the requests. */
 import { expect, test } from "bun:test";
 import { callNames } from "../conformance/call_names.ts";
 import { suites } from "./suites.ts";

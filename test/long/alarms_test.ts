@@ -4,7 +4,7 @@ import { cpSync, existsSync, readFileSync, renameSync, rmSync, statfsSync, write
 import { join } from "node:path";
 import { entryChecksum } from "../../src/lib/checksum.ts";
 import { type EmbeddedCluster, withEmbedded } from "../cluster/embedded_cluster.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { openSqlite } from "../helpers/runtime.ts";
@@ -201,7 +201,7 @@ test.skipIf(noMount !== null)(
     ),
 );
 
-nightlyTest("only the values that stay in memory raise the memory alarm of a process, and a delete clears it", () =>
+extendedTest("only the values that stay in memory raise the memory alarm of a process, and a delete clears it", () =>
   withEmbedded({ nodes: 1, flags: ["--memory-limit", "300MiB"], programs: { 1: [proaBinary()] } }, async (cluster) => {
     expect(await fill(cluster)).toBe("no put was rejected");
     const [client, value] = [cluster.client(), new Uint8Array(500)];

@@ -12,7 +12,7 @@ async function onDeno(line: string, cwd?: string): Promise<string> {
   return stdout;
 }
 
-test.skipIf(!hasDeno).each(variants(["tcp"], { nightly: ["udp"] }))(
+test.skipIf(!hasDeno).each(variants(["tcp"], { extended: ["udp"] }))(
   "a node on Deno follows, leads and serves beside a node on Bun, over %s",
   async (transport) => {
     const started = await ProcessCluster.start(2, ["--transport", transport], { programs: { 2: [moduleProgram()] } });

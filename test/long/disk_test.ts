@@ -78,7 +78,7 @@ const programs = {
   Deno: () => [denoProgram()],
 };
 
-for (const name of variants(["the executable"], { nightly: ["a pool of two threads", "Deno"] }))
+for (const name of variants(["the executable"], { extended: ["a pool of two threads", "Deno"] }))
   traced(`reads that wait for the disk delay no other client and cause no election: ${name}`, () =>
     withNodes(
       { flags: [...frequentSnapshots, ...patient], programs: { 1: programs[name]() } },
@@ -187,12 +187,12 @@ traced("P7 a node exits with 9 if a write or a sync of a segment or a snapshot f
       ["EIO", "fdatasync", segments, 40_000],
       ["EIO", "fsync", ["segments"], 40_000],
     ];
-    const nightly = [
+    const extended = [
       ["ENOSPC", "pwrite64", segments, 1000],
       ["EIO", "fdatasync", segments, 1000],
       ["EIO", "fsync", ["snapshots"], 1000],
     ];
-    for (const [round, [fault, calls, files, bytes]] of [...always, ...variants([], { nightly })].entries()) {
+    for (const [round, [fault, calls, files, bytes]] of [...always, ...variants([], { extended })].entries()) {
       const [acknowledged, logged] = [[`before ${round}`], cluster.log(1).length];
       await putAll(client, acknowledged, bytes);
       {

@@ -5,7 +5,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { processIsRunning } from "../../src/host/processes.ts";
 import { connect } from "../../src/connect.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
@@ -45,7 +45,7 @@ test("the fault commands partition, delay and pause a demo, which keeps serving 
     await pausesNodes(demo);
   }));
 
-nightlyTest("over UDP, a partitioned leader is replaced", () =>
+extendedTest("over UDP, a partitioned leader is replaced", () =>
   withDemo(async (demo) => replacesPartitionedLeader(demo, await startDemo(demo, "udp"))),
 );
 
@@ -158,7 +158,7 @@ async function pausesNodes(demo: LocalDemo): Promise<void> {
   expect(nodes.filter(({ pid }) => processIsRunning(pid))).toEqual([]);
 }
 
-nightlyTest("bench follows the new leader after a partition", () =>
+extendedTest("bench follows the new leader after a partition", () =>
   withDemo(async (demo) => {
     expect(await statusOf(demo, "demo up")).toBe(0);
     const { leader, nodes } = await demo.status();
@@ -178,7 +178,7 @@ nightlyTest("bench follows the new leader after a partition", () =>
   }),
 );
 
-nightlyTest(
+extendedTest(
   "fault commands work on a foreground demo from another terminal, and a paused node exits with the demo",
   async () => {
     await withDemo(async (demo) => {
@@ -197,7 +197,7 @@ nightlyTest(
   },
 );
 
-nightlyTest("a node without fault injection is reported, and no fault is applied", async () => {
+extendedTest("a node without fault injection is reported, and no fault is applied", async () => {
   await withDemo(async (demo) => {
     expect(await statusOf(demo, "demo up")).toBe(0);
     const { nodes } = await demo.status();

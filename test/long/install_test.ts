@@ -1,4 +1,4 @@
-/** install.sh on tiny releases, with stub programs in PATH that simulate other platforms. test/nightly/release_test.ts uses a real release. */
+/** install.sh on tiny releases, with stub programs in PATH that simulate other platforms. test/extended/release_test.ts uses a real release. */
 import { describe, expect } from "bun:test";
 import { spawn, spawnSync } from "../helpers/child_process.ts";
 import { once } from "node:events";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { withDemo } from "../e2e/local_demo.ts";
 import { deviations, stepsOf } from "../e2e/transcript.ts";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { PATH, proaBinary } from "../helpers/binary.ts";
 import { faketimeVariables } from "../helpers/faketime.ts";
 import { freePort } from "../helpers/free_port.ts";
@@ -105,7 +105,7 @@ test.skipIf(noJq !== null)(`the commands for users of Consul, Redis and flock su
 );
 
 /** alarms_test.ts checks the error of a full disk, which needs a mount. */
-nightlyTest("troubleshooting.md quotes the errors that commands print", () =>
+extendedTest("troubleshooting.md quotes the errors that commands print", () =>
   withDemo(async (demo) => {
     const succeed = async (line: string): Promise<void> => expect(await demo.proa(line)).toMatchObject({ status: 0 });
     const errors: string[] = [];

@@ -1,12 +1,12 @@
 /** Rotations of the CA and client certificates in a cluster with a member of version 0.4.0. */
 import { expect, test } from "bun:test";
 import { pki, withHosts } from "../e2e/host.ts";
-import { nightlyTestUnless } from "../helpers/all_setups.ts";
+import { extendedTestUnless } from "../helpers/all_setups.ts";
 import { release040, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 
 const mixedTest = test.skipIf(obstacleToReleasedBuilds() !== null);
 
-nightlyTestUnless(obstacleToReleasedBuilds() !== null)(
+extendedTestUnless(obstacleToReleasedBuilds() !== null)(
   "the old CA ends only while an older member runs",
   withHosts(async (a, b) => {
     // A new cluster of this build would have a level that 0.4.0 cannot join.

@@ -230,7 +230,7 @@ async function sendAll(
   const samples = accessSamples("/backups");
   const [{ world }, host] = [cluster, `n${state.id}`];
   const sent: Sent[] = [];
-  // Outside the nightly run, the callers share the calls to a node that is not current. The state and the seed shift the shares.
+  // In CI, the callers share the calls to a node that is not current. The state and the seed shift the shares.
   const shares = runsAllSetups || state === states["current"] ? 1 : Object.keys(callers).length;
   let share = firstSeed + Object.values(states).indexOf(state);
   for (const space of spaces) {

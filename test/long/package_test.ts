@@ -1,6 +1,6 @@
 /**
- * The npm package in a project outside of the checkout. Needs micromamba for other versions of Node.js. The nightly run
- * installs it with npm, which needs the package registry. test/nightly/packaged_test.ts has the slower checks.
+ * The npm package in a project outside of the checkout. Needs micromamba for other versions of Node.js. The release check
+ * installs it with npm, which needs the package registry. test/extended/packaged_test.ts has the slower checks.
  */
 import { expect, test } from "bun:test";
 import { runsAllSetups, variants } from "../helpers/all_setups.ts";
@@ -133,7 +133,7 @@ const expectedTypeErrors = [
 
 // The old types are no development dependencies, because `deno check` would prefer them to the current types.
 for (const [subject, config, version] of variants([], {
-  nightly: [
+  extended: [
     ["the client and simulate() use", "tsconfig.client.json", "20.19.0"],
     ["nodes and commands use", "tsconfig.node.json", "22.13.17"],
   ],
@@ -202,8 +202,8 @@ async function entryPointsRun({ project, nodes, runConsumer }: Scene): Promise<v
     const mainEntryConsumer = { ...clientConsumer, imports: { proaClient: "proa" } };
     const clients =
       format === "esm"
-        ? variants([mainEntryConsumer, simulationConsumer], { nightly: [clientConsumer] })
-        : variants([clientConsumer], { nightly: [mainEntryConsumer, simulationConsumer] });
+        ? variants([mainEntryConsumer, simulationConsumer], { extended: [clientConsumer] })
+        : variants([clientConsumer], { extended: [mainEntryConsumer, simulationConsumer] });
     for (const [node, consumer, paths] of [
       [nodes.oldestNode, serverConsumer, modules],
       ...clients.map((client) => [nodes.oldestClient, client, []] as const),

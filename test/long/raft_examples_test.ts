@@ -4,7 +4,7 @@ import { spawnSync } from "../helpers/child_process.ts";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { followCounterTutorial } from "../helpers/counter_tutorial.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -48,7 +48,7 @@ async function simulateLedger(find = "", replacement = ""): Promise<string> {
 }
 
 // raft_app/simulate_test.ts simulates a correct machine in every run.
-nightlyTest("the ledger passes its simulation", async () =>
+extendedTest("the ledger passes its simulation", async () =>
   expect(JSON.parse(await simulateLedger()).rejected).toBeGreaterThan(0),
 );
 

@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
-import { nightlyTest } from "../helpers/all_setups.ts";
+import { extendedTest } from "../helpers/all_setups.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { expectDocumentedOutput } from "../helpers/guide_examples.ts";
 import { allReleases, obstacleToReleasedBuilds, release020, releasedFiles } from "../helpers/released_build.ts";
@@ -24,7 +24,7 @@ const obstacle = obstacleToReleasedBuilds();
 
 describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`, () => {
   // released_step_test.ts runs the guide of the newest release in every run.
-  nightlyTest("the examples in the released guides print their documented output", async () => {
+  extendedTest("the examples in the released guides print their documented output", async () => {
     const guides = new Map(
       allReleases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
     );
@@ -33,7 +33,7 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
 
   // raft_examples_test.ts runs the current examples in every run.
   for (const release of allReleases.slice(allReleases.indexOf(release020)))
-    nightlyTest(`the examples of proa/raft in ${release} run`, () =>
+    extendedTest(`the examples of proa/raft in ${release} run`, () =>
       inTempDirectory(async (cwd) => {
         const example = (name: string): string => join(releasedFiles(release), "examples", "raft", name);
         const [replicate, service, http] = await freePorts(3);

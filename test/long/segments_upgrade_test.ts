@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import { securityCopy } from "../../src/storage/mod.ts";
 import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
-import { nightlyTestUnless } from "../helpers/all_setups.ts";
+import { extendedTestUnless } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { release030, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 import { until } from "../helpers/until.ts";
@@ -95,7 +95,7 @@ async function withUpgrade(count: number, use: (upgrade: Upgrade, old: string) =
   await withLogs(cluster, () => use(new Upgrade(cluster, programs), old)).finally(() => cluster.stop());
 }
 
-nightlyTestUnless(obstacle !== null)(
+extendedTestUnless(obstacle !== null)(
   "0.3.0 and this build exchange snapshots of large values, and share data directories until the level rises",
   () =>
     withUpgrade(3, async (upgrade, old) => {
@@ -150,7 +150,7 @@ test.skipIf(obstacle !== null)(
     }),
 );
 
-nightlyTestUnless(obstacle !== null)(
+extendedTestUnless(obstacle !== null)(
   "cluster upgrade clears a memory alarm, and a new node joins with more data than its memory limit allows",
   () =>
     withUpgrade(1, async (upgrade) => {

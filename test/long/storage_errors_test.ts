@@ -1,4 +1,4 @@
-/** Fails one sync, write, rename or truncate of a storage run: every third in turn, and each in the nightly run. */
+/** Fails one sync, write, rename or truncate of a storage run: every third in turn, and each in the release check. */
 import { afterAll, expect, test } from "bun:test";
 import { spawnSync } from "../helpers/child_process.ts";
 import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";

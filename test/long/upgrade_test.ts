@@ -23,7 +23,7 @@ import { supportedLevel } from "../../src/wire/mod.ts";
 const obstacle = obstacleToReleasedBuilds();
 if (obstacle !== null) console.error(`the upgrade of a cluster is not tested: ${obstacle}`);
 
-test.skipIf(obstacle !== null).each(variants([release040, latestRelease], { nightly: [release020, release030] }))(
+test.skipIf(obstacle !== null).each(variants([release040, latestRelease], { extended: [release020, release030] }))(
   "a cluster of %s with TLS and users is upgraded under writes, and all three nodes return to that release",
   (release) =>
     inTempDirectory(async (directory) => {

@@ -1,4 +1,4 @@
-/** The conformance suite over a pairwise selection of setups. test/nightly/conformance_test.ts runs all of them. */
+/** The conformance suite over a pairwise selection of setups. test/extended/conformance_test.ts runs all of them. */
 import { pairwiseSetups } from "../../conformance/matrix.ts";
 import { conformanceSuite } from "../../conformance/suite.ts";
 

@@ -33,7 +33,7 @@ async function succeed(...args: string[]): Promise<string> {
   return stdout;
 }
 
-for (const snapshotEntries of variants([5], { nightly: [1000] }))
+for (const snapshotEntries of variants([5], { extended: [1000] }))
   test(`a survivor is recovered and grows again, with a snapshot every ${snapshotEntries} entries`, () =>
     withReplicas(2, async (start, list, directory) => {
       const old = await Promise.all([1, 2].map((id) => start(id, { snapshotEntries })));

@@ -9,7 +9,7 @@ import { until } from "../../helpers/until.ts";
 import { Journal } from "../../raft_app/journal.ts";
 import { errorOf, nodeCertificate, patient, withReplicas } from "../../raft_app/replicas.ts";
 
-for (const kind of variants(["udp", "tls"], { nightly: ["tcp"] })) {
+for (const kind of variants(["udp", "tls"], { extended: ["tcp"] })) {
   test(`followers can propose, read, transfer leadership and change membership over ${kind}`, () =>
     withReplicas(3, async (start, list, directory) => {
       const options = kind === "tls" ? { tls: await nodeCertificate(directory) } : { transport: kind };

@@ -54,7 +54,7 @@ async function expectForms(replicas: readonly current.Replica[], ...forms: strin
 }
 
 for (const [release, form] of variants([[latestRelease, exact]], {
-  nightly: [
+  extended: [
     [release020, plain],
     [release030, exact],
     [release040, exact],
