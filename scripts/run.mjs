@@ -19,7 +19,7 @@ const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "p
 const parallel = `--parallel=${3 * availableParallelism()}`;
 /** The waits of a test fail when progress stops, so this limit only ends a test that hangs outside a wait. */
 const hangLimit = "--timeout=600000";
-const timings = ["--timings=test/timings.json", "--preload=./test/helpers/cpu_time.ts"];
+const timings = ["--timings=test/timings.json", "--preload", "./test/helpers/cpu_time.ts"];
 const tests = ["test", parallel, hangLimit, "--no-isolate", ...timings];
 /** Writes the CPU time of each file to test/timings.json. */
 const recordFlag = "--update-timings";

@@ -200,9 +200,8 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
 
 const testNames = new Set(["describe", "expect", "test"]);
 
-/** Runs on Bun alone, and is the one place that needs a hook. */
-/** These end the processes that the tests of a file share. */
-const sharedProcesses = ["test/cluster/shared_cluster.ts", "test/sim/survive_seeds.ts"];
+/** These run on Bun alone, and clean up or measure after all tests of a file. */
+const usersOfHooks = /\/(shared_cluster|survive_seeds|cpu_time|storage_errors_test)\.ts$/;
 
 /** Every import that the tables do not allow. */
 export function checkImports(project: Project, sources: readonly Source[]): readonly Violation[] {
@@ -236,9 +235,7 @@ function problemOf(project: Project, from: string, item: Import): string | null 
 function problemOfTest(from: string, item: Import): string | null {
   const { specifier, target, names } = item;
   if (specifier === "bun:test") {
-    const unknown = names.filter(
-      (name) => !testNames.has(name) && !(name === "afterAll" && sharedProcesses.includes(from)),
-    );
+    const unknown = names.filter((name) => !testNames.has(name) && !(name === "afterAll" && usersOfHooks.test(from)));
     return unknown.length === 0 ? null : `tests use describe, expect and test, not ${unknown.join(", ")}, of`;
   }
   if (target !== null || specifier.startsWith("node:")) return null;
