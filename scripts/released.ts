@@ -1,6 +1,6 @@
 /**
  * Runs the black-box tests and manual transcripts of the newest release against this clone's executable and library.
- * docs/internals/testing.md describes the method.
+ * docs/internals/releasing.md describes the method.
  *
  *     bun scripts/released.ts [--list] [WORD...]     the files whose paths contain a word; all without words
  *
