@@ -1,6 +1,5 @@
 /** A watcher that is up to date receives a delete that exceeds the history, the memory budget and any page. */
 import { expect, test } from "bun:test";
-import { WatchRequest, WatchResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { serviceLimitsFor } from "../../src/service/limits.ts";
 import { until } from "../helpers/until.ts";
 import { bytes, text } from "../protocols/etcd/etcd_cluster.ts";
@@ -40,13 +39,13 @@ const watchers: Record<string, (node: SmallNode) => Promise<string[]>> = {
     }
   },
   async "etcd in one message"({ etcd }) {
-    const stream = etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    const stream = etcd.stream("Watch/Watch");
     stream.send(createRequest(everyKey));
     await stream.next();
     return (await stream.next()).events.map(({ kv, prev_kv }) => `${text(kv.key)} ${prev_kv.value.length}`);
   },
   async "etcd in fragments"({ etcd }) {
-    const stream = etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    const stream = etcd.stream("Watch/Watch");
     stream.send(createRequest({ ...everyKey, fragment: true }));
     await stream.next();
     for (const found: string[] = []; ;) {
@@ -87,7 +86,7 @@ test("watchers of every protocol receive each key with its previous value", () =
     await deleteAndCompact(node, Object.keys(watchers).length);
     expect(await received).toEqual(Object.keys(watchers).map(() => expected));
     // The revision is retained only for the watchers that had it before them.
-    const stream = node.etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    const stream = node.etcd.stream("Watch/Watch");
     stream.send(createRequest({ ...everyKey, start_revision: node.node.view(0).revision - 1 }));
     await stream.next();
     expect(await stream.next()).toMatchObject({ canceled: true, compact_revision: node.node.view(0).revision });
@@ -111,7 +110,7 @@ test("in 256 MiB, a gateway watch without fragments stays within the memory budg
 
 test("the other watches of a stream continue after a message that was sent in parts", () =>
   withSmallNode(async (node) => {
-    const stream = node.etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    const stream = node.etcd.stream("Watch/Watch");
     for (const request of [everyKey, everyKey, { key: bytes("later") }]) stream.send(createRequest(request));
     await deleteAndCompact(node, 3);
     await node.client.put("k", "new");
@@ -130,7 +129,7 @@ test("the other watches of a stream continue after a message that was sent in pa
 test("large events of another watch do not stall a revision that is being sent in parts", () =>
   withSmallNode(async ({ client, etcd, service }) => {
     for (const suffix of "abcde") await Promise.all(keys.map((key) => client.put(key + suffix, value)));
-    const stream = etcd.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    const stream = etcd.stream("Watch/Watch");
     for (const request of [{ ...everyKey, fragment: true }, { key: bytes("later") }])
       stream.send(createRequest(request));
     await until(() => service.context.watches.count === 2);

@@ -3,53 +3,9 @@
  * REAL_ETCD_PORT in etcd_cluster.ts.
  */
 import { expect, test } from "bun:test";
-import {
-  AuthenticateRequest,
-  AuthenticateResponse,
-  AuthStatusResponse,
-  ChangePasswordRequest,
-  NameRequest,
-  RoleGetResponse,
-  RoleGrantRequest,
-  RoleRequest,
-  RoleRevokeRequest,
-  RolesResponse,
-  UserAddRequest,
-  UserGrantRoleRequest,
-  UserListResponse,
-  UserRevokeRoleRequest,
-} from "../../../src/protocols/etcd/proto/auth_messages.ts";
-import { SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
-import {
-  EmptyMessage,
-  HeaderOnlyResponse,
-  WatchRequest,
-  WatchResponse,
-} from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { bytes, type EtcdClient, onEtcd, text, withEtcdNode, withEtcdCluster } from "./etcd_cluster.ts";
 import { is, opGet, put, range, txn } from "./kv_calls.ts";
-import { enableUsers } from "./more_calls.ts";
-
-/** The calls of the service, as far as tests need their answers. */
-const calls = {
-  AuthEnable: [EmptyMessage, HeaderOnlyResponse],
-  AuthDisable: [EmptyMessage, HeaderOnlyResponse],
-  AuthStatus: [EmptyMessage, AuthStatusResponse],
-  Authenticate: [AuthenticateRequest, AuthenticateResponse],
-  UserAdd: [UserAddRequest, HeaderOnlyResponse],
-  UserGet: [NameRequest, RolesResponse],
-  UserList: [EmptyMessage, UserListResponse],
-  UserDelete: [NameRequest, HeaderOnlyResponse],
-  UserChangePassword: [ChangePasswordRequest, HeaderOnlyResponse],
-  UserGrantRole: [UserGrantRoleRequest, HeaderOnlyResponse],
-  UserRevokeRole: [UserRevokeRoleRequest, HeaderOnlyResponse],
-  RoleAdd: [NameRequest, HeaderOnlyResponse],
-  RoleGet: [RoleRequest, RoleGetResponse],
-  RoleList: [EmptyMessage, RolesResponse],
-  RoleDelete: [RoleRequest, HeaderOnlyResponse],
-  RoleGrantPermission: [RoleGrantRequest, HeaderOnlyResponse],
-  RoleRevokePermission: [RoleRevokeRequest, HeaderOnlyResponse],
-} as const;
+import { createRequest, enableUsers } from "./more_calls.ts";
 
 type Answers = Readonly<Record<string, unknown>>;
 
@@ -60,9 +16,9 @@ const bcryptHash = "$2b$04$KxqyapAhAx1VWhccLGm.XOrEH82HeR19E5B3jLBC3JAanHmA5yGi6
 const done = "done";
 
 /** What a call answers, or the text of its error. */
-async function ask(client: EtcdClient, method: keyof typeof calls, request: Answers = {}): Promise<Answers | string> {
+async function ask(client: EtcdClient, method: string, request: Answers = {}): Promise<Answers | string> {
   try {
-    const answer: Answers = await client.call(`etcdserverpb.Auth/${method}`, calls[method] as never, request as never);
+    const answer: Answers = await client.invoke(`Auth/${method}`, request);
     return Object.keys(answer).length === 1 ? done : answer;
   } catch (error) {
     return error instanceof Error ? error.message.replace("etcdserver: ", "") : String(error);
@@ -104,11 +60,6 @@ async function withUsers(
   }
 }
 
-const wholeWatch = {
-  ...{ key: bytes(""), range_end: bytes(""), start_revision: 0, progress_notify: false, filters: [] },
-  ...{ prev_kv: false, watch_id: 0, fragment: false },
-};
-
 /** Runs `use` while the clock of the wall, by which tokens end, is ahead. */
 async function hoursLater(hours: number, use: () => Promise<void>): Promise<void> {
   const { now } = Date;
@@ -120,15 +71,11 @@ test("a token with a fixed expiry creates no watch after it, but the earlier wat
   withEtcdNode((client, { url }) =>
     withUsers(client, async ({ ada }) => {
       const body = JSON.stringify({ user: "ada", password: "ada", ttl: "1h" });
-      const { token } = (await (await fetch(`${url}/v1/auth/token`, { method: "POST", body })).json()) as {
-        token: string;
-      };
+      const { token } = await (await fetch(`${url}/v1/auth/token`, { method: "POST", body })).json();
       const expiring = await client.withMetadata({ token });
-      const streams = [ada, expiring].map((user) =>
-        user.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]),
-      );
+      const streams = [ada, expiring].map((user) => user.stream("Watch/Watch"));
       const watchOnBoth = (key: string): Promise<string[]> => {
-        for (const stream of streams) stream.send({ create_request: { ...wholeWatch, key: bytes(key) } });
+        for (const stream of streams) stream.send(createRequest({ key: bytes(key) }));
         return Promise.all(streams.map(async (stream) => (await stream.next()).cancel_reason));
       };
       expect(await watchOnBoth("app/a")).toEqual(["", ""]);
@@ -164,8 +111,8 @@ test("users authenticate to get a token, and their roles determine their access"
       expect(await ask(root, "UserList")).toMatchObject({ users: ["ada", "root"] });
 
       // A watch outlasts the token that it began with.
-      const watch = ada.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
-      watch.send({ create_request: { ...wholeWatch, key: bytes("app/a") } });
+      const watch = ada.stream("Watch/Watch");
+      watch.send(createRequest({ key: bytes("app/a") }));
       expect((await watch.next()).created).toBe(true);
       await hoursLater(2, async () => {
         const again = await signIn(client, "ada", "ada");
@@ -187,7 +134,7 @@ test("users authenticate to get a token, and their roles determine their access"
 
       const wrong = await client.withMetadata({ token: "wrong" });
       expect(await ask(wrong, "UserList")).toBe("invalid auth token");
-      const snapshot = wrong.open("etcdserverpb.Maintenance/Snapshot", [EmptyMessage, SnapshotResponse]);
+      const snapshot = wrong.stream("Maintenance/Snapshot");
       snapshot.send({});
       snapshot.halfClose();
       await expect(snapshot.next()).rejects.toThrow("invalid auth token");
@@ -244,7 +191,7 @@ test("permissions are returned as granted, including a permission on the empty k
     for (const [key, end] of given) await ask(client, "RoleGrantPermission", allow(0, key, end));
     await ask(client, "RoleGrantPermission", allow(1, "a"));
     const shown = async (): Promise<unknown> => {
-      const answer = await client.call("etcdserverpb.Auth/RoleGet", [RoleRequest, RoleGetResponse], { role: "app" });
+      const answer = await client.invoke("Auth/RoleGet", { role: "app" });
       return answer.perm.map(({ permType, key, range_end }) => `${permType} ${text(key)}-${text(range_end)}`).sort();
     };
     expect(await shown()).toEqual(["0 -", "0 \0-\0", "0 p/-p0", "0 z-\0", "1 a-"].sort());

@@ -1,7 +1,6 @@
 /** The calls of different users share frames, log entries and read indexes, and remain separate in everything else. */
 import { expect, test } from "bun:test";
 import type { AuditLog } from "../../../src/auth/audit_log.ts";
-import { AuthenticateRequest, AuthenticateResponse } from "../../../src/protocols/etcd/proto/auth_messages.ts";
 import { isBundle } from "../../../src/wire/mod.ts";
 import { inVirtualTime, type Scene } from "../../cluster/virtual_cluster.ts";
 import { basic, enableUsers, passwords, send, type UserName } from "../../service/users.ts";
@@ -9,8 +8,7 @@ import { type EtcdClient, withEtcdCluster, withEtcdNode } from "./etcd_cluster.t
 import { put, range } from "./kv_calls.ts";
 
 async function signIn(client: EtcdClient, name: UserName): Promise<EtcdClient> {
-  const types = [AuthenticateRequest, AuthenticateResponse] as const;
-  const { token } = await client.call("etcdserverpb.Auth/Authenticate", types, { name, password: passwords[name] });
+  const { token } = await client.invoke("Auth/Authenticate", { name, password: passwords[name] });
   return client.withMetadata({ token });
 }
 

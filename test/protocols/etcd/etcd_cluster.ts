@@ -2,7 +2,6 @@
 import process from "node:process";
 import { startEtcdServer } from "../../../src/protocols/etcd/mod.ts";
 import { decodeMessage, writeMessage } from "../../../src/protocols/etcd/proto/binary.ts";
-import { DeleteRangeRequest, DeleteRangeResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import type { Fields, MessageOf, MessageType } from "../../../src/protocols/etcd/proto/schema.ts";
 import type { EtcdOptions } from "../../../src/protocols/etcd/settings.ts";
 import type { GrpcClient, GrpcError, OpenCall } from "../../../cli/import/grpc_client.ts";
@@ -13,6 +12,7 @@ import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 import { type Scene, inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { connectGrpc } from "../../cluster/virtual_network.ts";
 import { serve, listen } from "../../helpers/runtime.ts";
+import { type Method, methods, pathOf } from "./methods.ts";
 
 export type Request<Q extends Fields> = Partial<MessageOf<MessageType<Q>>>;
 
@@ -48,6 +48,14 @@ export class EtcdClient {
     [request, response]: readonly [MessageType<Q>, MessageType<S>],
   ): EtcdStream<Q, S> {
     return new EtcdStream(this.grpc, `/${path}`, request, response);
+  }
+
+  invoke(method: Method, request: object = {}) {
+    return this.call(pathOf(method), methods[method], request);
+  }
+
+  stream(method: Method) {
+    return this.open(pathOf(method), methods[method]);
   }
 
   close(): void {
@@ -123,10 +131,7 @@ export const realPort = Number(process.env["REAL_ETCD_PORT"] ?? 0);
 export async function onEtcd(use: (client: EtcdClient) => Promise<void>): Promise<void> {
   if (realPort === 0) return withEtcdNode(use);
   const client = await EtcdClient.connect(realPort);
-  await client.call("etcdserverpb.KV/DeleteRange", [DeleteRangeRequest, DeleteRangeResponse], {
-    key: all,
-    range_end: all,
-  });
+  await client.invoke("KV/DeleteRange", { key: all, range_end: all });
   await use(client).finally(() => client.close());
 }
 

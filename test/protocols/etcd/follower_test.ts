@@ -1,16 +1,14 @@
 /** A follower can lag behind the changes that were acknowledged. Its responses must include those changes. */
 import { expect, test } from "bun:test";
-import { SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { connectGrpc } from "../../cluster/virtual_network.ts";
 import { until } from "../../helpers/until.ts";
 import { EtcdClient, text, withEtcdCluster } from "./etcd_cluster.ts";
 import { opGet, opPut, put, range, txn, is } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
-import { EmptyMessage } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 
 async function snapshotOf(client: EtcdClient): Promise<string> {
-  const stream = client.open("etcdserverpb.Maintenance/Snapshot", [EmptyMessage, SnapshotResponse]);
+  const stream = client.stream("Maintenance/Snapshot");
   stream.send({});
   for (let contents = ""; ;) {
     const { blob, remaining_bytes } = await stream.next();

@@ -1,57 +1,31 @@
 /** The calls of the KV service in short, and answers as values that a test can show in a line. */
-import {
-  type Compare,
-  DeleteRangeRequest,
-  DeleteRangeResponse,
-  type KeyValue,
+import type {
+  Compare,
+  KeyValue,
   PutRequest,
-  PutResponse,
   RangeRequest,
-  RangeResponse,
-  type RequestOp,
+  RequestOp,
   TxnRequest,
   TxnResponse,
 } from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import { bytes, type EtcdClient, type Request, text } from "./etcd_cluster.ts";
+import { bytes, type EtcdClient, text } from "./etcd_cluster.ts";
 
-const rangeTypes = [RangeRequest, RangeResponse] as const;
-const deleteTypes = [DeleteRangeRequest, DeleteRangeResponse] as const;
-
-export function put(
-  client: EtcdClient,
-  key: string,
-  value: string,
-  more: Request<(typeof PutRequest)["fields"]> = {},
-): Promise<{ readonly revision: number; readonly before: string | null }> {
-  return client
-    .call("etcdserverpb.KV/Put", [PutRequest, PutResponse], { key: bytes(key), value: bytes(value), ...more })
-    .then(({ header, prev_kv }) => ({
-      revision: header?.revision ?? 0,
-      before: prev_kv === null ? null : text(prev_kv.value),
-    }));
+export async function put(client: EtcdClient, key: string, value: string, more: Partial<PutRequest> = {}) {
+  const { header, prev_kv } = await client.invoke("KV/Put", { key: bytes(key), value: bytes(value), ...more });
+  return { revision: header?.revision ?? 0, before: prev_kv === null ? null : text(prev_kv.value) };
 }
 
 /** `a=1` for each key, and what else the answer says. */
-export async function range(
-  client: EtcdClient,
-  key: string,
-  end: string | null = null,
-  more: Request<(typeof RangeRequest)["fields"]> = {},
-): Promise<{ readonly found: string; readonly count: number; readonly more: boolean; readonly revision: number }> {
+export async function range(client: EtcdClient, key: string, end: string | null = null, more: object = {}) {
   const request = { key: bytes(key), range_end: bytes(end ?? ""), ...more };
-  const { kvs, count, more: hasMore, header } = await client.call("etcdserverpb.KV/Range", rangeTypes, request);
+  const { kvs, count, more: hasMore, header } = await client.invoke("KV/Range", request);
   return { found: kvs.map(shown).join(" "), count, more: hasMore, revision: header?.revision ?? 0 };
 }
 
-export function remove(
-  client: EtcdClient,
-  key: string,
-  end: string | null = null,
-): Promise<{ readonly deleted: number; readonly before: string }> {
+export async function remove(client: EtcdClient, key: string, end: string | null = null) {
   const request = { key: bytes(key), range_end: bytes(end ?? ""), prev_kv: true };
-  return client
-    .call("etcdserverpb.KV/DeleteRange", deleteTypes, request)
-    .then(({ deleted, prev_kvs }) => ({ deleted, before: prev_kvs.map(shown).join(" ") }));
+  const { deleted, prev_kvs } = await client.invoke("KV/DeleteRange", request);
+  return { deleted, before: prev_kvs.map(shown).join(" ") };
 }
 
 export function shown({ key, value }: Pick<KeyValue, "key" | "value">): string {
@@ -82,18 +56,9 @@ const noRange: RangeRequest = {
 /** The value of `key` is `value`; or, with a number, its version. */
 export function is(key: string, value: string | number, end = ""): Compare {
   const isText = typeof value === "string";
-  return {
-    ...{
-      result: 0,
-      target: isText ? 3 : 0,
-      key: bytes(key),
-      range_end: bytes(end),
-      create_revision: 0,
-      mod_revision: 0,
-      lease: 0,
-    },
-    ...{ value: bytes(isText ? value : ""), version: isText ? 0 : value },
-  };
+  const operand = isText ? { target: 3, value: bytes(value), version: 0 } : { target: 0, value: empty, version: value };
+  const others = { result: 0, create_revision: 0, mod_revision: 0, lease: 0 };
+  return { key: bytes(key), range_end: bytes(end), ...operand, ...others };
 }
 
 export interface Txn {
@@ -111,7 +76,7 @@ function whole({ if: compare = [], then = [], else: otherwise = [] }: Txn): TxnR
 
 /** Which branch was carried out, and what each of its operations answered. */
 export async function txn(client: EtcdClient, request: Txn): Promise<string> {
-  return answerText(await client.call("etcdserverpb.KV/Txn", [TxnRequest, TxnResponse], whole(request)));
+  return answerText(await client.invoke("KV/Txn", whole(request)));
 }
 
 function answerText({ succeeded, responses }: Pick<TxnResponse, "succeeded" | "responses">): string {

@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { connect } from "../../../src/mod.ts";
 import { startEtcdServer } from "../../../src/protocols/etcd/mod.ts";
-import { WatchRequest, WatchResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 import { listen, serve } from "../../helpers/runtime.ts";
 import { until } from "../../helpers/until.ts";
@@ -18,7 +17,7 @@ const limits = { workBytesMax: 16 * 2 ** 20 };
 type Watcher = (node: TestNode, etcdPort: number) => Promise<number>;
 
 async function etcdEventBytes(client: EtcdClient): Promise<number> {
-  const stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+  const stream = client.stream("Watch/Watch");
   stream.send(createRequest({ key: bytes("k"), start_revision: 3, prev_kv: true }));
   await stream.next();
   const [event] = (await stream.next()).events;

@@ -1,7 +1,5 @@
 /** Reads and streams that are waiting when the leader is lost. */
 import { expect, test } from "bun:test";
-import { AuthenticateRequest, AuthenticateResponse } from "../../../src/protocols/etcd/proto/auth_messages.ts";
-import { WatchRequest, WatchResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { beforeFirstElection, inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { connectGrpc } from "../../cluster/virtual_network.ts";
 import { EtcdClient, withEtcdCluster } from "./etcd_cluster.ts";
@@ -35,7 +33,7 @@ for (const electionTimeoutMs of [400, 2500])
     inVirtualTime({ electionTimeoutMs }, async ({ cluster, world, follower }) => {
       const dial = connectGrpc.bind(null, world, world.newClient("etcd"));
       const client = await EtcdClient.connect(3, { host: `n${follower.id}`, dial, metadata: { hasleader: "true" } });
-      const stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+      const stream = client.stream("Watch/Watch");
       let error: string | undefined;
       void stream.ended().then((end) => (error = end?.message));
       await range(client, "k");
@@ -55,7 +53,7 @@ test("a stream that requires a leader waits for it during the first three electi
       cluster.start(follower.id);
       await world.sleep(delayMs);
       const client = await EtcdClient.connect(3, { host: `n${follower.id}`, dial, metadata: { hasleader: "true" } });
-      const stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+      const stream = client.stream("Watch/Watch");
       stream.send({ create_request: { key: Buffer.from("k") } });
       expect(await range(client, "k").catch(String)).toContain("no leader"); // the client repeats this call elsewhere
       cluster.heal();
@@ -72,7 +70,7 @@ test("a stream that requires a leader waits for the first election of a new clus
     await world.sleep(100);
     const dial = connectGrpc.bind(null, world, world.newClient("etcd"));
     const client = await EtcdClient.connect(3, { host: "n1", dial, metadata: { hasleader: "true" } });
-    const stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    const stream = client.stream("Watch/Watch");
     stream.send({ create_request: { key: Buffer.from("k") } });
     expect(await range(client, "k").catch(String)).toContain("no leader"); // the node has received the earlier call
     cluster.heal();
@@ -91,9 +89,7 @@ test("the Go client's authentication before a stream also waits for a leader aft
       await world.sleep(delayMs);
       const client = await EtcdClient.connect(3, options);
       const login = { name: "root", password: "secret" };
-      const outcome = client
-        .call("etcdserverpb.Auth/Authenticate", [AuthenticateRequest, AuthenticateResponse], login)
-        .then(() => "authenticated", String);
+      const outcome = client.invoke("Auth/Authenticate", login).then(() => "authenticated", String);
       await world.sleep(500);
       cluster.heal();
       return outcome;

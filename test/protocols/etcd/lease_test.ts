@@ -1,40 +1,15 @@
 /** Leases, locks and elections over the etcd API. These tests also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
-import {
-  CampaignRequest,
-  CampaignResponse,
-  LeaderRequest,
-  LeaderResponse,
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-  LeaseLeasesResponse,
-  LeaseRevokeRequest,
-  LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
-  LockRequest,
-  LockResponse,
-  ProclaimRequest,
-  ResignRequest,
-  UnlockRequest,
-} from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import type { Id } from "../../../src/protocols/etcd/proto/schema.ts";
 import { grpcCodes } from "../../../src/net/http2/mod.ts";
 import type { EtcdClient } from "./etcd_cluster.ts";
 import { bytes, onEtcd, text } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
-import { EmptyMessage, HeaderOnlyResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import { rejection } from "../../helpers/errors.ts";
 
-const grant = (client: EtcdClient, TTL: number, ID: Id = 0) =>
-  client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL, ID });
-const revoke = (client: EtcdClient, ID: Id) =>
-  client.call("etcdserverpb.Lease/LeaseRevoke", [LeaseRevokeRequest, HeaderOnlyResponse], { ID });
-const timeToLive = (client: EtcdClient, ID: Id) =>
-  client.call("etcdserverpb.Lease/LeaseTimeToLive", [LeaseTimeToLiveRequest, LeaseTimeToLiveResponse], {
-    ID,
-    keys: true,
-  });
+const grant = (client: EtcdClient, TTL: number, ID: Id = 0) => client.invoke("Lease/LeaseGrant", { TTL, ID });
+const revoke = (client: EtcdClient, ID: Id) => client.invoke("Lease/LeaseRevoke", { ID });
+const timeToLive = (client: EtcdClient, ID: Id) => client.invoke("Lease/LeaseTimeToLive", { ID, keys: true });
 
 test("a lease can be granted and inspected, and revoking it deletes its keys", () =>
   onEtcd(async (client) => {
@@ -45,8 +20,7 @@ test("a lease can be granted and inspected, and revoking it deletes its keys", (
     const shown = await timeToLive(client, ID);
     expect([shown.ID, shown.grantedTTL, shown.keys.map(text).sort()]).toEqual([ID, 60, ["l1", "l2"]]);
     expect(shown.TTL > 50 && shown.TTL <= 60).toBe(true);
-    const types = [EmptyMessage, LeaseLeasesResponse] as const;
-    const { leases } = await client.call("etcdserverpb.Lease/LeaseLeases", types, {});
+    const { leases } = await client.invoke("Lease/LeaseLeases", {});
     expect(leases.map((lease) => lease.ID)).toContain(ID);
     await revoke(client, ID);
     expect(await range(client, "l1", "l3")).toMatchObject({ count: 0 });
@@ -67,8 +41,7 @@ test("a grant uses the client's lease ID and TTL if they are valid", () =>
 test("a keep-alive stream responds in order, with TTL 0 for unknown leases, and ends on half-close", () =>
   onEtcd(async (client) => {
     const { ID } = await grant(client, 30);
-    const types = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
-    const stream = client.open("etcdserverpb.Lease/LeaseKeepAlive", types);
+    const stream = client.stream("Lease/LeaseKeepAlive");
     const unknown = 2n ** 62n + 1n;
     for (const id of [ID, unknown, ID]) stream.send({ ID: id });
     stream.halfClose();
@@ -83,53 +56,41 @@ test("a keep-alive stream responds in order, with TTL 0 for unknown leases, and 
 
 test("a lock has one holder and passes to the next waiter on unlock", () =>
   onEtcd(async (client) => {
-    const types = [LockRequest, LockResponse] as const;
-    const lock = async () =>
-      client.call("v3lockpb.Lock/Lock", types, { name: bytes("m"), lease: (await grant(client, 60)).ID });
+    const lock = async () => client.invoke("Lock/Lock", { name: bytes("m"), lease: (await grant(client, 60)).ID });
     const first = await lock();
     expect(text(first.key)).toMatch(/^m\/[0-9a-f]+$/);
     let isHeld = false;
-    const second = lock().then((answer) => {
-      isHeld = true;
-      return answer;
-    });
+    const second = lock().finally(() => (isHeld = true));
     while ((await range(client, "m/", "m0")).count < 2);
     expect(isHeld).toBe(false);
-    const unknown = client.call("v3lockpb.Lock/Lock", types, { name: bytes("m"), lease: 4242 });
-    const error = await unknown.then(
-      () => null,
-      (thrown: unknown) => thrown,
-    );
+    const error = await rejection(client.invoke("Lock/Lock", { name: bytes("m"), lease: 4242 }));
     expect(error).toMatchObject({ code: grpcCodes.unknown, message: "etcdserver: requested lease not found" });
-    await client.call("v3lockpb.Lock/Unlock", [UnlockRequest, HeaderOnlyResponse], { key: first.key });
+    await client.invoke("Lock/Unlock", { key: first.key });
     expect(text((await second).key)).not.toBe(text(first.key));
   }));
 
 test("an election has one leader, which can proclaim and resign", () =>
   onEtcd(async (client) => {
     const name = bytes("boss");
-    const leader = () => client.call("v3electionpb.Election/Leader", [LeaderRequest, LeaderResponse], { name });
+    const leader = () => client.invoke("Election/Leader", { name });
     const campaign = async (value: string) =>
-      client.call("v3electionpb.Election/Campaign", [CampaignRequest, CampaignResponse], {
-        ...{ name, lease: (await grant(client, 60)).ID, value: bytes(value) },
-      });
+      client.invoke("Election/Campaign", { name, lease: (await grant(client, 60)).ID, value: bytes(value) });
     await expect(leader()).rejects.toThrow("election: no leader");
-    const observed = client.open("v3electionpb.Election/Observe", [LeaderRequest, LeaderResponse]);
+    const observed = client.stream("Election/Observe");
     observed.send({ name });
     observed.halfClose(); // newer versions of gRPC for Go start the call only then
     const first = await campaign("ada");
     const second = campaign("ben");
     expect(text((await observed.next()).kv?.value)).toBe("ada");
-    const types = [ProclaimRequest, HeaderOnlyResponse] as const;
-    await client.call("v3electionpb.Election/Proclaim", types, { leader: first.leader, value: bytes("ada again") });
+    await client.invoke("Election/Proclaim", { leader: first.leader, value: bytes("ada again") });
     expect(text((await observed.next()).kv?.value)).toBe("ada again");
     const { value, lease } = (await leader()).kv;
     expect([text(value), lease]).toEqual(["ada again", first.leader.lease]);
-    await client.call("v3electionpb.Election/Resign", [ResignRequest, HeaderOnlyResponse], { leader: first.leader });
+    await client.invoke("Election/Resign", { leader: first.leader });
     await second;
     expect(text((await observed.next()).kv?.value)).toBe("ben");
-    await expect(
-      client.call("v3electionpb.Election/Proclaim", types, { leader: first.leader, value: bytes("late") }),
-    ).rejects.toThrow("election: not leader");
+    await expect(client.invoke("Election/Proclaim", { leader: first.leader, value: bytes("late") })).rejects.toThrow(
+      "election: not leader",
+    );
     observed.cancel();
   }));

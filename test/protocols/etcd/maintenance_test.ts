@@ -2,35 +2,20 @@
 import { expect, test } from "bun:test";
 import { freePort } from "../../helpers/free_port.ts";
 import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
-import {
-  HashKVRequest,
-  HashKVResponse,
-  MemberAddRequest,
-  MemberAddResponse,
-  MemberListRequest,
-  MemberPromoteRequest,
-  MemberRemoveRequest,
-  MembersResponse,
-  MoveLeaderRequest,
-  StatusResponse,
-} from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import { type EtcdClient, onEtcd, withEtcdCluster } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
-import { CompactionRequest, EmptyMessage, HeaderOnlyResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 
-const list = (client: EtcdClient) =>
-  client.call("etcdserverpb.Cluster/MemberList", [MemberListRequest, MembersResponse], {});
+const list = (client: EtcdClient) => client.invoke("Cluster/MemberList", {});
 
 test("Status describes the node, and HashKV hashes the store at a revision", () =>
   onEtcd(async (client) => {
     const { revision } = await put(client, "a", "1");
-    const status = await client.call("etcdserverpb.Maintenance/Status", [EmptyMessage, StatusResponse], {});
+    const status = await client.invoke("Maintenance/Status", {});
     const [member] = (await list(client)).members;
     expect(status).toMatchObject({ leader: member?.ID, isLearner: false, errors: [] });
     expect(status.header).toMatchObject({ revision, member_id: member?.ID });
-    const hash = async (at: number) =>
-      client.call("etcdserverpb.Maintenance/HashKV", [HashKVRequest, HashKVResponse], { revision: at });
+    const hash = async (at: number) => client.invoke("Maintenance/HashKV", { revision: at });
     const before = (await hash(0)).hash;
     await put(client, "a", "2");
     expect([(await hash(revision)).hash, (await hash(0)).hash === before]).toEqual([before, false]);
@@ -41,44 +26,35 @@ test("Status describes the node, and HashKV hashes the store at a revision", () 
 test("MoveLeader and member changes reject unknown members and invalid peer URLs", () =>
   onEtcd(async (client) => {
     const [member] = (await list(client)).members;
-    const move = (targetID: number | bigint) =>
-      client.call("etcdserverpb.Maintenance/MoveLeader", [MoveLeaderRequest, HeaderOnlyResponse], { targetID });
+    const move = (targetID: number | bigint) => client.invoke("Maintenance/MoveLeader", { targetID });
     await move(member?.ID ?? 0);
     await expect(move(99)).rejects.toThrow("etcdserver: bad leader transferee");
-    const removal = [MemberRemoveRequest, MembersResponse] as const;
-    const promotion = [MemberPromoteRequest, MembersResponse] as const;
     for (const ID of [0, 99, 2n ** 62n]) {
       const missing = "etcdserver: member not found";
-      await expect(client.call("etcdserverpb.Cluster/MemberRemove", removal, { ID })).rejects.toThrow(missing);
-      await expect(client.call("etcdserverpb.Cluster/MemberPromote", promotion, { ID })).rejects.toThrow(missing);
+      await expect(client.invoke("Cluster/MemberRemove", { ID })).rejects.toThrow(missing);
+      await expect(client.invoke("Cluster/MemberPromote", { ID })).rejects.toThrow(missing);
     }
-    const promoted = client.call("etcdserverpb.Cluster/MemberPromote", promotion, { ID: member?.ID ?? 0 });
+    const promoted = client.invoke("Cluster/MemberPromote", { ID: member?.ID ?? 0 });
     await expect(promoted).rejects.toThrow("etcdserver: can only promote a learner member");
-    const types = [MemberAddRequest, MemberAddResponse] as const;
     for (const url of ["nonsense", "http://127.0.0.1", "ftp://127.0.0.1:1", "http://127.0.0.1:1/path"])
-      await expect(client.call("etcdserverpb.Cluster/MemberAdd", types, { peerURLs: [url] })).rejects.toThrow(
+      await expect(client.invoke("Cluster/MemberAdd", { peerURLs: [url] })).rejects.toThrow(
         "etcdserver: given member URLs are invalid",
       );
     await expect(
-      client.call("etcdserverpb.Cluster/MemberAdd", types, { peerURLs: member?.peerURLs ?? [], isLearner: true }),
+      client.invoke("Cluster/MemberAdd", { peerURLs: member?.peerURLs ?? [], isLearner: true }),
     ).rejects.toThrow("etcdserver: Peer URLs already exists");
   }));
 
 test("an unstarted learner has no name, cannot be promoted, and can be removed only once", () =>
   onEtcd(async (client) => {
     const request = { peerURLs: [`http://127.0.0.1:${await freePort()}`], isLearner: true };
-    const { member } = await client.call(
-      "etcdserverpb.Cluster/MemberAdd",
-      [MemberAddRequest, MemberAddResponse],
-      request,
-    );
+    const { member } = await client.invoke("Cluster/MemberAdd", request);
     expect(member).toMatchObject({ name: "", peerURLs: request.peerURLs, clientURLs: [], isLearner: true });
     const ID = member?.ID ?? 0;
-    await expect(
-      client.call("etcdserverpb.Cluster/MemberPromote", [MemberPromoteRequest, MembersResponse], { ID }),
-    ).rejects.toThrow("etcdserver: can only promote a learner member which is in sync with leader");
-    const remove = () =>
-      client.call("etcdserverpb.Cluster/MemberRemove", [MemberRemoveRequest, MembersResponse], { ID });
+    await expect(client.invoke("Cluster/MemberPromote", { ID })).rejects.toThrow(
+      "etcdserver: can only promote a learner member which is in sync with leader",
+    );
+    const remove = () => client.invoke("Cluster/MemberRemove", { ID });
     expect((await remove()).members).toHaveLength(1);
     await expect(remove()).rejects.toThrow("etcdserver: member not found");
   }));
@@ -97,8 +73,7 @@ test("a compaction does not change the hash response for its revision on any nod
   withEtcdCluster(async (client, { clients }) => {
     const hashOf = async (node: EtcdClient, revision: number) => {
       await range(node, "a");
-      const types = [HashKVRequest, HashKVResponse] as const;
-      const { hash, compact_revision } = await node.call("etcdserverpb.Maintenance/HashKV", types, { revision });
+      const { hash, compact_revision } = await node.invoke("Maintenance/HashKV", { revision });
       return { hash, compact_revision };
     };
     let previous = -1;
@@ -116,7 +91,7 @@ test("a compaction does not change the hash response for its revision on any nod
 test("a new store is compacted once at revision 0 and once at revision 1, through any node", () =>
   withEtcdCluster(async (_, { clients, world }) => {
     const compact = (node: EtcdClient, revision: number) =>
-      node.call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], { revision }).then(
+      node.invoke("KV/Compact", { revision }).then(
         () => "ok",
         (error) => error.message,
       );

@@ -33,16 +33,6 @@ export async function enableUsers(
 }
 
 export function createRequest(fields: Partial<WatchCreateRequest>): { readonly create_request: WatchCreateRequest } {
-  const flags = { progress_notify: false, prev_kv: false, fragment: false };
-  return {
-    create_request: {
-      key: bytes(""),
-      range_end: bytes(""),
-      start_revision: 0,
-      filters: [],
-      watch_id: 0,
-      ...flags,
-      ...fields,
-    },
-  };
+  const range = { key: bytes(""), range_end: bytes(""), start_revision: 0, filters: [], watch_id: 0 };
+  return { create_request: { ...range, progress_notify: false, prev_kv: false, fragment: false, ...fields } };
 }

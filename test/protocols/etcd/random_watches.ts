@@ -2,18 +2,8 @@
 import { assert } from "../../../src/lib/assert.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
 import { jsonOfMessage } from "../../../src/protocols/etcd/proto/json.ts";
-import {
-  CompactionRequest,
-  Event,
-  HeaderOnlyResponse,
-  type KeyValue,
-  RangeRequest,
-  RangeResponse,
-  type WatchCreateRequest,
-  WatchRequest,
-  WatchResponse,
-} from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import { bytes, type EtcdClient, type EtcdStream } from "./etcd_cluster.ts";
+import { Event, type KeyValue, type WatchCreateRequest } from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import { bytes, type EtcdClient } from "./etcd_cluster.ts";
 import { opDelete, opPut, put, range, remove, txn } from "./kv_calls.ts";
 import { createRequest, enableUsers } from "./more_calls.ts";
 
@@ -49,7 +39,7 @@ export async function randomWatches(
   const compact = async (revision: number): Promise<void> => {
     if (revision <= Math.max(1, compacted)) return;
     compacted = revision;
-    await pick(roots).call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], {
+    await pick(roots).invoke("KV/Compact", {
       revision,
       physical: true,
     });
@@ -91,13 +81,13 @@ class Watcher {
   readonly transcript: string[] = [];
   private readonly watches = new Map<number, WatchState>();
   private readonly creating: number[] = [];
-  private stream: EtcdStream<(typeof WatchRequest)["fields"], (typeof WatchResponse)["fields"]>;
+  private stream: ReturnType<EtcdClient["stream"]>;
 
   constructor(
     private client: EtcdClient,
     private readonly isEtcd = false,
   ) {
-    this.stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    this.stream = client.stream("Watch/Watch");
   }
 
   disconnect(): void {
@@ -106,7 +96,7 @@ class Watcher {
 
   reconnect(client: EtcdClient, adjust: (start: number) => number): void {
     this.client = client;
-    this.stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+    this.stream = client.stream("Watch/Watch");
     for (const watch of this.watches.values()) this.create({ ...watch, start_revision: adjust(watch.start_revision) });
   }
 
@@ -140,7 +130,7 @@ class Watcher {
   /** On a busy machine, etcd can omit `prev_kv` from the first events of a watch. Null if that version is compacted. */
   private async previousOf(kv: KeyValue | null): Promise<KeyValue | null> {
     const request = { key: kv?.key ?? bytes(""), revision: (kv?.mod_revision ?? 0) - 1 };
-    const response = this.client.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse], request);
+    const response = this.client.invoke("KV/Range", request);
     return (await response.catch(() => null))?.kvs[0] ?? null;
   }
 

@@ -1,6 +1,6 @@
 /** `RangeStream` of etcd 3.7. */
 import { expect, test } from "bun:test";
-import { RangeRequest, RangeResponse, RangeStreamResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import type { RangeResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { type EtcdClient, all, bytes, withEtcdCluster, withEtcdNode } from "./etcd_cluster.ts";
 import { put } from "./kv_calls.ts";
 import { enableUsers, post } from "./more_calls.ts";
@@ -12,7 +12,7 @@ async function partsOf(
   request: object,
   afterFirst?: () => Promise<unknown>,
 ): Promise<RangeResponse[]> {
-  const stream = client.open("etcdserverpb.KV/RangeStream", [RangeRequest, RangeStreamResponse]);
+  const stream = client.stream("KV/RangeStream");
   stream.send(request);
   stream.halfClose();
   const parts = [(await stream.next()).range_response];
@@ -30,7 +30,7 @@ test("the merged messages of a stream equal the range, and only the last has a h
     const options = [{}, { limit: 7 }, { limit: 20 }, { keys_only: true }, { count_only: true }, { revision: 5 }];
     for (const request of [...options.map((option) => ({ ...everything, ...option })), { key: bytes("none") }]) {
       const parts = await partsOf(client, request);
-      const whole = await client.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse], request);
+      const whole = await client.invoke("KV/Range", request);
       expect({ ...parts.at(-1), kvs: parts.flatMap(({ kvs }) => kvs) }).toEqual(whole);
       expect(parts.slice(0, -1).filter(({ count, more }) => count > 0 || more)).toEqual([]);
     }

@@ -1,36 +1,17 @@
 /** Watches over the etcd API. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
-import {
-  CompactionRequest,
-  HeaderOnlyResponse,
-  type WatchCreateRequest,
-  WatchRequest,
-  WatchResponse,
-} from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import {
-  all,
-  bytes,
-  type EtcdClient,
-  type EtcdStream,
-  onEtcd,
-  text,
-  withEtcdCluster,
-  withEtcdNode,
-} from "./etcd_cluster.ts";
+import { type WatchCreateRequest } from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import { all, bytes, type EtcdClient, onEtcd, text, withEtcdCluster, withEtcdNode } from "./etcd_cluster.ts";
 import { put, remove, range } from "./kv_calls.ts";
 import { until } from "../../helpers/until.ts";
+import { createRequest } from "./more_calls.ts";
 
-type Stream = EtcdStream<(typeof WatchRequest)["fields"], (typeof WatchResponse)["fields"]>;
+type Stream = ReturnType<EtcdClient["stream"]>;
 
-const watches = (client: EtcdClient): Stream => client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
-
-const wanted: WatchCreateRequest = {
-  ...{ key: all, range_end: all, start_revision: 0, progress_notify: false, filters: [], prev_kv: false, watch_id: 0 },
-  fragment: false,
-};
+const watches = (client: EtcdClient): Stream => client.stream("Watch/Watch");
 
 function watch(stream: Stream, request: Partial<WatchCreateRequest> = {}): void {
-  stream.send({ create_request: { ...wanted, ...request } });
+  stream.send(createRequest({ key: all, range_end: all, ...request }));
 }
 
 /** The next answer: `0 created`, or the events as `0 PUT a=1`. */
@@ -90,9 +71,7 @@ test("a watch that starts before the compact revision is cancelled and reports t
     const { revision } = await put(client, "c", "1");
     const second = await put(client, "c", "2");
     await put(client, "c", "3");
-    await client.call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], {
-      revision: second.revision,
-    });
+    await client.invoke("KV/Compact", { revision: second.revision });
     const stream = watches(client);
     watch(stream, { key: bytes("c"), range_end: new Uint8Array(0), start_revision: revision });
     expect([await next(stream), await next(stream)]).toEqual(["0 created", "0 canceled compacted"]);
@@ -138,15 +117,12 @@ test(
   60_000,
 );
 
-const compact = (client: EtcdClient, revision: number): Promise<unknown> =>
-  client.call("etcdserverpb.KV/Compact", [CompactionRequest, HeaderOnlyResponse], { revision });
-
 test("a watch that starts at the compact revision receives the deletes of that revision", () =>
   withEtcdCluster(async (client) => {
     await put(client, "a", "1");
     await remove(client, "a");
     await put(client, "b", "2");
-    await compact(client, 3);
+    await client.invoke("KV/Compact", { revision: 3 });
     const stream = watches(client);
     watch(stream, { start_revision: 3, prev_kv: true });
     expect([await next(stream), await next(stream)]).toEqual(["0 created", "0 DELETE a PUT b=2"]);
@@ -179,7 +155,7 @@ test("a synced watch survives a compaction that its node applies together with t
     const atLeader = clients[leader.id - 1] ?? client;
     await cluster.isolate(clients.indexOf(client) + 1);
     for (const key of ["a1", "a2", "x", "y"]) await put(atLeader, key, "1");
-    await compact(atLeader, 5);
+    await atLeader.invoke("KV/Compact", { revision: 5 });
     cluster.heal();
     await range(client, "a");
     stream.send({ progress_request: {} });

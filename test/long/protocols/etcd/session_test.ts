@@ -1,25 +1,12 @@
 /** What a client can rely on across calls: lease IDs and renewals, its own writes, tokens, and a missing leader. */
 import { expect, test } from "bun:test";
-import {
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-} from "../../../../src/protocols/etcd/proto/cluster_messages.ts";
-import {
-  RangeRequest,
-  RangeResponse,
-  WatchRequest,
-  WatchResponse,
-} from "../../../../src/protocols/etcd/proto/kv_messages.ts";
 import { bytes, type EtcdClient, withEtcdCluster, withEtcdNode } from "../../../protocols/etcd/etcd_cluster.ts";
 import { is, opGet, opPut, put, range, txn, opDelete, opTxn } from "../../../protocols/etcd/kv_calls.ts";
 import { createRequest, enableUsers, post } from "../../../protocols/etcd/more_calls.ts";
 import { rejection } from "../../../helpers/errors.ts";
 
 const grant = (client: EtcdClient, ID: number | bigint, TTL = 60): Promise<unknown> =>
-  client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { ID, TTL });
-const keepAlive = ["etcdserverpb.Lease/LeaseKeepAlive", [LeaseKeepAliveRequest, LeaseKeepAliveResponse]] as const;
+  client.invoke("Lease/LeaseGrant", { ID, TTL });
 
 test("a 64-bit lease ID is the same in every response", () =>
   withEtcdCluster(async (client) => {
@@ -28,9 +15,7 @@ test("a 64-bit lease ID is the same in every response", () =>
       expect(await grant(client, ID)).toMatchObject({ ID });
       expect((await rejection(grant(client, ID))).message).toContain("lease already exists");
       const { revision } = await put(client, "a", "1", { lease: ID });
-      expect(
-        await client.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse], { key: bytes("a") }),
-      ).toMatchObject({ kvs: [{ lease: ID }] });
+      expect(await client.invoke("KV/Range", { key: bytes("a") })).toMatchObject({ kvs: [{ lease: ID }] });
       const request = {
         compare: [{ key: "YQ==", target: "LEASE", lease: text }],
         success: [{ request_put: { key: "YQ==", ignore_lease: true, prev_kv: true } }],
@@ -57,7 +42,7 @@ test("a 64-bit lease ID is the same in every response", () =>
       }
       await post(client, "lease/revoke", { ID: text });
       expect(await post(client, "kv/range", { key: "YQ==", revision })).toMatchObject({ kvs: [{ lease: text }] });
-      const stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+      const stream = client.stream("Watch/Watch");
       stream.send(createRequest({ key: bytes("a"), start_revision: revision, prev_kv: true }));
       await stream.next();
       expect((await stream.next()).events).toMatchObject([
@@ -74,7 +59,7 @@ test("renewals on one stream share log entries and get their responses in order"
     const ids = Array.from({ length: 600 }, (_, at) => at % 400);
     await Promise.all(ids.slice(1, 300).map((ID) => grant(client, ID)));
     const before = node.view(0).appliedIndex;
-    const stream = client.open(...keepAlive);
+    const stream = client.stream("Lease/LeaseKeepAlive");
     for (const ID of ids) stream.send({ ID });
     for (const ID of ids) expect(await stream.next()).toMatchObject({ ID, TTL: ID > 0 && ID < 300 ? 60 : 0 });
     expect(node.view(0).appliedIndex - before).toBeLessThan(60);
@@ -94,7 +79,7 @@ test("without a quorum, serializable reads work, calls that require a leader fai
     await grant(client, 5, 3);
     await put(client, "k", "1", { lease: 5 });
     await range(client, "k");
-    const open = strict.open(...keepAlive);
+    const open = strict.stream("Lease/LeaseKeepAlive");
     open.send({ ID: 5 });
     await open.next();
     await cluster.loseLeader(...cluster.ids);
@@ -103,7 +88,7 @@ test("without a quorum, serializable reads work, calls that require a leader fai
       expect(await txn(client, { if: compare, then })).toBe("then, [k=1]/1");
     expect((await rejection(range(strict, "k", null, { serializable: true }))).message).toContain("no leader");
     expect((await rejection(put(strict, "k", "2"))).message).toContain("no leader");
-    expect((await strict.open(...keepAlive).ended())?.message).toBe("etcdserver: no leader");
+    expect((await strict.stream("Lease/LeaseKeepAlive").ended())?.message).toBe("etcdserver: no leader");
     expect((await open.ended())?.message).toBe("etcdserver: no leader"); // By now the TTL has passed.
     cluster.heal();
     await cluster.agreedLeader();
