@@ -1,6 +1,6 @@
 /** Permission changes also apply to requests that are already in flight. */
 import { expect, test } from "bun:test";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { Caller } from "../../src/service/access/caller.ts";
 import { Coalescer } from "../../src/service/coalescer.ts";
 import { defaultServiceLimits } from "../../src/service/limits.ts";
@@ -13,6 +13,7 @@ import { basic, enableUsers, send, usersAndRoles } from "./users.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { until } from "../helpers/until.ts";
+import { rpcRequest } from "./rpc_calls.ts";
 
 test("an in-flight write is reauthorized and denied if its permission is revoked", async () => {
   const cluster = new TestCluster({ nodes: 1 });
@@ -27,17 +28,8 @@ test("an in-flight write is reauthorized and denied if its permission is revoked
   caller.identity = { kind: "user", name: "writer", since: null, expiresAt: Infinity };
   const ends: string[] = [];
   const putKey = (): void => {
-    const writer = new ByteWriter();
-    writePut(writer, { key: keyBytes("app/a"), value: keyBytes("1"), ifRevision: null });
-    const request = {
-      kind: "write",
-      consistency: "linearizable",
-      hops: 0,
-      group: 0,
-      timeoutMs: 5000,
-      count: 1,
-    } as const;
-    pipeline.submit({ ...request, body: writer.take(), caller }, (outcome: ServiceOutcome) => {
+    const body = written(writePut, { key: keyBytes("app/a"), value: keyBytes("1"), ifRevision: null });
+    pipeline.submit(rpcRequest("write", body, { caller }), (outcome: ServiceOutcome) => {
       ends.push(outcome.kind === "done" ? "done" : outcome.error.code);
     });
   };

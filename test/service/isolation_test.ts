@@ -1,7 +1,7 @@
 /** Isolation between users, and the limits on the log entries and responses that one request can produce. */
 import { expect, test } from "bun:test";
 import { digestOf, isPassword } from "../../src/auth/passwords.ts";
-import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
+import type { RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
@@ -24,6 +24,7 @@ import { bigEndian, concat, handshake, RawClient, webSocketFrame } from "../net/
 import { basic, enableUsers, errorIn, passwords, send } from "./users.ts";
 import { type TestNode, withSingleNode } from "../cluster/single_node.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { ask, connectRpc, rpcRequest } from "./rpc_calls.ts";
 
 const sameId = { "idempotency-key": "1-job", "idempotency-fingerprint": "nightly" };
 const id = { born: 1, session: "job", seq: 1 };
@@ -39,36 +40,13 @@ function txnAs(user: string, { url }: TestNode, key: string): ReturnType<typeof 
 }
 
 function readInTxn(key: string): Uint8Array {
-  const then = written((branch) =>
-    writeTxnQuery(
-      branch,
-      written((get) => writeGet(get, keyBytes(key))),
-    ),
-  );
-  return written((writer) => writeTxn(writer, { compare: [], then, else: new Uint8Array() }));
+  const then = written(writeTxnQuery, written(writeGet, keyBytes(key)));
+  return written(writeTxn, { compare: [], then, else: new Uint8Array() });
 }
 
-function frameAs(
-  user: string,
-  { service }: TestNode,
-  frame: Partial<RpcRequest> & { body: Uint8Array },
-): Promise<RpcOutcome> {
-  const connection = new RpcConnection({
-    endpoint: `127.0.0.1:${service.port}`,
-    timers: systemClock,
-    connectTimeoutMs: 5000,
-    ...basic(user),
-  });
-  const request = {
-    kind: "write",
-    consistency: "linearizable",
-    hops: 0,
-    group: 0,
-    timeoutMs: 20_000,
-    count: 1,
-    ...frame,
-  } as const;
-  return new Promise<RpcOutcome>((resolve) => connection.request(request, resolve)).finally(() => connection.close());
+async function frameAs(user: string, node: TestNode, { body, ...more }: Partial<RpcRequest>): Promise<RpcOutcome> {
+  using connection = connectRpc(node, basic(user));
+  return await ask(connection, rpcRequest("write", body, { timeoutMs: 20_000, ...more }));
 }
 
 function withUsers(use: (node: TestNode) => Promise<void>): Promise<void> {
@@ -186,9 +164,7 @@ test("the leader does not propose a command that a follower would reject", () =>
   withUsers(async ({ node, service: { context }, url }) => {
     const before = node.status(0).last_index;
     expect(() => writeRules(new ByteWriter(), [{ kind: "deleteUser", name: "x".repeat(70_000) }])).toThrow("65535");
-    const cut = written((writer) =>
-      writePut(writer, { key: keyBytes("a"), value: keyBytes("b"), ifRevision: null }),
-    ).slice(0, -1);
+    const cut = written(writePut, { key: keyBytes("a"), value: keyBytes("b"), ifRevision: null }).slice(0, -1);
     const call = { context, caller: ownCaller, deadline: systemClock.now() + 5000 };
     expect(await submitHere(call, cut, () => null).catch(String)).toContain("a replica could not apply");
     const add = { id: 2, replicate: "127.0.0.1:99999", service: "127.0.0.1:0" };
@@ -215,16 +191,7 @@ test("the response size is bounded when one frame replays a large stored respons
     await send(url, "PUT /v1/kv/large", { body: "x".repeat(1 << 20), headers: basic("root") });
     const once = written((writer) => writeOnce(writer, { ...id, commands: readInTxn("large") }));
     const body = Buffer.concat(Array.from({ length: 200 }, () => once));
-    const request = {
-      kind: "write",
-      consistency: "linearizable",
-      hops: 0,
-      group: 0,
-      timeoutMs: 20_000,
-      count: 200,
-      body,
-      caller: ownCaller,
-    } as const;
+    const request = rpcRequest("write", body, { timeoutMs: 20_000, count: 200, caller: ownCaller });
     const bytes = await new Promise<number>((resolve) =>
       service.context.pipeline.submit(request, (outcome) => resolve(outcome.kind === "done" ? outcome.body.length : 0)),
     );

@@ -9,6 +9,7 @@ import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { errorOf } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 import { send } from "./users.ts";
+import { rpcRequest } from "./rpc_calls.ts";
 
 const post = (url: string, level: number): Promise<Response> =>
   fetch(`${url}/v1/level`, { method: "POST", body: JSON.stringify({ level }) });
@@ -55,14 +56,7 @@ describe("the cluster feature level", () => {
       await cluster.isolate(other.id);
       expect((await post(leader.url, featureLevels.users)).status).toBe(200);
       const body = written(writeRules, [{ kind: "addRole", name: "late" }]);
-      const request = {
-        kind: "write",
-        consistency: "linearizable",
-        group: 0,
-        timeoutMs: 5000,
-        count: 1,
-        body,
-      } as const;
+      const request = rpcRequest("write", body);
       const submit = (hops: number) =>
         new Promise((resolve) =>
           other.service.context.pipeline.submit({ ...request, hops }, (outcome) =>

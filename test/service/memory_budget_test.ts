@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { resourceFindings } from "../../src/doctor/checks/resources.ts";
 import type { Examination } from "../../src/doctor/examination.ts";
-import { RangeRequest, RangeResponse, RangeStreamResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { until } from "../helpers/until.ts";
 import { bytes } from "../protocols/etcd/etcd_cluster.ts";
 import { opGet, opPut, put, range, txn } from "../protocols/etcd/kv_calls.ts";
@@ -12,6 +11,7 @@ import { connect } from "../../src/mod.ts";
 import { written } from "../../src/lib/byte_writer.ts";
 import { memoryWaitMs } from "../../src/protocols/etcd/store_access.ts";
 import { writeRange } from "../../src/wire/mod.ts";
+import { rpcRequest } from "./rpc_calls.ts";
 
 const large = "w".repeat(500_000);
 const eight = { start: "k10", end: "k18" };
@@ -100,7 +100,7 @@ test("all large calls at once succeed within the budget and one call", () =>
 
 test("a range stream holds one page at a time", () =>
   withSmallNode(async ({ etcd, service }) => {
-    const stream = etcd.open("etcdserverpb.KV/RangeStream", [RangeRequest, RangeStreamResponse]);
+    const stream = etcd.stream("KV/RangeStream");
     const { waits } = service.context.memory.counts;
     const other = occupy({ service });
     stream.send({ key: bytes("k"), range_end: bytes("l") });
@@ -114,14 +114,7 @@ test("a read of the etcd API waits for memory beyond its timeout", () =>
   withSmallNode(async (node) => {
     const { pipeline } = node.service.context;
     const query = { start: bytes("k10"), end: bytes("k18"), limit: null, keysOnly: false, revision: null };
-    const request = {
-      kind: "read",
-      consistency: "stale",
-      group: 0,
-      hops: 0,
-      count: 1,
-      body: written(writeRange, query),
-    };
+    const request = rpcRequest("read", written(writeRange, query), { consistency: "stale" });
     const read = (limits: object) =>
       new Promise((resolve) => pipeline.submit({ ...request, ...limits }, ({ kind }) => resolve(kind)));
     const other = occupy(node);
@@ -136,7 +129,7 @@ test("a range stops waiting for memory when its client cancels it", () =>
     const { memory } = node.service.context;
     const other = occupy(node);
     for (const sort_order of [0, 2]) {
-      const call = node.etcd.open("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]);
+      const call = node.etcd.stream("KV/Range");
       call.send({ key: bytes(eight.start), range_end: bytes(eight.end), sort_order });
       call.halfClose();
       await until(() => memory.waitingCount === 1);

@@ -1,6 +1,5 @@
 /** Enabling or disabling authentication also affects connections that are already open. */
 import { expect, test } from "bun:test";
-import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import { Access } from "../../src/service/access/access.ts";
@@ -12,6 +11,7 @@ import { basic, enableUsers, send } from "./users.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
 import { CaTrust } from "../../src/service/access/ca_trust.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
+import { ask, connectRpc, rpcRequest } from "./rpc_calls.ts";
 
 const body = encoded((writer) => writeGet(writer, keyBytes("app/a")));
 
@@ -26,19 +26,12 @@ test("disabling and re-enabling authentication invalidates the token of an open 
     await enableUsers(single);
     const { url, service } = single;
     const authorization = await rootToken(service.context.access);
-    const connection = new RpcConnection({
-      endpoint: `127.0.0.1:${service.port}`,
-      timers: systemClock,
-      connectTimeoutMs: 5000,
-      authorization,
-    });
-    const request = { kind: "read", consistency: "stale", hops: 0, group: 0, timeoutMs: 5000, count: 1, body } as const;
-    const read = () => new Promise<RpcOutcome>((resolve) => connection.request(request, resolve));
+    using connection = connectRpc(single, { authorization });
+    const read = () => ask(connection, rpcRequest("read", body, { consistency: "stale" }));
     expect((await read()).kind).toBe("done");
     for (const enabled of [false, true])
       expect((await send(url, "POST /v1/auth", { headers: basic("root"), body: { enabled } })).status).toBe(200);
     expect(await read()).toMatchObject({ kind: "refused", error: { code: "UNAUTHORIZED" } });
-    connection.close();
   }));
 
 test("a client without a certificate loses access when users are disabled in a cluster with its own CA", async () => {

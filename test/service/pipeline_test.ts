@@ -1,25 +1,22 @@
 /** The pipeline and the router in virtual time: which requests are held, retried, and failed at the deadline. */
 import { expect, test } from "bun:test";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { written } from "../../src/lib/byte_writer.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import type { ServiceOutcome, ServiceRequest } from "../../src/service/request.ts";
 import { readGetResponse, readResult, writeGet, writePut } from "../../src/wire/mod.ts";
 import { TestCluster } from "../store/groups/cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
+import { rpcRequest } from "./rpc_calls.ts";
 
 const key = new TextEncoder().encode("key");
 
 function put(timeoutMs: number, hops = 0): ServiceRequest {
-  const writer = new ByteWriter();
-  writePut(writer, { key, value: key, ifRevision: null });
-  return { kind: "write", consistency: "linearizable", hops, group: 0, timeoutMs, count: 1, body: writer.take() };
+  return rpcRequest("write", written(writePut, { key, value: key, ifRevision: null }), { timeoutMs, hops });
 }
 
 function get(timeoutMs: number): ServiceRequest {
-  const writer = new ByteWriter();
-  writeGet(writer, key);
-  return { kind: "read", consistency: "linearizable", hops: 0, group: 0, timeoutMs, count: 1, body: writer.take() };
+  return rpcRequest("read", written(writeGet, key), { timeoutMs });
 }
 
 /** How requests ended, in words: the revision of a write, the version of a read, or the code of the error. */
@@ -79,10 +76,7 @@ test("a leader change triggers an immediate retry", () => {
 test("a queued write fails at its deadline as not applied, and never runs later", () => {
   const cluster = new TestCluster({ nodes: 3 });
   cluster.leader();
-  cluster.network.block(1, 2);
-  cluster.network.block(2, 1);
-  cluster.network.block(1, 3);
-  cluster.network.block(3, 1);
+  cluster.isolate(1);
   const node = cluster.node(1);
   cluster.until(() => node.view(0).leader === null);
   const { pipeline } = pipelineOf(cluster, 1);
@@ -103,10 +97,7 @@ test("a proposed write without a quorum is reported as unknown at its deadline, 
   const leader = cluster.leader();
   const { pipeline } = pipelineOf(cluster, leader.id);
   const ends = new Ends();
-  for (const id of [1, 2, 3]) {
-    cluster.network.block(leader.id, id);
-    cluster.network.block(id, leader.id);
-  }
+  cluster.isolate(leader.id);
   pipeline.submit(put(200), ends.write);
   pipeline.submit(get(200), ends.read);
   cluster.advance(200);

@@ -1,7 +1,6 @@
 /** Clients that break rules: raw bytes on the port, and a WebSocket that sends and never reads. */
 import { connect } from "node:net";
-import type { Socket } from "node:net";
-import { assert } from "../../src/lib/assert.ts";
+import { handshake, webSocketFrame } from "../net/http/wire_bytes.ts";
 
 export interface RawRequest {
   /** The client sends no more after the bytes, as one does that ends in the middle. */
@@ -35,14 +34,11 @@ export async function deafSocket(
 ): Promise<{ send(message: Uint8Array): void; read(bytes: number): Promise<void>; destroy(): void }> {
   const socket = connect(port, "127.0.0.1");
   socket.on("error", () => undefined); // being dropped is what it is for
-  socket.write(
-    "GET /rpc HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
-      "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n",
-  );
-  await firstBytes(socket);
+  socket.write(handshake());
+  await new Promise((resolve) => socket.once("data", resolve));
   socket.pause();
   return {
-    send: (message) => void socket.write(clientFrame(message)),
+    send: (message) => void socket.write(webSocketFrame(0x82, message)),
     read: (bytes) =>
       new Promise((resolve) => {
         let left = bytes;
@@ -50,22 +46,4 @@ export async function deafSocket(
       }),
     destroy: () => void socket.destroy(),
   };
-}
-
-function firstBytes(socket: Socket): Promise<void> {
-  return new Promise((resolve) => {
-    socket.once("data", () => {
-      resolve();
-    });
-  });
-}
-
-/** One binary message as a client frames it (RFC 6455 §5.2), with a mask of zeros. */
-function clientFrame(message: Uint8Array): Uint8Array {
-  assert(message.length < 126, "only short messages");
-  const framed = new Uint8Array(6 + message.length);
-  framed[0] = 0x82;
-  framed[1] = 0x80 | message.length;
-  framed.set(message, 6);
-  return framed;
 }

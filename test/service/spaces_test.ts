@@ -1,9 +1,7 @@
 /** Client access to spaces through any node, whether or not the node hosts the space. */
 import { expect, test } from "bun:test";
 import { Client } from "../../src/client/client.ts";
-import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
-import { systemClock } from "../../src/runtime/system_clock.ts";
+import { written } from "../../src/lib/byte_writer.ts";
 import { GroupViews } from "../../src/service/routing/group_views.ts";
 import { writeRules } from "../../src/wire/mod.ts";
 import { basic, enableUsers, errorIn, send } from "./users.ts";
@@ -13,6 +11,7 @@ import { type TestNode, withSingleNode } from "../cluster/single_node.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
+import { ask, connectRpc, rpcRequest } from "./rpc_calls.ts";
 
 const clientOf = (node: TestNode, space?: string, user?: string): Client =>
   new Client(
@@ -244,26 +243,9 @@ test("permissions are granted per space", async () => {
     expect(await writer.lease.revoke(lease.id)).toMatchObject({ deleted: 1 });
 
     // Users are those of the cluster: the store of a space takes none, from nobody.
-    const rules = new ByteWriter();
-    writeRules(rules, [{ kind: "addRole", name: "x" }]);
-    const connection = new RpcConnection({
-      endpoint: url.replace("http://", ""),
-      timers: systemClock,
-      connectTimeoutMs: 1000,
-      authorization: basic("root").authorization,
-    });
-    const request = {
-      kind: "write",
-      consistency: "linearizable",
-      hops: 0,
-      group: id,
-      timeoutMs: 1000,
-      count: 1,
-    } as const;
-    const outcome = await new Promise<RpcOutcome>((resolve) => {
-      connection.request({ ...request, body: rules.take() }, resolve);
-    });
-    connection.close();
+    const rules = written(writeRules, [{ kind: "addRole", name: "x" }]);
+    using connection = connectRpc(single, basic("root"));
+    const outcome = await ask(connection, rpcRequest("write", rules, { group: id }));
     expect(outcome).toMatchObject({ kind: "refused", response: { status: "invalid" } });
   });
 }, 30_000);

@@ -1,13 +1,13 @@
 /** `Idempotency-Key` over HTTP, on a single node. */
 import { expect, test } from "bun:test";
-import { RpcConnection, type RpcOutcome } from "../../../src/client/rpc/connection.ts";
+import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
-import { systemClock } from "../../../src/runtime/system_clock.ts";
 import { readResult, writeOnce, writePut } from "../../../src/wire/mod.ts";
 import { withSingleNode } from "../../cluster/single_node.ts";
 import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { errorOf } from "../../helpers/errors.ts";
+import { ask, connectRpc, rpcRequest } from "../../service/rpc_calls.ts";
 
 test("a request with an Idempotency-Key is applied once, and retries get the same response", () =>
   withSingleNode(async ({ url }) => {
@@ -90,9 +90,8 @@ test("an Idempotency-Fingerprint identifies a request regardless of its body", (
   }));
 
 test("the binary protocol deduplicates requests, including those forwarded by an older node", () =>
-  withSingleNode(async ({ service, node }) => {
-    const endpoint = `127.0.0.1:${service.port}`;
-    const connection = new RpcConnection({ endpoint, timers: systemClock, connectTimeoutMs: 5000 });
+  withSingleNode(async ({ endpoint, node }) => {
+    using connection = connectRpc({ endpoint });
     const born = node.view(0).appliedIndex;
     /** A request that was handed on, as with one hop, comes as the node has written it that took it in. */
     const send = (session: string, value: string, hops = 0): Promise<RpcOutcome> => {
@@ -100,10 +99,7 @@ test("the binary protocol deduplicates requests, including those forwarded by an
       writePut(commands, { key: Uint8Array.of(97), value: new TextEncoder().encode(value), ifRevision: null });
       const body = new ByteWriter();
       writeOnce(body, { born, session, seq: 1, commands: commands.peek() });
-      const request = { kind: "write", consistency: "linearizable", group: 0, timeoutMs: 5000, count: 1 } as const;
-      return new Promise((resolve) => {
-        connection.request({ ...request, hops, body: body.take() }, resolve);
-      });
+      return ask(connection, rpcRequest("write", body.take(), { hops }));
     };
     const resultsOf = (outcome: RpcOutcome): readonly unknown[] => {
       if (outcome.kind !== "done") return [outcome.kind, "error" in outcome && outcome.error.code];
@@ -115,5 +111,4 @@ test("the binary protocol deduplicates requests, including those forwarded by an
     expect(resultsOf(await send("new", "two"))).toEqual(["refused", "REQUEST_REUSED"]);
     for (const hops of [1, 0, 0]) expect(resultsOf(await send("old", "one", hops))).toEqual([3, 0]);
     expect(node.view(0).revision).toBe(3);
-    connection.close();
   }));

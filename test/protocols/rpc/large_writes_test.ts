@@ -1,12 +1,12 @@
 /** Frames with more operations than one turn can check. */
 import { expect, test } from "bun:test";
-import { RpcConnection, type RpcOutcome } from "../../../src/client/rpc/connection.ts";
+import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
-import { systemClock } from "../../../src/runtime/system_clock.ts";
 import { readResult, writeOnce } from "../../../src/wire/mod.ts";
 import { type Encode, encoded, put } from "../../service/policy_cluster.ts";
 import { basic, enableUsers, send } from "../../service/users.ts";
 import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { ask, connectRpc, rpcRequest } from "../../service/rpc_calls.ts";
 
 const count = 40_000;
 const puts: Encode = (writer) => {
@@ -18,24 +18,16 @@ type Write = (count: number, ...commands: Encode[]) => Promise<RpcOutcome>;
 function withWriter(use: (write: Write, node: TestNode) => Promise<void>, space = "default"): Promise<void> {
   return withSingleNode(async (single) => {
     await enableUsers(single);
-    const { service, url } = single;
+    const { url } = single;
     if (space !== "default") {
       await send(url, "POST /v1/spaces", { headers: basic("root"), body: { name: space, quota_bytes: 200_000 } });
       const grant = [{ access: "write", space, prefix: "" }];
       await send(url, "PATCH /v1/roles/writing", { headers: basic("root"), body: { grant } });
     }
-    const endpoint = `127.0.0.1:${service.port}`;
-    const connection = new RpcConnection({
-      endpoint,
-      space,
-      timers: systemClock,
-      connectTimeoutMs: 5000,
-      ...basic("writer"),
-    });
-    const frame = { kind: "write", consistency: "linearizable", hops: 0, group: 0, timeoutMs: 50_000 } as const;
+    using connection = connectRpc(single, { space, ...basic("writer") });
     const write: Write = (count, ...commands) =>
-      new Promise((resolve) => connection.request({ ...frame, count, body: encoded(...commands) }, resolve));
-    await use(write, single).finally(() => connection.close());
+      ask(connection, rpcRequest("write", encoded(...commands), { count, timeoutMs: 50_000 }));
+    await use(write, single);
   });
 }
 
