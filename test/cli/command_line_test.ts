@@ -53,7 +53,14 @@ function mistake(...argv: readonly string[]): readonly [message: string, hint: s
   throw new Error("it was accepted");
 }
 
-const defaults = { ifRev: undefined, force: false, level: 3, watch: undefined };
+/** The meaning of `box put k` with other arguments and options. */
+function boxPut(args: object, options: object = {}): unknown {
+  return {
+    path: "box put",
+    args: { key: "k", value: undefined, more: [], ...args },
+    options: { ifRev: undefined, force: false, level: 3, watch: undefined, ...options },
+  };
+}
 
 describe("the command-line parser", () => {
   test("converts arguments and options to their types", () => {
@@ -65,24 +72,12 @@ describe("the command-line parser", () => {
   });
 
   test("allows optional arguments and option values to be omitted", () => {
-    expect(meaning("box", "put", "k")).toEqual({
-      path: "box put",
-      args: { key: "k", value: undefined, more: [] },
-      options: defaults,
-    });
-    expect(meaning("box", "put", "k", "--watch")).toEqual({
-      path: "box put",
-      args: { key: "k", value: undefined, more: [] },
-      options: { ...defaults, watch: 1000 },
-    });
+    expect(meaning("box", "put", "k")).toEqual(boxPut({}));
+    expect(meaning("box", "put", "k", "--watch")).toEqual(boxPut({}, { watch: 1000 }));
   });
 
   test("uses the last value of a repeated option", () => {
-    expect(meaning("box", "put", "k", "--level", "4", "--level", "5")).toEqual({
-      path: "box put",
-      args: { key: "k", value: undefined, more: [] },
-      options: { ...defaults, level: 5 },
-    });
+    expect(meaning("box", "put", "k", "--level", "4", "--level", "5")).toEqual(boxPut({}, { level: 5 }));
   });
 
   test("stops parsing options at --, wherever the options appear", () => {
@@ -92,25 +87,12 @@ describe("the command-line parser", () => {
       ["box", "put", "--level", "3", "--", "-k", "--force"],
       ["box", "--quiet", "put", "--", "-k", "--force"],
     ]) {
-      expect(meaning(...argv)).toEqual({
-        path: "box put",
-        args: { key: "-k", value: "--force", more: [] },
-        options: defaults,
-      });
+      expect(meaning(...argv)).toEqual(boxPut({ key: "-k", value: "--force" }));
     }
   });
 
   test("accepts negative numbers and a lone dash as values", () => {
-    expect(meaning("box", "put", "k", "-5")).toEqual({
-      path: "box put",
-      args: { key: "k", value: "-5", more: [] },
-      options: defaults,
-    });
-    expect(meaning("box", "put", "k", "-")).toEqual({
-      path: "box put",
-      args: { key: "k", value: "-", more: [] },
-      options: defaults,
-    });
+    for (const value of ["-5", "-"]) expect(meaning("box", "put", "k", value)).toEqual(boxPut({ value }));
   });
 
   test("accepts global flags before, between or after the command words", () => {

@@ -20,9 +20,6 @@ async function withFile(text: string, use: (path: string) => void | Promise<void
   });
 }
 
-/** For a process on a busy machine. Milliseconds. */
-const patienceMs = 20_000;
-
 const good = `id = 1
 servers = [
   "1,127.0.0.1:4001", # not a key = [
@@ -164,66 +161,50 @@ test("each key is mapped to its line, regardless of the values between keys", ()
   expect(Object.fromEntries(lines)).toEqual({ a: 1, b: 2, "b.c": 2, e: 7, "e.f": 7, "e.f.g h": 8, "e.f.j": 10 });
 });
 
-test(
-  "the example file is valid and contains every setting, and so does the schema",
-  async () => {
-    const example = await proa(["config", "example"]);
-    expect(example.status).toBe(0);
-    const whole = example.stdout.replaceAll(/^# (?=[a-z_]+ = )/gm, "");
-    await withFile(whole, (path) => {
-      const reading = readConfig(path);
-      expect(reading.ok && [...reading.file.values.keys()].sort()).toEqual([...settingNames].sort());
-    });
-    const schema = JSON.stringify(jsonSchema());
-    for (const name of settingNames) expect(schema).toContain(`"${settingOf(name).key.split(".").at(-1) ?? ""}"`);
-  },
-  patienceMs,
-);
+test("the example file is valid and contains every setting, and so does the schema", async () => {
+  const example = await proa(["config", "example"]);
+  expect(example.status).toBe(0);
+  const whole = example.stdout.replaceAll(/^# (?=[a-z_]+ = )/gm, "");
+  await withFile(whole, (path) => {
+    const reading = readConfig(path);
+    expect(reading.ok && [...reading.file.values.keys()].sort()).toEqual([...settingNames].sort());
+  });
+  const schema = JSON.stringify(jsonSchema());
+  for (const name of settingNames) expect(schema).toContain(`"${settingOf(name).key.split(".").at(-1) ?? ""}"`);
+});
 
 describe("proa config", () => {
-  test(
-    "check reports the line of an invalid setting and exits with 2",
-    () =>
-      withFile(`${good}election_timeout = "60ms"\n`, async (path) => {
-        const { status, stdout, stderr } = await proa(["config", "check", path]);
-        expect(status).toBe(2);
-        expect(stdout).toMatch(/node\.toml:10: timing\.election_timeout: Cannot use this election timeout/);
-        expect(stderr).toMatch(/it has a mistake/);
-      }),
-    patienceMs,
-  );
+  test("check reports the line of an invalid setting and exits with 2", () =>
+    withFile(`${good}election_timeout = "60ms"\n`, async (path) => {
+      const { status, stdout, stderr } = await proa(["config", "check", path]);
+      expect(status).toBe(2);
+      expect(stdout).toMatch(/node\.toml:10: timing\.election_timeout: Cannot use this election timeout/);
+      expect(stderr).toMatch(/it has a mistake/);
+    }));
 
-  test(
-    "print outputs an equivalent file and the source of each setting",
-    () =>
-      withFile(good, async (path) => {
-        const [json, printed] = await Promise.all([
-          proa(["config", "print", "--config", path, "--json"]),
-          proa(["config", "print", "--config", path]),
-        ]);
-        expect(json.stdout).toMatch(/"timing.heartbeat":\{"value":"50ms","source":".*node.toml:\d+"\}/);
-        await withFile(printed.stdout, (copy) => {
-          expect(heldBy(copy)).toEqual(heldBy(path));
-        });
-      }),
-    patienceMs,
-  );
+  test("print outputs an equivalent file and the source of each setting", () =>
+    withFile(good, async (path) => {
+      const [json, printed] = await Promise.all([
+        proa(["config", "print", "--config", path, "--json"]),
+        proa(["config", "print", "--config", path]),
+      ]);
+      expect(json.stdout).toMatch(/"timing.heartbeat":\{"value":"50ms","source":".*node.toml:\d+"\}/);
+      await withFile(printed.stdout, (copy) => {
+        expect(heldBy(copy)).toEqual(heldBy(path));
+      });
+    }));
 
-  test(
-    "a node with an invalid file fails to start and reports the reason",
-    () =>
-      withFile("id = 0\nport = 1\n", async (path) => {
-        const [{ status, stderr }, missing] = await Promise.all([
-          proa(["node", "start", "--config", path]),
-          proa(["node", "start", "--config", `${path}.not`]),
-        ]);
-        expect(status).toBe(2);
-        expect(stderr).toMatch(/line 1: id: expected an integer from 1 to \d+; line 2: port: unknown key/);
-        expect(missing.status).toBe(2);
-        expect(missing.stderr).toMatch(/there is no such file/);
-      }),
-    patienceMs,
-  );
+  test("a node with an invalid file fails to start and reports the reason", () =>
+    withFile("id = 0\nport = 1\n", async (path) => {
+      const [{ status, stderr }, missing] = await Promise.all([
+        proa(["node", "start", "--config", path]),
+        proa(["node", "start", "--config", `${path}.not`]),
+      ]);
+      expect(status).toBe(2);
+      expect(stderr).toMatch(/line 1: id: expected an integer from 1 to \d+; line 2: port: unknown key/);
+      expect(missing.status).toBe(2);
+      expect(missing.stderr).toMatch(/there is no such file/);
+    }));
 });
 
 /** What holds with the file at `path` and nothing else. */

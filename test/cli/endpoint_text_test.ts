@@ -1,14 +1,12 @@
 /** Accepted endpoint formats, and the errors for invalid endpoints. */
 import { report } from "./reports.ts";
 import { expect, test } from "bun:test";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { endpointList, serviceList } from "../../src/api/endpoint_parsers.ts";
 import { withPortDiagnosis } from "../../cli/client/replicate_ports.ts";
 import { readEndpoint } from "../../src/api/endpoints.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { ErrorCode } from "../../src/lib/errors.ts";
-import { nodeHeaders } from "../client/foreign_server.ts";
+import { foreignNode, ok } from "../client/foreign_server.ts";
 
 test("endpoints are accepted in commonly pasted forms and normalized", () => {
   for (const [typed, endpoint] of [
@@ -71,15 +69,11 @@ test("an endpoint list is deduplicated, with any separator", () => {
 });
 
 test("a peer port is detected by probing the corresponding client port", async () => {
-  const server = createServer((_, response) => {
-    const { port } = server.address() as AddressInfo;
-    const servers = [{ id: 2, replicate: `127.0.0.1:${port - 1000}`, service: `127.0.0.1:${port}` }];
-    response
-      .writeHead(200, nodeHeaders)
-      .end(JSON.stringify(report({ id: 2, role: "leader", term: 1, leader: 2 }, { servers })));
+  const server = await foreignNode(() => {
+    const servers = [{ id: 2, replicate: `127.0.0.1:${port - 1000}`, service: server.endpoint }];
+    return ok(report({ id: 2, role: "leader", term: 1, leader: 2 }, { servers }));
   });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
+  const port = Number(server.endpoint.split(":")[1]);
   const failure = (asked: number, code: ErrorCode = "UNREACHABLE", reason = "no endpoint responds"): ProaError =>
     new ProaError(
       code,
@@ -96,8 +90,7 @@ test("a peer port is detected by probing the corresponding client port", async (
   });
   const late = await withPortDiagnosis(failure(port - 1000, "READ_TIMEOUT", "timed out"));
   expect(late).toMatchObject({ message: (explained as ProaError).message });
-  server.closeAllConnections();
-  await new Promise((resolve) => server.close(resolve));
+  await server.close();
   const other = failure(port - 1000);
   expect(await withPortDiagnosis(other)).toBe(other);
 });

@@ -31,6 +31,10 @@ function commandsIn(HOME: string, env: Record<string, string> = {}): (...lines: 
   };
 }
 
+function withHomeAndNode(use: (HOME: string, endpoint: string) => Promise<void>): Promise<void> {
+  return inTempDirectory((HOME) => withSingleNode({ heartbeatMs: 50 }, ({ endpoint }) => use(HOME, endpoint)));
+}
+
 test("concurrent changes of contexts all take effect, and only one takes a name", () =>
   inTempDirectory(async (HOME) => {
     const names = ["a", "b", "c", "d", "e", "same", "same", "same"];
@@ -92,108 +96,96 @@ test("certificates are written all or none, and never over the files of their CA
   }));
 
 test("exports go to descriptors and pipes without replacing them, and a failed export leaves nothing", () =>
-  inTempDirectory((HOME) =>
-    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
-      const script = `p put a/x 1; echo first >log; p kv export /dev/stdout --prefix a/ --format env >>log; cat log
+  withHomeAndNode(async (HOME, endpoint) => {
+    const script = `p put a/x 1; echo first >log; p kv export /dev/stdout --prefix a/ --format env >>log; cat log
         mkfifo pipe; cat pipe & p kv export pipe --prefix a/ --format env; wait
         p context export /dev/stderr 2>saved; stat -c %a saved; grep -c proa-connection saved
         head -c 9000 /dev/zero | p put a/y -; mkdir empty
         (trap '' XFSZ; ulimit -f 4; for to in new/ empty log; do p kv export $to --prefix a/ 2>&1 | grep -o EFBIG; done)
         ls -A . empty; cat log`;
-      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split(/\n+/).join(" ")).toBe(
-        "first x=1 x=1 600 1 EFBIG EFBIG EFBIG .: empty log pipe saved empty: first x=1 ",
-      );
-    }),
-  ));
+    expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split(/\n+/).join(" ")).toBe(
+      "first x=1 x=1 600 1 EFBIG EFBIG EFBIG .: empty log pipe saved empty: first x=1 ",
+    );
+  }));
 
 test("a watch never replaces the file behind a descriptor", () =>
-  inTempDirectory((HOME) =>
-    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
-      const script = `p put a 1; echo '{"revision":1}' >log; ln -s /dev/stdout link
+  withHomeAndNode(async (HOME, endpoint) => {
+    const script = `p put a 1; echo '{"revision":1}' >log; ln -s /dev/stdout link
         for to in --write --cursor; do p watch a --count 1 $to link 2>&1 >>log | head -1; done; cat log`;
-      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split("\n")).toEqual([
-        expect.stringContaining("--write needs a file, but link is an open descriptor"),
-        expect.stringContaining("--cursor needs a file, but link is an open descriptor"),
-        ...['{"revision":1}', ""],
-      ]);
-    }),
-  ));
+    expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split("\n")).toEqual([
+      expect.stringContaining("--write needs a file, but link is an open descriptor"),
+      expect.stringContaining("--cursor needs a file, but link is an open descriptor"),
+      ...['{"revision":1}', ""],
+    ]);
+  }));
 
 test("a backup to a directory replaces no file if that of one space cannot be written", () =>
-  inTempDirectory((HOME) =>
-    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
-      const script = `p space create s; p backup save --all saved; cksum saved/* >before
+  withHomeAndNode(async (HOME, endpoint) => {
+    const script = `p space create s; p backup save --all saved; cksum saved/* >before
         p put a 1; head -c 90000 /dev/urandom | p put --space s big -
         (trap '' XFSZ; ulimit -f 40; p backup save --all saved 2>&1 | head -1); cksum saved/* | cmp - before`;
-      expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe(
-        "proa: error: Cannot write saved/s.snapshot: EFBIG\n",
-      );
-    }),
-  ));
+    expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe(
+      "proa: error: Cannot write saved/s.snapshot: EFBIG\n",
+    );
+  }));
 
 test.skipIf(notRoot !== null)(
   `every command keeps the owner, mode and ACL of a service's file${leftOut(notRoot)}`,
   () =>
-    inTempDirectory((HOME) =>
-      withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
-        const files = "app.env saved.json backup cursor ada.key ada.crt proa.1 .config/proa/contexts.json";
-        const p = commandsIn(HOME, { PROA_ENDPOINTS: endpoint });
-        const write = async (context: string): Promise<void> => {
-          await shell(HOME, `echo '{"revision":0}' >cursor`);
-          const said = await p(
-            ...[
-              "kv export app.env",
-              "context export saved.json --replace",
-              "backup save backup",
-              "cert client ada --dir .",
-            ],
-            ...["man --dir .", `context add ${context} -e ${endpoint}`],
-          );
-          expect(said.join()).not.toContain("error");
-          expect(await shell(HOME, `p kv watch a --count 1 --cursor cursor -e ${endpoint} >/dev/null`)).toBe("");
-        };
-        await p("put a 1", "cert ca --dir .");
-        await write("one");
-        await shell(HOME, `chown 1234:4321 ${files}; chmod 640 ${files}`);
-        await write("two");
-        expect((await shell(HOME, `stat -c '%u:%g %a' ${files} | uniq -c`)).trim()).toBe("8 1234:4321 640");
-        const acls = await shell(HOME, `setfacl -m g::-,u:4001:r ${files}; getfacl -n ${files}`);
-        await write("three");
-        expect([acls.match(/user:4001:r/g).length, await shell(HOME, `getfacl -n ${files}`)]).toEqual([8, acls]);
-      }),
-    ),
+    withHomeAndNode(async (HOME, endpoint) => {
+      const files = "app.env saved.json backup cursor ada.key ada.crt proa.1 .config/proa/contexts.json";
+      const p = commandsIn(HOME, { PROA_ENDPOINTS: endpoint });
+      const write = async (context: string): Promise<void> => {
+        await shell(HOME, `echo '{"revision":0}' >cursor`);
+        const said = await p(
+          ...[
+            "kv export app.env",
+            "context export saved.json --replace",
+            "backup save backup",
+            "cert client ada --dir .",
+          ],
+          ...["man --dir .", `context add ${context} -e ${endpoint}`],
+        );
+        expect(said.join()).not.toContain("error");
+        expect(await shell(HOME, `p kv watch a --count 1 --cursor cursor -e ${endpoint} >/dev/null`)).toBe("");
+      };
+      await p("put a 1", "cert ca --dir .");
+      await write("one");
+      await shell(HOME, `chown 1234:4321 ${files}; chmod 640 ${files}`);
+      await write("two");
+      expect((await shell(HOME, `stat -c '%u:%g %a' ${files} | uniq -c`)).trim()).toBe("8 1234:4321 640");
+      const acls = await shell(HOME, `setfacl -m g::-,u:4001:r ${files}; getfacl -n ${files}`);
+      await write("three");
+      expect([acls.match(/user:4001:r/g).length, await shell(HOME, `getfacl -n ${files}`)]).toEqual([8, acls]);
+    }),
 );
 
 test.skipIf(notRoot !== null)(`a user does not lock a service out of its file${leftOut(notRoot)}`, () =>
-  inTempDirectory((HOME) =>
-    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
-      chmodSync(HOME, 0o777);
-      const script = `touch theirs shared public; chown 1234:4321 *; chmod 600 theirs; chmod 660 shared; chmod 664 public
+  withHomeAndNode(async (HOME, endpoint) => {
+    chmodSync(HOME, 0o777);
+    const script = `touch theirs shared public; chown 1234:4321 *; chmod 600 theirs; chmod 660 shared; chmod 664 public
         as='setpriv --reuid 7 --regid 7 --inh-caps +dac_read_search --ambient-caps +dac_read_search'
         AS="$as --groups 4321"; p kv export theirs 2>&1 | head -1; p kv export shared
         AS="$as --clear-groups"; p kv export public; stat -c '%n %u:%g %a' *`;
-      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split("\n")).toEqual([
-        "proa: error: Cannot write theirs: this user cannot keep its owner and group, 1234:4321",
-        ...["public 7:7 644", "shared 7:4321 660", "theirs 1234:4321 600", ""],
-      ]);
-    }),
-  ),
+    expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split("\n")).toEqual([
+      "proa: error: Cannot write theirs: this user cannot keep its owner and group, 1234:4321",
+      ...["public 7:7 644", "shared 7:4321 660", "theirs 1234:4321 600", ""],
+    ]);
+  }),
 );
 
 test.skipIf(notRoot !== null)(`a file whose group cannot be kept gains no reader${leftOut(notRoot)}`, () =>
-  inTempDirectory((HOME) =>
-    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
-      chmodSync(HOME, 0o777);
-      const script = `touch denied listed; chown 7:4321 *; chmod 604 denied; chmod 600 listed; setfacl -m u:4001:r listed
+  withHomeAndNode(async (HOME, endpoint) => {
+    chmodSync(HOME, 0o777);
+    const script = `touch denied listed; chown 7:4321 *; chmod 604 denied; chmod 600 listed; setfacl -m u:4001:r listed
         AS='setpriv --reuid 7 --regid 7 --clear-groups --inh-caps +dac_read_search --ambient-caps +dac_read_search'
         for file in *; do p kv export $file; echo $(getfacl -cn $file); done`;
-      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).trim().split("\n")).toEqual([
-        "proa: warning: denied may have lost readers: this user cannot keep its group, 4321",
-        "user::rw- group::--- other::---",
-        "user::rw- user:4001:r-- group::--- mask::r-- other::---",
-      ]);
-    }),
-  ),
+    expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).trim().split("\n")).toEqual([
+      "proa: warning: denied may have lost readers: this user cannot keep its group, 4321",
+      "user::rw- group::--- other::---",
+      "user::rw- user:4001:r-- group::--- mask::r-- other::---",
+    ]);
+  }),
 );
 
 test.skipIf(notRoot !== null)(`a directory that the user may write but not read takes files${leftOut(notRoot)}`, () =>
@@ -216,30 +208,26 @@ test("two files of a set may not be the same file", () =>
   }));
 
 test("no command replaces a file of a node, but other files may be stored in its directory", () =>
-  inTempDirectory((HOME) =>
-    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
-      const p = commandsIn(HOME, { PROA_ENDPOINTS: endpoint });
-      await p("cert ca --dir n/pki", "cert node a --name node --dir n/pki");
-      const files = "identity.json raft.db node.json pki/member.json snapshots/0-1-1.snapshot own.jsonl";
-      await shell(HOME, `mkdir n/snapshots; ln -s n/raft.db link; cd n; touch ${files}`);
-      const said = await p(
-        ...["kv export n/node.json", "backup save link", "backup save n/snapshots/0-1-1.snapshot"],
-        ...[
-          "cert client node --dir n/pki",
-          "cert ca --renew --dir n/pki",
-          "kv export n/own.jsonl",
-          "cert client a --dir n/pki",
-        ],
-      );
-      const refused = ["n/node.json", "link", "n/snapshots/0-1-1.snapshot", "n/pki/node.crt", "n/pki/ca.crt"];
-      expect(said).toEqual(refused.map((path) => `proa: error: Cannot write ${path}: it is a file of a node`));
-    }),
-  ));
+  withHomeAndNode(async (HOME, endpoint) => {
+    const p = commandsIn(HOME, { PROA_ENDPOINTS: endpoint });
+    await p("cert ca --dir n/pki", "cert node a --name node --dir n/pki");
+    const files = "identity.json raft.db node.json pki/member.json snapshots/0-1-1.snapshot own.jsonl";
+    await shell(HOME, `mkdir n/snapshots; ln -s n/raft.db link; cd n; touch ${files}`);
+    const said = await p(
+      ...["kv export n/node.json", "backup save link", "backup save n/snapshots/0-1-1.snapshot"],
+      ...[
+        "cert client node --dir n/pki",
+        "cert ca --renew --dir n/pki",
+        "kv export n/own.jsonl",
+        "cert client a --dir n/pki",
+      ],
+    );
+    const refused = ["n/node.json", "link", "n/snapshots/0-1-1.snapshot", "n/pki/node.crt", "n/pki/ca.crt"];
+    expect(said).toEqual(refused.map((path) => `proa: error: Cannot write ${path}: it is a file of a node`));
+  }));
 
 test("a cursor that cannot be written is reported once", () =>
-  inTempDirectory((HOME) =>
-    withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
-      const script = "p watch a --from 1 --cursor missing/cursor 2>&1 | grep -c 'Cannot write'";
-      expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe("1\n");
-    }),
-  ));
+  withHomeAndNode(async (HOME, endpoint) => {
+    const script = "p watch a --from 1 --cursor missing/cursor 2>&1 | grep -c 'Cannot write'";
+    expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe("1\n");
+  }));

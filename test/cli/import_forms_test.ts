@@ -1,46 +1,6 @@
 /** The keys and values that each import format yields, and the errors for invalid input. */
 import { describe, expect, test } from "bun:test";
-import { sourceOf } from "../../cli/import/source.ts";
-import { ProaError } from "../../src/lib/errors.ts";
-import type { ImportFormat } from "../../cli/import/formats.ts";
-
-const utf8 = new TextEncoder();
-
-/** `content` in pieces of `size` bytes. */
-async function* pieces(content: string, size: number): AsyncGenerator<Uint8Array, void, void> {
-  const bytes = utf8.encode(content);
-  for (let at = 0; at < bytes.length; at += size) {
-    await Promise.resolve();
-    yield bytes.subarray(at, at + size);
-  }
-}
-
-/** The keys and values as text, and the form that was recognised. */
-async function read(
-  content: string,
-  from: ImportFormat | null = null,
-  size = content.length + 1,
-): Promise<readonly string[]> {
-  const source = await sourceOf(pieces(content, size), from);
-  const found: string[] = [];
-  for await (const pairs of source.pairs()) {
-    for (const { command } of pairs) found.push(`${String(command.key)}=${String(command.value)}`);
-  }
-  return [source.form, ...found.map((pair) => pair.replace(/[\d,]+/g, (list) => textOf(list)))];
-}
-
-function textOf(list: string): string {
-  return list === "" ? "" : new TextDecoder().decode(Uint8Array.from(list.split(","), Number));
-}
-
-async function refusal(content: string, from: ImportFormat | null = null): Promise<string> {
-  try {
-    return (await read(content, from)).join(" ");
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    return `${error.message} (${error.hint ?? ""})`;
-  }
-}
+import { importedFrom } from "./imported.ts";
 
 const pair = ["app/city=Köln", "app/name=Zoë"];
 const header = '{"header":{"cluster_id":14841639068965178418,"revision":5},';
@@ -69,16 +29,16 @@ describe("the same two keys in each input format", () => {
     ["CSV with CR line endings", "csv", "key,value\rapp/city,Köln\rapp/name,Zoë\r"],
   ] as const) {
     test(name, async () => {
-      expect(await read(content)).toEqual([form, ...pair]);
-      expect(await read(content, form)).toEqual([form, ...pair]);
-      expect(await read(content, null, 7)).toEqual([form, ...pair]);
+      expect(await importedFrom(content)).toEqual([form, ...pair]);
+      expect(await importedFrom(content, form)).toEqual([form, ...pair]);
+      expect(await importedFrom(content, null, { chunkBytes: 7 })).toEqual([form, ...pair]);
     });
   }
 });
 
 test("a JSON object keeps numbers and nested values as written", async () => {
   const content = '{"port": 12345678901234567890, "rate": 1.0, "on": true, "list": [1.50, {"a": "b c"}], "empty": ""}';
-  expect(await read(content)).toEqual([
+  expect(await importedFrom(content)).toEqual([
     "json",
     "port=12345678901234567890",
     "rate=1.0",
@@ -86,9 +46,9 @@ test("a JSON object keeps numbers and nested values as written", async () => {
     'list=[1.50,{"a":"b c"}]',
     "empty=",
   ]);
-  expect(await read('{"a":null,"b":"1"}')).toEqual(["json", "b=1"]);
-  expect(await read('{"key":"a","value":"1"}', "json")).toEqual(["json", "key=a", "value=1"]);
-  expect(await read('{"key":"a","value":12.50}')).toEqual(["proa", "a=12.50"]);
+  expect(await importedFrom('{"a":null,"b":"1"}')).toEqual(["json", "b=1"]);
+  expect(await importedFrom('{"key":"a","value":"1"}', "json")).toEqual(["json", "key=a", "value=1"]);
+  expect(await importedFrom('{"key":"a","value":12.50}')).toEqual(["proa", "a=12.50"]);
 });
 
 test("a .env file is parsed with comments, quotes and multi-line values", async () => {
@@ -102,19 +62,21 @@ test("a .env file is parsed with comments, quotes and multi-line values", async 
     "",
   ];
   const values = ["DB_URL=postgres://u:p@h/db?a=b#c", "NAME=two  words", 'TEXT=a\n"b" $HOME\n  c', "EMPTY="];
-  for (const end of ["\n", "\r\n"]) expect(await read(content.join(end))).toEqual(["env", ...values]);
-  expect(await refusal("A=1\nexport B\n")).toContain("line 2: it is not NAME=VALUE");
-  expect(await refusal('A="1\nB=2\n')).toContain("line 1: a quote is not closed");
-  expect(await refusal("A='1'2\n")).toContain("line 1: text follows the quote");
+  for (const end of ["\n", "\r\n"]) expect(await importedFrom(content.join(end))).toEqual(["env", ...values]);
+  expect(await importedFrom("A=1\nexport B\n")).toContain("line 2: it is not NAME=VALUE");
+  expect(await importedFrom('A="1\nB=2\n')).toContain("line 1: a quote is not closed");
+  expect(await importedFrom("A='1'2\n")).toContain("line 1: text follows the quote");
 });
 
 test("CSV cells are text, and quoted cells may contain separators, quotes, spaces and newlines", async () => {
   const content = 'key;value\na;"x; ""y""\nz "\nb;5" wide\nc;{"a":"b"}\nd;=1+1\ne;\nf;007';
   const values = ['a=x; "y"\nz ', 'b=5" wide', 'c={"a":"b"}', "d==1+1", "e=", "f=007"];
-  expect(await read(content)).toEqual(["csv", ...values]);
-  expect(await refusal('key;value\na;1\nb;"2" x\n')).toContain("line 3: text follows the quote that closes a field");
-  expect(await refusal('key;value\na;"1\n')).toContain("a quote is not closed at the end");
-  expect(await refusal("key,value\na,12,5\n")).toContain('line 2: "5" has no column in the header');
+  expect(await importedFrom(content)).toEqual(["csv", ...values]);
+  expect(await importedFrom('key;value\na;1\nb;"2" x\n')).toContain(
+    "line 3: text follows the quote that closes a field",
+  );
+  expect(await importedFrom('key;value\na;"1\n')).toContain("a quote is not closed at the end");
+  expect(await importedFrom("key,value\na,12,5\n")).toContain('line 2: "5" has no column in the header');
 });
 
 test("unknown fields, columns and formats are rejected with a specific error", async () => {
@@ -140,7 +102,7 @@ test("unknown fields, columns and formats are rejected with a specific error", a
     ["[".repeat(50_000), null, "the file ends in the middle of a JSON"],
     [`[${"[".repeat(50_000)}${"]".repeat(50_000)}]`, null, "it nests lists and objects more than 1000 deep"],
   ] as const) {
-    expect([content.slice(0, 80), await refusal(content, from)]).toEqual([
+    expect([content.slice(0, 80), await importedFrom(content, from)]).toEqual([
       content.slice(0, 80),
       expect.stringContaining(reason) as string,
     ]);
@@ -151,7 +113,7 @@ test("a proa export is recognized regardless of field order", async () => {
   const line = '{"key":"test","value":"abcd","create_revision":2,"mod_revision":2,"version":1,"lease":0}';
   const sorted = '{"create_revision":2,"key":"test","lease":0,"mod_revision":2,"value":"abcd","version":1}';
   for (const content of [line, sorted, line.replace(',"lease":0', "")]) {
-    expect(await read(content)).toEqual(["proa", "test=abcd"]);
+    expect(await importedFrom(content)).toEqual(["proa", "test=abcd"]);
   }
-  expect(await read(`{"revision":2,"kvs":[${line}],"more":false}`)).toEqual(["proa", "test=abcd"]);
+  expect(await importedFrom(`{"revision":2,"kvs":[${line}],"more":false}`)).toEqual(["proa", "test=abcd"]);
 });

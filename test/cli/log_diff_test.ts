@@ -82,58 +82,46 @@ const cases: readonly (readonly [
 ];
 
 for (const [what, a, b, status, facts] of cases) {
-  test(
-    `${what}`,
-    () =>
-      inTempDirectory(async (root) => {
-        const paths = { a: join(root, "a"), b: join(root, "b") };
-        write(paths.a, a);
-        write(paths.b, b);
-        const found = await proa(["log", "diff", paths.a, paths.b, "--json"]);
-        const right = jsonObject(found.stdout)["right"];
-        const name = right === null ? null : right === paths.a ? "a" : "b";
-        expect([found.status, { ...jsonObject(found.stdout), right: name }]).toMatchObject([status, facts]);
-      }),
-    20_000,
-  );
+  test(`${what}`, () =>
+    inTempDirectory(async (root) => {
+      const paths = { a: join(root, "a"), b: join(root, "b") };
+      write(paths.a, a);
+      write(paths.b, b);
+      const found = await proa(["log", "diff", paths.a, paths.b, "--json"]);
+      const right = jsonObject(found.stdout)["right"];
+      const name = right === null ? null : right === paths.a ? "a" : "b";
+      expect([found.status, { ...jsonObject(found.stdout), right: name }]).toMatchObject([status, facts]);
+    }));
 }
 
-test(
-  "the text output shows both diverging entries and explains which one is dropped",
-  () =>
-    inTempDirectory(async (root) => {
-      const [a, b] = [join(root, "a"), join(root, "b")];
-      write(a, { terms: [1, 1, 3], committed: 3 });
-      write(b, { terms: [1, 1, 2, 2] });
-      const { stdout, stderr } = await proa(["log", "diff", a, b]);
-      expect(stdout.replaceAll(`${root}/`, "").split("\n")).toEqual([
-        "a: node 1, entries 1 to 3, last term 3, committed to at least 3",
-        "b: node 1, entries 1 to 4, last term 2, committed to at least 0",
-        "same from 1 to 2",
-        "diverge at 3:",
-        "  a: term 3, commands put k3 (1 B)",
-        "  b: term 2, commands put k3 (1 B)",
-        "correct: a, whose entry is committed",
-        "",
-      ]);
-      expect(stderr).toContain("node 1 drops its entries from 3 on when the leader sends replacements");
-    }),
-  20_000,
-);
+test("the text output shows both diverging entries and explains which one is dropped", () =>
+  inTempDirectory(async (root) => {
+    const [a, b] = [join(root, "a"), join(root, "b")];
+    write(a, { terms: [1, 1, 3], committed: 3 });
+    write(b, { terms: [1, 1, 2, 2] });
+    const { stdout, stderr } = await proa(["log", "diff", a, b]);
+    expect(stdout.replaceAll(`${root}/`, "").split("\n")).toEqual([
+      "a: node 1, entries 1 to 3, last term 3, committed to at least 3",
+      "b: node 1, entries 1 to 4, last term 2, committed to at least 0",
+      "same from 1 to 2",
+      "diverge at 3:",
+      "  a: term 3, commands put k3 (1 B)",
+      "  b: term 2, commands put k3 (1 B)",
+      "correct: a, whose entry is committed",
+      "",
+    ]);
+    expect(stderr).toContain("node 1 drops its entries from 3 on when the leader sends replacements");
+  }));
 
-test(
-  "a corrupt entry counts as incorrect, and logs of different clusters are not compared",
-  () =>
-    inTempDirectory(async (root) => {
-      const [a, b, c] = [join(root, "a"), join(root, "b"), join(root, "c")];
-      write(a, { terms: [1, 1, 1] });
-      write(b, { terms: [1, 1, 1] });
-      write(c, { terms: [1], clusterId: "f".repeat(32) });
-      runSql(b, "UPDATE entries SET term = 2 WHERE idx = 2");
-      const [damaged, strange] = await Promise.all([proa(["log", "diff", a, b]), proa(["log", "diff", a, c])]);
-      expect(damaged.stdout).toContain(`correct: ${a}, because the other node's entry is corrupt`);
-      expect([damaged.status, strange.status]).toEqual([7, 9]);
-      expect(strange.stderr).toContain("they belong to different clusters");
-    }),
-  20_000,
-);
+test("a corrupt entry counts as incorrect, and logs of different clusters are not compared", () =>
+  inTempDirectory(async (root) => {
+    const [a, b, c] = [join(root, "a"), join(root, "b"), join(root, "c")];
+    write(a, { terms: [1, 1, 1] });
+    write(b, { terms: [1, 1, 1] });
+    write(c, { terms: [1], clusterId: "f".repeat(32) });
+    runSql(b, "UPDATE entries SET term = 2 WHERE idx = 2");
+    const [damaged, strange] = await Promise.all([proa(["log", "diff", a, b]), proa(["log", "diff", a, c])]);
+    expect(damaged.stdout).toContain(`correct: ${a}, because the other node's entry is corrupt`);
+    expect([damaged.status, strange.status]).toEqual([7, 9]);
+    expect(strange.stderr).toContain("they belong to different clusters");
+  }));

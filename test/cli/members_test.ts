@@ -8,6 +8,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { proa } from "./in_process.ts";
 import { jsonError, jsonObject, proa as executable } from "./proa.ts";
 import { report } from "./reports.ts";
+import { withStub } from "./stub_node.ts";
 
 const servers = [1, 2, 3, 4].map((id) => ({ id, replicate: `h:400${id}`, service: `h:500${id}` }));
 const members = { leader: 2, voters: [1, 2, 3], outgoing: [], learners: [4], learners_next: [], retired: [9], servers };
@@ -28,38 +29,32 @@ function changed(changed: boolean, after: object): ReturnType<typeof ok> {
 }
 
 test("members prints one line per node, or the full membership as JSON", () =>
-  withServers([clusterNode([], () => ok({}))], async ({ endpoint }) => {
-    const { status, stdout } = await proa(["cluster", "members", "-e", endpoint]);
-    expect(status).toBe(0);
-    expect(stdout.split("\n").map((line) => line.trimEnd())).toEqual([
-      "NODE  ROLE     PEER    CLIENT",
-      "1     voter    h:4001  h:5001",
-      "2     voter    h:4002  h:5002  leader",
-      "3     voter    h:4003  h:5003",
-      "4     learner  h:4004  h:5004",
-      "",
-    ]);
-    expect(jsonObject((await proa(["cluster", "members", "--json", "-e", endpoint])).stdout)).toEqual(members);
-  }));
+  withStub(
+    clusterNode([], () => ok({})),
+    async (run) => {
+      const { status, stdout } = await run("cluster members");
+      expect(status).toBe(0);
+      expect(stdout.split("\n").map((line) => line.trimEnd())).toEqual([
+        "NODE  ROLE     PEER    CLIENT",
+        "1     voter    h:4001  h:5001",
+        "2     voter    h:4002  h:5002  leader",
+        "3     voter    h:4003  h:5003",
+        "4     learner  h:4004  h:5004",
+        "",
+      ]);
+      expect(jsonObject((await run("cluster members --json")).stdout)).toEqual(members);
+    },
+  ));
 
 test("--dry-run shows voters and quorum before and after, and sends only the plan request", async () => {
   const sent: unknown[] = [];
   const node = clusterNode(sent, () => changed(false, { voters: [1, 2], learners: [] }));
-  await withServers([node], async ({ endpoint }) => {
-    for (const words of [
-      ["remove", "3"],
-      ["promote", "4"],
-      ["set", "1,2"],
-      ["add", "5", "h:4005"],
-    ]) {
-      const { status, stdout } = await proa(["cluster", ...words, "--dry-run", "-e", endpoint]);
-      expect([words[0], status, stdout]).toEqual([
-        words[0],
-        0,
-        "would change   voters 1,2,3 → 1,2   quorum 2/3 → 2/2\n",
-      ]);
+  await withStub(node, async (run) => {
+    for (const line of ["remove 3", "promote 4", "set 1,2", "add 5 h:4005"]) {
+      const { status, stdout } = await run(`cluster ${line} --dry-run`);
+      expect([line, status, stdout]).toEqual([line, 0, "would change   voters 1,2,3 → 1,2   quorum 2/3 → 2/2\n"]);
     }
-    const json = await proa(["cluster", "remove", "3", "--dry-run", "--json", "-e", endpoint]);
+    const json = await run("cluster remove 3 --dry-run --json");
     expect(jsonObject(json.stdout)).toEqual({ changed: false, before, after: { voters: [1, 2], learners: [] } });
   });
   expect(sent).toEqual([
@@ -76,14 +71,14 @@ test("add adds and promotes, --learner skips the promotion, and an existing lear
   const node = clusterNode(sent, (body) =>
     changed(true, "add" in body ? { voters: [1, 2, 3], learners: [5] } : { voters: [1, 2, 3, 5], learners: [] }),
   );
-  await withServers([node], async ({ endpoint }) => {
-    const both = await proa(["cluster", "add", "5", "h:4005", "h:80", "-e", endpoint]);
+  await withStub(node, async (run) => {
+    const both = await run("cluster add 5 h:4005 h:80");
     expect([both.status, both.stdout]).toEqual([0, "node 5 votes   voters 1,2,3 → 1,2,3,5   quorum 2/3 → 3/4\n"]);
-    const learner = await proa(["cluster", "add", "5", "h:4005", "--learner", "-e", endpoint]);
+    const learner = await run("cluster add 5 h:4005 --learner");
     expect([learner.status, learner.stdout]).toEqual([0, "node 5 added as a learner\n"]);
-    const again = await proa(["cluster", "add", "4", "h:4004", "--learner", "-e", endpoint]);
+    const again = await run("cluster add 4 h:4004 --learner");
     expect([again.status, again.stdout]).toEqual([0, "node 4 is a learner already\n"]);
-    expect((await proa(["cluster", "add", "4", "h:4004", "-q", "-e", endpoint])).stdout).toBe("");
+    expect((await run("cluster add 4 h:4004 -q")).stdout).toBe("");
   });
   expect(sent).toEqual([
     { add: { id: 5, replicate: "h:4005", service: "h:80" }, plan: false },
@@ -99,18 +94,8 @@ test("if an added node does not catch up in time, the error explains how to star
       ? changed(true, { voters: [1, 2, 3], learners: [5] })
       : refusal(503, { code: "NOT_CAUGHT_UP", message: "Cannot change the members: node 5 must catch up" }),
   );
-  await withServers([node], async ({ endpoint }) => {
-    const { status, stderr } = await proa([
-      "cluster",
-      "add",
-      "5",
-      "h:4005",
-      "--timeout",
-      "2s",
-      "--json",
-      "-e",
-      endpoint,
-    ]);
+  await withStub(node, async (run, { endpoint }) => {
+    const { status, stderr } = await run("cluster add 5 h:4005 --timeout 2s --json");
     expect(status).toBe(3);
     const error = jsonError(stderr);
     expect([error["code"], error["applied"]]).toEqual(["NOT_CAUGHT_UP", "yes"]);
@@ -123,8 +108,8 @@ test("a rejected change exits with the status of its error code", async () => {
   const codes = { MEMBERSHIP_REFUSED: [409, 3], NOT_FOUND: [404, 5] } as const;
   for (const [code, [httpStatus, exit]] of Object.entries(codes)) {
     const node = clusterNode([], () => refusal(httpStatus, { code, exit, message: "Cannot: no", hint: "do this" }));
-    await withServers([node], async ({ endpoint }) => {
-      const { status, stderr } = await proa(["cluster", "remove", "3", "-e", endpoint]);
+    await withStub(node, async (run) => {
+      const { status, stderr } = await run("cluster remove 3");
       expect([code, status, stderr]).toEqual([code, exit, "proa: error: Cannot: no\nhint: do this\n"]);
     });
   }
@@ -135,20 +120,23 @@ test("a change that was sent but got no response is not retried", async () => {
   const node: Promise<ForeignServer> = readyNode(({ method }) =>
     method === "POST" && ++posts > 0 ? "cut" : ok(members),
   );
-  await withServers([node], async ({ endpoint }) => {
-    const { status, stderr } = await proa(["cluster", "remove", "3", "--json", "-e", endpoint]);
+  await withStub(node, async (run) => {
+    const { status, stderr } = await run("cluster remove 3 --json");
     expect([status, jsonError(stderr)["applied"], posts]).toEqual([4, "unknown", 1]);
   });
 });
 
 test("a command does not wait for a removed node", async () => {
   const body = JSON.stringify({ ok: false, reasons: ["this node has left"], elsewhere: ["h:5002"] });
-  await withServers([foreignNode(() => ({ status: 503, body }))], async ({ endpoint }) => {
-    const { status, stderr } = await proa(["kv", "put", "a", "1", "--timeout", "10m", "-e", endpoint]);
-    expect(status).toBe(2);
-    expect(stderr).toContain("Cannot put a: this node has left");
-    expect(stderr).toContain("hint: ask h:5002\n");
-  });
+  await withStub(
+    foreignNode(() => ({ status: 503, body })),
+    async (run) => {
+      const { status, stderr } = await run("kv put a 1 --timeout 10m");
+      expect(status).toBe(2);
+      expect(stderr).toContain("Cannot put a: this node has left");
+      expect(stderr).toContain("hint: ask h:5002\n");
+    },
+  );
 });
 
 test("wait members returns once the voters match and no change is in progress, or exits with 124", async () => {

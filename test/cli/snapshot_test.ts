@@ -70,13 +70,7 @@ test("save atomically replaces an existing file, also through a symlink", () =>
       expect(Buffer.compare(readFileSync(file), savedBytes())).toBe(0);
       expect(readdirSync(directory).sort()).toEqual(["file", "link"]);
       const info = jsonObject((await proa(["snapshot", "info", file, "--json"])).stdout);
-      expect([info["revision"], info["index"], info["keys"], info["bytes"], info["ok"]]).toEqual([
-        41,
-        17,
-        7,
-        5000,
-        true,
-      ]);
+      expect(info).toMatchObject({ revision: 41, index: 17, keys: 7, bytes: 5000, ok: true });
       // The checksums fit, and still it is no image of a store.
       const where = ["--id", "1", "--servers", "1,127.0.0.1:4001", "--data", join(directory, "n1")];
       const restored = await proa(["snapshot", "restore", file, ...where]);
@@ -146,7 +140,7 @@ for (const [verb, calls] of Object.entries<
     }));
 }
 
-test("save writes to pipes and devices without replacing them", () =>
+test("save writes to pipes and devices without replacing them, and fails on a full device or an unread pipe", () =>
   inTempDirectory((directory) =>
     withNode(savedBytes(), "end", async (endpoint) => {
       const shell = (script: string): Promise<Finished> =>
@@ -162,25 +156,13 @@ test("save writes to pipes and devices without replacing them", () =>
       expect((await shell('mkfifo pipe; cat pipe >piped & "$@" pipe; wait')).stdout).toBe(says(" to pipe"));
       expect(["stdout", "linked", "descriptor", "piped"].map(arrived)).toEqual([0, 0, 0, 0]);
       expect(readdirSync(directory).sort()).toEqual(["descriptor", "link", "linked", "pipe", "piped", "stdout"]);
-    }),
-  ));
 
-test("save does not replace a device, or a pipe that has no reader", () =>
-  inTempDirectory((directory) =>
-    withNode(savedBytes(), "end", async (endpoint) => {
-      const shell = (script: string): Promise<Finished> =>
-        run("/bin/sh", ["-c", script, "sh", ...proaCommand, "snapshot", "save", "-e", endpoint], {
-          cwd: directory,
-        });
-      expect((await shell("mkfifo pipe")).status).toBe(0);
       expect((await shell('"$@" /dev/null && test -c /dev/null')).status).toBe(0);
       expect((await shell('{ "$@" /dev/stdout; echo $? >&2; } | true')).stderr).toEndWith("0\n");
       expect((await shell('"$@" /dev/full')).stderr).toContain("Cannot write /dev/full: ENOSPC");
       const unread = await shell('"$@" pipe --timeout 100ms');
-      expect([unread.status, unread.stderr.split("\n")[0]]).toEqual([
-        124,
-        "proa: error: Cannot write pipe: the pipe has no reader",
-      ]);
-      expect(readdirSync(directory)).toEqual(["pipe"]);
+      expect(unread.status).toBe(124);
+      expect(unread.stderr).toStartWith("proa: error: Cannot write pipe: the pipe has no reader\n");
+      expect(readdirSync(directory).sort()).toEqual(["descriptor", "link", "linked", "pipe", "piped", "stdout"]);
     }),
   ));

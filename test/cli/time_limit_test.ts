@@ -10,14 +10,12 @@ import { withSingleNode } from "../cluster/single_node.ts";
 
 /** The end of a command whose stdin is a pipe that nothing is written to. */
 async function ended(args: readonly string[]): Promise<Finished> {
-  const finished: Finished[] = [];
+  let finished: Finished;
   await inTempDirectory(async (cwd) => {
     const idle = 'mkfifo idle && exec 3<>idle && "$@" <idle';
-    finished.push(await run("sh", ["-c", idle, "sh", ...proaCommand, ...args], { cwd }));
+    finished = await run("sh", ["-c", idle, "sh", ...proaCommand, ...args], { cwd });
   });
-  const [end] = finished;
-  if (end === undefined) throw new Error("it did not end");
-  return end;
+  return finished;
 }
 
 for (const line of ["cluster status --watch", "kv put a -", "kv txn"]) {

@@ -50,15 +50,8 @@ test("a list contains no empty elements", () => {
 });
 
 test("a boolean environment variable accepts 1, 0, true, false, yes and no", () => {
-  expect(["1", "true", "YES", "0", "false", "no", ""].map(switchText)).toEqual([
-    true,
-    true,
-    true,
-    false,
-    false,
-    false,
-    false,
-  ]);
+  for (const typed of ["1", "true", "YES"]) expect(switchText(typed)).toBe(true);
+  for (const typed of ["0", "false", "no", ""]) expect(switchText(typed)).toBe(false);
   expect(() => switchText("on")).toThrow("expected 1 or 0");
 });
 
@@ -83,15 +76,9 @@ test("an endpoint consists of a host and a port", () => {
 });
 
 test("a size takes decimal and binary units, also as Kubernetes spells them", () => {
-  expect(["512MB", "1.5 gb", "4kB", "512MiB", "512Mi", "1TiB", "7B"].map((size) => byteSize(size))).toEqual([
-    512e6,
-    1.5e9,
-    4000,
-    2 ** 29,
-    2 ** 29,
-    2 ** 40,
-    7,
-  ]);
+  const decimal = { "512MB": 512e6, "1.5 gb": 1.5e9, "4kB": 4000, "7B": 7 };
+  const binary = { "512MiB": 2 ** 29, "512Mi": 2 ** 29, "1TiB": 2 ** 40 };
+  for (const [size, bytes] of Object.entries({ ...decimal, ...binary })) expect(byteSize(size)).toBe(bytes);
   // Docker reads 512M as binary and Kubernetes as decimal.
   for (const size of ["512M", "0MB", "MB", "1iB"]) expect(() => byteSize(size)).toThrow("expected a size");
 });

@@ -1,6 +1,7 @@
 /** `proa kv watch --exec`: the command's input, retries, and termination with the watcher. */
 import { expect, test } from "bun:test";
 import { spawn } from "../helpers/child_process.ts";
+import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
@@ -11,6 +12,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 import { jsonObject, proaCommand } from "./proa.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
+import { processIsRunning } from "../../src/host/processes.ts";
 
 const [program, ...before] = proaCommand;
 
@@ -114,16 +116,12 @@ test("the command is terminated with the watcher, which waits for a graceful exi
         signal,
       ]);
       const child = spawn(program, args, { cwd: directory, env, stdio: "ignore" });
-      const ended = new Promise<number | NodeJS.Signals | null>((resolve) => {
-        child.once("exit", (code, by) => {
-          resolve(code ?? by);
-        });
-      });
+      const ended = once(child, "exit").then(([code, by]) => code ?? by);
       await until("the command runs", async () => existsSync(pidFile));
       child.kill(signal);
       const status = await ended;
       const pid = readFileSync(pidFile, "utf8").trim();
-      await until("the command is gone", async () => !isRunning(pid));
+      await until("the command is gone", async () => !processIsRunning(Number(pid)));
       return status;
     };
     const cursorOf = (name: string): unknown => jsonObject(readFileSync(join(directory, name), "utf8"))["revision"];
@@ -149,12 +147,3 @@ test("a watch outlasts the removal of TMPDIR, and a hangup under nohup", () =>
     await client.put("a", "2");
     expect(await done).toEqual({ status: 0, stdout: "12", stderr: "" });
   }));
-
-/** Whether a process is there that is more than an entry in a table. */
-function isRunning(pid: string): boolean {
-  try {
-    return !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
-  } catch {
-    return false;
-  }
-}

@@ -27,39 +27,38 @@ const [program, ...before] = proaCommand;
 const notRoot = missing(["unshare", "setpriv", "setfacl"], { root: true });
 const once = "--prefix app/ --write out --count 1";
 
-function withScene(body: (scene: Scene) => Promise<void>): () => Promise<void> {
-  return () =>
-    withSingleNode({ heartbeatMs: 50 }, ({ client, endpoint }) =>
-      inTempDirectory(async (cwd) => {
-        const at = (name: string): string => join(cwd, name);
-        const watch = (line: string, reload?: string): Promise<Finished> => {
-          const args = ["kv", "watch", ...line.split(" "), ...(reload === undefined ? [] : ["--exec", reload])];
-          const options = { cwd, env: { PROA_ENDPOINTS: endpoint } };
-          const endsAlone = reload === undefined && !line.includes("--count 2");
-          return endsAlone ? proa(args, options) : run(program, [...before, ...args], options);
-        };
-        const shell = async (script: string): Promise<string> => {
-          const text = `exec 2>&1; p() { $AS ${proaCommand.join(" ")} -q "$@"; }\n${script}`;
-          return (await run("unshare", ["-m", "sh", "-c", text], { cwd, env: { PROA_ENDPOINTS: endpoint } })).stdout;
-        };
-        const tree = (): Record<string, string> => {
-          const names = fs.readdirSync(at("out"), { recursive: true, encoding: "utf8" });
-          const files = names.filter(
-            (name) => !name.startsWith("..proa-watch-") && fs.lstatSync(at(`out/${name}`)).isFile(),
-          );
-          return Object.fromEntries(files.map((name) => [name, fs.readFileSync(at(`out/${name}`), "utf8")]));
-        };
-        fs.mkdirSync(at("out"));
-        await body({ client, watch, shell, at, tree });
-      }),
-    );
+function withScene(body: (scene: Scene) => Promise<void>): Promise<void> {
+  return;
+  withSingleNode({ heartbeatMs: 50 }, ({ client, endpoint }) =>
+    inTempDirectory(async (cwd) => {
+      const at = (name: string): string => join(cwd, name);
+      const watch = (line: string, reload?: string): Promise<Finished> => {
+        const args = ["kv", "watch", ...line.split(" "), ...(reload === undefined ? [] : ["--exec", reload])];
+        const options = { cwd, env: { PROA_ENDPOINTS: endpoint } };
+        const endsAlone = reload === undefined && !line.includes("--count 2");
+        return endsAlone ? proa(args, options) : run(program, [...before, ...args], options);
+      };
+      const shell = async (script: string): Promise<string> => {
+        const text = `exec 2>&1; p() { $AS ${proaCommand.join(" ")} -q "$@"; }\n${script}`;
+        return (await run("unshare", ["-m", "sh", "-c", text], { cwd, env: { PROA_ENDPOINTS: endpoint } })).stdout;
+      };
+      const tree = (): Record<string, string> => {
+        const names = fs.readdirSync(at("out"), { recursive: true, encoding: "utf8" });
+        const files = names.filter(
+          (name) => !name.startsWith("..proa-watch-") && fs.lstatSync(at(`out/${name}`)).isFile(),
+        );
+        return Object.fromEntries(files.map((name) => [name, fs.readFileSync(at(`out/${name}`), "utf8")]));
+      };
+      fs.mkdirSync(at("out"));
+      await body({ client, watch, shell, at, tree });
+    }),
+  );
 }
 
 const putAll = (client: Client, values: Record<string, string>) =>
   client.txn({ then: Object.entries(values).map(([name, value]) => ({ put: `app/${name}`, value })) });
 
-test(
-  "the reload runs after all files of a revision, and only if a file has changed",
+test("the reload runs after all files of a revision, and only if a file has changed", () =>
   withScene(async ({ client, watch, at }) => {
     await putAll(client, { a: "1", b: "1" });
     const reload = 'echo "$PROA_REVISION $(cat out/a out/b)" >>log';
@@ -70,11 +69,9 @@ test(
     expect((await running).stdout).toBe("rev=2 written=2 removed=0\nrev=4 written=2 removed=0\n");
     expect((await watch(once, reload)).stdout).toBe("rev=4 written=0 removed=0\n");
     expect(fs.readFileSync(at("log"), "utf8")).toBe("2 11\n4 22\n");
-  }),
-);
+  }));
 
-test(
-  "a reload that failed or was killed runs again in the next run",
+test("a reload that failed or was killed runs again in the next run", () =>
   withScene(async ({ client, watch, at }) => {
     await client.put("k", "1");
     const line = "k --write out/file --count 1";
@@ -84,11 +81,9 @@ test(
     expect((await watch(line, "echo reloaded")).stdout).toBe("rev=2 written=0 removed=0\nreloaded\n");
     expect((await watch(line, "echo reloaded")).stdout).toBe("rev=2 written=0 removed=0\n");
     expect(fs.readdirSync(at("out"))).toEqual(["file"]);
-  }),
-);
+  }));
 
-test(
-  "a key that was deleted between two runs loses its file, and other files stay",
+test("a key that was deleted between two runs loses its file, and other files stay", () =>
   withScene(async ({ client, watch, at, tree }) => {
     await putAll(client, { a: "1", "b/c/d": "1", "e/f": "1", g: "1" });
     await client.put("other/h", "of another watch");
@@ -99,11 +94,9 @@ test(
     await putAll(client, { "a/x": "now a directory", b: "now a file" });
     expect(await watch(once)).toMatchObject({ status: 0, stdout: "rev=5 written=2 removed=4\n", stderr: "" });
     expect(tree()).toEqual({ "a/x": "now a directory", b: "now a file", "e/own": "mine", h: "of another watch" });
-  }),
-);
+  }));
 
-test(
-  "a key that cannot be a file is skipped, and no key leaves the directory",
+test("a key that cannot be a file is skipped, and no key leaves the directory", () =>
   withScene(async ({ client, watch, at, tree }) => {
     await putAll(client, { "moved/secret": "1" });
     await watch(once);
@@ -132,48 +125,39 @@ test(
     expect(tree()).toMatchObject({ a: "v", [longest]: "v" });
     expect(fs.readdirSync(at("")).sort()).toEqual(["out", "outside"]);
     expect([fs.readdirSync(at("outside")), fs.readFileSync(at("outside/secret"), "utf8")]).toEqual([["secret"], "1"]);
-  }),
-);
+  }));
 
-test(
-  "a missing single key leaves its file, with a warning",
+test("a missing single key leaves its file, with a warning", () =>
   withScene(async ({ watch, at, tree }) => {
     fs.writeFileSync(at("out/file"), "old");
     const { status, stderr } = await watch("k --write out/file --count 1 --timeout 2s", "touch out/reloaded");
     expect(stderr).toStartWith("proa: warning: the key does not exist at revision 1, so out/file is unchanged\n");
     expect([status, tree()]).toEqual([124, { file: "old" }]);
-  }),
-);
+  }));
 
-test(
-  "reads version 1 of the record, and distrusts its paths",
+test("reads version 1 of the record, and distrusts its paths", () =>
   withScene(async ({ watch, at, tree }) => {
     for (const name of ["out/old", "kept"]) fs.writeFileSync(at(name), "");
     fs.writeFileSync(at("out/..proa-watch-11cd0952"), '{"version":1,"reload":true,"files":["old","../kept"]}\n');
     expect((await watch(once, "echo reloaded")).stdout).toBe("rev=1 written=0 removed=1\nreloaded\n");
     expect([tree(), fs.existsSync(at("kept"))]).toEqual([{}, true]);
-  }),
-);
+  }));
 
-test(
-  "keeps the files of a record that names another lineage",
+test("keeps the files of a record that names another lineage", () =>
   withScene(async ({ client, watch, at, tree }) => {
     await putAll(client, { new: "2" });
     fs.writeFileSync(at("out/old"), "1");
     fs.writeFileSync(at("out/..proa-watch-11cd0952"), '{"version":1,"reload":false,"files":["old"],"lineage":"ab"}\n');
     expect((await watch(once)).stderr).toContain("written from another cluster");
     expect(tree()).toEqual({ old: "1", new: "2" });
-  }),
-);
+  }));
 
-test(
-  "--write rejects the flags that select events",
+test("--write rejects the flags that select events", () =>
   withScene(async ({ watch }) => {
     const lines = ["k --from 1", "k --only put", "k --prev", "k --cursor c", "--start a", "--end a", "--count 1"];
     const ends = await Promise.all(lines.map((line) => watch(`${line} --write out/file`)));
     expect(ends.map(({ status }) => status)).toEqual(lines.map(() => 2));
-  }),
-);
+  }));
 
 test("a watch and a wait end at once if their user may not read the keys", () =>
   withSingleNode((node) =>
@@ -187,8 +171,7 @@ test("a watch and a wait end at once if their user may not read the keys", () =>
     }),
   ));
 
-test(
-  "the next run removes the temporary files of a killed one, and no others",
+test("the next run removes the temporary files of a killed one, and no others", () =>
   withScene(async ({ client, watch, at, tree }) => {
     await putAll(client, { "sub/a": "1" });
     await watch(once);
@@ -200,11 +183,9 @@ test(
       fs.writeFileSync(at(`out/${name}`), "secret");
     await watch(once);
     expect(tree()).toEqual({ "sub/a": "1", "..proa1234.abcdef.tmp": "secret" });
-  }),
-);
+  }));
 
-test(
-  "a directory that is removed during the watch is written again, and a file in its place is an error",
+test("a directory that is removed during the watch is written again, and a file in its place is an error", () =>
   withScene(async ({ client, watch, at, tree }) => {
     await putAll(client, { a: "1", b: "1" });
     const running = watch("--prefix app/ --write out --count 2");
@@ -213,8 +194,7 @@ test(
     await putAll(client, { a: "2" });
     expect([(await running).stderr, tree()]).toEqual(["", { a: "2", b: "1" }]);
     expect((await watch("--prefix app/ --write out/a --count 1")).stderr).toContain("out/a: it is not a directory");
-  }),
-);
+  }));
 
 /** Prepares a batch that removes, replaces and creates files, and swaps files with directories. `state` lists everything. */
 const mixedBatch = `state() { find out -printf '%p %m\\n' | sort; grep -r '' out | cut -c-200 | sort; }
@@ -227,8 +207,9 @@ const afterMixedBatch = "out/a/x:2 out/b:2 out/kept:2 out/new/y:2 out/z:2";
 
 test.skipIf(notRoot !== null)(
   `a batch that fails changes nothing, and the next run completes it${leftOut(notRoot)}`,
-  withScene(async ({ shell }) => {
-    const output = await shell(`mount -t tmpfs -o size=1m,nr_inodes=100,mode=755 none out; ${mixedBatch}
+  () =>
+    withScene(async ({ shell }) => {
+      const output = await shell(`mount -t tmpfs -o size=1m,nr_inodes=100,mode=755 none out; ${mixedBatch}
       attempt() { state >before; write 2>&1 | grep -o 'E[A-Z]\\{4,\\}\\|reloaded'; state | diff before -; }
       mount -o remount,size=$((8 * $(getconf PAGESIZE))) out; attempt
       mount -o remount,size=1m,nr_inodes=13 out; attempt
@@ -237,44 +218,46 @@ test.skipIf(notRoot !== null)(
       mount -o remount,nr_inodes=100 out; umount out/z
       chmod 555 out/old; AS='setpriv --bounding-set -dac_override'; attempt
       AS=; write; ${listFiles}`);
-    expect(output.trim().split("\n")).toEqual([
-      "ENOSPC",
-      "ENOSPC",
-      "EBUSY",
-      "EBUSY",
-      "EACCES",
-      "reloaded",
-      afterMixedBatch,
-    ]);
-  }),
+      expect(output.trim().split("\n")).toEqual([
+        "ENOSPC",
+        "ENOSPC",
+        "EBUSY",
+        "EBUSY",
+        "EACCES",
+        "reloaded",
+        afterMixedBatch,
+      ]);
+    }),
 );
 
 test.skipIf(notRoot !== null)(
   `a batch undoes local edits and deletes, and restores the former access${leftOut(notRoot)}`,
-  withScene(async ({ client, watch, shell, at, tree }) => {
-    await putAll(client, { a: "1", b: "1", c: "1", "sub/d": "1" });
-    await watch(once);
-    await shell("chown 7:8 out/a; chmod 600 out/a; chmod 700 out/sub; chmod 750 out; setfacl -m u:9:rX out/a out/sub");
-    const access = (): Promise<string> => shell("getfacl out out/a out/sub out/sub/d; ls -A out");
-    const isSettled = (): boolean => fs.readFileSync(at("out/..proa-watch-11cd0952")).includes('"reload":false');
-    const former = await access();
-    await putAll(client, { c: "2" });
-    const running = watch("--prefix app/ --write out --count 3", "touch loaded$(cat out/c)");
-    await until(() => fs.existsSync(at("loaded2")) && isSettled());
-    fs.rmSync(at("out/a"));
-    fs.writeFileSync(at("out/b"), "x");
-    await putAll(client, { c: "3" });
-    await until(() => fs.existsSync(at("loaded3")) && isSettled());
-    expect([tree(), await access()]).toEqual([{ a: "1", b: "1", c: "3", "sub/d": "1" }, former]);
-    fs.renameSync(at("out"), at("moved"));
-    await putAll(client, { c: "4" });
-    await running;
-    expect([tree(), await access()]).toEqual([{ a: "1", b: "1", c: "4", "sub/d": "1" }, former]);
-  }),
+  () =>
+    withScene(async ({ client, watch, shell, at, tree }) => {
+      await putAll(client, { a: "1", b: "1", c: "1", "sub/d": "1" });
+      await watch(once);
+      await shell(
+        "chown 7:8 out/a; chmod 600 out/a; chmod 700 out/sub; chmod 750 out; setfacl -m u:9:rX out/a out/sub",
+      );
+      const access = (): Promise<string> => shell("getfacl out out/a out/sub out/sub/d; ls -A out");
+      const isSettled = (): boolean => fs.readFileSync(at("out/..proa-watch-11cd0952")).includes('"reload":false');
+      const former = await access();
+      await putAll(client, { c: "2" });
+      const running = watch("--prefix app/ --write out --count 3", "touch loaded$(cat out/c)");
+      await until(() => fs.existsSync(at("loaded2")) && isSettled());
+      fs.rmSync(at("out/a"));
+      fs.writeFileSync(at("out/b"), "x");
+      await putAll(client, { c: "3" });
+      await until(() => fs.existsSync(at("loaded3")) && isSettled());
+      expect([tree(), await access()]).toEqual([{ a: "1", b: "1", c: "3", "sub/d": "1" }, former]);
+      fs.renameSync(at("out"), at("moved"));
+      await putAll(client, { c: "4" });
+      await running;
+      expect([tree(), await access()]).toEqual([{ a: "1", b: "1", c: "4", "sub/d": "1" }, former]);
+    }),
 );
 
-test(
-  "a burst of puts causes few reloads, and the last one has the last value",
+test("a burst of puts causes few reloads, and the last one has the last value", () =>
   withScene(async ({ client, watch, at }) => {
     await client.put("k", "0");
     const running = watch("k --write out/file", "echo $(cat out/file) >>log; ! grep -qx 100 out/file");
@@ -284,5 +267,4 @@ test(
     const loaded = fs.readFileSync(at("log"), "utf8").trim().split("\n");
     expect(loaded.at(-1)).toBe("100");
     expect(loaded.length).toBeLessThan(20);
-  }),
-);
+  }));

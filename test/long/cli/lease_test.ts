@@ -1,11 +1,11 @@
 /** `proa lease`, and puts that are attached to leases, against a real node. */
 import { expect, test } from "bun:test";
-import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
 import type { Finished } from "../../helpers/run.ts";
 import { proa } from "../../cli/in_process.ts";
 import { jsonError, jsonObject, proa as executable } from "../../cli/proa.ts";
 import { withSingleNode } from "../../cluster/single_node.ts";
+import { silentServer } from "../../client/foreign_server.ts";
+import { withStub } from "../../cli/stub_node.ts";
 
 type Proa = (...args: readonly string[]) => Promise<Finished>;
 
@@ -84,15 +84,11 @@ test("lease errors exit with the appropriate codes", () =>
     }
   }));
 
-test("keepalive fails if no renewal succeeded", async () => {
-  const silent = createServer().listen(0, "127.0.0.1"); // takes connections and says nothing, as a stopped process does
-  await once(silent, "listening");
-  const { port } = silent.address() as AddressInfo;
-  const line = ["lease", "keepalive", "7", "-e", `127.0.0.1:${port}`, "--timeout", "300ms"];
-  const { status, stderr } = await proa(line);
-  silent.close();
-  expect([status, stderr]).toEqual([3, expect.stringContaining("Cannot renew lease 7: ")]);
-});
+test("keepalive fails if no renewal succeeded", () =>
+  withStub(silentServer(), async (run) => {
+    const { status, stderr } = await run("lease keepalive 7 --timeout 300ms");
+    expect([status, stderr]).toEqual([3, expect.stringContaining("Cannot renew lease 7: ")]);
+  }));
 
 test("keepalive renews until its timeout, and reports when the lease no longer exists", () =>
   withNode(async (run, spawn) => {

@@ -15,14 +15,15 @@ import {
   withServers,
 } from "../../client/foreign_server.ts";
 import type { Reaction, Received } from "../../client/foreign_server.ts";
-import { run } from "../../helpers/run.ts";
+import { run as runProgram } from "../../helpers/run.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { proa } from "../../cli/in_process.ts";
 import { jsonError, jsonObject, proa as executable, proaCommand } from "../../cli/proa.ts";
 import { peer, report, servers } from "../../cli/reports.ts";
+import { answering, withStub } from "../../cli/stub_node.ts";
 
 const polling = (args: string[]) =>
-  run(process.execPath, [fileURLToPath(new URL("polling_clock.ts", import.meta.url)), ...args]);
+  runProgram(process.execPath, [fileURLToPath(new URL("polling_clock.ts", import.meta.url)), ...args]);
 
 const keyHeaders = {
   "X-Proa-Create-Revision": "2",
@@ -119,20 +120,19 @@ describe("kv", () => {
     });
   });
 
-  test("get reports the revisions in JSON", async () => {
-    await withServers([foreignNode(() => found(Uint8Array.of(0xff)))], async ({ endpoint }) => {
-      const { stdout } = await proa(["--json", "kv", "get", "a", "-e", endpoint]);
+  test("get reports the revisions in JSON", () =>
+    withStub(answering(found(Uint8Array.of(0xff))), async (run) => {
+      const { stdout } = await run("--json kv get a");
       expect(stdout).toBe(
         '{"key":"a","value_b64":"/w==","create_revision":2,"mod_revision":3,"version":4,"lease":0,"revision":42}\n',
       );
-    });
-  });
+    }));
 
   test("--at against a node of 0.2.0 asks for an upgrade", async () => {
     const message = 'Cannot read the request: unknown query parameter "at"';
     const rejection = refusal(400, { code: "INVALID_REQUEST", exit: 2, message });
-    await withServers([foreignNode(() => rejection)], async ({ endpoint }) => {
-      const { status, stdout, stderr } = await proa(["kv", "get", "a", "--at", "1m", "-e", endpoint]);
+    await withStub(answering(rejection), async (run) => {
+      const { status, stdout, stderr } = await run("kv get a --at 1m");
       expect([status, stdout]).toEqual([3, ""]);
       expect(stderr).toContain("upgrade every node");
     });
@@ -140,13 +140,12 @@ describe("kv", () => {
 
   test("get of a missing key exits with 5", async () => {
     const missing = refusal(404, { code: "NOT_FOUND", exit: 5, message: "Cannot get: there is no such key" });
-    await withServers([foreignNode(() => missing)], async ({ endpoint }) => {
-      const { status, stdout, stderr } = await proa(["kv", "get", "a", "-e", endpoint]);
-      expect([status, stdout, stderr]).toEqual([
-        5,
-        "",
+    await withStub(answering(missing), async (run, { endpoint }) => {
+      const { status, stdout, stderr } = await run("kv get a");
+      expect([status, stdout]).toEqual([5, ""]);
+      expect(stderr).toBe(
         `proa: error: Cannot get a: there is no such key\nhint: list the keys: proa kv ls --endpoints ${endpoint}\n`,
-      ]);
+      );
     });
   });
 
@@ -156,13 +155,13 @@ describe("kv", () => {
       values.push(new TextDecoder().decode(body));
       return ok({ revision: 42, mod_revision: 42 });
     });
-    await withServers([node], async ({ endpoint }) => {
+    await withStub(node, async (run, { endpoint }) => {
       await inTempDirectory(async (directory) => {
         const file = join(directory, "value");
         writeFileSync(file, "from a file\n");
-        const line = await proa(["kv", "put", "a", "from the line", "-e", endpoint]);
+        const line = await run("kv put a 'from the line'");
         expect([line.status, line.stdout, line.stderr]).toEqual([0, "ok rev=42\n", ""]);
-        const json = await proa(["kv", "put", "a", "-", "--json", "-e", endpoint], { stdin: "from stdin\n" });
+        const json = await run("kv put a - --json", { stdin: "from stdin\n" });
         expect(json.stdout).toBe('{"revision":42,"mod_revision":42}\n');
         const quiet = await proa(["kv", "put", "a", `@${file}`, "-q", "-e", endpoint]);
         expect([quiet.status, quiet.stdout]).toEqual([0, ""]);
@@ -172,18 +171,15 @@ describe("kv", () => {
     expect(values).toEqual(["from the line", "from stdin\n", "from a file\n", "-5"]);
   });
 
-  test("put rejects an oversized value without sending it", async () => {
-    await withServers([readyNode(() => ok({}))], async ({ endpoint, requests }) => {
-      const { status, stderr } = await proa(["kv", "put", "a", "-", "-e", endpoint], {
-        stdin: "x".repeat(1024 * 1024 + 1),
-      });
+  test("put rejects an oversized value without sending it", () =>
+    withStub(answering(ok({})), async (run, { requests }) => {
+      const { status, stderr } = await run("kv put a -", { stdin: "x".repeat(1024 * 1024 + 1) });
       expect([status, stderr.split("\n")[0]]).toEqual([
         2,
         "proa: error: Cannot put: the value has more than 1048576 bytes",
       ]);
       expect(requests).toEqual([]);
-    });
-  });
+    }));
 
   test("put with a failed precondition exits with 6 and reports the revision", async () => {
     const failed = refusal(412, {
@@ -192,53 +188,37 @@ describe("kv", () => {
       message: "Cannot put: it exists",
       revision: 7,
     });
-    await withServers([readyNode(() => failed)], async ({ endpoint }) => {
-      const { status, stderr } = await proa(["kv", "put", "a", "b", "--if-absent", "--json", "-e", endpoint]);
+    await withStub(answering(failed), async (run) => {
+      const { status, stderr } = await run("kv put a b --if-absent --json");
       expect([status, jsonError(stderr)["revision"]]).toEqual([6, 7]);
     });
   });
 
-  test("put is retried with the same request id when the response is lost, and exits with 4", async () => {
-    await withServers([readyNode(() => "cut")], async ({ endpoint, requests }) => {
-      const { status, stdout, stderr } = await proa([
-        "kv",
-        "put",
-        "a",
-        "b",
-        "--json",
-        "-e",
-        endpoint,
-        "--timeout",
-        "1s",
-      ]);
+  test("put is retried with the same request id when the response is lost, and exits with 4", () =>
+    withStub(answering("cut"), async (run, { requests }) => {
+      const { status, stdout, stderr } = await run("kv put a b --json --timeout 1s");
       const error = jsonError(stderr);
       expect([status, stdout, error["code"], error["applied"]]).toEqual([4, "", "OUTCOME_UNKNOWN", "unknown"]);
       expect(typeof error["request_id"]).toBe("string");
       expect(new Set(requests)).toEqual(new Set(["GET /readyz", "PUT /v1/kv?key=a"]));
-    });
-  });
+    }));
 
-  test("del of a missing key exits with 5, or with 0 under --ignore-missing", async () => {
-    await withServers([readyNode(() => ok({ revision: 9, deleted: 0 }))], async ({ endpoint }) => {
-      expect((await proa(["kv", "del", "a", "-e", endpoint])).status).toBe(5);
-      const ignored = await proa(["kv", "del", "a", "--ignore-missing", "-e", endpoint]);
+  test("del of a missing key exits with 5, or with 0 under --ignore-missing", () =>
+    withStub(answering(ok({ revision: 9, deleted: 0 })), async (run) => {
+      expect((await run("kv del a")).status).toBe(5);
+      const ignored = await run("kv del a --ignore-missing");
       expect([ignored.status, ignored.stdout]).toEqual([0, "ok rev=9 deleted=0\n"]);
-    });
-  });
+    }));
 
-  test("del reports how many keys of a range it deleted", async () => {
-    await withServers(
-      [readyNode(() => ok({ revision: 9, deleted: 1, kvs: [], more: false }))],
-      async ({ endpoint, requests }) => {
-        expect((await proa(["kv", "del", "a", "-e", endpoint])).stdout).toBe("ok rev=9\n");
-        expect((await proa(["kv", "del", "--prefix", "a", "-e", endpoint])).stdout).toBe("ok rev=9 deleted=1\n");
-        expect(requests.filter((request) => request.startsWith("DELETE"))).toEqual([
-          "DELETE /v1/kv?key=a",
-          "DELETE /v1/kv?start=a&end=b",
-        ]);
-      },
-    );
-  });
+  test("del reports how many keys of a range it deleted", () =>
+    withStub(answering(ok({ revision: 9, deleted: 1, kvs: [], more: false })), async (run, { requests }) => {
+      expect((await run("kv del a")).stdout).toBe("ok rev=9\n");
+      expect((await run("kv del --prefix a")).stdout).toBe("ok rev=9 deleted=1\n");
+      expect(requests.filter((request) => request.startsWith("DELETE"))).toEqual([
+        "DELETE /v1/kv?key=a",
+        "DELETE /v1/kv?start=a&end=b",
+      ]);
+    }));
 
   describe("ls", () => {
     const pages: Readonly<Record<string, unknown>> = {
@@ -255,28 +235,22 @@ describe("kv", () => {
     };
     const lister = ({ path }: Received): Reaction => ok(pages[/start=([^&]*)/.exec(path)?.[1] ?? "?"]);
 
-    test("prints one key per line across all pages", async () => {
-      await withServers([foreignNode(lister)], async ({ endpoint, requests }) => {
-        const { status, stdout, stderr } = await proa(["kv", "ls", "-e", endpoint]);
+    test("prints one key per line across all pages, and stays within its range on every page", () =>
+      withStub(foreignNode(lister), async (run, { requests }) => {
+        const { status, stdout, stderr } = await run("kv ls");
         expect([status, stdout, stderr]).toEqual([0, "a\n\\xff\nb\n", ""]);
         expect(requests).toEqual([
           "GET /v1/kv?start=&consistency=linearizable&keys_only=true",
           "GET /v1/kv?start=%FF%00&consistency=linearizable&keys_only=true&revision=5", // as the first page saw it
         ]);
-      });
-    });
+        expect((await run("kv ls --end z")).stdout).toBe(stdout);
+        expect(requests.slice(2).map((request) => request.includes("&end=z&"))).toEqual([true, true]);
+      }));
 
-    test("stays within its range on every page", async () => {
-      await withServers([foreignNode(lister)], async ({ endpoint, requests }) => {
-        expect((await proa(["kv", "ls", "--end", "z", "-e", endpoint])).stdout).toBe("a\n\\xff\nb\n");
-        expect(requests.map((request) => request.includes("&end=z&"))).toEqual([true, true]);
-      });
-    });
-
-    test("prints values, JSON and JSON lines", async () => {
-      await withServers([foreignNode(lister)], async ({ endpoint }) => {
-        expect((await proa(["kv", "ls", "--values", "-e", endpoint])).stdout).toBe("a\t1\\x0a\n\\xff\t2\nb\t\\xff\n");
-        expect(jsonObject((await proa(["kv", "ls", "--json", "-e", endpoint])).stdout)).toEqual({
+    test("prints values, JSON and JSON lines", () =>
+      withStub(foreignNode(lister), async (run) => {
+        expect((await run("kv ls --values")).stdout).toBe("a\t1\\x0a\n\\xff\t2\nb\t\\xff\n");
+        expect(jsonObject((await run("kv ls --json")).stdout)).toEqual({
           revision: 5,
           kvs: [
             { key: "a", value: "1\n" },
@@ -285,33 +259,21 @@ describe("kv", () => {
           ],
           more: false,
         });
-        expect((await proa(["kv", "ls", "-o", "jsonl", "-e", endpoint])).stdout).toBe(
+        expect((await run("kv ls -o jsonl")).stdout).toBe(
           '{"key":"a","value":"1\\n"}\n{"key_b64":"/w==","value":"2"}\n{"key":"b","value_b64":"/w=="}\n',
         );
-      });
-    });
+      }));
 
-    test("stops at the limit and explains how to continue", async () => {
-      await withServers([foreignNode(lister)], async ({ endpoint, requests }) => {
-        const { status, stdout, stderr } = await proa(["kv", "ls", "--limit", "2", "-e", endpoint]);
+    test("stops at the limit and explains how to continue", () =>
+      withStub(foreignNode(lister), async (run, { requests }) => {
+        const { status, stdout, stderr } = await run("kv ls --limit 2");
         expect([status, stdout]).toEqual([0, "a\n\\xff\n"]);
         expect(stderr).toBe("more keys follow: continue with --start '%FF%00' --key-encoding percent\n");
-        const { stdout: rest } = await proa([
-          "kv",
-          "ls",
-          "--start",
-          "%FF%00",
-          "--key-encoding",
-          "percent",
-          "-e",
-          endpoint,
-        ]);
-        expect(rest).toBe("b\n");
+        expect((await run("kv ls --start %FF%00 --key-encoding percent")).stdout).toBe("b\n");
         expect(requests[0]).toBe("GET /v1/kv?start=&consistency=linearizable&limit=2&keys_only=true");
-        const json = jsonObject((await proa(["kv", "ls", "--limit", "2", "--json", "-e", endpoint])).stdout);
+        const json = jsonObject((await run("kv ls --limit 2 --json")).stdout);
         expect([json["more"], json["next"]]).toEqual([true, "%FF%00"]);
-      });
-    });
+      }));
   });
 });
 
@@ -365,11 +327,9 @@ describe("leader, cluster and wait", () => {
       bodies.push(new TextDecoder().decode(body));
       return done;
     });
-    await withServers([node], async ({ endpoint, requests }) => {
-      expect((await proa(["leader", "transfer", "--to", "3", "-e", endpoint])).stdout).toBe(
-        "leader 1 → 3, term 7 → 8, 41 ms\n",
-      );
-      const json = await proa(["leader", "transfer", "--json", "-e", endpoint]);
+    await withStub(node, async (run, { requests }) => {
+      expect((await run("leader transfer --to 3")).stdout).toBe("leader 1 → 3, term 7 → 8, 41 ms\n");
+      const json = await run("leader transfer --json");
       expect(jsonObject(json.stdout)).toEqual({ from: 1, to: 3, term_before: 7, term: 8, elapsed_ms: 41 });
       expect(bodies).toEqual(['{"to":3}', "{}"]);
       expect(requests[1]).toBe("POST /v1/leader/transfer");
@@ -380,9 +340,9 @@ describe("leader, cluster and wait", () => {
     const knows = ok(
       report({ id: 1, role: "follower", term: 8, leader: 3 }, { servers: [{ id: 3, service: "127.0.0.1:5003" }] }),
     );
-    await withServers([foreignNode(() => knows)], async ({ endpoint }) => {
-      expect((await proa(["leader", "show", "-e", endpoint])).stdout).toBe("leader 3   term 8   127.0.0.1:5003\n");
-      expect(jsonObject((await proa(["leader", "show", "--json", "-e", endpoint])).stdout)).toEqual({
+    await withStub(answering(knows), async (run) => {
+      expect((await run("leader show")).stdout).toBe("leader 3   term 8   127.0.0.1:5003\n");
+      expect(jsonObject((await run("leader show --json")).stdout)).toEqual({
         leader: 3,
         term: 8,
         service: "127.0.0.1:5003",
@@ -394,18 +354,21 @@ describe("leader, cluster and wait", () => {
       expect([status, stderr.split("\n")[0]?.endsWith(" (node 1: candidate in term 8)")]).toEqual([3, true]);
     });
     let looks = 0;
-    await withServers([foreignNode(() => (++looks < 3 ? knowsNot : knows))], async ({ endpoint }) => {
-      expect((await proa(["leader", "show", "-e", endpoint])).stdout).toBe("leader 3   term 8   127.0.0.1:5003\n");
-    });
+    await withStub(
+      foreignNode(() => (++looks < 3 ? knowsNot : knows)),
+      async (run) => {
+        expect((await run("leader show")).stdout).toBe("leader 3   term 8   127.0.0.1:5003\n");
+      },
+    );
   });
 
   test("cluster status shows every node, and --check exits with 7 unless it is healthy", async () => {
     const reaction = await status();
-    await withServers([foreignNode(() => reaction)], async ({ endpoint }) => {
-      const shown = await proa(["cluster", "status", "-e", endpoint]);
+    await withStub(answering(reaction), async (run) => {
+      const shown = await run("cluster status");
       expect([shown.status, shown.stderr]).toEqual([0, ""]);
       expect(shown.stdout.split("\n")[0]).toBe("CLUSTER demo   term 8   leader 3   quorum 2/3   no quorum");
-      const checked = await proa(["cluster", "status", "--check", "--json", "-e", endpoint]);
+      const checked = await run("cluster status --check --json");
       expect([checked.status, jsonObject(checked.stdout)["health"], jsonError(checked.stderr)["code"]]).toEqual([
         7,
         "no_quorum",
@@ -448,8 +411,8 @@ describe("leader, cluster and wait", () => {
     const node = foreignNode(() =>
       ok({ ...views[Math.min(asked++, 1)], members: { voters: [1], outgoing: [], learners: [] }, servers: [] }),
     );
-    await withServers([node], async ({ endpoint }) => {
-      const { status, stdout } = await proa(["wait", "leader", "-e", endpoint]);
+    await withStub(node, async (run) => {
+      const { status, stdout } = await run("wait leader");
       expect([status, stdout]).toEqual([0, "leader 1, term 8\n"]);
       expect(asked).toBe(2);
     });
@@ -463,9 +426,9 @@ describe("leader, cluster and wait", () => {
       servers,
     }));
     const nodes = views.map((status) => ({ status, age_ms: 0 }));
-    await withServers([foreignNode(() => ok({ ...views[0], nodes }))], async ({ endpoint }) => {
-      expect((await proa(["wait", "members", "1,2,3", "-e", endpoint])).stdout).toBe("voters 1,2,3\n");
-      expect((await proa(["wait", "leader", "-e", endpoint])).stdout).toBe("leader 2, term 8\n");
+    await withStub(answering(ok({ ...views[0], nodes })), async (run) => {
+      expect((await run("wait members 1,2,3")).stdout).toBe("voters 1,2,3\n");
+      expect((await run("wait leader")).stdout).toBe("leader 2, term 8\n");
     });
   });
 
