@@ -68,172 +68,86 @@ test("the sample project is tidy", () => {
   expect(violations({})).toEqual([]);
 });
 
-const forbiddenLines: readonly (readonly [name: string, path: string, line: string, complaint: string])[] = [
-  [
-    "reports raft importing the node",
-    "src/raft/raft.ts",
-    'import { node } from "../store/groups/mod.ts";',
-    "may not use src/groups",
+/** For each file of the sample project, lines that violate a rule there. */
+const forbiddenLines: Readonly<Record<string, readonly (readonly [line: string, complaint: string])[]>> = {
+  "src/raft/raft.ts": [
+    ['import { node } from "../store/groups/mod.ts";', "may not use src/groups"],
+    ['export * from "../store/groups/mod.ts";', "may not use src/groups"],
+    ['const x = import("../store/groups/mod.ts");', "may not use src/groups"],
+    ["const x = import(name);", "not a package"],
+    ['import { readFileSync } from "node:fs";', "built-in module"],
+    ['import { z } from "zod";', "may import this package"],
+    ['import BTree from "sorted-btree";', "may import this package"],
+    ['import { assert } from "../lib/assert";', "does not exist"],
+    ["const x = Date.now();", "Date.now"],
+    ["const x = new Date();", "new Date"],
+    ["const x = Date();", "Date()"],
+    ["const x = performance.now();", "performance.now"],
+    ['console.log("here");', "console"],
+    ["const x = async () => 1;", "async"],
+    ["await 1;", "await"],
+    ["for await (const x of y) z(x);", "for await"],
+    ["let x: Promise<number>;", "Promise"],
+    ["let x: any;", "any"],
   ],
-  [
-    "reports lib importing raft",
-    "src/lib/assert.ts",
-    'import type { raft } from "../raft/mod.ts";',
-    "may not name src/raft",
+  "src/lib/assert.ts": [
+    ['import type { raft } from "../raft/mod.ts";', "may not name src/raft"],
+    ['type X = import("../raft/mod.ts").raft;', "may not name"],
   ],
-  [
-    "reports the node importing a value from a port",
-    "src/store/groups/node.ts",
-    'import { x } from "../../storage/storage.ts";',
-    "may not use",
+  "src/store/groups/node.ts": [
+    ['import { x } from "../../storage/storage.ts";', "may not use"],
+    ["const x = Math.random();", "Math.random"],
+    ["setTimeout(node, 1);", "setTimeout"],
+    ["const { setTimeout: later } = globalThis;", "setTimeout"],
+    ["setInterval(node, 1);", "setInterval"],
+    ["setImmediate(node);", "setImmediate"],
+    ["queueMicrotask(node);", "queueMicrotask"],
+    ['const x = import("./node.ts");', "a lazy import"],
   ],
-  [
-    "reports a re-export from a forbidden folder",
-    "src/raft/raft.ts",
-    'export * from "../store/groups/mod.ts";',
-    "may not use src/groups",
+  "test/raft/raft_test.ts": [
+    ['import "node:child_process";', "children get"],
+    ["run({ ...process.env });", "children get"],
+    ['import { z } from "zod";', "a test imports only"],
+    ['import { beforeEach } from "bun:test";', "not beforeEach"],
   ],
-  [
-    "reports a dynamic import from a forbidden folder",
-    "src/raft/raft.ts",
-    'const x = import("../store/groups/mod.ts");',
-    "may not use src/groups",
+  "src/service/server.ts": [
+    ['import { run } from "../../cli/main.ts";', "may not import"],
+    ['import { DatabaseSync } from "node:sqlite";', "only src/runtime"],
+    ['import { Database } from "bun:sqlite";', "not a package"],
+    ['import express from "express";', "not a package"],
+    ['import { encode } from "@msgpack/msgpack";', "may import this package"],
+    ["Bun.serve({});", "may name Bun"],
+    ["if (import.meta.main) serve();", "import.meta.main"],
   ],
-  [
-    "reports an inline type import from a forbidden folder",
-    "src/lib/assert.ts",
-    'type X = import("../raft/mod.ts").raft;',
-    "may not name",
+  "cli/main.ts": [
+    ['import { raft } from "../src/raft/raft.ts";', "import src/raft/mod.ts"],
+    ['import type { R } from "../src/raft/raft.ts";', "import src/raft/mod.ts"],
+    ['import { bun } from "../src/runtime/bun.ts";', "choose a runtime"],
+    ['import { Command } from "commander";', "may import this package"],
+    ["const x = typeof Deno;", "may name Deno"],
+    ["all.push(...page);", "overflows the stack"],
+    ["enum X { A }", "enum"],
+    ["export default run;", "default export"],
+    ["export default function f() {}", "default export"],
+    ["export { run as default };", "default export"],
+    ["// @ts-ignore", "@ts-ignore"],
+    ["/* eslint-disable */", "eslint-disable"],
+    ["// Older nodes omit it.", "name the release"],
+    ["// TO" + "DO later", "not for product code"],
+    ['const x = "/' + 'home/me/proa";', "names a machine"],
   ],
-  ["reports an inherited environment", "test/raft/raft_test.ts", 'import "node:child_process";', "children get"],
-  ["reports a copied environment", "test/raft/raft_test.ts", "run({ ...process.env });", "children get"],
-  ["reports a computed import", "src/raft/raft.ts", "const x = import(name);", "not a package"],
-  ["reports src importing cli", "src/service/server.ts", 'import { run } from "../../cli/main.ts";', "may not import"],
-  [
-    "reports an import that bypasses mod.ts",
-    "cli/main.ts",
-    'import { raft } from "../src/raft/raft.ts";',
-    "import src/raft/mod.ts",
-  ],
-  [
-    "reports a type import that bypasses mod.ts",
-    "cli/main.ts",
-    'import type { R } from "../src/raft/raft.ts";',
-    "import src/raft/mod.ts",
-  ],
-  [
-    "reports a runtime import outside an entry point",
-    "cli/main.ts",
-    'import { bun } from "../src/runtime/bun.ts";',
-    "choose a runtime",
-  ],
-  [
-    "reports a built-in module in a pure folder",
-    "src/raft/raft.ts",
-    'import { readFileSync } from "node:fs";',
-    "built-in module",
-  ],
-  [
-    "reports a forbidden built-in module in storage",
-    "src/storage/storage.ts",
-    'import { Socket } from "node:net";',
-    "built-in module",
-  ],
-  [
-    "reports node:sqlite outside src/runtime",
-    "src/service/server.ts",
-    'import { DatabaseSync } from "node:sqlite";',
-    "only src/runtime",
-  ],
-  [
-    "reports an import of a Bun module",
-    "src/service/server.ts",
-    'import { Database } from "bun:sqlite";',
-    "not a package",
-  ],
-  ["reports an unknown package", "src/service/server.ts", 'import express from "express";', "not a package"],
-  [
-    "reports commander outside its allowed files",
-    "cli/main.ts",
-    'import { Command } from "commander";',
-    "may import this package",
-  ],
-  ["reports zod outside its allowed files", "src/raft/raft.ts", 'import { z } from "zod";', "may import this package"],
-  [
-    "reports msgpack outside its allowed files",
-    "src/service/server.ts",
-    'import { encode } from "@msgpack/msgpack";',
-    "may import this package",
-  ],
-  [
-    "reports sorted-btree outside its allowed files",
-    "src/raft/raft.ts",
-    'import BTree from "sorted-btree";',
-    "may import this package",
-  ],
-  [
-    "reports an import without a file extension",
-    "src/raft/raft.ts",
-    'import { assert } from "../lib/assert";',
-    "does not exist",
-  ],
-  ["reports a package import in a test", "test/raft/raft_test.ts", 'import { z } from "zod";', "a test imports only"],
-  [
-    "reports a lifecycle hook in a test",
-    "test/raft/raft_test.ts",
-    'import { beforeEach } from "bun:test";',
-    "not beforeEach",
-  ],
-  ["reports the Bun global", "src/service/server.ts", "Bun.serve({});", "may name Bun"],
-  ["reports the Deno global", "cli/main.ts", "const x = typeof Deno;", "may name Deno"],
-  ["reports import.meta.main", "src/service/server.ts", "if (import.meta.main) serve();", "import.meta.main"],
-  ["reports Date.now in a pure folder", "src/raft/raft.ts", "const x = Date.now();", "Date.now"],
-  ["reports new Date in a pure folder", "src/raft/raft.ts", "const x = new Date();", "new Date"],
-  ["reports Date() in a pure folder", "src/raft/raft.ts", "const x = Date();", "Date()"],
-  ["reports performance.now in a pure folder", "src/raft/raft.ts", "const x = performance.now();", "performance.now"],
-  ["reports Math.random in a pure folder", "src/store/groups/node.ts", "const x = Math.random();", "Math.random"],
-  ["reports setTimeout in a pure folder", "src/store/groups/node.ts", "setTimeout(node, 1);", "setTimeout"],
-  [
-    "reports setTimeout taken from globalThis",
-    "src/store/groups/node.ts",
-    "const { setTimeout: later } = globalThis;",
-    "setTimeout",
-  ],
-  ["reports setInterval in a pure folder", "src/store/groups/node.ts", "setInterval(node, 1);", "setInterval"],
-  ["reports setImmediate in a pure folder", "src/store/groups/node.ts", "setImmediate(node);", "setImmediate"],
-  ["reports queueMicrotask in a pure folder", "src/store/groups/node.ts", "queueMicrotask(node);", "queueMicrotask"],
-  ["reports console in a pure folder", "src/raft/raft.ts", 'console.log("here");', "console"],
-  [
-    "reports a dynamic import in a pure folder",
-    "src/store/groups/node.ts",
-    'const x = import("./node.ts");',
-    "a lazy import",
-  ],
-  ["reports async in a pure folder", "src/raft/raft.ts", "const x = async () => 1;", "async"],
-  ["reports await in a pure folder", "src/raft/raft.ts", "await 1;", "await"],
-  ["reports for await in a pure folder", "src/raft/raft.ts", "for await (const x of y) z(x);", "for await"],
-  ["reports Promise in a pure folder", "src/raft/raft.ts", "let x: Promise<number>;", "Promise"],
-  ["reports a list spread into push", "cli/main.ts", "all.push(...page);", "overflows the stack"],
-  ["reports the any type", "src/raft/raft.ts", "let x: any;", "any"],
-  ["reports an enum", "cli/main.ts", "enum X { A }", "enum"],
-  ["reports a default export", "cli/main.ts", "export default run;", "default export"],
-  ["reports a default function export", "cli/main.ts", "export default function f() {}", "default export"],
-  ["reports an export renamed to default", "cli/main.ts", "export { run as default };", "default export"],
-  ["reports a ts-ignore comment", "cli/main.ts", "// @ts-ignore", "@ts-ignore"],
-  ["reports a comment that disables ESLint", "cli/main.ts", "/* eslint-disable */", "eslint-disable"],
-  ["reports a compatibility note without a release", "cli/main.ts", "// Older nodes omit it.", "name the release"],
-  ["reports a to-do comment", "cli/main.ts", "// TO" + "DO later", "not for product code"],
-  ["reports a machine-specific path", "cli/main.ts", 'const x = "/' + 'home/me/proa";', "names a machine"],
-];
+  "src/storage/storage.ts": [['import { Socket } from "node:net";', "built-in module"]],
+};
 
 describe("violations of repository rules", () => {
-  for (const [name, path, line, complaint] of forbiddenLines) {
-    test(name, () => {
-      const found = withLine(path, line);
-      expect(found.length).toBeGreaterThan(0);
-      expect(found[0]).toContain(complaint);
-      expect(found[0]).toContain(`${path}:${tidy[path]?.split("\n").length}: `);
-    });
+  for (const [path, lines] of Object.entries(forbiddenLines)) {
+    for (const [line, complaint] of lines)
+      test(`reports ${line} in ${path}`, () => {
+        const found = withLine(path, line);
+        expect(found.length).toBeGreaterThan(0);
+        expect(found[0]).toContain(complaint);
+        expect(found[0]).toContain(`${path}:${tidy[path]?.split("\n").length}: `);
+      });
   }
 
   for (const line of [
