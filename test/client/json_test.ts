@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { batchOperation } from "../../src/client/keys/batch_operations.ts";
 import { parseJson, readJson } from "../../src/lib/json.ts";
-import { base64Decode, bytesOfJson } from "../../src/lib/key_text.ts";
+import { bytesOfJson } from "../../src/lib/key_text.ts";
 
 const utf8 = new TextEncoder();
 
@@ -29,10 +29,4 @@ test("an unpaired surrogate is rejected, because distinct names would encode ide
   expect(() => batchOperation({ op: "get", key: "caf\udce9" })).toThrow("give its bytes as key_b64");
   expect(() => batchOperation({ op: "put", key: "a", value: "\ud800" })).toThrow("value has an unpaired surrogate");
   expect(bytesOfJson("key", { key: "😀" })).toEqual(utf8.encode("😀"));
-});
-
-test("base64 is accepted with or without padding, with line breaks and in the URL-safe alphabet", () => {
-  const bytes = Uint8Array.of(0xfb, 0xff, 0xfe, 0x4b);
-  for (const text of ["+//+Sw==", "+//+Sw", "-__-Sw", "+//+\nSw==\n"]) expect(base64Decode(text)).toEqual(bytes);
-  for (const text of ["+//+S", "+//+Sw=", "a*b="]) expect(base64Decode(text)).toBe(null);
 });

@@ -10,7 +10,7 @@ class World {
   readonly clock = new VirtualClock();
   readonly log: string[] = [];
   readonly keepAlive: KeepAlive;
-  private readonly answers: { readonly confirm: () => void; readonly refuse: (error: Error) => void }[] = [];
+  private readonly answers: PromiseWithResolvers<undefined>[] = [];
 
   constructor() {
     this.keepAlive = new KeepAlive({
@@ -18,14 +18,9 @@ class World {
       timers: this.clock,
       renew: (timeoutMs) => {
         this.log.push(`${this.clock.now()} renew within ${timeoutMs}`);
-        const { promise, resolve, reject } = Promise.withResolvers<undefined>();
-        this.answers.push({
-          confirm: () => {
-            resolve(undefined);
-          },
-          refuse: reject,
-        });
-        return promise;
+        const answer = Promise.withResolvers<undefined>();
+        this.answers.push(answer);
+        return answer.promise;
       },
       onRenewed: () => {
         this.log.push(`${this.clock.now()} renewed`);
@@ -43,8 +38,8 @@ class World {
   /** Answers the oldest renewal that is not answered, and lets the news arrive. */
   async answer(error: Error | null = null): Promise<void> {
     const oldest = this.answers.shift();
-    if (error === null) oldest?.confirm();
-    else oldest?.refuse(error);
+    if (error === null) oldest?.resolve(undefined);
+    else oldest?.reject(error);
     await new Promise((resolve) => setImmediate(resolve));
   }
 

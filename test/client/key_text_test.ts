@@ -25,11 +25,13 @@ test("percent-encoded text is decoded", () => {
 test("malformed encodings are rejected", () => {
   for (const text of ["%", "%1", "%zz", "a%"]) expect(percentDecode(text)).toBe(null);
   for (const text of ["1", "0g", "0x00"]) expect(hexDecode(text)).toBe(null);
-  for (const text of ["a", "ab=", "a===", "ab*="]) expect(base64Decode(text)).toBe(null);
+  for (const text of ["a", "ab=", "a===", "ab*=", "+//+S", "+//+Sw=", "a*b="]) expect(base64Decode(text)).toBe(null);
 });
 
 test("base64 may omit padding, contain line breaks and use the URL-safe alphabet", () => {
   for (const text of ["/+8=", "/+8", "/+\n8=", "_-8="]) expect(base64Decode(text)).toEqual(Uint8Array.of(0xff, 0xef));
+  const bytes = Uint8Array.of(0xfb, 0xff, 0xfe, 0x4b);
+  for (const text of ["+//+Sw==", "+//+Sw", "-__-Sw", "+//+\nSw==\n"]) expect(base64Decode(text)).toEqual(bytes);
 });
 
 test("hex and base64 text decodes to bytes", () => {

@@ -1,14 +1,14 @@
-/** The request that each key operation sends, and how its response is parsed. */
+/** The request that each key operation sends, how its response is parsed, and how a write is retried. */
 import { expect, test } from "bun:test";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { callKeyRoute, getKey, listKeys, nextKeyOf, putKey } from "../../src/client/http/kv_requests.ts";
 import { readHistory } from "../../src/client/keys/history.ts";
-import { ProaError } from "../../src/lib/errors.ts";
 import { ok, readyNode, withServers } from "./foreign_server.ts";
 import type { Received } from "./foreign_server.ts";
-import { prefixEnd } from "../../src/lib/key_order.ts";
+import { rejection } from "../helpers/errors.ts";
 
 const utf8 = new TextEncoder();
+const put = { query: { key: utf8.encode("k") }, body: new Uint8Array() };
 const keyHeaders = {
   "X-Proa-Create-Revision": "2",
   "X-Proa-Mod-Revision": "3",
@@ -20,6 +20,7 @@ const keyHeaders = {
 async function asked(
   reaction: Parameters<typeof readyNode>[0],
   body: (client: HttpClient) => Promise<void>,
+  timeoutMs = 3000,
 ): Promise<Received[]> {
   const received: Received[] = [];
   const node = readyNode((request) => {
@@ -27,7 +28,8 @@ async function asked(
     return reaction(request);
   });
   await withServers([node], async ({ endpoint }) => {
-    await body(new HttpClient({ endpoints: [endpoint], deadline: performance.now() + 3000, trace: () => undefined }));
+    const deadline = performance.now() + timeoutMs;
+    await body(new HttpClient({ endpoints: [endpoint], deadline, trace: () => undefined }));
   });
   return received;
 }
@@ -113,22 +115,9 @@ test("an unparsable response is an error that reports the write as applied", asy
   await asked(
     () => ok({ rev: 7 }),
     async (client) => {
-      let thrown: unknown = null;
-      try {
-        await putKey(client, { query: { key: utf8.encode("k") }, body: new Uint8Array() });
-      } catch (error) {
-        thrown = error;
-      }
-      expect(thrown instanceof ProaError && [thrown.code, thrown.applied]).toEqual(["INTERNAL", "yes"]);
+      expect(await rejection(putKey(client, put))).toMatchObject({ code: "INTERNAL", applied: "yes" });
     },
   );
-});
-
-test("the range of a prefix ends before the first key that does not begin with it", () => {
-  expect(prefixEnd(Uint8Array.of(1, 2))).toEqual(Uint8Array.of(1, 3));
-  expect(prefixEnd(Uint8Array.of(1, 0xff))).toEqual(Uint8Array.of(2));
-  expect(prefixEnd(Uint8Array.of(0xff))).toEqual(null);
-  expect(prefixEnd(new Uint8Array())).toEqual(null);
 });
 
 test("a version without a value is a malformed history, not an empty value", async () => {
@@ -142,4 +131,53 @@ test("a version without a value is a malformed history, not an empty value", asy
       );
     },
   );
+});
+
+test("a write without a response is retried with the same id until a response arrives", async () => {
+  let tries = 0;
+  const requests = await asked(
+    () => (++tries < 3 ? "cut" : ok({ revision: 7, mod_revision: 7 })),
+    async (client) => {
+      expect(await putKey(client, put)).toEqual({ revision: 7, mod_revision: 7 });
+    },
+    30_000,
+  );
+  const ids = requests.map(({ headers }) => headers["idempotency-key"]);
+  expect(ids.length).toBe(3);
+  expect(new Set(ids).size).toBe(1);
+  expect(ids[0]).toMatch(/^50-[0-9a-f]{20}$/);
+});
+
+test("a node that spends its whole timeout waiting for a leader does not block failover of a write", async () => {
+  const cutOff = readyNode(({ headers }) => ({
+    ...{ status: 503, body: JSON.stringify({ error: { code: "NO_LEADER", exit: 3, message: "no", applied: "no" } }) },
+    afterMs: Number(headers["x-proa-timeout-ms"]),
+  }));
+  const serving = readyNode(() => ok({ revision: 7, mod_revision: 7 }));
+  await withServers([cutOff, serving], async (...nodes) => {
+    const endpoints = nodes.map(({ endpoint }) => endpoint);
+    const client = new HttpClient({ endpoints, deadline: performance.now() + 2000, trace: () => undefined });
+    expect(await putKey(client, put)).toEqual({ revision: 7, mod_revision: 7 });
+  });
+});
+
+test("a write with no response fails as unknown with its id, and a write without an id is sent once", async () => {
+  const requests = await asked(
+    () => "cut",
+    async (client) => {
+      const error = await rejection(putKey(client, { ...put, requestId: "9-mine" }));
+      expect(error).toMatchObject({ code: "OUTCOME_UNKNOWN", exit: 4, applied: "unknown", requestId: "9-mine" });
+      expect(error.hint).toContain("--request-id 9-mine");
+    },
+    600,
+  );
+  expect(requests.length).toBeGreaterThan(1);
+  expect(requests.every(({ headers }) => headers["idempotency-key"] === "9-mine")).toBe(true);
+  const plain = await asked(
+    () => "cut",
+    async (client) => {
+      expect((await rejection(putKey(client, { ...put, requestId: null }))).requestId).toBe(undefined);
+    },
+  );
+  expect(plain.map(({ headers }) => headers["idempotency-key"])).toEqual([undefined]);
 });

@@ -2,13 +2,13 @@
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
-import { ProaError } from "../../src/lib/errors.ts";
-import { CommandCursor, decodeOnce, writeResponseHeader, writeResult } from "../../src/wire/mod.ts";
+import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
+import { CommandCursor, decodeOnce, writeResult } from "../../src/wire/mod.ts";
 import type { ResultStatus, RpcRequest } from "../../src/wire/mod.ts";
 import type { ServerWebSocket } from "../../src/net/http/types.ts";
 import { connect, UnknownOutcomeError } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { answerWith, StubServer } from "../service/stub_server.ts";
+import { answer, answerWith, StubServer } from "../service/stub_server.ts";
 import type { Behaviour } from "../service/stub_server.ts";
 import { beforeFirstElection } from "../cluster/virtual_cluster.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -35,12 +35,8 @@ function answerOnce(socket: ServerWebSocket, asked: RpcRequest, status: ResultSt
   for (const command = new CommandCursor(decodeOnce(cursor.body()).commands); command.next();) {
     writeResult(results, { status: "ok", revision: 2, modRevision: 2, changed: 1 });
   }
-  const writer = new ByteWriter();
-  const { requestId } = asked;
-  writeResponseHeader(writer, { status: "ok", requestId, leader: 1, term: 1, revision: 2, appliedIndex });
-  const result = { status, revision: 2, modRevision: 0, changed: 0 };
-  writeResult(writer, status === "ok" ? { ...result, body: results.take() } : result);
-  socket.send(writer.take());
+  const result = { status, revision: 2, modRevision: 0, changed: 0, ...(status === "ok" && { body: results.take() }) };
+  answer(socket, asked, "ok", (writer) => writeResult(writer, result), { revision: 2, appliedIndex });
 }
 
 async function withStub(
@@ -73,15 +69,14 @@ function first(...behaviours: readonly Behaviour[]): Behaviour {
   };
 }
 
-const cut: Behaviour = (socket) => {
-  socket.close(1011, "gone");
-};
-const tellUnknown: Behaviour = (socket, request) => {
-  answerWith(socket, request, "unknown", new ProaError("OUTCOME_UNKNOWN", "Cannot tell: it lost its office"));
-};
-const refuse: Behaviour = (socket, request) => {
-  answerWith(socket, request, "notApplied", new ProaError("NO_LEADER", "Cannot write: nobody leads"));
-};
+const failWith =
+  (status: Parameters<typeof answerWith>[2], code: ErrorCode): Behaviour =>
+  (socket, request) =>
+    answerWith(socket, request, status, new ProaError(code, "Cannot write"));
+const cut: Behaviour = (socket) => socket.close(1011, "gone");
+const tellUnknown = failWith("unknown", "OUTCOME_UNKNOWN");
+const refuse = failWith("notApplied", "NO_LEADER");
+const deny = failWith("notApplied", "FORBIDDEN");
 
 test("a write that was not answered is sent again unchanged, with the same id, until a response arrives", () =>
   withStub(first(cut, tellUnknown, refuse, cut), async (client, asked) => {
@@ -95,11 +90,9 @@ test("a write that was not answered is sent again unchanged, with the same id, u
   }));
 
 test("mutating a buffer after aborting its call does not change the retried request", () => {
-  let answer: Behaviour = () => undefined;
+  let react: Behaviour = () => undefined;
   return withStub(
-    (socket, request) => {
-      answer(socket, request);
-    },
+    (socket, request) => react(socket, request),
     async (client, asked) => {
       const value = new TextEncoder().encode("before");
       const stop = new AbortController();
@@ -109,7 +102,7 @@ test("mutating a buffer after aborting its call does not change the retried requ
       stop.abort(new Error("changed my mind"));
       value.fill(0);
       expect(String((await unknown(impatient)).cause)).toBe("Error: changed my mind");
-      answer = answerOnce;
+      react = answerOnce;
       expect((await patient).revision).toBe(2);
       expect(asked().length).toBe(2);
       expect(asked()[1]).toEqual(asked()[0]);
@@ -118,8 +111,6 @@ test("mutating a buffer after aborting its call does not change the retried requ
 });
 
 test("a write with an unknown outcome stays unknown if its retry is denied", async () => {
-  const deny: Behaviour = (socket, request) =>
-    answerWith(socket, request, "notApplied", new ProaError("FORBIDDEN", "Cannot write"));
   for (const loss of [cut, tellUnknown])
     await withStub(first(loss, deny), async (client) =>
       expect((await unknown(client.put("a", "1"))).applied).toBe("unknown"),
@@ -128,11 +119,7 @@ test("a write with an unknown outcome stays unknown if its retry is denied", asy
 
 test("aborted calls are not retried after a rejection, and the remaining calls get a new id", () => {
   let refuseIt = (): void => undefined;
-  const later: Behaviour = (socket, request) => {
-    refuseIt = () => {
-      refuse(socket, request);
-    };
-  };
+  const later: Behaviour = (socket, request) => void (refuseIt = () => refuse(socket, request));
   return withStub(first(later), async (client, asked) => {
     const stop = new AbortController();
     const impatient = client.put("a", "1", { signal: stop.signal });
@@ -148,12 +135,8 @@ test("aborted calls are not retried after a rejection, and the remaining calls g
 });
 
 test("an expired session is renewed for a first attempt, and is an error for a retry", () => {
-  const expired: Behaviour = (socket, request) => {
-    answerOnce(socket, request, "requestExpired", 5000);
-  };
-  const unborn: Behaviour = (socket, request) => {
-    answerOnce(socket, request, "requestUnborn", 4000);
-  };
+  const expired: Behaviour = (socket, request) => answerOnce(socket, request, "requestExpired", 5000);
+  const unborn: Behaviour = (socket, request) => answerOnce(socket, request, "requestUnborn", 4000);
   return withStub(first(expired, unborn, answerOnce, cut, expired), async (client, asked) => {
     expect((await client.put("a", "1")).ok).toBe(true);
     expect(asked().map(({ id }) => id.split("-")[0])).toEqual(["1", "5000", "4000"]);
@@ -165,17 +148,11 @@ test("an expired session is renewed for a first attempt, and is an error for a r
   });
 });
 
-test("a rejection after a lost response leaves the outcome unknown", () => {
-  const tooLarge: Behaviour = (socket, request) => {
-    answerWith(socket, request, "invalid", new ProaError("TOO_LARGE", "Cannot put: it is too large"));
-  };
-  return withStub(first(cut, tooLarge), async (client, asked) => {
-    const error = await unknown(client.put("a", "1"));
-    expect(error.code).toBe("OUTCOME_UNKNOWN");
-    expect(error.tried.length).toBe(2);
-    expect(asked().length).toBe(2);
-  });
-});
+test("a rejection after a lost response leaves the outcome unknown", () =>
+  withStub(first(cut, failWith("invalid", "TOO_LARGE")), async (client, asked) => {
+    const { code, tried } = await unknown(client.put("a", "1"));
+    expect([code, tried.length, asked().length]).toEqual(["OUTCOME_UNKNOWN", 2, 2]);
+  }));
 
 test("a write that never gets a response has an unknown outcome at its deadline", () =>
   withStub(
@@ -223,10 +200,6 @@ test("a write that was only rejected continues in a restored cluster", () =>
   ));
 
 test("after every sequence of attempts, a failed write is unknown exactly if one of them was lost", () => {
-  const deny =
-    (status: "notApplied" | "invalid"): Behaviour =>
-    (socket, request) =>
-      answerWith(socket, request, status, new ProaError("FORBIDDEN", "Cannot write"));
   const unborn: Behaviour = (socket, request) => answerOnce(socket, request, "requestUnborn");
   const failures = [cut, tellUnknown, refuse];
   const sequences = failures.flatMap((one) => [[one], ...failures.map((other) => [one, other])]);
@@ -235,7 +208,7 @@ test("after every sequence of attempts, a failed write is unknown exactly if one
     (socket, request) => (script.shift() ?? refuse)(socket, request),
     async (client) => {
       for (const sequence of sequences) {
-        for (const ending of [deny("notApplied"), deny("invalid"), unborn, refuse]) {
+        for (const ending of [deny, failWith("invalid", "FORBIDDEN"), unborn, refuse]) {
           script = [...sequence, ending, ending, ending];
           const errors = await Promise.all(
             ["a", "b"].map((key) => rejection(client.put(key, "", { timeoutMs: 1000 }))),
@@ -243,7 +216,7 @@ test("after every sequence of attempts, a failed write is unknown exactly if one
           const applied = sequence.every((attempt) => attempt === refuse) ? "no" : "unknown";
           expect(
             errors.map((error) => error.applied),
-            sequence.map(({ name }) => name).join(),
+            `failures ${sequence.map((one) => failures.indexOf(one)).join()}`,
           ).toEqual([applied, applied]);
         }
       }

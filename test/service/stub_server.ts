@@ -102,14 +102,15 @@ export function answerWith(
   });
 }
 
-function answer(
+export function answer(
   socket: ServerWebSocket,
   { requestId }: RpcRequest,
   status: RpcStatus,
   writeBody: (writer: ByteWriter) => void,
+  header = {},
 ): void {
   const writer = new ByteWriter();
-  writeResponseHeader(writer, { status, requestId, leader: 1, term: 1, revision: 1, appliedIndex: 1 });
+  writeResponseHeader(writer, { status, requestId, leader: 1, term: 1, revision: 1, appliedIndex: 1, ...header });
   writeBody(writer);
   socket.send(writer.take());
 }

@@ -3,14 +3,10 @@ import { expect, test } from "bun:test";
 import { assert } from "../../../src/lib/assert.ts";
 import { connect, NotAppliedError, UnknownOutcomeError } from "../../../src/mod.ts";
 import { Client } from "../../../src/client/client.ts";
-import { ByteReader } from "../../../src/lib/byte_reader.ts";
-import { ByteWriter } from "../../../src/lib/byte_writer.ts";
-import { CommandCursor, decodeOnce, writeResponseHeader, writeResult } from "../../../src/wire/mod.ts";
+import { CommandCursor, decodeOnce, writeResult } from "../../../src/wire/mod.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
-import { StubServer } from "../../service/stub_server.ts";
+import { answer, StubServer } from "../../service/stub_server.ts";
 import type { Behaviour } from "../../service/stub_server.ts";
-import type { ServerWebSocket } from "../../../src/net/http/types.ts";
-import type { RpcRequest } from "../../../src/wire/mod.ts";
 import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 import { beforeFirstElection, inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { until } from "../../helpers/until.ts";
@@ -59,15 +55,7 @@ test("values, conditions and ranges round-trip unchanged", () =>
     expect(await client.put("a", "2", { ifRevision: 2 })).toEqual({ ok: true, revision: 3 });
     expect(await client.put("a", "3", { ifRevision: 2 })).toEqual({ ok: false, revision: 3, modRevision: 3 });
     const found = await client.get("a");
-    assert(found !== null, "the key exists");
-    expect([found.keyText, found.text, found.createRevision, found.modRevision, found.version, found.lease]).toEqual([
-      "a",
-      "2",
-      2,
-      3,
-      2,
-      0,
-    ]);
+    expect(found).toMatchObject({ keyText: "a", text: "2", createRevision: 2, modRevision: 3, version: 2, lease: 0 });
     await client.put(Uint8Array.of(0xff, 0), Uint8Array.of(0xfe));
     const bytes = await client.get(Uint8Array.of(0xff, 0), { consistency: "stale" });
     expect([...(bytes?.value ?? [])]).toEqual([0xfe]);
@@ -266,12 +254,11 @@ test("a client leaves a node without a leader, and without a quorum a write is n
   }));
 
 /** Answers puts as a node does. */
-const answerPut: Behaviour = (socket, { requestId, count }) => {
-  const writer = new ByteWriter();
-  writeResponseHeader(writer, { status: "ok", requestId, leader: 1, term: 1, revision: 2, appliedIndex: 1 });
-  for (let i = 0; i < count; i++) writeResult(writer, { status: "ok", revision: 2, modRevision: 2, changed: 1 });
-  socket.send(writer.take());
-};
+const answerPut: Behaviour = (socket, request) =>
+  answer(socket, request, "ok", (writer) => {
+    for (let i = 0; i < request.count; i++)
+      writeResult(writer, { status: "ok", revision: 2, modRevision: 2, changed: 1 });
+  });
 
 function withStub(behaviour: Behaviour, use: (client: Client, server: StubServer) => Promise<void>): Promise<void> {
   return beforeFirstElection(
@@ -294,14 +281,12 @@ test("a write without an id whose response is lost has an unknown outcome and is
 });
 
 /** Answers a read: there is no such key. */
-function answerNothing(socket: ServerWebSocket, { requestId }: RpcRequest): void {
-  const writer = new ByteWriter();
-  writeResponseHeader(writer, { status: "ok", requestId, leader: 1, term: 1, revision: 2, appliedIndex: 1 });
-  writer.u32(9);
-  writer.u8(1);
-  writer.u53(2);
-  socket.send(writer.take());
-}
+const answerNothing: Behaviour = (socket, request) =>
+  answer(socket, request, "ok", (writer) => {
+    writer.u32(9);
+    writer.u8(1);
+    writer.u53(2);
+  });
 
 test("a read whose response is lost is retried", () => {
   let asked = 0;
@@ -372,13 +357,7 @@ test("closing the client fails all pending and later calls", () =>
 
 test("a corrupt response leaves the outcome of a write unknown", () =>
   withStub(
-    (socket, { requestId }) => {
-      const writer = new ByteWriter();
-      writeResponseHeader(writer, { status: "ok", requestId, leader: 1, term: 1, revision: 2, appliedIndex: 1 });
-      writer.u8(9);
-      expect(new ByteReader(writer.peek()).remaining).toBeGreaterThan(0);
-      socket.send(writer.take());
-    },
+    (socket, request) => answer(socket, request, "ok", (writer) => writer.u8(9)),
     async (client) => {
       expect((await unknown(client.put("a", "1"))).code).toBe("INTERNAL");
     },

@@ -62,53 +62,27 @@ const limits = { headersTimeoutMs: 30_000, totalTimeoutMs: 30_000 };
 /** For what waits until they are over. */
 const shortLimits = { headersTimeoutMs: 300, totalTimeoutMs: 600 };
 
-test("the current runtime reports a refused connection", async () => {
-  const result = await exchange(await desertedEndpoint(), request, limits);
-  expect(result).toEqual({ kind: "failed", sent: "no", cause: "connection_refused", reason: "connection refused" });
+test("the current runtime reports a refused connection, also on a port that browsers block", async () => {
+  for (const endpoint of [await desertedEndpoint(), "127.0.0.1:1"]) {
+    const result = await exchange(endpoint, request, limits);
+    expect(result).toEqual({ kind: "failed", sent: "no", cause: "connection_refused", reason: "connection refused" });
+  }
 });
 
-test("the current runtime reports a dropped connection", async () => {
-  await withServers([foreignNode(() => "cut")], async (node) => {
-    expect(await exchange(node.endpoint, request, limits)).toEqual({
-      kind: "failed",
-      sent: "maybe",
-      cause: "connection_lost",
-      reason: "connection lost",
-    });
-  });
-});
-
-test("the current runtime reports a missing response", async () => {
-  await withServers([silentServer()], async (server) => {
-    expect(await exchange(server.endpoint, request, shortLimits)).toEqual({
-      kind: "failed",
-      sent: "maybe",
-      cause: "timeout",
-      reason: "no response",
-    });
-  });
-});
+test("the current runtime reports a dropped connection and a missing response, and returns a complete one", () =>
+  withServers([foreignNode(() => "cut"), silentServer(), foreignNode(() => ok({}))], async (cut, silent, node) => {
+    const lost = await exchange(cut.endpoint, request, limits);
+    expect(lost).toEqual({ kind: "failed", sent: "maybe", cause: "connection_lost", reason: "connection lost" });
+    const late = await exchange(silent.endpoint, request, shortLimits);
+    expect(late).toEqual({ kind: "failed", sent: "maybe", cause: "timeout", reason: "no response" });
+    expect((await exchange(node.endpoint, request, limits)).kind).toBe("answered");
+  }));
 
 test("the current runtime reports a truncated response", async () => {
   const half = foreignNode(() => ({ status: 200, headers: { "Content-Length": "100" }, body: "half" }));
   await withServers([half], async (server) => {
     const result = await exchange(server.endpoint, request, shortLimits);
     expect([result.kind, result.kind === "failed" && result.sent]).toEqual(["failed", "maybe"]);
-  });
-});
-
-test("the current runtime returns a complete response", async () => {
-  await withServers([foreignNode(() => ok({}))], async (server) => {
-    expect((await exchange(server.endpoint, request, limits)).kind).toBe("answered");
-  });
-});
-
-test("the current runtime can dial a port that browsers block", async () => {
-  expect(await exchange("127.0.0.1:1", request, limits)).toEqual({
-    kind: "failed",
-    sent: "no",
-    cause: "connection_refused",
-    reason: "connection refused",
   });
 });
 

@@ -61,12 +61,11 @@ describe("a read", () => {
     });
   });
 
-  test("tries the next endpoint when an endpoint hangs", async () => {
-    await withServers([foreignNode(inTurn("hang")), foreignNode(() => ok({}))], async (silent, node) => {
+  test("tries the next endpoint when an endpoint hangs", () =>
+    withServers([foreignNode(inTurn("hang")), foreignNode(() => ok({}))], async (silent, node) => {
       const answer = await client([silent.endpoint, node.endpoint], 1000).read(get);
       expect(answer.endpoint).toBe(node.endpoint);
-    });
-  });
+    }));
 
   test("is retried after a dropped connection, a rejection or a timeout on the node", async () => {
     const busy = refusal(503, { code: "OVERLOADED" });
@@ -78,20 +77,9 @@ describe("a read", () => {
   });
 
   test("fails immediately with the server's error about the key", async () => {
-    const missing = refusal(404, {
-      code: "NOT_FOUND",
-      exit: 5,
-      message: "Cannot get: there is no such key",
-      hint: "look",
-    });
-    await withServers([foreignNode(() => missing)], async (node) => {
-      const error = await rejection(client([node.endpoint]).read(get));
-      expect([error.code, error.exit, error.message, error.hint]).toEqual([
-        "NOT_FOUND",
-        5,
-        "Cannot get: there is no such key",
-        "look",
-      ]);
+    const sent = { code: "NOT_FOUND", exit: 5, message: "Cannot get: there is no such key", hint: "look" };
+    await withServers([foreignNode(() => refusal(404, sent))], async (node) => {
+      expect(await rejection(client([node.endpoint]).read(get))).toMatchObject(sent);
       expect(node.requests.length).toBe(1);
     });
   });
@@ -133,22 +121,20 @@ describe("a read", () => {
     expect(error.tried).toEqual([`${one}: connection refused`, `${two}: connection refused`]);
   });
 
-  test("ignores a server that is not a proa node", async () => {
-    await withServers([strangerServer(), foreignNode(() => ok({}))], async (stranger, node) => {
+  test("ignores a server that is not a proa node", () =>
+    withServers([strangerServer(), foreignNode(() => ok({}))], async (stranger, node) => {
       expect((await client([stranger.endpoint, node.endpoint]).read(get)).endpoint).toBe(node.endpoint);
       const error = await rejection(client([stranger.endpoint]).read(get));
       expect(error.tried).toEqual([`${stranger.endpoint}: not a proa node`]);
-    });
-  });
+    }));
 });
 
 describe("a write", () => {
-  test("fails immediately if its space does not exist", async () => {
-    await withServers([foreignNode(() => refusal(404, { code: "NO_SPACE" }))], async (node) => {
+  test("fails immediately if its space does not exist", () =>
+    withServers([foreignNode(() => refusal(404, { code: "NO_SPACE" }))], async (node) => {
       expect((await rejection(client([node.endpoint]).write(put))).code).toBe("NO_SPACE");
       expect(node.requests).toEqual(["GET /readyz"]);
-    });
-  });
+    }));
 
   test("that is repeatedly rejected fails as not applied, since no retry is sent too close to the deadline", async () => {
     const slow = readyNode(() => (clock.advance(80), refusal(503, { code: "MEMBERSHIP_BUSY" })));
@@ -160,50 +146,39 @@ describe("a write", () => {
 
   test("is retried only after a transient rejection, regardless of the HTTP status", async () => {
     const passes = refusal(409, { code: "MEMBERSHIP_REFUSED" }, { "Retry-After": "1" });
-    await withServers([readyNode(inTurn(passes, passes, ok({})))], async (node) => {
-      expect((await client([node.endpoint]).write(put)).status).toBe(200);
-      expect(node.requests.filter((request) => request.startsWith("PUT")).length).toBe(3);
-    });
+    await withServers(
+      [readyNode(inTurn(refusal(503, { code: "TRANSFERRING" }), passes, passes, ok({})))],
+      async (node) => {
+        expect((await client([node.endpoint]).write(put)).status).toBe(200);
+        expect(puts(node.requests)).toBe(4);
+      },
+    );
     await withServers([readyNode(() => refusal(409, { code: "MEMBERSHIP_REFUSED" }))], async (node) => {
       expect((await rejection(client([node.endpoint]).write(put))).code).toBe("MEMBERSHIP_REFUSED");
-      expect(node.requests.filter((request) => request.startsWith("PUT")).length).toBe(1);
+      expect(puts(node.requests)).toBe(1);
     });
   });
 
   test("goes to a ready node, skipping nodes that are not ready, hung or stopped", async () => {
     const nobody = await desertedEndpoint();
-    const unready = foreignNode(() => ({
-      status: 503,
-      body: JSON.stringify({ ok: false, reasons: ["no leader is known"] }),
-    }));
-    await withServers([foreignNode(inTurn("hang")), unready, readyNode(() => ok({}))], async (silent, alone, node) => {
-      const answer = await client([nobody, silent.endpoint, alone.endpoint, node.endpoint], 4000).write(put);
-      expect(answer.endpoint).toBe(node.endpoint);
-      expect(alone.requests).toEqual(["GET /readyz"]);
-      expect(node.requests).toEqual(["GET /readyz", "PUT /v1/kv?key=a"]);
-    });
+    await withServers(
+      [foreignNode(inTurn("hang")), unreadyNode(), readyNode(() => ok({}))],
+      async (silent, alone, node) => {
+        const answer = await client([nobody, silent.endpoint, alone.endpoint, node.endpoint], 4000).write(put);
+        expect(answer.endpoint).toBe(node.endpoint);
+        expect(alone.requests).toEqual(["GET /readyz"]);
+        expect(node.requests).toEqual(["GET /readyz", "PUT /v1/kv?key=a"]);
+      },
+    );
   });
 
-  test("is not sent if no node becomes ready before the deadline", async () => {
-    const unready = foreignNode(() => ({
-      status: 503,
-      body: JSON.stringify({ ok: false, reasons: ["no leader is known"] }),
-    }));
-    await withServers([unready], async (node) => {
+  test("is not sent if no node becomes ready before the deadline", () =>
+    withServers([unreadyNode()], async (node) => {
       const error = await rejection(client([node.endpoint]).write(put));
       expect([error.code, error.exit, error.applied]).toEqual(["NO_LEADER", 3, "no"]);
       expect(error.message).toBe("Cannot put a: no leader is known");
       expect(node.requests.every((request) => request === "GET /readyz")).toBe(true);
-    });
-  });
-
-  test("is retried after a rejection that reports it as not applied", async () => {
-    const reactions = inTurn(refusal(503, { code: "TRANSFERRING" }), ok({}));
-    await withServers([readyNode(reactions)], async (node) => {
-      expect((await client([node.endpoint]).write(put)).status).toBe(200);
-      expect(puts(node.requests)).toBe(2);
-    });
-  });
+    }));
 
   for (const [name, reaction] of [
     ["the connection drops", "cut"],
@@ -246,6 +221,10 @@ describe("a write", () => {
   });
 });
 
+function unreadyNode(): Promise<ForeignServer> {
+  return foreignNode(() => ({ status: 503, body: JSON.stringify({ ok: false, reasons: ["no leader is known"] }) }));
+}
+
 function puts(requests: readonly string[]): number {
   return requests.filter((request) => request.startsWith("PUT")).length;
 }
@@ -266,12 +245,8 @@ test("a removed node is not retried until the deadline, and its error lists the 
     const endpoints = [...nodes.map(({ endpoint }) => endpoint), await desertedEndpoint()];
     const asking = client(endpoints, 60_000);
     const write = await rejection(asking.write(put));
-    expect([write.code, write.message, write.hint, write.applied]).toEqual([
-      "REMOVED",
-      "Cannot put a: it has left",
-      "ask h:1,h:2",
-      "no",
-    ]);
+    expect(write).toMatchObject({ code: "REMOVED", message: "Cannot put a: it has left", applied: "no" });
+    expect(write.hint).toBe("ask h:1,h:2");
     const read = await rejection(asking.read(get));
     expect([read.code, read.hint]).toEqual(["REMOVED", "ask h:1,h:2"]);
     expect(nodes.map(({ requests }) => requests.length)).toEqual([4, 4]);
