@@ -5,7 +5,7 @@ import { connect, NotAppliedError, ProaError } from "../../src/mod.ts";
 import type { WatchedRevision, WatchOptions, WatchSelection } from "../../src/mod.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
-import { errorOf } from "../helpers/errors.ts";
+import { errorOf, rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 
 /** The first `count` revisions that a watch shows, as lines. */
@@ -110,14 +110,7 @@ test("a watch can start with the current keys and then delivers concurrent chang
 
 test("a watch ends when it is aborted, its client closes or its revision is compacted", () =>
   withSingleNode(async ({ client, url, node }) => {
-    const endOf = async (watch: AsyncGenerator<WatchedRevision>): Promise<unknown> => {
-      try {
-        await take(watch, 1);
-      } catch (error) {
-        return error;
-      }
-      throw new Error("it did not end");
-    };
+    const endOf = (watch: AsyncGenerator<WatchedRevision>) => rejection(take(watch, 1));
     const controller = new AbortController();
     const aborted = endOf(client.watch({}, { signal: controller.signal }));
     controller.abort(new Error("enough"));
@@ -147,11 +140,7 @@ test("a watch ends when it is aborted, its client closes or its revision is comp
 test("a watch from a future revision is rejected, but a lagging node waits to catch up", () =>
   inVirtualTime(async ({ cluster, leader, follower, client }) => {
     for (const value of ["1", "2", "3"]) await client.put("a", value);
-    const refusal = await client
-      .watch({ key: "a" }, { from: 99 })
-      .next()
-      .catch((error: unknown) => error);
-    assert(refusal instanceof ProaError, "it is refused");
+    const refusal = await rejection(client.watch({ key: "a" }, { from: 99 }).next());
     expect([refusal.code, refusal.message]).toEqual([
       "FUTURE_REVISION",
       "Cannot watch from revision 99: the store is at revision 4",
@@ -252,33 +241,12 @@ test("an HTTP watch streams server-sent events from any node and resumes after L
       events.filter(({ data }) => data !== undefined).length >= count;
     const response = await fetch(`${url}/v1/watch?key=a&from=2&previous=true`);
     expect(response.headers.get("content-type")).toBe("text/event-stream");
-    const stamps = { create_revision: 2, lease: 0 };
+    const first = { value: "1", create_revision: 2, mod_revision: 2, version: 1, lease: 0 };
+    const second = { ...first, value: "3", mod_revision: 4, version: 2, previous: first };
     expect((await read(response, withEvents(2))).filter(({ data }) => data !== undefined)).toEqual([
-      {
-        id: "2",
-        data: {
-          revision: 2,
-          events: [{ type: "put", key: "a", value: "1", ...stamps, mod_revision: 2, version: 1 }],
-        },
-      },
-      {
-        id: "4",
-        data: {
-          revision: 4,
-          events: [
-            {
-              type: "put",
-              key: "a",
-              value: "3",
-              ...stamps,
-              mod_revision: 4,
-              version: 2,
-              previous: { value: "1", ...stamps, mod_revision: 2, version: 1 },
-            },
-          ],
-        },
-      },
-    ] as unknown as ServerEvent[]);
+      { id: "2", data: { revision: 2, events: [{ type: "put", key: "a", ...first }] } },
+      { id: "4", data: { revision: 4, events: [{ type: "put", key: "a", ...second }] } },
+    ]);
     const again = await fetch(`${url}/v1/watch?from=2`, { headers: { "Last-Event-ID": "3" } });
     expect((await read(again, withEvents(1))).filter(({ data }) => data !== undefined).map(({ id }) => id)).toEqual([
       "4",

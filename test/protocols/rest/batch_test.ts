@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { errorOf } from "../../helpers/errors.ts";
+import { send } from "../../service/users.ts";
 
 function post({ url }: TestNode, body: unknown, query = ""): Promise<Response> {
   return fetch(`${url}/v1/batch${query}`, {
@@ -28,30 +29,18 @@ test("a batch runs its operations in order on any node and returns a result for 
     expect(response.status).toBe(200);
     const { results } = (await response.json()) as { results: unknown };
     const stamps = { version: 1, lease: 0 };
-    const failed = { exit: 6, applied: "no", tried: [] };
+    const conflict = (verb: string) => {
+      const message = `Cannot ${verb}: the mod revision of the key is 2`;
+      const error = { code: "PRECONDITION_FAILED", exit: 6, message, applied: "no", tried: [], revision: 2 };
+      return { ok: false, error };
+    };
     expect(results).toEqual([
       { ok: true, revision: 2, mod_revision: 2 },
-      {
-        ok: false,
-        error: {
-          ...failed,
-          code: "PRECONDITION_FAILED",
-          message: "Cannot put: the mod revision of the key is 2",
-          revision: 2,
-        },
-      },
+      conflict("put"),
       { ok: true, value: "1", create_revision: 2, mod_revision: 2, ...stamps },
       { ok: true, revision: 3, mod_revision: 3 },
       { ok: true, value_b64: "/w==", create_revision: 3, mod_revision: 3, ...stamps },
-      {
-        ok: false,
-        error: {
-          ...failed,
-          code: "PRECONDITION_FAILED",
-          message: "Cannot delete: the mod revision of the key is 2",
-          revision: 2,
-        },
-      },
+      conflict("delete"),
       { ok: true, revision: 4, deleted: 1 },
       {
         ok: false,
@@ -86,21 +75,10 @@ test("an invalid batch is rejected without running any operation", () =>
 
 test("without a leader, every operation of a batch fails as not applied", () =>
   inVirtualTime(async ({ cluster, follower }) => {
-    const { id } = follower;
-    await cluster.loseLeader(id);
-    const response = await fetch(`${cluster.at(id).url}/v1/batch`, {
-      method: "POST",
-      body: JSON.stringify({
-        ops: [
-          { op: "get", key: "a" },
-          { op: "del", key: "a" },
-        ],
-      }),
-      headers: { "X-Proa-Timeout-Ms": "300" },
-    });
-    const { results } = (await response.json()) as { results: { ok: boolean; error?: { applied?: string } }[] };
-    expect(results.map(({ ok, error }) => [ok, error?.applied])).toEqual([
-      [false, "no"],
-      [false, "no"],
-    ]);
+    await cluster.loseLeader(follower.id);
+    const body = { ops: ["get", "del"].map((op) => ({ op, key: "a" })) };
+    const { answer } = await send(follower.url, "POST /v1/batch", { body, headers: { "X-Proa-Timeout-Ms": "300" } });
+    const failed = { ok: false, error: { applied: "no" } };
+    expect(answer.results).toHaveLength(2);
+    expect(answer.results).toMatchObject([failed, failed]);
   }));

@@ -65,19 +65,6 @@ test("an unknown route or method gets an error that lists the supported routes o
     expectFields(await errorOf(handshake), { message: "Cannot open /rpc: the request is not a WebSocket handshake" });
   }));
 
-test("HEAD responds like GET, without the body", () =>
-  withSingleNode(async (single) => {
-    await put(single, "k", "12345");
-    const head = await fetch(`${single.url}/v1/kv/k`, { method: "HEAD" });
-    expect(head.status).toBe(200);
-    expect(head.headers.get("content-length")).toBe("5");
-    expect(head.headers.get("etag")).toBe('"2"');
-    expect(await head.text()).toBe("");
-    expect((await fetch(`${single.url}/v1/kv/missing`, { method: "HEAD" })).status).toBe(404);
-    expect((await fetch(`${single.url}/livez`, { method: "HEAD" })).status).toBe(200);
-    expect((await fetch(`${single.url}/v1/leader/transfer`, { method: "HEAD" })).status).toBe(405);
-  }));
-
 test("any node serves writes and linearizable reads", () =>
   inVirtualTime(async ({ cluster, follower }) => {
     for (const node of cluster.nodes) {
@@ -90,19 +77,9 @@ test("any node serves writes and linearizable reads", () =>
         }
       }
     }
-    expectFields(
-      await errorOf(
-        await fetch(`${follower.url}/v1/kv/from-1`, {
-          method: "PUT",
-          body: "v",
-          headers: { "If-Match": '"9"' },
-        }),
-      ),
-      {
-        code: "PRECONDITION_FAILED",
-        revision: 2,
-      },
-    );
+    const conditional = { method: "PUT", body: "v", headers: { "If-Match": '"9"' } };
+    const error = await errorOf(await fetch(`${follower.url}/v1/kv/from-1`, conditional));
+    expectFields(error, { code: "PRECONDITION_FAILED", revision: 2 });
   }));
 
 test("a request that arrives before the first election waits for a leader", () =>

@@ -101,22 +101,13 @@ test("a key may contain arbitrary bytes, in the path or in the query", () =>
       Uint8Array.from({ length: 256 }, (_, byte) => byte),
     );
     const onlyInQuery = [".", "..", "a/../b", "./", "../.."].map((text) => utf8.encode(text));
-    for (const key of [...keys, ...onlyInQuery]) {
-      const put = await fetch(`${url}/v1/kv?key=${percentEncode(key)}`, { method: "PUT", body: new Uint8Array(key) });
-      expect(put.status).toBe(200);
-    }
-    for (const key of keys) {
-      const get = await fetch(`${url}/v1/kv/${percentEncode(key)}`);
-      expect(new Uint8Array(await get.arrayBuffer())).toEqual(key);
-    }
-    for (const key of [...keys, ...onlyInQuery]) {
-      const get = await fetch(`${url}/v1/kv?key=${percentEncode(key)}`);
-      expect(new Uint8Array(await get.arrayBuffer())).toEqual(key);
-    }
-    for (const key of [...keys, ...onlyInQuery]) {
-      const deleted = await fetch(`${url}/v1/kv?key=${percentEncode(key)}`, { method: "DELETE" });
-      expectFields(await json(deleted), { deleted: 1 });
-    }
+    const all = [...keys, ...onlyInQuery];
+    const inQuery = (key: Uint8Array): string => `${url}/v1/kv?key=${percentEncode(key)}`;
+    const read = async (target: string) => new Uint8Array(await (await fetch(target)).arrayBuffer());
+    for (const key of all) expect((await fetch(inQuery(key), { method: "PUT", body: key })).status).toBe(200);
+    for (const key of keys) expect(await read(`${url}/v1/kv/${percentEncode(key)}`)).toEqual(key);
+    for (const key of all) expect(await read(inQuery(key))).toEqual(key);
+    for (const key of all) expectFields(await json(await fetch(inQuery(key), { method: "DELETE" })), { deleted: 1 });
   }));
 
 test("a literal slash is part of the key, and a normalized path never becomes a range", () =>

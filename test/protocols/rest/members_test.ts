@@ -110,34 +110,26 @@ test("an invalid membership change is rejected with a reason and a hint, with or
   inVirtualTime(async ({ leader, follower: gone, other: stays }) => {
     await done(leader, { remove: gone.id });
     const cannot = "Cannot change the members: ";
-    const address = serverOf(stays.id);
-    for (const plan of [true, false]) {
-      const refused = (body: object): Promise<readonly unknown[]> => refusal(leader, { ...body, plan });
-      expect(await refused({ add: { ...serverOf(gone.id), id: gone.id } })).toEqual([
-        409,
-        "MEMBERSHIP_REFUSED",
-        `${cannot}node ${gone.id} has left permanently`,
-      ]);
-      expect(await refused({ add: { ...address, id: 7 } })).toEqual([
-        409,
-        "MEMBERSHIP_REFUSED",
-        `${cannot}node ${stays.id} has that address already`,
-      ]);
-      expect(await refused({ add: { id: stays.id, replicate: "h:1", service: "h:2" } })).toEqual([
-        409,
-        "MEMBERSHIP_REFUSED",
-        `${cannot}node ${stays.id} belongs to the cluster already`,
-      ]);
-      expect(await refused({ promote: 8 })).toEqual([404, "NOT_FOUND", `${cannot}there is no node 8`]);
-      expect(await refused({ remove: 8 })).toEqual([404, "NOT_FOUND", `${cannot}there is no node 8`]);
-      expect(await refused({ set: [leader.id, 8] })).toEqual([404, "NOT_FOUND", `${cannot}there is no node 8`]);
-      expect(await refused({ set: [7, 8] })).toEqual([404, "NOT_FOUND", `${cannot}there are no nodes 7, 8`]);
-      expect(await refused({ promote: stays.id })).toEqual([
-        409,
-        "MEMBERSHIP_REFUSED",
-        `${cannot}the membership is already as requested`,
-      ]);
-    }
+    const [refused, missing] = [
+      [409, "MEMBERSHIP_REFUSED"],
+      [404, "NOT_FOUND"],
+    ];
+    for (const [change, verdict, reason] of [
+      [{ add: serverOf(gone.id) }, refused, `node ${gone.id} has left permanently`],
+      [{ add: { ...serverOf(stays.id), id: 7 } }, refused, `node ${stays.id} has that address already`],
+      [
+        { add: { id: stays.id, replicate: "h:1", service: "h:2" } },
+        refused,
+        `node ${stays.id} belongs to the cluster already`,
+      ],
+      [{ promote: 8 }, missing, "there is no node 8"],
+      [{ remove: 8 }, missing, "there is no node 8"],
+      [{ set: [leader.id, 8] }, missing, "there is no node 8"],
+      [{ set: [7, 8] }, missing, "there are no nodes 7, 8"],
+      [{ promote: stays.id }, refused, "the membership is already as requested"],
+    ])
+      for (const plan of [true, false])
+        expect(await refusal(leader, { ...change, plan })).toEqual([...verdict, cannot + reason]);
   }));
 
 test("a change that would leave no reachable majority is rejected", () =>
@@ -208,6 +200,9 @@ test("a body that is not a valid membership change is rejected", () =>
       const [status, code] = await refusal(leader, body);
       expect([body, status, code]).toEqual([body, 400, "INVALID_REQUEST"]);
     }
+    // A node could not parse these addresses, so they must not reach the log.
+    for (const [replicate, service] of ["a:1 a:1", "a:01 a:1", "a/b:1 a:2", "a:1 a=b:2"].map((pair) => pair.split(" ")))
+      expect((await post(leader, { add: { id: 2, replicate, service } })).status).toBe(400);
     expect((await post(leader, "x".repeat(70_000))).status).toBe(413);
     expect((await fetch(`${leader.url}/v1/members?plan=true`)).status).toBe(400);
     expect((await fetch(`${leader.url}/v1/members`, { method: "DELETE" })).headers.get("allow")).toBe(
@@ -275,18 +270,4 @@ test("a two-node cluster grows to four nodes and then retires the original two",
     expectFields(await done(last, { set: [3, 4] }), { after: { voters: [3, 4], learners: [] } });
     await cluster.agreedLeader([3, 4]);
     expectFields(await shown(last), { voters: [3, 4], retired: [1, 2] });
-  }));
-
-test("addresses that a node could not parse are rejected before they reach the log", () =>
-  withSingleNode(async ({ url, node }) => {
-    for (const [replicate, service] of [
-      ["a:1", "a:1"],
-      ["a:01", "a:1"],
-      ["a/b:1", "a:2"],
-      ["a:1", "a=b:2"],
-    ]) {
-      const body = JSON.stringify({ add: { id: 2, replicate, service } });
-      expect((await fetch(`${url}/v1/members`, { method: "POST", body })).status).toBe(400);
-    }
-    expect(node.status(0).members.learners).toEqual([]);
   }));

@@ -10,7 +10,7 @@ import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { read } from "../../store/driver.ts";
 import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 import { inVirtualTime, beforeFirstElection } from "../../cluster/virtual_cluster.ts";
-import { errorOf } from "../../helpers/errors.ts";
+import { errorOf, rejection } from "../../helpers/errors.ts";
 import { until } from "../../helpers/until.ts";
 
 /** The keys and values of a store. */
@@ -25,22 +25,19 @@ function contentOf(store: Store): Readonly<Record<string, string>> {
 /** The store that a saved snapshot holds, and what the file says about it. */
 async function restored(bytes: Uint8Array): Promise<{ readonly store: Store; readonly facts: SavedSnapshotMetadata }> {
   const store = new Store();
-  const found: SavedSnapshotMetadata[] = [];
+  let facts: SavedSnapshotMetadata;
   await inTempDirectory((directory) => {
     const path = join(directory, "file");
     writeFileSync(path, bytes);
     const saved = new SavedSnapshot(openRandomAccessFile(path));
     saved.verify();
-    found.push(saved.facts);
+    facts = saved.facts;
     const sink = store.restore(saved.meta.index);
-    saved.readAll((piece) => {
-      sink.push(piece);
-    });
+    saved.readAll((piece) => sink.push(piece));
     sink.finish();
     saved.close();
   });
-  const [facts] = found;
-  if (facts === undefined) throw new Error("the file says nothing about itself");
+
   return { store, facts };
 }
 
@@ -132,12 +129,9 @@ test("a stopping node aborts a snapshot download so that it cannot appear comple
     const reader = response.body?.getReader();
     await reader?.read();
     const stopped = single.service.stop();
-    let broke = false;
-    try {
-      for (let done = false; !done;) done = (await reader?.read())?.done ?? true;
-    } catch {
-      broke = true; // each runtime words it in its own way
-    }
-    expect(broke).toBe(true);
+    const readRest = async (): Promise<void> => {
+      while (!(await reader.read()).done);
+    };
+    await rejection(readRest()); // each runtime words it in its own way
     await stopped;
   }));

@@ -54,7 +54,7 @@ test("a health check needs no Host header, and OPTIONS lists the allowed methods
     expect(allow).toBe("GET, PUT, DELETE, HEAD");
   }));
 
-test("HEAD returns the same status, Content-Length and Content-Type as GET", () =>
+test("HEAD returns the same status, Content-Length and Content-Type as GET, but no body", () =>
   withSingleNode(async ({ url }) => {
     await fetch(`${url}/v1/kv/a`, { method: "PUT", body: "12345" });
     for (const path of ["/v1/kv/a", "/v1/kv/none", "/v1/kv", "/livez", "/v1/watch", "/v1/snapshot"]) {
@@ -68,6 +68,10 @@ test("HEAD returns the same status, Content-Length and Content-Type as GET", () 
       expect(told(head)).toEqual(told(get));
       await get.body?.cancel();
     }
+    const head = (path: string): Promise<Response> => fetch(url + path, { method: "HEAD" });
+    const found = await head("/v1/kv/a");
+    expect([found.status, found.headers.get("content-length"), found.headers.get("etag")]).toEqual([200, "5", '"2"']);
+    expect([await found.text(), (await head("/v1/leader/transfer")).status]).toEqual(["", 405]);
   }));
 
 test("an ambiguous or malformed request is rejected and closes the connection", () =>
@@ -82,6 +86,10 @@ test("an ambiguous or malformed request is rejected and closes the connection", 
       [`${put}X: a\r\n b: c\r\n\r\n`, "400"],
       [`${put}Transfer-Encoding: gzip, chunked\r\n\r\n`, "501"],
       [`${put}Transfer-Encoding: chunked\r\n\r\nzz\r\n`, "400"],
+      ...["1\na\r\n0\r\n\r\n", "1\r\na\n0\r\n\r\n", "1\r\na\r\n0\r\n\n", "0\r\nno field\r\n\r\n"].map(
+        (body) => [`${put}transfer-encoding: chunked\r\n\r\n${body}`, "400"] as const,
+      ),
+      [`${put}x:${" ".repeat(60_000)}\x01\r\n\r\n`, "400"],
       ["GET livez HTTP/1.1\r\n\r\n", "400"],
       ["GET /livez HTTP/2.0\r\n\r\n", "505"],
       [`GET /livez HTTP/1.1\r\n${host}Expect: wonders\r\nConnection: close\r\n\r\n`, "417"],

@@ -2,15 +2,15 @@
 import { expect, test } from "bun:test";
 import { createServer } from "node:net";
 import { assert } from "../../../../src/lib/assert.ts";
-import { ProaError } from "../../../../src/lib/errors.ts";
 import { seededRandom } from "../../../../src/lib/random.ts";
 import { ServerResponse } from "../../../../src/net/http/response.ts";
 import type { HttpServer, ServeOptions } from "../../../../src/net/http/types.ts";
 import { sendRaw } from "../../../service/raw_client.ts";
-import { httpRequest, RawClient } from "../../../net/http/wire_bytes.ts";
+import { handshake, httpRequest, RawClient } from "../../../net/http/wire_bytes.ts";
 import { withSingleNode } from "../../../cluster/single_node.ts";
 import { serve } from "../../../helpers/runtime.ts";
 import { until } from "../../../helpers/until.ts";
+import { rejection } from "../../../helpers/errors.ts";
 
 const utf8 = new TextEncoder();
 
@@ -29,16 +29,6 @@ async function listen(
   return server;
 }
 
-async function failure(act: () => Promise<unknown>): Promise<ProaError> {
-  try {
-    await act();
-  } catch (error) {
-    assert(error instanceof ProaError, String(error));
-    return error;
-  }
-  throw new Error("it did not fail");
-}
-
 test("a busy port causes an error that names the port", async () => {
   const owner = createServer();
   await new Promise<void>((resolve) => {
@@ -46,47 +36,39 @@ test("a busy port causes an error that names the port", async () => {
   });
   const address = owner.address();
   assert(typeof address === "object" && address !== null, "a TCP server has an address");
-  const error = await failure(() => listen(address.port));
+  const error = await rejection(listen(address.port));
   expect([error.code, error.exit]).toEqual(["PORT_BUSY", 9]);
   expect(error.message).toBe(`Cannot listen on 127.0.0.1:${address.port}: the port is in use`);
   await new Promise((resolve) => owner.close(resolve));
   const server = await listen(address.port);
   expect(server.port).toBe(address.port);
-  expect((await failure(() => listen(address.port))).code).toBe("PORT_BUSY"); // two servers never share a port
+  expect((await rejection(listen(address.port))).code).toBe("PORT_BUSY"); // two servers never share a port
   await server.stop();
   await (await listen(address.port)).stop();
 });
 
 test("a non-local address causes an error that names the address", async () => {
-  const error = await failure(() => listen(0, "192.0.2.1"));
+  const error = await rejection(listen(0, "192.0.2.1"));
   expect(error.code).toBe("LOCAL_RESOURCE");
   expect(error.message).toBe("Cannot listen on 192.0.2.1:0: this machine has no such address");
 });
 
 test("stopping completes in-flight responses and accepts no new requests", async () => {
-  let release = (): void => undefined;
-  let asked = false;
+  const [asked, released] = [Promise.withResolvers(), Promise.withResolvers()];
   const server = await listen(0, "127.0.0.1", async () => {
-    asked = true;
-    await new Promise<void>((resolve) => {
-      release = resolve;
-    });
+    asked.resolve();
+    await released.promise;
     return new ServerResponse("late");
   });
   const url = `http://127.0.0.1:${server.port}/`;
   const waiting = fetch(url).then((response) => response.text());
-  await until(() => asked);
+  await asked.promise;
   const stopped = server.stop();
-  release();
+  released.resolve();
   expect(await waiting).toBe("late");
   await stopped;
   await server.stop(); // again
-  expect(
-    await fetch(url).then(
-      () => "open",
-      () => "closed",
-    ),
-  ).toBe("closed");
+  await rejection(fetch(url));
 });
 
 test("stopping closes open WebSockets with code 1001", async () => {
@@ -94,14 +76,8 @@ test("stopping closes open WebSockets with code 1001", async () => {
     Promise.resolve(upgrade({}) ?? new ServerResponse("ok")),
   );
   const socket = new WebSocket(`ws://127.0.0.1:${server.port}/`);
-  await new Promise((resolve) => {
-    socket.onopen = resolve;
-  });
-  const closed = new Promise<readonly unknown[]>((resolve) => {
-    socket.onclose = ({ code, reason }) => {
-      resolve([code, reason]);
-    };
-  });
+  await new Promise((resolve) => (socket.onopen = resolve));
+  const closed = new Promise((resolve) => (socket.onclose = ({ code, reason }) => resolve([code, reason])));
   await server.stop();
   expect(await closed).toEqual([1001, "the node stops"]);
 });
@@ -193,15 +169,8 @@ test("a client that disconnects mid-request does not affect other clients", () =
 
 test("the WebSocket handshake response reports the current leader", () =>
   withSingleNode(async ({ service }) => {
-    const answer = await sendRaw(
-      service.port,
-      utf8.encode(
-        "GET /rpc HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
-          "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n" +
-          "Sec-WebSocket-Extensions: permessage-deflate\r\n\r\n",
-      ),
-      { until: "\r\n\r\n" },
-    );
+    const request = handshake("Host: localhost\r\nSec-WebSocket-Extensions: permessage-deflate\r\n");
+    const answer = await sendRaw(service.port, utf8.encode(request), { until: "\r\n\r\n" });
     expect(answer).toMatch(/^HTTP\/1\.1 101 /);
     expect(answer).toMatch(/x-proa-leader: 1\r\n/i);
     expect(answer.toLowerCase().includes("permessage-deflate")).toBe(false); // batches gain nothing by compression
@@ -238,27 +207,11 @@ test("messages sent in one turn arrive separately, in order and before the close
     const bytes = new Uint8Array(data as ArrayBuffer);
     heard.push(`${bytes.length} of ${bytes.length === 0 ? "nothing" : bytes[0]}`);
   };
-  const reason = await new Promise<string>((resolve) => {
-    client.onclose = (event) => {
-      resolve(event.reason);
-    };
-  });
+  const reason = await new Promise((resolve) => (client.onclose = (event) => resolve(event.reason)));
   expect(reason).toBe("all said");
   expect(heard).toEqual(sizes.map((size, number) => `${size} of ${size === 0 ? "nothing" : number % 256}`));
   await server.stop();
 });
-
-test("bare line feeds in chunks, malformed trailers and a whitespace-only header get status 400", () =>
-  withSingleNode(async ({ service, node }) => {
-    const bodies = ["1\na\r\n0\r\n\r\n", "1\r\na\n0\r\n\r\n", "1\r\na\r\n0\r\n\n", "0\r\nno field\r\n\r\n"];
-    const ends = [
-      ...bodies.map((body) => `transfer-encoding: chunked\r\n\r\n${body}`),
-      `x:${" ".repeat(60_000)}\x01\r\n\r\n`,
-    ];
-    for (const end of ends)
-      expect(await sendRaw(service.port, utf8.encode(`PUT /v1/kv/a HTTP/1.1\r\n${end}`))).toMatch(/^\S+ 400 /);
-    expect(node.view(0).revision).toBe(1);
-  }));
 
 test("the address of a client is a string after its connection has closed", async () => {
   const clients: Parameters<ServeOptions["fetch"]>[0]["client"][] = [];

@@ -1,7 +1,6 @@
 /** HTTP and WebSocket over TLS: the client identity that a handler receives, and certificate rotation. */
 import { expect, test } from "bun:test";
 import { request } from "node:https";
-import { connect as connectPlain } from "node:net";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 import type { ClientConnection } from "../../../../src/net/http/client_connection.ts";
 import { ServerResponse } from "../../../../src/net/http/response.ts";
@@ -10,6 +9,7 @@ import { silentLogger } from "../../../../src/lib/logger.ts";
 import { currentRuntime } from "../../../../src/runtime/current.ts";
 import { listenWithTls } from "../../../../src/net/tls/terminator.ts";
 import { exchangeable, localNode, TestAuthority } from "../../../net/tls/certificates.ts";
+import { sendRaw } from "../../../service/raw_client.ts";
 
 const authority = await TestAuthority.make();
 const stranger = await TestAuthority.make("a stranger");
@@ -121,16 +121,8 @@ test("a renewed certificate applies to new connections, and existing connections
 });
 
 test("plaintext clients share the TLS port", async () => {
-  const ask = ({ port }: HttpServer): Promise<string> =>
-    new Promise((resolve) => {
-      let text = "";
-      const socket = connectPlain(port, "127.0.0.1", () => socket.write("GET / HTTP/1.0\r\n\r\n"));
-      socket.on("data", (part) => (text += String(part)));
-      socket.on("error", () => undefined);
-      socket.on("close", () => resolve(text));
-    });
   await withServer(async ({ server, clients }) => {
-    expect((await ask(server)).startsWith("HTTP/1.1 200")).toBe(true);
+    expect(await sendRaw(server.port, Buffer.from("GET / HTTP/1.0\r\n\r\n"))).toStartWith("HTTP/1.1 200");
     await post(server, {});
     expect(clients.map(({ isEncrypted }) => isEncrypted)).toEqual([false, true]);
   });
