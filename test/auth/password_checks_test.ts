@@ -47,6 +47,12 @@ class Proxy {
     for (let i = 0; i < rounds; i++) await isPassword("", digest);
   }
 
+  async signIn(from: string): Promise<void> {
+    this.ask("ada", "right", from);
+    await this.settle();
+    expect(this.verdicts.splice(0)).toEqual(["right"]);
+  }
+
   async useUpAllowance(): Promise<void> {
     for (let i = 0; i < 10; i++) this.ask("eve", `first ${i}`);
     await this.settle(12);
@@ -95,9 +101,7 @@ test("a cached password sent among many guesses is throttled too, for one or man
   const names = Array.from({ length: 20 }, (_, i) => `user ${i}`);
   for (const guesses of [names.map((word) => ["ada", word]), names.map((name) => [name, "guess"])]) {
     const proxy = new Proxy();
-    proxy.ask("ada", "right", "elsewhere");
-    await proxy.settle();
-    proxy.verdicts.length = 0;
+    await proxy.signIn("elsewhere");
     await proxy.useUpAllowance();
     for (const [name = "", password = ""] of guesses) proxy.ask(name, password);
     const right = proxy.ask("ada", "right");
@@ -135,9 +139,7 @@ test("for a user name under attack, a new client signs in on retry and a recent 
     ["proxy", "right"],
   ]) {
     const proxy = new Proxy();
-    proxy.ask("ada", "right", from);
-    await proxy.settle();
-    proxy.verdicts.length = 0;
+    await proxy.signIn(from);
     await proxy.useUpAllowance();
     const guess = guesser(proxy, "ada");
     await proxy.pass(40_000, guess);
@@ -152,9 +154,7 @@ test("for a user name under attack, a new client signs in on retry and a recent 
 
 test("guesses are compared with the password of a recent client at a bounded rate", async () => {
   const proxy = new Proxy();
-  proxy.ask("ada", "right");
-  await proxy.settle();
-  proxy.verdicts.length = 0;
+  await proxy.signIn("proxy");
   await proxy.useUpAllowance();
   for (let i = 0; i < 5; i++) proxy.ask("ada", `early ${i}`);
   await proxy.pass(5000); // these end, so that only the pacing can refuse the hit

@@ -17,7 +17,7 @@ function losing(...lost: readonly boolean[]): Random {
 }
 
 /** When what is written has arrived: writes of so many bytes, each at its time. */
-function arrivals(random: Random, writes: readonly (readonly [at: number, bytes: number])[]): readonly number[] {
+function arrivals(random: Random, ...writes: (readonly [at: number, bytes: number])[]): readonly number[] {
   const stream = new LossyStream(0.5, random);
   const arrived: number[] = [];
   for (let now = 0; now < 5000; now++) {
@@ -37,72 +37,36 @@ describe("a stream with segment loss", () => {
   const [lost, sent] = [true, false];
 
   test("adds no delay when no segment is lost", () => {
-    expect(
-      arrivals(losing(), [
-        [5, 100],
-        [6, 100_000],
-      ]),
-    ).toEqual([5, 6]);
+    expect(arrivals(losing(), [5, 100], [6, 100_000])).toEqual([5, 6]);
   });
 
   test("delays by one round trip when other segments follow the lost one, and blocks later writes", () => {
-    expect(
-      arrivals(losing(sent, lost, sent, sent), [
-        [5, 5000],
-        [5, 10],
-      ]),
-    ).toEqual([6, 6]);
+    expect(arrivals(losing(sent, lost, sent, sent), [5, 5000], [5, 10])).toEqual([6, 6]);
   });
 
   test("waits for a tail loss probe when the last of several segments is lost", () => {
-    expect(
-      arrivals(losing(sent, sent, sent, lost), [
-        [5, 5000],
-        [20, 10],
-      ]),
-    ).toEqual([15, 20]);
-    expect(
-      arrivals(losing(lost, lost), [
-        [5, 10],
-        [6, 10],
-      ]),
-    ).toEqual([17, 17]); // the probe of the second is what tells of the first
+    expect(arrivals(losing(sent, sent, sent, lost), [5, 5000], [20, 10])).toEqual([15, 20]);
+    expect(arrivals(losing(lost, lost), [5, 10], [6, 10])).toEqual([17, 17]); // the probe of the second is what tells of the first
   });
 
   test("detects a tail loss without a probe when an earlier segment is retransmitted", () => {
-    expect(arrivals(losing(lost, sent, lost), [[5, 4000]])).toEqual([7]);
-    expect(arrivals(losing(lost, sent, lost, lost), [[5, 4000]])).toEqual([207]);
+    expect(arrivals(losing(lost, sent, lost), [5, 4000])).toEqual([7]);
+    expect(arrivals(losing(lost, sent, lost, lost), [5, 4000])).toEqual([207]);
   });
 
   test("waits for the retransmission timeout when a lone segment is lost, or less if a later one arrives", () => {
-    expect(arrivals(losing(lost), [[5, 100]])).toEqual([205]);
-    expect(
-      arrivals(losing(lost, sent), [
-        [5, 100],
-        [50, 100],
-      ]),
-    ).toEqual([51, 51]);
+    expect(arrivals(losing(lost), [5, 100])).toEqual([205]);
+    expect(arrivals(losing(lost, sent), [5, 100], [50, 100])).toEqual([51, 51]);
   });
 
   test("resends a lost retransmission one round trip after a later segment", () => {
-    expect(
-      arrivals(losing(lost, sent, lost, sent), [
-        [5, 100],
-        [50, 100],
-        [80, 10],
-      ]),
-    ).toEqual([81, 81, 81]);
-    expect(arrivals(losing(lost, lost, sent, lost, sent), [[5, 4000]])).toEqual([7]);
+    expect(arrivals(losing(lost, sent, lost, sent), [5, 100], [50, 100], [80, 10])).toEqual([81, 81, 81]);
+    expect(arrivals(losing(lost, lost, sent, lost, sent), [5, 4000])).toEqual([7]);
   });
 
   test("doubles the retransmission timeout while no segment follows, and resets it after delivery", () => {
-    expect(arrivals(losing(lost, lost, lost), [[5, 100]])).toEqual([1405]);
-    expect(
-      arrivals(losing(lost, lost, sent, lost), [
-        [5, 100],
-        [700, 100],
-      ]),
-    ).toEqual([605, 900]);
+    expect(arrivals(losing(lost, lost, lost), [5, 100])).toEqual([1405]);
+    expect(arrivals(losing(lost, lost, sent, lost), [5, 100], [700, 100])).toEqual([605, 900]);
   });
 });
 

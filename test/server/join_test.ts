@@ -5,7 +5,6 @@ import { fingerprintOf, type JoinToken, parseJoinToken, proofOf } from "../../sr
 import { announceEmpty, bind, discover } from "../../src/server/managed/discovery.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { localNode, TestAuthority } from "../net/tls/certificates.ts";
-import { ProaError } from "../../src/lib/errors.ts";
 import { writeIdentity } from "../../src/storage/identity.ts";
 import {
   desertedEndpoint,
@@ -19,6 +18,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { startOptionsOf } from "../../src/server/library_options.ts";
 import { joinCluster } from "../../src/server/join.ts";
 import { enforceRecordedSecurity } from "../../src/server/recorded_security.ts";
+import { rejection } from "../helpers/errors.ts";
 
 const clusterId = "0123456789abcdef0123456789abcdef";
 const servers = [1, 2].map((id) => ({ id, replicate: `h:400${id}`, service: `h:500${id}` }));
@@ -36,12 +36,8 @@ async function join(endpoints: string[], id: number, data: string): Promise<Reco
 
 /** The code and the message of the error. */
 async function refused(endpoint: string, id: number, directory: string): Promise<string> {
-  const error = await join([endpoint], id, directory).then(
-    () => null,
-    (reason: unknown) => reason,
-  );
-  if (error instanceof ProaError) return `${error.code} ${error.message}; ${error.hint ?? ""}`;
-  throw new Error("it was not refused");
+  const { code, message, hint = "" } = await rejection(join([endpoint], id, directory));
+  return `${code} ${message}; ${hint}`;
 }
 
 test("a joining node learns the cluster identity and the member addresses", () =>

@@ -19,6 +19,20 @@ const unmeasuredDisk = {
   shrinkReserveIfFull() {},
 };
 
+/** The capacity of a node with 1 GB of memory and no measured disk, unless `options` overrides that. */
+function capacityWith(node, options): Capacity {
+  const memory = { cache: new ValueCache(), readMemoryLimit: () => 1e9, residentBytes: () => 0, collectGarbage() {} };
+  return new Capacity(node, { disk: unmeasuredDisk, shrinkLog() {}, ...memory, ...options });
+}
+
+const nodeWith = (store) => ({
+  id: 1,
+  hostedGroups: [0],
+  snapshottingGroups: [],
+  storeOf: () => store,
+  compactLog: () => false,
+});
+
 /** A store on a machine whose resident memory is the cache and `otherBytes`. A limit of 1,000,000 allows 296,296 bytes. */
 class Machine {
   limit = 1e6;
@@ -32,18 +46,14 @@ class Machine {
 
   constructor(readonly subject = new DiskStore()) {
     const { store, cache, segments } = subject;
-    const node = {
-      ...{ id: 1, hostedGroups: [0], snapshottingGroups: [], storeOf: () => store },
-      compactLog: () => ++this.compactions > 0,
-    };
+    const node = { ...nodeWith(store), compactLog: () => ++this.compactions > 0 };
     this.capacity = new Capacity(node, {
       cache,
       clock,
       disk: {
+        ...unmeasuredDisk,
         measure: () => ({ available: this.diskBytes - segments.bytes - this.snapshotBytes, size: 1024 * mebibyte }),
         usage: () => ({ log: 0, snapshots: this.snapshotBytes, partialSnapshots: 0 }),
-        ensureReserve() {},
-        shrinkReserveIfFull() {},
       },
       shrinkLog() {},
       readMemoryLimit: () => this.limit,
@@ -252,11 +262,7 @@ test("an early compaction also drops the entries that trail a current snapshot",
 
 test("garbage is collected before resident memory raises the alarm, once for each step of growth", () => {
   const process = { live: 0, garbage: 0, collections: 0 };
-  const capacity = new Capacity(new TestCluster({ nodes: 1 }).leader(), {
-    disk: unmeasuredDisk,
-    shrinkLog() {},
-    cache: new ValueCache(),
-    readMemoryLimit: () => 1e9,
+  const capacity = capacityWith(new TestCluster({ nodes: 1 }).leader(), {
     residentBytes: () => process.live + process.garbage,
     collectGarbage: () => Object.assign(process, { garbage: 0, collections: process.collections + 1 }),
   });
@@ -277,17 +283,11 @@ test("garbage is collected before resident memory raises the alarm, once for eac
 test("recent work raises no alarm, and a small node discards its compiled code before it raises one", () => {
   const process = { resident: 0, discards: 0 };
   const { memory } = new DiskStore().store;
-  const capacity = new Capacity(
-    { id: 1, hostedGroups: [0], snapshottingGroups: [], storeOf: () => ({ memory: { ...memory, responses: 2e7 } }) },
-    {
-      disk: unmeasuredDisk,
-      cache: new ValueCache(),
-      readMemoryLimit: () => 2e8,
-      residentBytes: () => process.resident,
-      collectGarbage() {},
-      discardCode: () => ++process.discards === 1,
-    },
-  );
+  const capacity = capacityWith(nodeWith({ memory: { ...memory, responses: 2e7 } }), {
+    readMemoryLimit: () => 2e8,
+    residentBytes: () => process.resident,
+    discardCode: () => ++process.discards === 1,
+  });
   const measure = (resident: number, peakBytes: number) => {
     capacity.makeRoomFor({ usedBytes: 0, peakBytes });
     process.resident = resident;
@@ -308,17 +308,7 @@ test("the history yields to other resident memory before that raises the alarm",
     memory: { pinnedData: 1e7, pinnedHistory: 3e8, names: 0, deletedNames: 0, cached: 0, keyCount: 0, largeCount: 0 },
   };
   const historyAllowedAt = (residentBytes: number) => {
-    const capacity = new Capacity(
-      { id: 1, hostedGroups: [0], snapshottingGroups: [], storeOf: () => store, compactLog: () => false },
-      {
-        disk: unmeasuredDisk,
-        shrinkLog() {},
-        cache: new ValueCache(),
-        readMemoryLimit: () => 1e9,
-        residentBytes: () => residentBytes,
-        collectGarbage() {},
-      },
-    );
+    const capacity = capacityWith(nodeWith(store), { residentBytes: () => residentBytes });
     capacity.measure();
     return capacity.room().historyBytesMax;
   };
@@ -331,18 +321,8 @@ function capacityOf(memory, volumes = {}, more = {}): Capacity {
   const empty = new DiskStore().store.memory;
   const storeOf = (group: number) => ({ memory: { ...empty, ...memory(group) } });
   const measure = (folder = "") => ({ available: 1e10, size: 1e10, inodes: null, ...volumes[folder] });
-  return new Capacity(
-    { id: 1, hostedGroups: [0, 1], snapshottingGroups: [1], storeOf },
-    {
-      disk: { ...unmeasuredDisk, measure },
-      clock,
-      cache: new ValueCache(),
-      readMemoryLimit: () => 1e9,
-      residentBytes: () => 0,
-      collectGarbage() {},
-      ...more,
-    },
-  );
+  const node = { id: 1, hostedGroups: [0, 1], snapshottingGroups: [1], storeOf };
+  return capacityWith(node, { disk: { ...unmeasuredDisk, measure }, clock, ...more });
 }
 
 /** Sets the spare amount to just above and below the threshold of an alarm, and then of its clearing at `gap`. */
@@ -358,18 +338,10 @@ test("the disk alarm counts all groups, watches the bytes and inodes of each fol
   for (const folder of ["", "snapshots", "segments"]) {
     const volumes = {};
     const capacity = capacityOf(() => ({ data: 1000, history: 100, keyCount: 1 }), volumes);
-    expectHysteresis(
-      capacity,
-      "disk_low",
-      16 * mebibyte,
-      (spare) => (volumes[folder] = { available: 128 * mebibyte + 2 * 1148 + spare }),
-    );
-    expectHysteresis(
-      capacity,
-      "disk_low",
-      16,
-      (spare) => (volumes[folder] = { inodes: { available: 131 + spare, size: 1e6 } }),
-    );
+    const setBytes = (spare: number) => (volumes[folder] = { available: 128 * mebibyte + 2 * 1148 + spare });
+    const setInodes = (spare: number) => (volumes[folder] = { inodes: { available: 131 + spare, size: 1e6 } });
+    expectHysteresis(capacity, "disk_low", 16 * mebibyte, setBytes);
+    expectHysteresis(capacity, "disk_low", 16, setInodes);
   }
 });
 
