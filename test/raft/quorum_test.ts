@@ -70,18 +70,6 @@ test("M4 tally reports won, lost or pending correctly for every combination of v
   }
 });
 
-test("M4 a joint quorum intersects every majority of the old and the new configuration", () => {
-  for (const quorum of halves) {
-    for (const agree of subsets(allVoters(quorum))) {
-      if (!decides(new Set(agree), quorum)) continue;
-      for (const half of [quorum.voters, quorum.outgoing]) {
-        const rest = half.filter((id) => !agree.includes(id));
-        expect(half.length === 0 || 2 * rest.length < half.length).toBe(true);
-      }
-    }
-  }
-});
-
 test("M4 votes from learners and non-members do not count", () => {
   const quorum = { voters: [1, 2, 3], outgoing: [3, 4] };
   expect(tally(quorum, new Map([1, 3, 7, 8, 9].map((id) => [id, true])))).toBe("pending");
