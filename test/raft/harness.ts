@@ -309,6 +309,14 @@ export class Cluster {
     assert(this.raft(id).view.role.kind === "leader", `n${id} was not elected`);
   }
 
+  /** Makes `id` campaign and win. Its first appends are not delivered. */
+  winVotes(id: NodeId): void {
+    this.timeout(id);
+    for (const kind of ["RequestPreVote", "RequestPreVoteResponse", "RequestVote", "RequestVoteResponse"] as const)
+      this.deliver({ kind });
+    assert(this.raft(id).view.role.kind === "leader", `n${id} was not elected`);
+  }
+
   private newNode(id: NodeId, { seed, limits, pasts, directories }: ClusterOptions): TestNode {
     const directory = directories === true ? 1000 * id : 0;
     const node = new TestNode({
@@ -342,6 +350,11 @@ function matches(message: Message, { from, to, kind }: MessageFilter): boolean {
     (to === undefined || message.to === to) &&
     (kind === undefined || message.kind === kind)
   );
+}
+
+/** The fields that all messages share, for a message that a test makes up. */
+export function route(from: NodeId, to: NodeId, term: Term) {
+  return { group: 0, directory: 0, from, to, term };
 }
 
 /** An entry as every node with the same past has it. */

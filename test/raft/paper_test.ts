@@ -206,11 +206,7 @@ test("figure 2, candidates: a candidate starts a new election when the election 
 
 test("figure 2, leaders: a new leader sends AppendEntries immediately, then periodic heartbeats", () => {
   const cluster = new Cluster({ voters: 3 });
-  cluster.timeout(1);
-  cluster.deliver({ kind: "RequestPreVote" });
-  cluster.deliver({ kind: "RequestPreVoteResponse" });
-  cluster.deliver({ kind: "RequestVote" });
-  cluster.deliver({ kind: "RequestVoteResponse" });
+  cluster.winVotes(1);
   expect(cluster.take({ from: 1 }).map((message) => message.kind)).toEqual(["AppendEntries", "AppendEntries"]);
   for (let i = 0; i < 5; i++) {
     cluster.advance(100);
@@ -251,8 +247,7 @@ test("figure 2, leaders: a successful append advances matchIndex and nextIndex",
   const solo = new Solo({ terms: [1] });
   solo.lead();
   solo.acknowledge(2, 2);
-  const { role } = solo.raft.view;
-  const progress = role.kind === "leader" ? role.progress.get(2) : undefined;
+  const progress = solo.progress(2);
   expect([progress?.matchIndex, progress?.nextIndex]).toEqual([2, 3]);
 });
 

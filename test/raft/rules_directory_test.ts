@@ -41,11 +41,6 @@ function leading(directories: Membership = boundTo(1, 2, 3)): Solo {
   return solo;
 }
 
-function sessionOf(solo: Solo, peer: number): number {
-  const { role } = solo.raft.view;
-  return role.kind === "leader" ? (role.progress.get(peer)?.session ?? 0) : 0;
-}
-
 function acknowledge(
   solo: Solo,
   { peer, directory, matchIndex }: { readonly peer: number; readonly directory: number; readonly matchIndex: number },
@@ -53,7 +48,7 @@ function acknowledge(
   solo.step({
     kind: "AppendEntriesResponse",
     ...solo.from(peer, solo.raft.view.term, directory),
-    session: sessionOf(solo, peer),
+    session: solo.progress(peer)?.session ?? 0,
     boot: 1,
     outcome: { kind: "accepted", matchIndex },
   });
@@ -132,7 +127,7 @@ test("P13 the leader rejects responses and read requests from the wrong director
   const { term, log } = solo.raft.view;
   solo.input((raft) => raft.propose(new Uint8Array(1)));
   solo.take();
-  const foreign = { ...solo.from(3, term, 31), session: sessionOf(solo, 3), boot: 1 };
+  const foreign = { ...solo.from(3, term, 31), session: solo.progress(3)?.session ?? 0, boot: 1 };
   const read = { kind: "ReadIndex", request: 1, lease: false } as const;
   const messages: readonly Message[] = [
     { kind: "AppendEntriesResponse", ...foreign, outcome: { kind: "accepted", matchIndex: log.lastIndex } },

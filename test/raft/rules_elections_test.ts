@@ -1,7 +1,7 @@
 /** Rules E1 to E8: which nodes may campaign, which may win, and which are ignored. */
 import { expect, test } from "bun:test";
 import type { Message, NodeId, RequestVote } from "../../src/raft/mod.ts";
-import { Cluster, testLimits } from "./harness.ts";
+import { Cluster, route, testLimits } from "./harness.ts";
 import { append, Solo } from "./solo.ts";
 
 const none = { index: 0, term: 0 };
@@ -333,16 +333,7 @@ test("E8 votes from learners and non-members do not count", () => {
   cluster.timeout(1);
   cluster.deliver();
   for (const from of [4, 5, 9]) {
-    cluster.step({
-      kind: "RequestPreVoteResponse",
-      group: 0,
-      directory: 0,
-      from,
-      to: 1,
-      term: 1,
-      campaignTerm: 1,
-      granted: true,
-    });
+    cluster.step({ kind: "RequestPreVoteResponse", ...route(from, 1, 1), campaignTerm: 1, granted: true });
   }
   expect(cluster.raft(1).view.role.kind).toBe("preCandidate");
 });

@@ -116,11 +116,7 @@ test("L10 an append lost in the middle of the window is resent as soon as the ne
 
 test("L10 a lost probe is resent only after a heartbeat response", () => {
   const cluster = new Cluster({ voters: 3 });
-  cluster.timeout(1);
-  cluster.deliver({ kind: "RequestPreVote" });
-  cluster.deliver({ kind: "RequestPreVoteResponse" });
-  cluster.deliver({ kind: "RequestVote" });
-  cluster.deliver({ kind: "RequestVoteResponse" });
+  cluster.winVotes(1);
   expect(cluster.take({ kind: "AppendEntries", to: 2 }).length).toBe(1);
   cluster.propose(1, "x");
   expect(cluster.take({ kind: "AppendEntries", to: 2 })).toEqual([]);
@@ -273,11 +269,7 @@ test("L11 responses from an earlier term of the same leader are ignored", () => 
   const captured = cluster.take({ from: 2 });
   cluster.restart(1);
   cluster.advance(2000);
-  cluster.timeout(1);
-  cluster.deliver({ kind: "RequestPreVote" });
-  cluster.deliver({ kind: "RequestPreVoteResponse" });
-  cluster.deliver({ kind: "RequestVote" });
-  cluster.deliver({ kind: "RequestVoteResponse" });
+  cluster.winVotes(1);
   for (const message of captured) cluster.step(message);
   expect([cluster.progress(1, 2).matchIndex, cluster.raft(1).view.log.commitIndex]).toEqual([0, 1]);
 });

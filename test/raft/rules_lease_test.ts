@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Message, NodeId } from "../../src/raft/mod.ts";
 import { Cluster, testLimits } from "./harness.ts";
-import { append, Solo } from "./solo.ts";
+import { append, lastRound, Solo } from "./solo.ts";
 
 const withLease = { lease: true };
 const none = { index: 0, term: 0 };
@@ -29,15 +29,6 @@ function leaseRead(cluster: Cluster, id: NodeId = 1): number | null | undefined 
   return cluster.readIndex(id, cluster.read(id, withLease));
 }
 
-/** Acknowledges `round` to the core, as `peer`. */
-function acknowledge(solo: Solo, peer: NodeId, round: number): void {
-  solo.step({ kind: "HeartbeatResponse", ...solo.from(peer, solo.raft.view.term), session: peer - 1, boot: 1, round });
-}
-
-function lastRound(messages: readonly Message[]): number {
-  return Math.max(...messages.map((message) => (message.kind === "Heartbeat" ? message.round : 0)));
-}
-
 test("R4 a lease serves reads immediately and expires after one timeout, less clock drift", () => {
   const cluster = leaderWithLease();
   expect(leaseRead(cluster)).toBe(1);
@@ -59,11 +50,11 @@ test("R4 a lease starts when the heartbeat round is sent, not when the responses
   solo.tick(100);
   const round = lastRound(solo.take());
   solo.now += leaseMs - 2;
-  acknowledge(solo, 2, round);
+  solo.acknowledgeRound(2, round);
   solo.read(1, withLease);
   expect(solo.reads).toEqual([{ token: 1, index: 1 }]);
   solo.now += 2;
-  acknowledge(solo, 2, round);
+  solo.acknowledgeRound(2, round);
   solo.read(2, withLease);
   expect(solo.reads.length).toBe(1);
 });
@@ -75,10 +66,10 @@ test("R4 a heartbeat round grants no lease until a quorum responds", () => {
   solo.tick(100);
   const round = lastRound(solo.take());
   solo.read(1, withLease);
-  acknowledge(solo, 2, round);
+  solo.acknowledgeRound(2, round);
   solo.read(2, withLease);
   expect(solo.reads).toEqual([]);
-  acknowledge(solo, 3, round);
+  solo.acknowledgeRound(3, round);
   solo.read(3, withLease);
   expect(solo.reads.map((read) => read.token)).toEqual([3]); // the others wait for the rounds that began with them
 });
@@ -107,7 +98,7 @@ test("R1 R4 a leader has no lease until it commits an entry of its own term", ()
   const solo = new Solo({ terms: [1, 1] });
   solo.lead();
   solo.tick(100);
-  acknowledge(solo, 2, lastRound(solo.take()));
+  solo.acknowledgeRound(2, lastRound(solo.take()));
   solo.read(1, withLease);
   expect(solo.reads).toEqual([]);
   solo.acknowledge(2, 3);

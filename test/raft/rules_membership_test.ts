@@ -65,11 +65,7 @@ test("M2 a new leader rejects changes until the pending change in its log comple
   cluster.deliverOnce({ from: 1, to: 2 });
   cluster.crash(1);
   cluster.take();
-  cluster.timeout(2);
-  cluster.deliver({ kind: "RequestPreVote" });
-  cluster.deliver({ kind: "RequestPreVoteResponse" });
-  cluster.deliver({ kind: "RequestVote" });
-  cluster.deliver({ kind: "RequestVoteResponse" });
+  cluster.winVotes(2);
   expect(cluster.raft(2).view.role.kind).toBe("leader");
   expect(refusal(cluster, 2, [2, 3])).toBe("notReady");
   cluster.run(500);
@@ -79,10 +75,7 @@ test("M2 a new leader rejects changes until the pending change in its log comple
 test("M3 a leader rejects changes until it commits an entry of its own term", () => {
   const cluster = led({ voters: 4, learners: 1 });
   cluster.crash(1);
-  cluster.timeout(2);
-  for (const kind of ["RequestPreVote", "RequestPreVoteResponse", "RequestVote", "RequestVoteResponse"] as const) {
-    cluster.deliver({ kind });
-  }
+  cluster.winVotes(2);
   expect(cluster.raft(2).view.role.kind).toBe("leader");
   expect([
     refusal(cluster, 2, [1, 2, 3]),

@@ -1,20 +1,10 @@
 /** Rules R1, R2, R3 and R8: linearizable reads on the leader and on followers. */
 import { expect, test } from "bun:test";
-import type { Message } from "../../src/raft/mod.ts";
 import { change, led, membersAt } from "./changing.ts";
-import { Cluster, testLimits, textOf } from "./harness.ts";
-import { append, Solo } from "./solo.ts";
+import { Cluster, route, testLimits, textOf } from "./harness.ts";
+import { append, lastRound, Solo } from "./solo.ts";
 
 const none = { index: 0, term: 0 };
-
-function acknowledgeRound(solo: Solo, peer: number, round: number): void {
-  solo.step({ kind: "HeartbeatResponse", ...solo.from(peer, solo.raft.view.term), session: peer - 1, boot: 1, round });
-}
-
-/** The round that the newest heartbeats carry. */
-function lastRound(messages: readonly Message[]): number {
-  return Math.max(...messages.map((message) => (message.kind === "Heartbeat" ? message.round : 0)));
-}
 
 test("R1 a new leader serves no reads until it commits an entry of its own term", () => {
   const solo = new Solo({ terms: [1, 1] });
@@ -26,7 +16,7 @@ test("R1 a new leader serves no reads until it commits an entry of its own term"
   solo.acknowledge(2, 3);
   const round = lastRound(solo.take());
   expect(solo.reads).toEqual([]);
-  acknowledgeRound(solo, 2, round);
+  solo.acknowledgeRound(2, round);
   expect(solo.reads).toEqual([{ token: 7, index: 3 }]);
 });
 
@@ -35,10 +25,10 @@ test("R1 a heartbeat sent before the first commit of the term confirms no read",
   solo.lead();
   solo.read(7);
   solo.tick(testLimits.heartbeatMs);
-  acknowledgeRound(solo, 2, lastRound(solo.take()));
+  solo.acknowledgeRound(2, lastRound(solo.take()));
   expect(solo.reads).toEqual([]);
   solo.acknowledge(2, 3);
-  acknowledgeRound(solo, 2, lastRound(solo.take()));
+  solo.acknowledgeRound(2, lastRound(solo.take()));
   expect(solo.reads).toEqual([{ token: 7, index: 3 }]);
 });
 
@@ -48,20 +38,9 @@ test("R1 a follower's read also waits for the new leader's first commit", () => 
   solo.step({ kind: "ReadIndex", ...solo.from(3, 2), request: 5, boot: 1, lease: false });
   solo.acknowledge(2, 2);
   const round = lastRound(solo.take());
-  acknowledgeRound(solo, 2, round);
+  solo.acknowledgeRound(2, round);
   expect(solo.take()).toEqual([
-    {
-      kind: "ReadIndexResponse",
-      group: 0,
-      directory: 0,
-      from: 1,
-      to: 3,
-      term: 2,
-      request: 5,
-      boot: 1,
-      index: 2,
-      lease: false,
-    },
+    { kind: "ReadIndexResponse", ...route(1, 3, 2), request: 5, boot: 1, index: 2, lease: false },
   ]);
 });
 
@@ -74,10 +53,10 @@ test("R2 a read is confirmed only by a heartbeat round that started after the re
   solo.read(1);
   const round = lastRound(solo.take());
   expect(round).toBeGreaterThan(early);
-  acknowledgeRound(solo, 2, early);
-  acknowledgeRound(solo, 3, early);
+  solo.acknowledgeRound(2, early);
+  solo.acknowledgeRound(3, early);
   expect(solo.reads).toEqual([]);
-  acknowledgeRound(solo, 2, round);
+  solo.acknowledgeRound(2, round);
   expect(solo.reads).toEqual([{ token: 1, index: 1 }]);
 });
 
@@ -87,10 +66,10 @@ test("R2 duplicate responses and responses to unsent rounds do not count toward 
   for (const peer of [2, 3]) solo.acknowledge(peer, 1);
   solo.read(1);
   const round = lastRound(solo.take());
-  for (let i = 0; i < 5; i++) acknowledgeRound(solo, 2, round);
-  acknowledgeRound(solo, 3, round + 1);
+  for (let i = 0; i < 5; i++) solo.acknowledgeRound(2, round);
+  solo.acknowledgeRound(3, round + 1);
   expect(solo.reads).toEqual([]);
-  acknowledgeRound(solo, 4, round);
+  solo.acknowledgeRound(4, round);
   expect(solo.reads).toEqual([{ token: 1, index: 1 }]);
 });
 
@@ -142,7 +121,7 @@ test("R2 pending reads fail when the leader steps down", () => {
   const round = lastRound(solo.take());
   solo.step({ kind: "HeartbeatResponse", ...solo.from(3, 2), session: 2, boot: 1, round: 0 });
   expect(solo.reads).toEqual([{ token: 1, index: null }]);
-  acknowledgeRound(solo, 2, round);
+  solo.acknowledgeRound(2, round);
   expect(solo.reads.length).toBe(1);
 });
 
@@ -187,7 +166,7 @@ test("R2 all reads of one turn share a heartbeat round", () => {
   });
   const rounds = solo.take();
   expect(rounds.map((message) => message.kind)).toEqual(["Heartbeat", "Heartbeat"]);
-  acknowledgeRound(solo, 3, lastRound(rounds));
+  solo.acknowledgeRound(3, lastRound(rounds));
   expect(solo.reads.map((read) => read.token)).toEqual([1, 2, 3]);
   expect(solo.take().filter((message) => message.kind === "ReadIndexResponse").length).toBe(1);
 });
@@ -202,13 +181,13 @@ test("R2 reads that arrive during a round share the next round, which starts whe
   solo.read(2);
   solo.step({ kind: "ReadIndex", ...solo.from(3, 1), request: 1, boot: 1, lease: false });
   expect(solo.take()).toEqual([]);
-  acknowledgeRound(solo, 2, first);
+  solo.acknowledgeRound(2, first);
   expect(solo.reads.map((read) => read.token)).toEqual([1]);
   const rounds = solo.take();
   expect(rounds.map((message) => message.kind)).toEqual(["Heartbeat", "Heartbeat"]);
-  acknowledgeRound(solo, 3, first); // says nothing about those that came after it began
+  solo.acknowledgeRound(3, first); // says nothing about those that came after it began
   expect(solo.reads.map((read) => read.token)).toEqual([1]);
-  acknowledgeRound(solo, 3, lastRound(rounds));
+  solo.acknowledgeRound(3, lastRound(rounds));
   expect(solo.reads.map((read) => read.token)).toEqual([1, 2]);
   expect(solo.take().filter((message) => message.kind === "ReadIndexResponse").length).toBe(1);
   solo.read(3);
@@ -230,7 +209,7 @@ test("R2 queued reads start a new round after a short delay if the current round
   solo.tick(deadline - solo.now);
   const round = lastRound(solo.take());
   expect(round).toBeGreaterThan(0);
-  acknowledgeRound(solo, 3, round);
+  solo.acknowledgeRound(3, round);
   expect(solo.reads.map((read) => read.token)).toEqual([1, 2]);
 });
 
@@ -245,7 +224,7 @@ test("R2 a periodic heartbeat also confirms the queued reads", () => {
   solo.tick(testLimits.heartbeatMs);
   const rounds = solo.take();
   expect(rounds.map((message) => message.kind)).toEqual(["Heartbeat", "Heartbeat"]);
-  acknowledgeRound(solo, 2, lastRound(rounds));
+  solo.acknowledgeRound(2, lastRound(rounds));
   expect(solo.reads.map((read) => read.token)).toEqual([1, 2]);
 });
 
@@ -373,7 +352,7 @@ test("R3 a former leader does not respond to pending ReadIndex requests", () => 
   solo.tick(500);
   solo.tick(500);
   expect(solo.raft.view.role.kind).toBe("follower");
-  acknowledgeRound(solo, 2, round);
+  solo.acknowledgeRound(2, round);
   expect(solo.take().filter((message) => message.kind === "ReadIndexResponse")).toEqual([]);
 });
 

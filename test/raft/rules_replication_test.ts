@@ -28,26 +28,24 @@ test("L1 a term starts with a no-op entry, and entries of earlier terms commit o
   const past = { terms: [1, 1], term: 1 };
   const cluster = new Cluster({ voters: 3, pasts: { 1: past, 2: past } });
   cluster.crash(3);
-  cluster.timeout(1);
-  cluster.deliver({ kind: "RequestPreVote" });
-  cluster.deliver({ kind: "RequestPreVoteResponse" });
-  cluster.deliver({ kind: "RequestVote" });
-  cluster.deliver({ kind: "RequestVoteResponse" });
+  cluster.winVotes(1);
   expect(termsOf(cluster.raft(1).view)).toEqual([1, 1, 2]);
   expect(cluster.raft(1).view.log.commitIndex).toBe(0);
   cluster.deliver();
   expect(cluster.node(1).applied.map((entry) => entry.kind)).toEqual(["commands", "commands", "noop"]);
 });
 
+/** The logs of figure 8 after step (b). */
+const figure8 = {
+  1: { terms: [1, 2], term: 3 },
+  2: { terms: [1, 2], term: 3 },
+  3: { terms: [1], term: 3 },
+  4: { terms: [1], term: 3 },
+  5: { terms: [1, 3], term: 3 },
+};
+
 test("L2 figure 8: an entry of an older term on a majority is not committed, and may be overwritten", () => {
-  const pasts = {
-    1: { terms: [1, 2], term: 3 },
-    2: { terms: [1, 2], term: 3 },
-    3: { terms: [1], term: 3 },
-    4: { terms: [1], term: 3 },
-    5: { terms: [1, 3], term: 3 },
-  };
-  const cluster = new Cluster({ voters: 5, pasts, limits: { appendBytesMax: 1 } });
+  const cluster = new Cluster({ voters: 5, pasts: figure8, limits: { appendBytesMax: 1 } });
   cluster.partition([1, 2, 3], [4, 5]);
   cluster.timeout(1);
   // (c): node 1 leads term 4 and brings entry 2 to node 3, but not yet its own entry 3.
@@ -75,14 +73,7 @@ test("L2 figure 8: an entry of an older term on a majority is not committed, and
 });
 
 test("L2 figure 8: once an entry of the leader's term is on a majority, all earlier entries are safe", () => {
-  const pasts = {
-    1: { terms: [1, 2], term: 3 },
-    2: { terms: [1, 2], term: 3 },
-    3: { terms: [1], term: 3 },
-    4: { terms: [1], term: 3 },
-    5: { terms: [1, 3], term: 3 },
-  };
-  const cluster = new Cluster({ voters: 5, pasts });
+  const cluster = new Cluster({ voters: 5, pasts: figure8 });
   cluster.partition([1, 2, 3], [4, 5]);
   cluster.elect(1);
   expect(cluster.safety.commitIndex).toBe(3);
@@ -205,8 +196,7 @@ test("L7 an acknowledgement raises matchIndex and never lowers it", () => {
   const known: number[] = [];
   for (const matchIndex of [3, 1, 5, 5, 2]) {
     solo.acknowledge(2, matchIndex);
-    const { role } = solo.raft.view;
-    known.push(role.kind === "leader" ? (role.progress.get(2)?.matchIndex ?? -1) : -1);
+    known.push(solo.progress(2)?.matchIndex ?? -1);
   }
   expect(known).toEqual([3, 3, 5, 5, 5]);
 });
@@ -268,15 +258,11 @@ test("L8 a stale rejection that arrives after a later acknowledgement is ignored
 test("L8 while probing, the leader ignores rejections of anything but the current probe", () => {
   const solo = new Solo({ terms: [1, 1, 1, 1, 1, 1] });
   solo.lead();
-  const nextIndex = (): number => {
-    const { role } = solo.raft.view;
-    return role.kind === "leader" ? (role.progress.get(2)?.nextIndex ?? -1) : -1;
-  };
-  expect(nextIndex()).toBe(7);
+  expect(solo.progress(2)?.nextIndex).toBe(7);
   expect(solo.answers(reject(solo, 2, 6, { index: 3, term: 1 })).length).toBe(1); // probes after 3
-  expect(nextIndex()).toBe(4);
+  expect(solo.progress(2)?.nextIndex).toBe(4);
   for (const previousIndex of [6, 5, 4, 2]) expect(solo.answers(reject(solo, 2, previousIndex, none))).toEqual([]);
-  expect(nextIndex()).toBe(4);
+  expect(solo.progress(2)?.nextIndex).toBe(4);
 });
 
 test("L8 a stale rejection does not move a follower from replicate back to probe", () => {
@@ -284,8 +270,7 @@ test("L8 a stale rejection does not move a follower from replicate back to probe
   solo.lead();
   const stale = reject(solo, 2, 6, { index: 1, term: 1 }); // answered once, and repeated below
   solo.step(stale);
-  const { role } = solo.raft.view;
-  const progress = role.kind === "leader" ? role.progress.get(2) : undefined;
+  const progress = solo.progress(2);
   solo.acknowledge(2, 4); // the probe after 1 brought three entries
   expect([progress?.state, progress?.matchIndex, progress?.nextIndex]).toEqual(["replicate", 4, 8]);
   for (let i = 0; i < 2; i++) solo.step(reject(solo, 2, 8 + i, { index: 1, term: 1 }));
@@ -296,8 +281,7 @@ test("L8 an acknowledgement below the probe raises matchIndex but does not end p
   const solo = new Solo({ terms: [1, 1, 1, 1, 1, 1] });
   solo.lead();
   solo.acknowledge(2, 3);
-  const { role } = solo.raft.view;
-  const progress = role.kind === "leader" ? role.progress.get(2) : undefined;
+  const progress = solo.progress(2);
   expect([progress?.state, progress?.matchIndex, progress?.nextIndex]).toEqual(["probe", 3, 7]);
 });
 
@@ -308,8 +292,7 @@ test("L8 a rejection never moves nextIndex to or below matchIndex", () => {
   for (let i = 0; i < 4; i++) solo.input((raft) => raft.propose(new Uint8Array(1)));
   solo.acknowledge(2, 5);
   for (const previousIndex of [7, 6, 5, 4]) solo.step(reject(solo, 2, previousIndex, none)); // the harness checks matchIndex < nextIndex
-  const { role } = solo.raft.view;
-  expect(role.kind === "leader" && role.progress.get(2)?.nextIndex).toBe(6);
+  expect(solo.progress(2)?.nextIndex).toBe(6);
 });
 
 /** How often node 1, leading with the log `leader`, is refused before node 2, which has `follower`, agrees with it. */

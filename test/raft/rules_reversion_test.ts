@@ -13,11 +13,6 @@ function acknowledged(entries: number): Solo {
   return solo;
 }
 
-function sessionOf(solo: Solo): number {
-  const { role } = solo.raft.view;
-  return role.kind === "leader" ? (role.progress.get(2)?.session ?? 0) : 0;
-}
-
 /** Node 2 answers in incarnation `boot` that its log ends with `last`. */
 function refuse(
   solo: Solo,
@@ -26,7 +21,7 @@ function refuse(
   solo.step({
     kind: "AppendEntriesResponse",
     ...solo.from(2, solo.raft.view.term),
-    session: sessionOf(solo),
+    session: solo.progress(2)?.session ?? 0,
     boot,
     outcome: { kind: "rejected", previousIndex, hint: { index: last, term: last === 0 ? 0 : 1 } },
   });
@@ -42,7 +37,7 @@ test("P13 a follower that has lost acknowledged entries no longer counts toward 
     solo.step({
       kind: "AppendEntriesResponse",
       ...solo.from(2, 1),
-      session: sessionOf(solo),
+      session: solo.progress(2)?.session ?? 0,
       boot: 2,
       outcome: { kind: "accepted", matchIndex: 6 },
     });
@@ -60,7 +55,7 @@ test("P13 a follower that has lost acknowledged entries no longer counts toward 
       const answer = {
         kind: "HeartbeatResponse",
         ...solo.from(2, term),
-        session: sessionOf(solo),
+        session: solo.progress(2)?.session ?? 0,
         boot: 2,
         round,
       } as const;
@@ -78,7 +73,7 @@ test("P13 a restarted follower that kept its acknowledged entries counts toward 
   solo.step({
     kind: "AppendEntriesResponse",
     ...solo.from(2, 1),
-    session: sessionOf(solo),
+    session: solo.progress(2)?.session ?? 0,
     boot: 2,
     outcome: { kind: "accepted", matchIndex: 6 },
   });

@@ -1,7 +1,7 @@
 /** Rules P1 to P6, P14 and P15: the persistence ordering that the core enforces. */
 import { expect, test } from "bun:test";
 import type { Message, NodeId } from "../../src/raft/mod.ts";
-import { Cluster, textOf } from "./harness.ts";
+import { Cluster, route, textOf } from "./harness.ts";
 import { termsOf } from "./safety.ts";
 import { append, Solo } from "./solo.ts";
 
@@ -184,37 +184,10 @@ test("P3 a log with an entry above the stored term is rejected at startup", () =
 
 test("P4 a vote survives step-downs and restarts within its term", () => {
   const cluster = new Cluster({ voters: 5, pasts: { 2: { term: 7, vote: 1 } } });
-  cluster.step({
-    kind: "Heartbeat",
-    group: 0,
-    directory: 0,
-    from: 3,
-    to: 2,
-    term: 7,
-    commitIndex: 0,
-    round: 1,
-    session: 1,
-  });
+  cluster.step({ kind: "Heartbeat", ...route(3, 2, 7), commitIndex: 0, round: 1, session: 1 });
   cluster.restart(2);
-  cluster.step({
-    kind: "RequestVote",
-    group: 0,
-    directory: 0,
-    from: 4,
-    to: 2,
-    term: 7,
-    lastLog: none,
-    transfer: false,
-  });
-  expect(cluster.pool.at(-1)).toEqual({
-    kind: "RequestVoteResponse",
-    group: 0,
-    directory: 0,
-    from: 2,
-    to: 4,
-    term: 7,
-    granted: false,
-  });
+  cluster.step({ kind: "RequestVote", ...route(4, 2, 7), lastLog: none, transfer: false });
+  expect(cluster.pool.at(-1)).toEqual({ kind: "RequestVoteResponse", ...route(2, 4, 7), granted: false });
   expect(cluster.node(2).durable.hardState).toEqual({ term: 7, vote: 1 });
 });
 
@@ -223,16 +196,7 @@ test("P4 a leader that steps down without a quorum keeps its vote for itself", (
   cluster.elect(1);
   cluster.isolate(1);
   cluster.runUntil(() => cluster.raft(1).view.role.kind !== "leader", 2000);
-  cluster.step({
-    kind: "RequestVote",
-    group: 0,
-    directory: 0,
-    from: 3,
-    to: 1,
-    term: 1,
-    lastLog: { index: 9, term: 1 },
-    transfer: false,
-  });
+  cluster.step({ kind: "RequestVote", ...route(3, 1, 1), lastLog: { index: 9, term: 1 }, transfer: false });
   const [answer] = cluster.take({ kind: "RequestVoteResponse", from: 1 });
   expect(answer?.kind === "RequestVoteResponse" && answer.granted).toBe(false);
 });

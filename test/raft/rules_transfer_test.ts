@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { Message, NodeId } from "../../src/raft/mod.ts";
-import { Cluster, type ClusterOptions, testLimits } from "./harness.ts";
+import { Cluster, type ClusterOptions, route, testLimits } from "./harness.ts";
 import { termsOf } from "./safety.ts";
 import { append, Solo } from "./solo.ts";
 
@@ -268,16 +268,7 @@ test("T3 stepping down aborts the transfer", () => {
   const cluster = led();
   cluster.isolate(3);
   cluster.transfer(1, 3);
-  cluster.step({
-    kind: "RequestVote",
-    group: 0,
-    directory: 0,
-    from: 2,
-    to: 1,
-    term: 2,
-    lastLog: { index: 9, term: 1 },
-    transfer: true,
-  });
+  cluster.step({ kind: "RequestVote", ...route(2, 1, 2), lastLog: { index: 9, term: 1 }, transfer: true });
   expect(roleOf(cluster, 1)).toBe("follower");
   cluster.heal();
   cluster.take();

@@ -22,6 +22,7 @@ import type {
   StateSummary,
   Term,
 } from "../../src/raft/mod.ts";
+import type { Progress } from "../../src/raft/progress.ts";
 import { pastEntry, testLimits } from "./harness.ts";
 
 export interface SoloOptions {
@@ -205,6 +206,23 @@ export class Solo {
     });
   }
 
+  /** `peer` responds to the heartbeat of `round`. A new leader numbers the sessions of its followers in order. */
+  acknowledgeRound(peer: NodeId, round: number): void {
+    this.step({
+      kind: "HeartbeatResponse",
+      ...this.from(peer, this.raft.view.term),
+      session: peer - 1,
+      boot: 1,
+      round,
+    });
+  }
+
+  /** What the core knows of `peer`, if the core leads. */
+  progress(peer: NodeId): Progress | undefined {
+    const { role } = this.raft.view;
+    return role.kind === "leader" ? role.progress.get(peer) : undefined;
+  }
+
   get terms(): readonly Term[] {
     const { log } = this.raft.view;
     return Array.from({ length: log.lastIndex - this.compacted.index }, (_, position) =>
@@ -224,4 +242,9 @@ export function append(
 ): Message & { kind: "AppendEntries" } {
   const entries = terms.map((term, position) => pastEntry({ index: previous.index + 1 + position, term }));
   return { kind: "AppendEntries", ...envelope, previous, entries, commitIndex, session: 1 };
+}
+
+/** The round that the newest heartbeats carry. */
+export function lastRound(messages: readonly Message[]): number {
+  return Math.max(...messages.map((message) => (message.kind === "Heartbeat" ? message.round : 0)));
 }
