@@ -3,7 +3,7 @@
  * duplication and reordering. It models neither time nor connections.
  */
 import { assert } from "../../src/lib/assert.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { written } from "../../src/lib/byte_writer.ts";
 import { CorruptError } from "../../src/lib/errors.ts";
 import type { Random } from "../../src/lib/random.ts";
 import type { Message, NodeId } from "../../src/raft/mod.ts";
@@ -12,7 +12,7 @@ import { newTransportCounters, type Transport } from "../../src/transport/mod.ts
 
 export interface MemoryNetworkOptions {
   readonly random: Random;
-  /** The default cluster id of attached nodes: 32 hexadecimal digits. */
+  /** The cluster id of attached nodes: 32 hexadecimal digits. */
   readonly clusterId: string;
   /** Whether messages are encoded as frames, as on a real network, or passed by reference. */
   readonly encode: boolean;
@@ -42,11 +42,11 @@ export class MemoryNetwork {
   constructor(private readonly options: MemoryNetworkOptions) {}
 
   /** Creates the transport of node `id`. Closes its previous transport, as if the node had restarted. */
-  attach(id: NodeId, clusterId = this.options.clusterId): Transport {
+  attach(id: NodeId): Transport {
     this.transports.get(id)?.close();
     const link = {
       self: id,
-      clusterId: clusterIdBytes(clusterId),
+      clusterId: clusterIdBytes(this.options.clusterId),
       encode: this.options.encode,
       peers: () => new Set([...this.transports.keys()].filter((other) => other !== id)),
       post: (packet: Packet) => this.post(packet),
@@ -71,11 +71,6 @@ export class MemoryNetwork {
   /** Ends all blocks. */
   heal(): void {
     this.blocked.clear();
-  }
-
-  /** Messages in flight. */
-  get pending(): number {
-    return this.packets.length;
   }
 
   /** Sends raw bytes to `to`, as an unknown host could. */
@@ -156,7 +151,7 @@ class MemoryTransport implements Transport {
   private sendOne(message: Message): void {
     const { self, encode, clusterId, post } = this.link;
     assert(message.from === self, "a node sends in its own name only");
-    const content = encode ? encodeFrame(message, clusterId) : message;
+    const content = encode ? written(writeFrame, message, clusterId) : message;
     if (this.closed || !post({ from: self, to: message.to, content })) {
       this.counters.messagesDropped++;
       return;
@@ -179,12 +174,6 @@ class MemoryTransport implements Transport {
     }
     return null;
   }
-}
-
-function encodeFrame(message: Message, clusterId: Uint8Array): Uint8Array {
-  const writer = new ByteWriter();
-  writeFrame(writer, message, clusterId);
-  return writer.take();
 }
 
 function linkKey(from: NodeId, to: NodeId): string {
