@@ -1,15 +1,6 @@
 /** Rules P3, P11 and P12 offline: the check of a data directory reports every error and modifies nothing. */
 import { describe, expect, test } from "bun:test";
-import {
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../../src/lib/errors.ts";
@@ -19,7 +10,7 @@ import { payloadCursor } from "../../src/wire/mod.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { testIdentity } from "./identities.ts";
-import { frameBytes, copyDirectory, flipBit, openStorage, runSql, walName } from "./sqlite_world.ts";
+import { frameBytes, copyDirectory, flipBit, openStorage, runSql, startIn, walName } from "./sqlite_world.ts";
 import { entriesOf, entryOf, group, threeVoters, Writer } from "./writes.ts";
 import { storeOrReplicaRules as rules } from "../../src/server/checks/store_rules.ts";
 
@@ -104,14 +95,10 @@ describe("data directory check", () => {
   test("reports a corrupt write-ahead log frame that SQLite would ignore", () =>
     inTempDirectory((root) => {
       const directory = join(root, "live");
-      mkdirSync(directory);
-      const storage = openStorage(directory);
-      storage.load(group, threeVoters);
-      const writer = new Writer(storage);
+      const { storage, writer } = startIn(directory);
       writer.write({ hardState: { term: 1, vote: 1 } });
       for (let index = 1; index <= 5; index++) writer.write({ entries: [entryOf({ index, term: 1 })] });
-      const copy = join(root, "copy");
-      copyDirectory(directory, copy); // as a power cut leaves it
+      const copy = copyDirectory(directory, join(root, "copy")); // as a power cut leaves it
       storage.close();
       const wal = join(copy, walName);
       flipBit(wal, readFileSync(wal).length - 3 * frameBytes + 100);

@@ -1,14 +1,21 @@
 /** Log compaction in SQLite storage: torn writes and bounded file sizes. */
 import { describe, expect, test } from "bun:test";
-import { mkdirSync, statSync, truncateSync } from "node:fs";
+import { statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import type { EntryId, Persist } from "../../src/raft/mod.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { frameBytes, copyDirectory, databaseName, flipBit, openStorage, walName } from "./sqlite_world.ts";
-import { entriesOf, entryOf, group, threeVoters, Writer } from "./writes.ts";
-
-const walHeaderBytes = 32;
+import {
+  frameBytes,
+  databaseName,
+  flipBit,
+  live,
+  openStorage,
+  startIn,
+  walHeaderBytes,
+  walName,
+} from "./sqlite_world.ts";
+import { entriesOf, entryOf, group, threeVoters } from "./writes.ts";
 
 function compaction(compacted: EntryId, snapshot: EntryId = compacted): Persist["compaction"] {
   return { compacted, membership: threeVoters, snapshot };
@@ -52,39 +59,10 @@ function foundIn(directory: string): string {
   }
 }
 
-interface Life {
-  cut(stage: number): string;
-  walBytes(stage: number): number;
-  copy(stage: number, name: string): string;
-}
-
-function live(root: string): Life {
-  const directory = join(root, "live");
-  const cut = (stage: number): string => join(root, `cut${stage}`);
-  mkdirSync(directory);
-  const storage = openStorage(directory);
-  storage.load(group, threeVoters);
-  const writer = new Writer(storage);
-  copyDirectory(directory, cut(0));
-  writes.forEach((write, position) => {
-    writer.write(write);
-    copyDirectory(directory, cut(position + 1));
-  });
-  storage.close();
-  return {
-    cut,
-    walBytes: (stage) => statSync(join(cut(stage), walName)).size,
-    copy: (stage, name) => {
-      copyDirectory(cut(stage), join(root, name));
-      return join(root, name);
-    },
-  };
-}
-
 describe("SQLite storage: compaction", () => {
   test("S3: a torn write leaves either the old or the new log and snapshot, never a mix", () =>
     inTempDirectory((root) => {
-      const life = live(root);
+      const life = live(root, writes);
       expect(stages.map((_, stage) => foundIn(life.copy(stage, `whole${stage}`)))).toEqual([...stages]);
       for (let stage = 3; stage < stages.length; stage++) {
         const [before, after] = [life.walBytes(stage - 1), life.walBytes(stage)];
@@ -98,7 +76,7 @@ describe("SQLite storage: compaction", () => {
 
   test("P11: corruption before the last write is rejected, even after a later compaction", () =>
     inTempDirectory((root) => {
-      const life = live(root);
+      const life = live(root, writes);
       const stage = stages.length - 1;
       for (let start = walHeaderBytes; start < life.walBytes(stage - 1); start += 5 * frameBytes) {
         const damaged = life.copy(stage, `bit${start}`);
@@ -110,9 +88,7 @@ describe("SQLite storage: compaction", () => {
 
   test("compacted entries are deleted, so file sizes stay bounded under continuous writes", () =>
     inTempDirectory((directory) => {
-      const storage = openStorage(directory);
-      storage.load(group, threeVoters);
-      const writer = new Writer(storage);
+      const { storage, writer } = startIn(directory);
       writer.write({ hardState: { term: 1, vote: null } });
       const payload = new Uint8Array(5000);
       const [perWrite, threshold, trailing] = [20, 400, 40];

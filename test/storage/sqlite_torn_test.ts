@@ -125,8 +125,7 @@ describe("SQLite storage: power cuts with torn blocks", () => {
         hardState: { term: 1, vote: 1 },
         entries: [entryOf({ index: 1, term: 1, payload: new Uint8Array(400_000) })],
       });
-      const torn = join(root, "torn");
-      copyDirectory(directory, torn);
+      const torn = copyDirectory(directory, join(root, "torn"));
       storage.close();
       const frames = (statSync(join(torn, walName)).size - 32) / frameBytes;
       const firstTorn = frames - 20; // in the middle of the write
@@ -147,8 +146,7 @@ describe("SQLite storage: power cuts with torn blocks", () => {
           .equals(written[2]?.subarray(start, end) ?? Buffer.alloc(0));
         if (!wasWritten) continue;
         for (const offset of [3, 7, 9, 17, 30, 4000]) {
-          const rotten = join(root, `rotten${frame}-${offset}`);
-          copyDirectory(torn, rotten);
+          const rotten = copyDirectory(torn, join(root, `rotten${frame}-${offset}`));
           flipBit(join(rotten, walName), start + offset);
           expect(() => openStorage(rotten)).toThrow(`frame ${frame + 1} of raft.db-wal is corrupt`);
         }

@@ -1,29 +1,73 @@
 /** SQLite storage in temporary directories, with power cuts: what is in the files at a moment is what a restart finds. */
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Persist } from "../../src/raft/mod.ts";
 import { openSqliteStorage, type SqliteStorage } from "../../src/storage/sqlite.ts";
 import { pageSizes } from "../../src/storage/sqlite_database.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import type { Storage } from "../../src/storage/mod.ts";
 import type { World } from "./conformance.ts";
-import { group, readAll, threeVoters } from "./writes.ts";
+import { Writer, group, readAll, threeVoters } from "./writes.ts";
 
 export const databaseName = "raft.db";
 export const walName = "raft.db-wal";
 
+export const walHeaderBytes = 32;
+/** One frame of the write-ahead log: its header and a page. */
 export const frameBytes = 24 + pageSizes.small;
 
 export function openStorage(directory: string, pageBytes: number = pageSizes.small): SqliteStorage {
   return openSqliteStorage({ runtime: { openSqlite }, directory, pageBytes });
 }
 
-/** Copies what a power cut at this moment would leave. */
-export function copyDirectory(from: string, to: string): void {
+/** Creates `directory` and opens a storage in it, with group 0 loaded. */
+export function startIn(directory: string): { readonly storage: SqliteStorage; readonly writer: Writer } {
+  mkdirSync(directory, { recursive: true });
+  const storage = openStorage(directory);
+  storage.load(group, threeVoters);
+  return { storage, writer: new Writer(storage) };
+}
+
+/** What a power cut leaves after each write. Stage i is the directory after i writes. */
+export interface Life {
+  walBytes(stage: number): number;
+  /** Returns a new copy of a stage, which a test may open or damage. */
+  copy(stage: number, name: string): string;
+}
+
+export function live(root: string, writes: readonly Partial<Persist>[]): Life {
+  const directory = join(root, "live");
+  const cut = (stage: number): string => join(root, `cut${stage}`);
+  const { storage, writer } = startIn(directory);
+  copyDirectory(directory, cut(0));
+  writes.forEach((write, position) => {
+    writer.write(write);
+    copyDirectory(directory, cut(position + 1));
+  });
+  storage.close();
+  return {
+    walBytes: (stage) => statSync(join(cut(stage), walName)).size,
+    copy: (stage, name) => copyDirectory(cut(stage), join(root, name)),
+  };
+}
+
+/** Copies what a power cut at this moment would leave, and returns `to`. */
+export function copyDirectory(from: string, to: string): string {
   mkdirSync(to);
   for (const name of [databaseName, walName]) {
     if (existsSync(join(from, name))) copyFileSync(join(from, name), join(to, name));
   }
+  return to;
 }
 
 /** Runs SQL on the database of a directory that nobody has open. */

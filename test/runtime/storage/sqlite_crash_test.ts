@@ -1,13 +1,20 @@
 import { describe, expect, test } from "bun:test";
-import { mkdirSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Persist } from "../../../src/raft/mod.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
-import { frameBytes, copyDirectory, flipBit, logIn, openStorage, walName } from "../../storage/sqlite_world.ts";
-import { entriesOf, entryOf, group, threeVoters, Writer } from "../../storage/writes.ts";
-
-/** One frame of the write-ahead log: its header and a page. */
-const walHeaderBytes = 32;
+import {
+  frameBytes,
+  copyDirectory,
+  flipBit,
+  live,
+  logIn,
+  openStorage,
+  startIn,
+  walHeaderBytes,
+  walName,
+} from "../../storage/sqlite_world.ts";
+import { entriesOf, entryOf } from "../../storage/writes.ts";
 
 /** The life that all tests cut off at some point; `stages[i]` is what the disk holds after i writes. */
 const writes: readonly Partial<Persist>[] = [
@@ -23,48 +30,16 @@ const writes: readonly Partial<Persist>[] = [
 ];
 const stages = ["t0", "t1 1×10", "t1 1×11", "t2 1×4 2×3", "t3 1×4 2×3", "t4 1×1 4×3"];
 
-/** A copy of the directory after each write, and how long the write-ahead log was. */
-interface Life {
-  cut(stage: number): string;
-  walBytes(stage: number): number;
-  /** Another copy of stage `stage`, for damage. */
-  copy(stage: number, name: string): string;
-}
-
-function live(root: string): Life {
-  const directory = join(root, "live");
-  const cut = (stage: number): string => join(root, `cut${stage}`);
-  mkdirSync(directory);
-  const storage = openStorage(directory);
-  storage.load(group, threeVoters);
-  const writer = new Writer(storage);
-  for (let stage = 0; stage <= writes.length; stage++) {
-    const write = writes[stage - 1];
-    if (write !== undefined) writer.write(write);
-    copyDirectory(directory, cut(stage));
-  }
-  storage.close();
-  const walBytes = stages.map((_, stage) => statSync(join(cut(stage), walName)).size);
-  return {
-    cut,
-    walBytes: (stage) => walBytes[stage] ?? 0,
-    copy: (stage, name) => {
-      copyDirectory(cut(stage), join(root, name));
-      return join(root, name);
-    },
-  };
-}
-
 describe("SQLite storage: power cuts", () => {
   test("P3, P5: a power cut between writes preserves exactly the completed writes", () =>
     inTempDirectory((root) => {
-      const life = live(root);
-      expect(stages.map((_, stage) => logIn(life.cut(stage)))).toEqual([...stages]);
+      const life = live(root, writes);
+      expect(stages.map((_, stage) => logIn(life.copy(stage, `whole${stage}`)))).toEqual([...stages]);
     }));
 
   test("P3, P5, P11: a torn write leaves either the old or the new log, never a mix", () =>
     inTempDirectory((root) => {
-      const life = live(root);
+      const life = live(root, writes);
       for (let stage = 1; stage < stages.length; stage++) {
         const [before, after] = [life.walBytes(stage - 1), life.walBytes(stage)];
         for (let bytes = before; bytes < after; bytes += 5 * 4096 + 17) {
@@ -77,7 +52,7 @@ describe("SQLite storage: power cuts", () => {
 
   test("P11: a last write that reached the disk out of order is discarded entirely", () =>
     inTempDirectory((root) => {
-      const life = live(root);
+      const life = live(root, writes);
       const stage = stages.length - 1;
       const [before, after] = [life.walBytes(stage - 1), life.walBytes(stage)];
       for (let start = before; start < after; start += frameBytes) {
@@ -90,7 +65,7 @@ describe("SQLite storage: power cuts", () => {
 
   test("P11: corruption before the last write fails with an error that names the frame", () =>
     inTempDirectory((root) => {
-      const life = live(root);
+      const life = live(root, writes);
       const stage = stages.length - 1;
       for (const offset of [0, 13, 4095]) {
         for (let start = walHeaderBytes; start < life.walBytes(stage - 1); start += 3 * frameBytes) {
@@ -111,10 +86,7 @@ describe("SQLite storage: power cuts", () => {
   test("P11: stale frames from before a write-ahead log reset are not treated as corruption", () =>
     inTempDirectory((root) => {
       const directory = join(root, "live");
-      mkdirSync(directory);
-      const storage = openStorage(directory);
-      storage.load(group, threeVoters);
-      const writer = new Writer(storage);
+      const { storage, writer } = startIn(directory);
       const payload = new Uint8Array(400_000);
       for (let index = 1; index <= 14; index++) {
         const hardState = index === 1 ? { term: 1, vote: null } : null;
@@ -123,8 +95,7 @@ describe("SQLite storage: power cuts", () => {
         expect(logIn(join(root, `cut${index}`))).toBe(`t1 1×${index}`);
       }
       // The same with a last write that is torn: what lies behind it is older, not later.
-      const torn = join(root, "torn");
-      copyDirectory(directory, torn);
+      const torn = copyDirectory(directory, join(root, "torn"));
       const wal = readFileSync(join(torn, walName));
       const salts = wal.readBigUInt64BE(16);
       let frames = 0;

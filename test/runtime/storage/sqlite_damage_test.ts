@@ -13,17 +13,16 @@ import {
   logIn,
   openStorage,
   runSql,
+  startIn,
   walName,
 } from "../../storage/sqlite_world.ts";
 import { entriesOf, entryOf, group, readAll, threeVoters, Writer, writeOf } from "../../storage/writes.ts";
+import { thrown } from "../../store/driver.ts";
 
 /** A closed directory with 20 entries of term 1 and 20 of term 2; entry 30 is large. */
 function written(root: string): string {
   const directory = join(root, "whole");
-  mkdirSync(directory);
-  const storage = openStorage(directory);
-  storage.load(group, threeVoters);
-  const writer = new Writer(storage);
+  const { storage, writer } = startIn(directory);
   writer.append({ term: 1, vote: 2 }, entriesOf({ from: 1, to: 20, term: 1 }));
   writer.append({ term: 2, vote: 3 }, entriesOf({ from: 21, to: 29, term: 2 }));
   writer.write({ entries: [entryOf({ index: 30, term: 2, payload: new Uint8Array(100_000).fill(1) })] });
@@ -95,12 +94,7 @@ describe("SQLite storage: corruption", () => {
         const directory = written(root);
         runSql(directory, sql);
         const storage = openStorage(directory);
-        let error: unknown = null;
-        try {
-          storage.load(group, threeVoters);
-        } catch (thrown) {
-          error = thrown;
-        }
+        const error = thrown(() => storage.load(group, threeVoters));
         expect(error instanceof CorruptError ? error.message : error).toBe(message);
         // Whatever comes later: this store votes no more.
         expect(() => storage.load(group, threeVoters)).toThrow(message);
@@ -159,7 +153,7 @@ describe("SQLite storage: corruption", () => {
       writer.write({ entries: [entryOf({ index: 32, term: 1 })] });
       const cut = cutOff();
       rmSync(join(cut, walName));
-      expect(logIn(copied(cut, join(root, "whole")))).toBe("t1 1×32");
+      expect(logIn(copyDirectory(cut, join(root, "whole")))).toBe("t1 1×32");
       const path = join(cut, databaseName);
       const bytes = readFileSync(path);
       let leaf = 0; // the page that is a leaf of a table and has 32 rows
@@ -196,7 +190,7 @@ describe("SQLite storage: corruption", () => {
       writer.write({ entries: [4, 5, 6].map((index) => entryOf({ index, term: 1, payload })) });
       const cut = cutOff();
       runSql(cut, "SELECT 1"); // which takes all into the file, and tells no row
-      expect(logIn(copied(cut, join(root, "whole")))).toBe("t1 1×6");
+      expect(logIn(copyDirectory(cut, join(root, "whole")))).toBe("t1 1×6");
       losePage(cut, payload);
       expect(() => logIn(cut)).toThrow("malformed");
     }));
@@ -209,8 +203,7 @@ describe("SQLite storage: corruption", () => {
       let refused = 0;
       for (let i = 0; i < 100; i++) {
         const offset = random.integer(0, bytes - 1);
-        const rotten = join(root, `rotten${i}`);
-        copyDirectory(directory, rotten);
+        const rotten = copyDirectory(directory, join(root, `rotten${i}`));
         flipBit(join(rotten, databaseName), offset);
         try {
           expect(logIn(rotten), `bit at ${offset}`).toBe(wholeLog);
@@ -243,9 +236,4 @@ function losePage(directory: string, content: string | Uint8Array): void {
   const bytes = readFileSync(path);
   const start = Math.floor(bytes.lastIndexOf(content) / pageSizes.small) * pageSizes.small;
   writeFileSync(path, bytes.fill(0xff, start, start + pageSizes.small));
-}
-
-function copied(from: string, to: string): string {
-  copyDirectory(from, to);
-  return to;
 }

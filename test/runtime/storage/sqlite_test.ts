@@ -12,8 +12,9 @@ import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { compactionConformance } from "../../storage/compaction_conformance.ts";
 import { storageConformance } from "../../storage/conformance.ts";
 import { groupsConformance } from "../../storage/groups_conformance.ts";
-import { databaseName, openStorage, runSql, sqliteWorld, walName } from "../../storage/sqlite_world.ts";
+import { databaseName, openStorage, runSql, sqliteWorld, startIn, walName } from "../../storage/sqlite_world.ts";
 import { entriesOf, entryOf, group, readAll, threeVoters, Writer, writeOf } from "../../storage/writes.ts";
+import { thrown } from "../../store/driver.ts";
 
 storageConformance("SQLite storage", sqliteWorld);
 groupsConformance("SQLite storage", sqliteWorld);
@@ -134,12 +135,7 @@ describe("SQLite storage: the database file", () => {
       const storage = openStorage(directory);
       expect(() => openStorage(directory)).toThrow(`Cannot open ${directory}: another process holds it`);
       const other = openSqlite(join(directory, databaseName));
-      let refusal: unknown = null;
-      try {
-        other.prepare("SELECT * FROM entries").all();
-      } catch (error) {
-        refusal = error;
-      }
+      const refusal = thrown(() => other.prepare("SELECT * FROM entries").all());
       other.close();
       expect(refusal instanceof SqliteError && refusal.code).toBe("SQLITE_BUSY");
       storage.close();
@@ -152,9 +148,7 @@ describe("SQLite storage: the database file", () => {
 
   test("the write-ahead log stays bounded", () =>
     inTempDirectory((directory) => {
-      const storage = openStorage(directory);
-      storage.load(group, threeVoters);
-      const writer = new Writer(storage);
+      const { storage, writer } = startIn(directory);
       const payload = new Uint8Array(512 * 1024);
       let walBytesMax = 0;
       for (let index = 1; index <= 40; index++) {
