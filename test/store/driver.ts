@@ -1,7 +1,7 @@
 /** Feeds a store with commands and queries, the way a node does, and reads what it says. */
 import { expect } from "bun:test";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { Store } from "../../src/store/mod.ts";
 import type { Entry, EntryKind } from "../../src/raft/mod.ts";
 import {
@@ -264,9 +264,8 @@ export interface TestRange {
 
 export function range(store: Store, options: TestRange = {}): RangeResponse {
   const { start = "", end = null, limit = null, keysOnly = false, revision = null } = options;
-  const query = new ByteWriter();
-  writeRange(query, { start: bytes(start), end: end === null ? null : bytes(end), limit, keysOnly, revision });
-  return readRangeResponse(read(store, query.take()));
+  const query = { start: bytes(start), end: end === null ? null : bytes(end), limit, keysOnly, revision };
+  return readRangeResponse(read(store, written(writeRange, query)));
 }
 
 export function history(
@@ -274,9 +273,7 @@ export function history(
   key: Bytes,
   { below = null, limit = null }: { readonly below?: number | null; readonly limit?: number | null } = {},
 ): HistoryResponse {
-  const query = new ByteWriter();
-  writeHistory(query, { key: bytes(key), below, limit });
-  return readHistoryResponse(read(store, query.take()));
+  return readHistoryResponse(read(store, written(writeHistory, { key: bytes(key), below, limit })));
 }
 
 export function leaseOf(
@@ -284,15 +281,11 @@ export function leaseOf(
   id: number,
   { limit = 10_000, start = "" }: { readonly limit?: number; readonly start?: Bytes } = {},
 ): LeaseResponse {
-  const query = new ByteWriter();
-  writeLeaseQuery(query, { id, limit, start: bytes(start) });
-  return readLeaseResponse(read(store, query.take()));
+  return readLeaseResponse(read(store, written(writeLeaseQuery, { id, limit, start: bytes(start) })));
 }
 
 export function leasesOf(store: Store, { after = 0, limit = 10_000 } = {}): LeasesResponse {
-  const query = new ByteWriter();
-  writeLeasesQuery(query, { after, limit });
-  return readLeasesResponse(read(store, query.take()));
+  return readLeasesResponse(read(store, written(writeLeasesQuery, { after, limit })));
 }
 
 /** The keys of `answer`, each as one character for each byte. */
@@ -315,11 +308,11 @@ export function stored({ value, ...stamps }: KeyState): StoredState {
 }
 
 /** A new store from the image of `store`, of the same state. */
-export function reopened(store: Store): Store {
+export function reopened(store: Store, sliceBytes = 50): Store {
   const image = store.image();
   const copy = new Store();
   const sink = copy.restore(store.appliedIndex);
-  for (let slice = image.next(50); slice !== null; slice = image.next(50)) sink.push(slice);
+  for (let slice = image.next(sliceBytes); slice !== null; slice = image.next(sliceBytes)) sink.push(slice);
   sink.finish();
   expect(copy.stateHash()).toBe(store.stateHash());
   return copy;

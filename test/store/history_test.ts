@@ -2,7 +2,20 @@
 import { expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { defaultSettings } from "../../src/wire/mod.ts";
-import { apply, applyOne, compact, del, delRange, get, history, keysOf, put, range, thrown } from "./driver.ts";
+import {
+  apply,
+  applyOne,
+  compact,
+  del,
+  delRange,
+  get,
+  history,
+  keysOf,
+  put,
+  range,
+  reopened,
+  thrown,
+} from "./driver.ts";
 
 function textOf(answer: ReturnType<typeof get>): string | null {
   return answer.state === null ? null : new TextDecoder().decode(answer.state.value);
@@ -108,12 +121,7 @@ test("settings survive an image restore and are part of the state hash", () => {
   const empty = store.stateHash();
   applyOne(store, { kind: "set", settings: { history_revisions: 7 } });
   expect(store.stateHash() === empty).toBe(false);
-  const image = store.image();
-  const copy = new Store();
-  const sink = copy.restore(1);
-  for (let slice = image.next(100); slice !== null; slice = image.next(100)) sink.push(slice);
-  sink.finish();
-  expect(copy.stateHash()).toBe(store.stateHash());
+  expect(reopened(store, 100).stateHash()).toBe(store.stateHash());
   applyOne(store, { kind: "set", settings: { history_revisions: defaultSettings.history_revisions } });
   expect(store.stateHash()).toBe(empty);
 });

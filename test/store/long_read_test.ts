@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { WorkBudget, Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
 import {
   type RangeResponse,
@@ -44,9 +44,7 @@ function change(store: Store, random: Random): void {
 
 function listing(options: { readonly revision: number | null; readonly limit?: number }): Uint8Array {
   const { revision, limit = null } = options;
-  const writer = new ByteWriter();
-  writeRange(writer, { start: bytes(""), end: null, limit, keysOnly: false, revision });
-  return writer.take();
+  return written(writeRange, { start: bytes(""), end: null, limit, keysOnly: false, revision });
 }
 
 /** Reads in calls that pass over `keysMax` keys each, with `between` after all but the last. */

@@ -11,6 +11,7 @@ import {
   writePayloadHeader,
   writeRecordChanges,
 } from "../../src/wire/mod.ts";
+import { reopened } from "./driver.ts";
 
 function change(store: Store, ...changes: RecordChange[]): string {
   const payload = new ByteWriter();
@@ -37,14 +38,11 @@ test("a failed condition rejects all changes of the command", () => {
 });
 
 test("records are part of the state hash and survive an image restore", () => {
-  const [store, other, copy] = [new Store(), new Store(), new Store()];
+  const [store, other] = [new Store(), new Store()];
   change(store, { name: "z/é", value: "1" }, { name: "a", value: "" });
   change(other, { name: "z/é", value: "2" }, { name: "a", value: "" });
   expect(store.stateHash()).not.toBe(other.stateHash());
-  const [image, sink] = [store.image(), copy.restore(store.appliedIndex)];
-  for (let slice = image.next(7); slice !== null; slice = image.next(7)) sink.push(slice);
-  sink.finish();
-  expect(copy.records.list("")).toEqual(store.records.list(""));
+  expect(reopened(store, 7).records.list("")).toEqual(store.records.list(""));
 });
 
 test("the size of each record and the total size of all records are limited", () => {

@@ -20,7 +20,7 @@ import {
   writeRules,
 } from "../../src/wire/mod.ts";
 import { encodeRules } from "../auth/encoded_rules.ts";
-import { get, range } from "./driver.ts";
+import { get, range, reopened } from "./driver.ts";
 
 const app = { space: "default", access: "readwrite", start: keyBytes("app/"), end: keyBytes("app0") } as const;
 const users: readonly RulesChange[] = [
@@ -152,11 +152,7 @@ test("lease revocation and renewal check the user's permissions at apply time", 
 test("an image preserves users and roles, and keeps the old format if there are none", () => {
   const store = storeWithUsers();
   apply(store, store.rules.stamp, put("app/a"));
-  const copy = new Store();
-  const sink = copy.restore(store.appliedIndex);
-  const image = store.image();
-  for (let slice = image.next(7); slice !== null; slice = image.next(7)) sink.push(slice);
-  sink.finish();
+  const copy = reopened(store, 7);
   expect([copy.level, copy.stateHash(), encodeRules(copy.rules)]).toEqual([
     1,
     store.stateHash(),

@@ -23,6 +23,7 @@ import {
   writePut,
   writeSpaceChange,
 } from "../../src/wire/mod.ts";
+import { reopened } from "./driver.ts";
 
 const founding = { founders: [1, 2, 3], voters: null, quotaBytes: 0 } as const;
 const create = (name: string, more: Partial<Space> = {}): SpaceChange => ({
@@ -103,11 +104,7 @@ test("an image preserves the space directory, and keeps the old format if there 
   change(store, create("b", { voters: [1, 4] }));
   change(store, { kind: "remove", id: 1 });
   expect([formatOf(store), store.stateHash() === hash]).toEqual([17, false]);
-  const copy = new Store();
-  const sink = copy.restore(store.appliedIndex);
-  const image = store.image();
-  for (let slice = image.next(7); slice !== null; slice = image.next(7)) sink.push(slice);
-  sink.finish();
+  const copy = reopened(store, 7);
   expect([copy.stateHash(), copy.spaces.list, copy.spaces.nextId]).toEqual([store.stateHash(), store.spaces.list, 3]);
 });
 

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { CorruptError } from "../../src/lib/errors.ts";
-import { readGetResponse, resultBytes, writeGet } from "../../src/wire/mod.ts";
+import { type CommandResult, readGetResponse, resultBytes, writeGet } from "../../src/wire/mod.ts";
 import {
   type TestCommand,
   apply,
@@ -21,6 +21,11 @@ import {
   read,
   thrown,
 } from "./driver.ts";
+
+/** The result of a command whose condition did not hold. */
+function failed({ revision, modRevision }: Pick<CommandResult, "revision" | "modRevision">): CommandResult {
+  return { status: "preconditionFailed", revision, modRevision, changed: 0 };
+}
 
 describe("revisions", () => {
   test("the empty store has revision 1", () => {
@@ -139,12 +144,7 @@ describe("conditions", () => {
   test("a put with ifRevision 0 succeeds only if the key does not exist", () => {
     const store = new Store();
     expect(applyOne(store, put("a", "x", 0))).toEqual({ status: "ok", revision: 2, modRevision: 2, changed: 1 });
-    expect(applyOne(store, put("a", "y", 0))).toEqual({
-      status: "preconditionFailed",
-      revision: 2,
-      modRevision: 2,
-      changed: 0,
-    });
+    expect(applyOne(store, put("a", "y", 0))).toEqual(failed({ revision: 2, modRevision: 2 }));
     expect(get(store, "a").state?.value).toEqual(bytes("x"));
     apply(store, del("a"));
     expect(applyOne(store, put("a", "z", 0)).status).toBe("ok");
@@ -153,48 +153,23 @@ describe("conditions", () => {
   test("ifRevision is compared with the mod revision, which a failed condition returns", () => {
     const store = new Store();
     apply(store, put("a", "x"), put("b", "other"), put("a", "y"));
-    expect(applyOne(store, put("a", "z", 2))).toEqual({
-      status: "preconditionFailed",
-      revision: 4,
-      modRevision: 4,
-      changed: 0,
-    });
+    expect(applyOne(store, put("a", "z", 2))).toEqual(failed({ revision: 4, modRevision: 4 }));
     expect(applyOne(store, put("a", "z", 4))).toEqual({ status: "ok", revision: 5, modRevision: 5, changed: 1 });
     expect(get(store, "a").state?.version).toBe(3);
   });
 
   test("a nonzero ifRevision on a missing key fails and returns mod revision 0", () => {
     const store = new Store();
-    expect(applyOne(store, put("a", "x", 1))).toEqual({
-      status: "preconditionFailed",
-      revision: 1,
-      modRevision: 0,
-      changed: 0,
-    });
-    expect(applyOne(store, del("a", 1))).toEqual({
-      status: "preconditionFailed",
-      revision: 1,
-      modRevision: 0,
-      changed: 0,
-    });
+    expect(applyOne(store, put("a", "x", 1))).toEqual(failed({ revision: 1, modRevision: 0 }));
+    expect(applyOne(store, del("a", 1))).toEqual(failed({ revision: 1, modRevision: 0 }));
     expect(store.keyCount).toBe(0);
   });
 
   test("a delete with ifRevision succeeds only if the mod revision matches", () => {
     const store = new Store();
     apply(store, put("a", "x"), put("a", "y"));
-    expect(applyOne(store, del("a", 2))).toEqual({
-      status: "preconditionFailed",
-      revision: 3,
-      modRevision: 3,
-      changed: 0,
-    });
-    expect(applyOne(store, del("a", 0))).toEqual({
-      status: "preconditionFailed",
-      revision: 3,
-      modRevision: 3,
-      changed: 0,
-    });
+    expect(applyOne(store, del("a", 2))).toEqual(failed({ revision: 3, modRevision: 3 }));
+    expect(applyOne(store, del("a", 0))).toEqual(failed({ revision: 3, modRevision: 3 }));
     expect(applyOne(store, del("a", 3))).toEqual({ status: "ok", revision: 4, modRevision: 0, changed: 1 });
     expect(applyOne(store, del("a", 0))).toEqual({ status: "ok", revision: 4, modRevision: 0, changed: 0 });
   });

@@ -1,5 +1,5 @@
 /** Messages that are told apart by a number, and their frames. */
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { written } from "../../src/lib/byte_writer.ts";
 import type { Message, NodeId } from "../../src/raft/mod.ts";
 import { clusterIdBytes, writeFrame } from "../../src/wire/mod.ts";
 import { clusterId } from "../wire/sample_messages.ts";
@@ -15,8 +15,6 @@ export function roundOf(message: Message): number {
   return message.round;
 }
 
-export function frameOf(message: Message): Uint8Array {
-  const writer = new ByteWriter();
-  writeFrame(writer, message, clusterIdBytes(clusterId));
-  return writer.take();
+export function frameOf(message: Message, cluster = clusterId): Uint8Array {
+  return written(writeFrame, message, clusterIdBytes(cluster));
 }

@@ -1,6 +1,6 @@
 /** The codec for change queries and responses: round trips and corrupt input. */
 import { expect, test } from "bun:test";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { written } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { decodeQuery, readChangesResponse, readChangesSummary, validateQueries } from "../../src/wire/mod.ts";
 import { writeChanges, writeChangesResponse } from "../../src/wire/mod.ts";
@@ -34,24 +34,14 @@ const answers: readonly ChangesResponse[] = [
   },
 ];
 
-function written(write: (writer: ByteWriter) => void): Uint8Array {
-  const writer = new ByteWriter();
-  write(writer);
-  return writer.take();
-}
-
 test("change queries and responses round-trip", () => {
   for (const query of queries) {
-    const encoded = written((writer) => {
-      writeChanges(writer, query);
-    });
+    const encoded = written(writeChanges, query);
     expect(decodeQuery(encoded)).toEqual(query);
     expect(validateQueries(encoded)).toEqual({ ok: true, count: 1 });
   }
   for (const answer of answers) {
-    const encoded = written((writer) => {
-      writeChangesResponse(writer, answer);
-    });
+    const encoded = written(writeChangesResponse, answer);
     expect(readChangesResponse(encoded)).toEqual(answer);
     const { revision, next, changes } = answer;
     expect(readChangesSummary(encoded)).toEqual({ revision, next, count: changes.length });
@@ -60,23 +50,19 @@ test("change queries and responses round-trip", () => {
 
 test("a range bound above the key size limit is rejected", () => {
   const long = { ...(queries[0] as ChangesQuery), start: new Uint8Array(8194) };
-  expect(() => written((writer) => writeChanges(writer, long))).toThrow("the start of the range has 8194 bytes");
+  expect(() => written(writeChanges, long)).toThrow("the start of the range has 8194 bytes");
 });
 
 test("corrupt queries and responses either decode or are rejected, and truncations are rejected", () => {
   const random = seededRandom(1);
   for (const query of queries) {
-    const encoded = written((writer) => {
-      writeChanges(writer, query);
-    });
+    const encoded = written(writeChanges, query);
     for (const broken of damaged(encoded, random, 200)) accepts(() => decodeQuery(broken));
     for (let length = 0; length < encoded.length; length++)
       expect(accepts(() => decodeQuery(encoded.slice(0, length)))).toBe(false);
   }
   for (const answer of answers) {
-    const encoded = written((writer) => {
-      writeChangesResponse(writer, answer);
-    });
+    const encoded = written(writeChangesResponse, answer);
     for (const broken of damaged(encoded, random, 200)) accepts(() => readChangesResponse(broken));
     for (let length = 0; length < encoded.length; length++)
       expect(accepts(() => readChangesResponse(encoded.slice(0, length)))).toBe(false);

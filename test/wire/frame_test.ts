@@ -1,5 +1,4 @@
 import { describe, expect, test } from "bun:test";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { crc32 } from "../../src/lib/checksum.ts";
 import { CorruptError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -10,20 +9,14 @@ import {
   encodeMembership,
   frameBytesBound,
   frameHeaderBytes,
-  writeFrame,
   type DecodedFrame,
 } from "../../src/wire/mod.ts";
+import { frameOf } from "../transport/frames.ts";
 import { appendOf, clusterId, makeEntry, makePayload, otherClusterId, sampleMessages } from "./sample_messages.ts";
 
 const receiver = { self: 2, clusterId: clusterIdBytes(clusterId), peers: new Set([1, 3]) };
 const route = { group: 0, from: 1, to: 2, directory: 9 };
 const timeoutNow: Message = { kind: "TimeoutNow", ...route, term: 7 };
-
-function frameOf(message: Message, cluster = clusterId): Uint8Array {
-  const writer = new ByteWriter();
-  writeFrame(writer, message, clusterIdBytes(cluster));
-  return writer.take();
-}
 
 /** What became of `frame`: the message, or in one word why there is none. */
 function fateOf(frame: Uint8Array): DecodedFrame | "corrupt" {

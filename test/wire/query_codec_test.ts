@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { prefixEnd } from "../../src/lib/key_order.ts";
 import {
@@ -28,15 +28,11 @@ import { apply, bytes, put, read, stored, thrown } from "../store/driver.ts";
 import { accepts, damaged, hexOf } from "./damage.ts";
 
 function getBytes(key: Uint8Array): Uint8Array {
-  const writer = new ByteWriter();
-  writeGet(writer, key);
-  return writer.take();
+  return written(writeGet, key);
 }
 
 function rangeBytes(query: Partial<RangeQuery>): Uint8Array {
-  const writer = new ByteWriter();
-  writeRange(writer, { start: new Uint8Array(), end: null, limit: null, keysOnly: false, ...query });
-  return writer.take();
+  return written(writeRange, { start: new Uint8Array(), end: null, limit: null, keysOnly: false, ...query });
 }
 
 function joined(...parts: readonly Uint8Array[]): Uint8Array {
@@ -176,7 +172,7 @@ describe("query responses", () => {
     endRangeResponse(writer, start, { count: answer.items.length, more: answer.more });
   }
 
-  function written(): Uint8Array {
+  function allResponses(): Uint8Array {
     const writer = new ByteWriter();
     writeGetAnswers(writer, gets);
     for (const answer of ranges) writeRangeAnswer(writer, answer, { keysOnly: false });
@@ -202,7 +198,7 @@ describe("query responses", () => {
   });
 
   test("concatenated responses round-trip", () => {
-    const reader = new ByteReader(written());
+    const reader = new ByteReader(allResponses());
     expect(gets.map(() => readGetResponse(reader))).toEqual(gets);
     expect(ranges.map(() => readRangeResponse(reader))).toEqual(ranges);
     expect(reader.remaining).toBe(0);
@@ -238,7 +234,7 @@ describe("query responses", () => {
   });
 
   test("a mutated response either decodes or is rejected as corrupt", () => {
-    for (const damagedBytes of damaged(written(), seededRandom(4), 5000)) {
+    for (const damagedBytes of damaged(allResponses(), seededRandom(4), 5000)) {
       accepts(() => {
         const reader = new ByteReader(damagedBytes);
         while (reader.remaining > 0) readGetResponse(reader);

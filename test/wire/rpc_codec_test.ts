@@ -1,6 +1,6 @@
 /** Request and response frames: byte encodings, error responses and corrupt input. */
 import { describe, expect, test } from "bun:test";
-import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { ByteWriter, written } from "../../src/lib/byte_writer.ts";
 import { CorruptError, proa, ProaError } from "../../src/lib/errors.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { smallUploadBytesMax } from "../../src/net/http/upload.ts";
@@ -152,9 +152,7 @@ describe("responses", () => {
 
 describe("errors in responses", () => {
   function roundTrip(error: ProaError): ProaError {
-    const writer = new ByteWriter();
-    writeError(writer, error);
-    return decodeError(writer.take());
+    return decodeError(written(writeError, error));
   }
 
   test("an error round-trips with all of its fields", () => {

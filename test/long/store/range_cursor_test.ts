@@ -1,7 +1,7 @@
 /** Counts and cursors, compared with plain listings while the store changes. */
 import { expect, test } from "bun:test";
 import { type RangeCursor, Store } from "../../../src/store/mod.ts";
-import { ByteWriter } from "../../../src/lib/byte_writer.ts";
+import { written } from "../../../src/lib/byte_writer.ts";
 import { type Random, seededRandom } from "../../../src/lib/random.ts";
 import { type CountResponse, countedKeysMax, keyText, readCountResponse, writeCount } from "../../../src/wire/mod.ts";
 import {
@@ -19,9 +19,9 @@ import {
 } from "../../store/driver.ts";
 
 function count(store: Store, start: string, end: string | null, revision: number | null): CountResponse {
-  const writer = new ByteWriter();
-  writeCount(writer, { start: bytes(start), end: end === null ? null : bytes(end), revision });
-  return readCountResponse(read(store, writer.take()));
+  return readCountResponse(
+    read(store, written(writeCount, { start: bytes(start), end: end === null ? null : bytes(end), revision })),
+  );
 }
 
 function change(store: Store, random: Random, { keys, commands }: { keys: number; commands: number }): void {

@@ -1,7 +1,7 @@
 /** Commands that touch many keys and take longer than an election timeout, on real nodes in virtual time. */
 import { describe, expect, test } from "bun:test";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
-import { ByteWriter } from "../../../src/lib/byte_writer.ts";
+import { ByteWriter, written } from "../../../src/lib/byte_writer.ts";
 import type { Node } from "../../../src/store/groups/mod.ts";
 import { readRangeResponse, writeDeleteRange, writeRange } from "../../../src/wire/mod.ts";
 import { TestCluster, textOf } from "./cluster.ts";
@@ -21,9 +21,8 @@ function filled(): { readonly cluster: TestCluster; readonly leader: Node } {
 }
 
 function deleteAll(cluster: TestCluster, node: Node): ReturnType<TestCluster["write"]> {
-  const writer = new ByteWriter();
-  writeDeleteRange(writer, { start: new TextEncoder().encode("k"), end: new TextEncoder().encode("l") });
-  return cluster.write(node, writer.take());
+  const range = { start: new TextEncoder().encode("k"), end: new TextEncoder().encode("l") };
+  return cluster.write(node, written(writeDeleteRange, range));
 }
 
 /** Each node takes one turn, in which it may apply a slice, and then hears what the others sent. */

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { assert } from "../../../src/lib/assert.ts";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
-import { ByteWriter } from "../../../src/lib/byte_writer.ts";
+import { ByteWriter, written } from "../../../src/lib/byte_writer.ts";
 import type { Node, NodeLimits } from "../../../src/store/groups/mod.ts";
 import { checkpointIntervalMs } from "../../../src/store/groups/lease_expiry.ts";
 import {
@@ -21,9 +21,7 @@ const electionMs = 3000;
 const key = new TextEncoder().encode("key");
 
 function leaseCommand(cluster: TestCluster, node: Node, command: LeaseCommand): ReturnType<TestCluster["write"]> {
-  const writer = new ByteWriter();
-  writeLease(writer, command);
-  return cluster.write(node, writer.take());
+  return cluster.write(node, written(writeLease, command));
 }
 
 /** A cluster with a lease on which a key hangs, granted now. */
