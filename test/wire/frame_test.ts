@@ -188,6 +188,11 @@ describe("foreign frames", () => {
     expect(fateOf(frameOf({ ...heartbeat, from: 0 }))).toEqual({ kind: "foreign", reason: "sender" });
     expect(fateOf(frameOf({ ...heartbeat, from: 2 }))).toEqual({ kind: "foreign", reason: "sender" });
   });
+
+  test("a receiver without a list of peers accepts any sender but node 0 and itself", () => {
+    const fates = [4, 0, 2].map((from) => decodeFrame(frameOf({ ...heartbeat, from }), { ...receiver, peers: null }));
+    expect(fates.map(({ kind }) => kind)).toEqual(["message", "foreign", "foreign"]);
+  });
 });
 
 describe("validation of frames with a valid checksum (rule L14)", () => {
