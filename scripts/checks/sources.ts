@@ -27,8 +27,8 @@ export class Sources {
   readonly all: readonly string[];
   /** The product, and every file whose users are unknown. */
   readonly common: readonly string[];
-  private readonly createdAt = Date.now();
-  private readonly hashes = new Map<string, string>();
+  /** The hash of each file's content, and the time of its last change before that hash. */
+  private readonly hashes = new Map<string, { readonly changedAt: number | undefined; readonly content: string }>();
   private readonly references = new Map<string, References>();
   /** The files other than the product that code can name, by their names without a folder. */
   private readonly byName: ReadonlyMap<string, readonly string[]>;
@@ -61,17 +61,23 @@ export class Sources {
   hashOf(paths: readonly string[]): string {
     const hash = createHash("sha256");
     for (const path of paths) {
-      const content = this.hashes.get(path) ?? createHash("sha256").update(this.read(path)).digest("hex");
-      this.hashes.set(path, content);
-      hash.update(`${path}\0${content}\0`);
+      const known = this.hashes.get(path) ?? {
+        changedAt: this.changedAt(path),
+        content: createHash("sha256").update(this.read(path)).digest("hex"),
+      };
+      this.hashes.set(path, known);
+      hash.update(`${path}\0${known.content}\0`);
     }
     return hash.digest("hex");
   }
 
-  /** Whether one of these files was written or removed after this object was created. */
+  /** Whether one of these files was written or removed after its first hash. */
   hasChanged(paths: readonly string[]): boolean {
-    const changedAt = (path: string) => statSync(resolve(this.root, path), { throwIfNoEntry: false })?.ctimeMs;
-    return paths.some((path) => (changedAt(path) ?? Infinity) > this.createdAt);
+    return paths.some((path) => this.changedAt(path) !== this.hashes.get(path)?.changedAt);
+  }
+
+  private changedAt(path: string): number | undefined {
+    return statSync(resolve(this.root, path), { throwIfNoEntry: false })?.ctimeMs;
   }
 
   /** A missing file reads as empty, so that it fails only the command that needs it. */
