@@ -97,6 +97,7 @@ test(
     await a.ok("proa config print --existing --data n > all.toml");
     await a.kill();
     await a.embed("--config ~/all.toml", "node 7 serving");
+    await a.connect().put("a", "1"); // an empty log cannot be recovered
 
     await a.kill();
     await a.start(JSON.parse(await a.ok("proa node recover --data n --yes --json")).next);
