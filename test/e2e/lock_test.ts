@@ -6,12 +6,11 @@ import type { ChildProcess } from "../helpers/child_process.ts";
 import { processIsPaused, processIsRunning } from "../../src/host/processes.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import type { Finished } from "../helpers/run.ts";
-import { seededRandom } from "../../src/lib/random.ts";
 import type { ProcessCluster } from "../cluster/process_cluster.ts";
 import { shareCluster } from "../cluster/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { relaysBefore } from "./relays.ts";
+import { Relays } from "./relays.ts";
 
 const binary = proaBinary();
 const onCluster = shareCluster(1);
@@ -159,8 +158,8 @@ interface Holder {
 test(
   "a killed, paused or partitioned holder leaves no program running, and the next token is higher",
   onCluster(async (cluster) => {
-    const relay = () => relaysBefore(cluster, { random: seededRandom(1), cutRate: 0 });
-    const [[first], [second]] = [await relay(), await relay()];
+    using first = await Relays.start(cluster);
+    using second = await Relays.start(cluster);
     const holders: readonly Holder[] = [
       {
         name: "dies",
@@ -187,12 +186,7 @@ test(
       expect(end.status).toBe(status);
       if (status === 4) expect(end.stderr).toContain(`Cannot hold the lock ${name} any longer: `);
     };
-    try {
-      await Promise.all(holders.map(succession));
-    } finally {
-      first.stop();
-      second.stop();
-    }
+    await Promise.all(holders.map(succession));
   }),
 );
 
