@@ -15,7 +15,7 @@ import { parseArgs } from "node:util";
 import { mutants } from "./mutants/list.ts";
 import type { Mutant, Scenario } from "./mutants/mutant.ts";
 import { withMutant } from "./mutants/plant.ts";
-import { simulatorEnvironment } from "./simulator_environment.ts";
+import { engineSettings } from "./engine_settings.mjs";
 
 /** A bug may make a run that never ends. Milliseconds. */
 const patienceMs = 20 * 60_000;
@@ -144,7 +144,7 @@ async function simulate(directory: string, seedsMax: number, { isWhole = false, 
   const args = ["cli/bun.ts", "sim", "--seeds", `1..${seedsMax}`, "--first", "--json"];
   if (isWhole) args.push("--whole");
   if (faults !== undefined) args.push("--faults", faults.join());
-  const [stdout, stderr, status] = await runBun(directory, args, isWhole ? simulatorEnvironment : {});
+  const [stdout, stderr, status] = await runBun(directory, args, isWhole ? engineSettings : {});
   if (status !== 0 && status !== 7) return { kind: "broken", message: stderr.trim() };
   const { seeds, failures } = JSON.parse(stdout) as {
     seeds: number;

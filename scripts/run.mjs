@@ -23,23 +23,8 @@ const timings = ["--timings=test/timings.json", "--preload", "./test/helpers/cpu
 const tests = ["test", parallel, hangLimit, "--no-isolate", ...timings];
 /** Writes the CPU time of each file to test/timings.json. */
 const recordFlag = "--update-timings";
-/**
- * Tests in virtual time spread their work over thousands of functions, so inlining and the last compiler tier cost more
- * than they gain. This saves about a third of the CPU time. test/helpers/child_process.ts has the settings of children.
- */
-const engineSettings = {
-  BUN_JSC_thresholdForJITAfterWarmUp: "500",
-  BUN_JSC_thresholdForOptimizeAfterWarmUp: "1000",
-  BUN_JSC_maximumInliningDepth: "1",
-  BUN_JSC_useFTLJIT: "0",
-  BUN_JSC_numberOfGCMarkers: "1", // the other cores run tests too
-};
 /** An exception that a node would only log and count fails the test. The AWS SDK must not ask the host for a role. */
-const testEnvironment = {
-  ...engineSettings,
-  TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1",
-  AWS_EC2_METADATA_DISABLED: "true",
-};
+const testEnvironment = { TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1", AWS_EC2_METADATA_DISABLED: "true" };
 /** The folder of a test says when it runs. `npm test` runs all other folders. */
 const longTests = ["test/long/", "test/e2e/"];
 const browserTests = "test/browser/";
@@ -81,9 +66,10 @@ async function runTests(selection) {
   install();
   build();
   const { startCpuReport } = await import("./cpu_report.mjs");
+  const { engineSettings } = await import("./engine_settings.mjs");
   const report = startCpuReport({ records: rest.includes(recordFlag) });
   const args = [...tests, ...(hasFiles ? [] : selection), ...rest.filter((word) => word !== recordFlag)];
-  handOver(bun, args, { settings: testEnvironment, env: report.env, onExit: report.finish });
+  handOver(bun, args, { settings: { ...engineSettings, ...testEnvironment }, env: report.env, onExit: report.finish });
 }
 
 /** Builds the web page and then the executable, each only if it is out of date. */

@@ -5,7 +5,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { optionsOf } from "../../cli/commands/sim/request.ts";
 import type { PlanOverrides, RunResult } from "../../src/sim/mod.ts";
-import { simulatorEnvironment } from "../simulator_environment.ts";
+import { engineSettings } from "../engine_settings.mjs";
 
 export interface SeedRequest extends PlanOverrides {
   readonly seed: number;
@@ -25,7 +25,7 @@ const seedMsMax = 5 * 60_000;
 
 export class SeedProcess implements AsyncDisposable {
   private readonly child = spawn(process.execPath, [join(import.meta.dirname, "worker.ts")], {
-    env: { ...process.env, ...simulatorEnvironment },
+    env: { ...process.env, ...engineSettings },
     stdio: ["pipe", "pipe", "inherit"],
   });
   private readonly exited = new Promise((resolve) => this.child.on("exit", resolve));

@@ -1,0 +1,1 @@
+export declare const engineSettings: Readonly<Record<string, string>>;
