@@ -8,7 +8,10 @@ import { fixedEnvironment } from "../helpers/child_process.ts";
 
 export type { Page, Route };
 
-const places = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
+/** The headless shell has the same engine without the browser's own interface, and needs a third less CPU time. */
+const places = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"].map(
+  (name) => `/usr/bin/${name}`,
+);
 /** Null where there is none. */
 export const browserProgram = process.env["CHROMIUM"] ?? places.find((path) => existsSync(path)) ?? null;
 
