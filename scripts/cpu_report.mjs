@@ -9,14 +9,18 @@ import { join } from "node:path";
 const timings = new URL("../test/timings.json", import.meta.url);
 const shownFiles = 12;
 
-/** Returns the variable that the tests need, and a function to call when they have ended. */
-export function startCpuReport({ records }) {
+/**
+ * Returns the variable that the tests need, and a function to call when they have ended. A serial run has no report,
+ * because Bun then calls the measuring hook only once for all files.
+ */
+export function startCpuReport({ records, isSerial }) {
   const directory = mkdtempSync(join(tmpdir(), "proa-cpu-"));
   const path = join(directory, "times");
   writeFileSync(path, "");
   const finish = () => {
     const lines = readFileSync(path, "utf8").split("\n").slice(0, -1);
     rmSync(directory, { recursive: true });
+    if (isSerial) return;
     const times = slowestFirst(lines.map((line) => JSON.parse(line)));
     const { files } = JSON.parse(readFileSync(timings, "utf8"));
     if (times.length > 0) console.error(describe(times, files));

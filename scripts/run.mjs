@@ -13,14 +13,14 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const bun = join(root, "node_modules", "bun", "bin", "bun.exe");
 const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "proa");
 /**
- * Tests spend much of their time waiting for processes, so more files run in parallel than there are CPUs, slowest
- * first. Files that share a process load the code under test only once.
+ * Tests also wait, so more files run in parallel than there are CPUs, slowest first. Each further process has to compile
+ * the code under test again, so there are only enough to keep the CPUs busy.
  */
-const parallel = `--parallel=${3 * availableParallelism()}`;
+const filesPerCpu = { test: 1.5, "test:long": 2.5 };
 /** The waits of a test fail when progress stops, so this limit only ends a test that hangs outside a wait. */
 const hangLimit = "--timeout=600000";
 const timings = ["--timings=test/timings.json", "--preload", "./test/helpers/cpu_time.ts"];
-const tests = ["test", parallel, hangLimit, "--no-isolate", ...timings];
+const tests = ["test", hangLimit, "--no-isolate", ...timings];
 /** Writes the CPU time of each file to test/timings.json. */
 const recordFlag = "--update-timings";
 /** An exception that a node would only log and count fails the test. The AWS SDK must not ask the host for a role. */
@@ -67,8 +67,9 @@ async function runTests(selection) {
   build();
   const { startCpuReport } = await import("./cpu_report.mjs");
   const { engineSettings } = await import("./engine_settings.mjs");
-  const report = startCpuReport({ records: rest.includes(recordFlag) });
-  const args = [...tests, ...(hasFiles ? [] : selection), ...rest.filter((word) => word !== recordFlag)];
+  const report = startCpuReport({ records: rest.includes(recordFlag), isSerial: rest.includes("--parallel=1") });
+  const parallel = `--parallel=${Math.ceil(filesPerCpu[verb] * availableParallelism())}`;
+  const args = [...tests, parallel, ...(hasFiles ? [] : selection), ...rest.filter((word) => word !== recordFlag)];
   handOver(bun, args, { settings: { ...engineSettings, ...testEnvironment }, env: report.env, onExit: report.finish });
 }
 
