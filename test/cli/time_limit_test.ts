@@ -29,7 +29,7 @@ for (const line of ["cluster status --watch", "kv put a -", "kv txn"]) {
 }
 
 test("a stalled stdout reader does not block a command beyond its timeout", () =>
-  withSingleNode({ heartbeatMs: 50 }, async ({ url, endpoint }) => {
+  withSingleNode(async ({ url, endpoint }) => {
     for (const key of ["a", "b"]) await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "x".repeat(200_000) });
     for (const line of ["kv watch --initial", "kv export", "kv ls --values"]) {
       await inTempDirectory(async (cwd) => {

@@ -28,7 +28,7 @@ const notRoot = missing(["unshare", "setpriv", "setfacl"], { root: true });
 const once = "--prefix app/ --write out --count 1";
 
 function withScene(body: (scene: Scene) => Promise<void>): Promise<void> {
-  return withSingleNode({ heartbeatMs: 50 }, ({ client, endpoint }) =>
+  return withSingleNode(({ client, endpoint }) =>
     inTempDirectory(async (cwd) => {
       const at = (name: string): string => join(cwd, name);
       const watch = (line: string, reload?: string): Promise<Finished> => {

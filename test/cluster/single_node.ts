@@ -10,6 +10,7 @@ import { foundAtCurrentLevel } from "../../src/server/founding.ts";
 import { createService, type Service, type ServiceOptions } from "../../src/server/service_port.ts";
 import { defaultServiceLimits, type ServiceLimits } from "../../src/service/limits.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
+import { simHasher } from "../../src/sim/whole/world/platform.ts";
 import { MemorySnapshots, MemoryStorage } from "../../src/storage/mod.ts";
 import { defaultLimits, Node } from "../../src/store/groups/mod.ts";
 import { Store, type ValueStorage } from "../../src/store/mod.ts";
@@ -28,12 +29,14 @@ export interface TestNode {
   readonly url: string;
 }
 
-interface Options extends Pick<ServiceOptions, "audit" | "tls"> {
+export interface SingleNodeOptions extends Pick<ServiceOptions, "audit" | "tls"> {
   readonly limits?: Partial<ServiceLimits>;
   /** Receives the log of the client port. */
   readonly logger?: ServiceOptions["logger"];
-  /** Default: 5. With 50, the start takes longer, but an idle node uses a sixth of the CPU time. */
+  /** Default: 50. Heartbeats are most of the CPU time of an idle node. */
   readonly heartbeatMs?: number;
+  /** Uses the hasher of the simulator, because each use of scrypt takes 60 ms of CPU time and 32 MiB. */
+  readonly hasFastPasswords?: boolean;
   /** Starts at feature level 0, like a node that was upgraded from 0.1.0. */
   readonly level?: 0;
   /** The segments and the cache of `default`. Without them, all values stay in memory. */
@@ -50,7 +53,7 @@ const noPeers = {
 
 type Body = (node: TestNode & { readonly client: Client }) => Promise<void>;
 
-export async function withSingleNode(...args: [Body] | [Options, Body]): Promise<void> {
+export async function withSingleNode(...args: [Body] | [SingleNodeOptions, Body]): Promise<void> {
   const [options, body] = args.length === 1 ? [{}, ...args] : args;
   const started = await startSingleNode(options);
   const client = connect({ endpoints: [started.endpoint], timeoutMs: 20_000 });
@@ -64,19 +67,20 @@ export async function withSingleNode(...args: [Body] | [Options, Body]): Promise
 /** Resolves when the node is ready. */
 export async function startSingleNode({
   limits,
-  heartbeatMs = 5,
+  heartbeatMs = 50,
+  hasFastPasswords,
   level,
   values,
   onChange,
   ...options
-}: Options = {}): Promise<TestNode> {
+}: SingleNodeOptions = {}): Promise<TestNode> {
   const [id, clusterId, random] = [1, "0123456789abcdef0123456789abcdef", seededRandom(1)];
   const servers: Server[] = [];
   const node = new Node(
     {
       ...{ id, cluster: "test", clusterId, directoryNumber: 1, version: "0.0.0", pid: 1, servers },
       ...{ bootstrap: newMembership({ voters: [id] }), transportKind: "memory", clusterKey: null },
-      limits: { ...defaultLimits, electionTimeoutMs: 3 * heartbeatMs, heartbeatMs },
+      limits: { ...defaultLimits, electionTimeoutMs: 3 * heartbeatMs, leaderlessTimeoutMs: 5, heartbeatMs },
     },
     {
       ...{ clock: systemClock, wallTime: () => Date.now(), random, logger, newMachine: () => new Store(0, values) },
@@ -89,7 +93,7 @@ export async function startSingleNode({
   if (level !== 0) foundAtCurrentLevel(node, noPeers);
   const service = await createService({
     ...{ logger, ...options, node, runtime: { serve }, hostname: "127.0.0.1", port: 0 },
-    platform: systemServicePlatform,
+    platform: { ...systemServicePlatform, ...(hasFastPasswords && { passwords: simHasher(systemClock) }) },
     limits: { ...defaultServiceLimits, ...limits },
     machine: machineOf({ name: "bun", version: "0.0.0" }, { directory: tmpdir(), snapshots: "." }),
     start: {

@@ -35,7 +35,7 @@ const keys = [
 ];
 
 test("the users who can read and write a key are those whose requests the node allows", () =>
-  withSingleNode(async ({ client: { admin }, endpoint }) => {
+  withSingleNode({ hasFastPasswords: true }, async ({ client: { admin }, endpoint }) => {
     await admin.createSpace({ name: "other" });
     for (const [name, rights] of Object.entries(roles)) await admin.addRole({ name, rights });
     const users = ["prefix", "key range", "open binary", "all elsewhere", "root", ""];
@@ -50,12 +50,8 @@ test("the users who can read and write a key are those whose requests the node a
       );
     const checks = ["default", "other"].flatMap((space) =>
       policy.users.map(async ({ name: user }) => {
-        using client = connect({
-          endpoints: [endpoint],
-          space,
-          credentials: { user, password: "pw" },
-          timeoutMs: 30_000,
-        });
+        const credentials = { user, password: "pw" };
+        using client = connect({ endpoints: [endpoint], space, credentials, timeoutMs: 30_000 });
         for (const key of keys) {
           const { mayRead = false, mayWrite = false } =
             accessTo(policy, { key, space }).find((access) => access.user === user) ?? {};

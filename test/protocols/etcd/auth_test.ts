@@ -216,13 +216,17 @@ test("invalid password hashes and unknown permission types are rejected", () =>
   }));
 
 test("a user signs in with a hashed password, and cannot with an empty one", () =>
-  withEtcdNode(async (client) => {
-    expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: btoa(bcryptHash) })).toBe(done);
-    expect(await ask(client, "UserAdd", { name: "bob", password: "" })).toBe(done);
-    await enableUsers(client);
-    expect(Object.keys(await ask(client, "Authenticate", { name: "ada", password: "hashed" }))).toContain("token");
-    expect(await ask(client, "Authenticate", { name: "bob", password: "" })).toContain("authentication failed");
-  }));
+  withEtcdNode(
+    async (client) => {
+      expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: btoa(bcryptHash) })).toBe(done);
+      expect(await ask(client, "UserAdd", { name: "bob", password: "" })).toBe(done);
+      await enableUsers(client);
+      expect(Object.keys(await ask(client, "Authenticate", { name: "ada", password: "hashed" }))).toContain("token");
+      expect(await ask(client, "Authenticate", { name: "bob", password: "" })).toContain("authentication failed");
+    },
+    {},
+    { hasFastPasswords: false },
+  ));
 
 test("the role root is listed only between its addition and its deletion", () =>
   withEtcdCluster(async (client, { clients }) => {

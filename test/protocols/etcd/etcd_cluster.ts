@@ -7,8 +7,7 @@ import type { EtcdOptions } from "../../../src/protocols/etcd/settings.ts";
 import type { GrpcClient, GrpcError, OpenCall } from "../../../cli/import/grpc_client.ts";
 import { FrameGrpcClient } from "../../helpers/frame_grpc_client.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
-import type { ServiceOptions } from "../../../src/server/service_port.ts";
-import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { type SingleNodeOptions, type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 import { type Scene, inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { connectGrpc } from "../../cluster/virtual_network.ts";
 import { serve, listen } from "../../helpers/runtime.ts";
@@ -144,9 +143,9 @@ type Body<More> = (client: EtcdClient, more: More) => Promise<void>;
 export function withEtcdNode(
   use: (client: EtcdClient, node: TestNode, server: { stop(): Promise<void> }) => Promise<void>,
   settings: EtcdOptions = {},
-  options: Pick<ServiceOptions, "audit"> = {},
+  options: SingleNodeOptions = {},
 ): Promise<void> {
-  return withSingleNode(options, async (node) => {
+  return withSingleNode({ hasFastPasswords: true, ...options }, async (node) => {
     const listener = { hostname: "127.0.0.1", port: 0, address: "127.0.0.1:2379", allowedHosts: [], settings };
     const server = await startEtcdServer({ ...listener, service: node.service.context, runtime: { serve, listen } });
     const client = await EtcdClient.connect(server.port);
