@@ -1,17 +1,16 @@
-/** `proa kv incr`, `kv ls --count` and `kv get --default` as processes against a real node. */
+/** `proa kv incr`, `kv ls --count` and `kv get --default` against a real node. */
 import { expect, test } from "bun:test";
-import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
 import type { Finished } from "../helpers/run.ts";
-import { jsonObject, proa } from "./proa.ts";
+import { proa } from "./in_process.ts";
+import { jsonObject, proa as executable } from "./proa.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 
 type Kv = (...args: readonly string[]) => Promise<Finished>;
 
-function withNode(use: (kv: Kv, client: Client) => Promise<void>): Promise<void> {
-  return withSingleNode(async ({ endpoint }) => {
-    using client = connect({ endpoints: [endpoint] });
-    await use((...args) => proa(["kv", ...args, "--timeout", "60s"], { env: { PROA_ENDPOINTS: endpoint } }), client);
+function withNode(use: (kv: Kv, client: Client) => Promise<void>, run = proa): Promise<void> {
+  return withSingleNode(async ({ endpoint, client }) => {
+    await use((...args) => run(["kv", ...args, "--timeout", "60s"], { env: { PROA_ENDPOINTS: endpoint } }), client);
   });
 }
 
@@ -26,7 +25,7 @@ test("each increment is applied exactly once, despite concurrent clients and ret
     await client.put("n", "no number any more");
     expect((await kv(...again)).stdout).toBe("-3\n");
     expect((await client.get("n"))?.text).toBe("no number any more");
-  }));
+  }, executable));
 
 test("a counter keeps its lease, and a non-integer value is left unchanged", () =>
   withNode(async (kv, client) => {

@@ -1,7 +1,6 @@
 /** `proa kv export` and `proa kv import` against real nodes: binary data, a single revision and truncated input. */
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
-import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
 import { proa } from "./in_process.ts";
 import { jsonObject, proaCommand } from "./proa.ts";
@@ -15,8 +14,7 @@ type Kv = (args: readonly string[], stdin?: string) => Promise<Finished>;
 function withNode(
   use: (kv: Kv, client: Client, env: Readonly<Record<string, string>>) => Promise<void>,
 ): Promise<void> {
-  return withSingleNode(async ({ endpoint }) => {
-    using client = connect({ endpoints: [endpoint], timeoutMs: 30_000 });
+  return withSingleNode(async ({ endpoint, client }) => {
     const env = { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" };
     await use((args, stdin = "") => proa(["kv", ...args], { env, stdin }), client, env);
   });

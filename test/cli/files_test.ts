@@ -32,7 +32,7 @@ function commandsIn(HOME: string, env: Record<string, string> = {}): (...lines: 
 }
 
 function withHomeAndNode(use: (HOME: string, endpoint: string) => Promise<void>): Promise<void> {
-  return inTempDirectory((HOME) => withSingleNode({ heartbeatMs: 50 }, ({ endpoint }) => use(HOME, endpoint)));
+  return inTempDirectory((HOME) => withSingleNode(({ endpoint }) => use(HOME, endpoint)));
 }
 
 test("concurrent changes of contexts all take effect, and only one takes a name", () =>
@@ -121,7 +121,8 @@ test("a watch never replaces the file behind a descriptor", () =>
 
 test("a backup to a directory replaces no file if that of one space cannot be written", () =>
   withHomeAndNode(async (HOME, endpoint) => {
-    const script = `p space create s; p backup save --all saved; cksum saved/* >before
+    await commandsIn(HOME, { PROA_ENDPOINTS: endpoint })("space create s", "backup save --all saved");
+    const script = `cksum saved/* >before
         p put a 1; head -c 90000 /dev/urandom | p put --space s big -
         (trap '' XFSZ; ulimit -f 40; p backup save --all saved 2>&1 | head -1); cksum saved/* | cmp - before`;
     expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe(

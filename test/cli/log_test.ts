@@ -12,7 +12,8 @@ import { Journal } from "../raft_app/journal.ts";
 import { testIdentity } from "../storage/identities.ts";
 import { runSql } from "../storage/sqlite_world.ts";
 import { entryOf, group, threeVoters, Writer } from "../storage/writes.ts";
-import { jsonError, jsonObject, proa } from "./proa.ts";
+import { proa } from "./in_process.ts";
+import { jsonError, jsonObject, proa as executable } from "./proa.ts";
 
 const utf8 = new TextEncoder();
 
@@ -46,7 +47,7 @@ function written(root: string): string {
 test("log show prints entries with their commands, as text and as JSON", () =>
   inTempDirectory(async (root) => {
     const directory = written(root);
-    const table = await proa(["log", "show", directory]);
+    const table = await executable(["log", "show", directory]);
     expect([table.status, table.stderr]).toEqual([0, ""]);
     expect(table.stdout.split("\n").map((line) => line.trim().replace(/ {2,}/g, " | "))).toEqual([
       "INDEX | TERM | KIND | BYTES | CONTENT",
@@ -110,6 +111,6 @@ test("log show and log verify accept the directory of a proa/raft replica", () =
     const replica = await startReplica({ id: 1, servers, data, machine: () => new Journal() });
     await replica.propose("secret", { requestId: "first", timeoutMs: 20_000 });
     await replica.stop();
-    expect(await proa(["log", "verify", data])).toMatchObject({ status: 0, stderr: "ok\n" });
+    expect(await executable(["log", "verify", data])).toMatchObject({ status: 0, stderr: "ok\n" });
     expect((await proa(["log", "show", data])).stdout).toContain("  application command (7 B)\n");
   }));

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { desertedEndpoint } from "../client/foreign_server.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
+import { proa as inProcess } from "./in_process.ts";
 import { jsonError, proa } from "./proa.ts";
 
 const on = (endpoint: string) => (line: string) => proa(line.split(" "), { env: { PROA_ENDPOINTS: endpoint } });
@@ -24,7 +25,7 @@ test("wait key names the last state at its timeout, and rejects contradictory fl
     await client.put("b/1", "");
     const timedOut = run("wait key --prefix b/ --gone --timeout 2s");
     for (const line of ["--gone", "k --count 2", "k --value v --gone", "--prefix p --value v", "k --prefix p"])
-      expect([line, (await run(`wait key ${line}`)).status]).toEqual([line, 2]);
+      expect([line, (await inProcess(`wait key ${line} -e ${endpoint}`.split(" "))).status]).toEqual([line, 2]);
     expect(await timedOut).toMatchObject({
       status: 124,
       stderr: 'proa: error: Timed out waiting for the prefix "b/" to be empty (at revision 2, the count was 1)\n',

@@ -4,7 +4,6 @@ import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
 import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
@@ -25,8 +24,7 @@ interface World {
 }
 
 function withNode(use: (world: World) => Promise<void>): Promise<void> {
-  return withSingleNode(async ({ endpoint }) => {
-    using client = connect({ endpoints: [endpoint] });
+  return withSingleNode(async ({ endpoint, client }) => {
     await inTempDirectory(async (directory) => {
       mkdirSync(join(directory, "tmp"));
       const foreign = { PROA_VALUE: "foreign", PROA_VALUE_FILE: "/etc/hostname", PROA_KEY: "foreign" };

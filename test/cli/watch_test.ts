@@ -1,28 +1,29 @@
-/** `proa kv watch` as a process against a real node: output, commands and cursors. */
+/** `proa kv watch` against a real node: output, commands and cursors. */
 import { describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
-import { jsonObject, proa } from "./proa.ts";
+import { proa } from "./in_process.ts";
+import { jsonObject, proa as executable } from "./proa.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 
 type Watch = (...args: readonly string[]) => Promise<Finished>;
 
 /** Runs `use` with `proa kv watch` before a node that has revisions 2 to 5. */
 function withNode(use: (watch: Watch, client: Client, directory: string) => Promise<void>): Promise<void> {
-  return withSingleNode(async ({ endpoint }) => {
-    using client = connect({ endpoints: [endpoint] });
+  return withSingleNode(async ({ endpoint, client }) => {
     await client.put("a", "1");
     await client.put("b", Uint8Array.of(9, 0xff));
     await client.put("a", "2");
     await client.delete("a");
-    await inTempDirectory((directory) =>
-      use((...args) => proa(["kv", "watch", ...args], { env: { PROA_ENDPOINTS: endpoint } }), client, directory),
-    );
+    const watch: Watch = (...args) => {
+      const run = args.includes("--exec") || args.includes("--timeout") ? executable : proa;
+      return run(["kv", "watch", ...args], { env: { PROA_ENDPOINTS: endpoint } });
+    };
+    await inTempDirectory((directory) => use(watch, client, directory));
   });
 }
 
