@@ -34,13 +34,14 @@ async function expectRepaired({ cluster }: Scene, host: VirtualNode, name: strin
 }
 
 test("V6 a repair completes without another read, whenever the node is restarted", async () => {
-  for (let delayMs = 0; delayMs < 400; delayMs += 20) {
+  // The repair takes less than 50 ms.
+  for (const delayMs of [10, 20, 30, 40, 50, 70, 400]) {
     await inVirtualTime({ values }, async (scene) => {
       const { cluster, follower, world } = scene;
       const name = await store(scene, follower, ["a", "b"]);
       follower.disk.failReads("EIO"); // unlike a truncated file, this is not noticed again at the start
       expect(await (await cluster.fetch(follower.id, "/v1/kv/a")).text()).toBe(valueOf("a"));
-      await world.sleep(delayMs + 10);
+      await world.sleep(delayMs);
       cluster.kill(follower.id);
       cluster.start(follower.id);
       await expectRepaired(scene, follower, name);
@@ -130,6 +131,19 @@ async function expectOwnCopies({ cluster, client }: Scene, keys: readonly string
   expect(cluster.at(1).node.corruptionOf(0)).toBe(null);
 }
 
+/** Waits for `count` changes of the files or the Raft state of `host`. Returns true as soon as its repair has ended. */
+async function endsWithin({ world }: Scene, host: VirtualNode, count: number): Promise<boolean> {
+  const { disk, state, node } = host;
+  const states = new Set<string>();
+  for (let ms = 0; ms < 10_000; ms += 2) {
+    await world.sleep(2);
+    if (node.corruptionOf(0) === null) return true;
+    states.add([...disk.folder.list(), disk.snapshotNames, state.term, state.log.lastIndex].join());
+    if (states.size > count) return false;
+  }
+  throw new Error("the repair has not ended");
+}
+
 for (const length of [null, 2500]) {
   const fault = length === null ? "deleted" : "truncated";
   const keys = Array.from("abcdef");
@@ -145,7 +159,7 @@ for (const length of [null, 2500]) {
     }));
 
   test(`V6 the only voter starts with a ${fault} segment, and replaces it whenever it is restarted`, async () => {
-    for (let delayMs = 0; delayMs < 800; delayMs += 40)
+    for (let count = 0, hasEnded = false; !hasEnded; count++)
       await withOnlyVoter(async (scene, voter) => {
         const { cluster, world } = scene;
         const name = await store(scene, voter, keys);
@@ -153,7 +167,7 @@ for (const length of [null, 2500]) {
         voter.disk.hasCorruptValues = true;
         voter.disk.folder.truncate(name, length);
         cluster.start(1);
-        await world.sleep(delayMs);
+        hasEnded = await endsWithin(scene, voter, count);
         cluster.kill(1);
         cluster.start(1);
         await world.sleep(3000);
