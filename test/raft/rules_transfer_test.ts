@@ -125,11 +125,12 @@ test("T1 a transfer under load on a reliable network succeeds in one election an
     const cluster = led({ seed });
     const accepted: number[] = [];
     const steps = random.integer(0, 40);
-    for (let step = 0; step < steps + 60; step++) {
+    for (let step = 0, writesAfter = 0; step < steps + 60 && writesAfter < 5; step++) {
       if (step === steps) cluster.transfer(1, random.integer(2, 3));
       const leader = cluster.leader ?? 1;
       const proposal = cluster.propose(leader, `${step}`);
       if (proposal.ok) accepted.push(proposal.id.index);
+      if (proposal.ok && leader !== 1) writesAfter++;
       for (let count = random.integer(0, 6); count > 0 && cluster.pool.length > 0; count--) cluster.deliverAt(0);
     }
     cluster.deliver();

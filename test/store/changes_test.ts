@@ -5,6 +5,8 @@ import { seededRandom } from "../../src/lib/random.ts";
 import { Store } from "../../src/store/mod.ts";
 import { keyText, readChangesResponse, writeChanges } from "../../src/wire/mod.ts";
 import type { ChangesResponse, ChangesQuery } from "../../src/wire/mod.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
+import { firstSeed } from "../helpers/seeds.ts";
 import { hexOf } from "../wire/damage.ts";
 import { apply, applyOne, bytes, compact, del, delRange, put, read } from "./driver.ts";
 import type { TestCommand } from "./driver.ts";
@@ -131,7 +133,7 @@ test("a narrow range finds its changes without a scan of the history, also in a 
 });
 
 test("a narrow range has the changes of the whole history that are in it, from every position", () => {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (let seed = firstSeed; seed < firstSeed + (runsAllSetups ? 10 : 3); seed++) {
     const random = seededRandom(seed);
     const store = new Store();
     const key = (): string => `k${random.integer(0, 29).toString().padStart(2, "0")}`;
@@ -156,12 +158,8 @@ test("a narrow range has the changes of the whole history that are in it, from e
       const first = random.integer(0, 27);
       const [start = "", next = ""] = [first, first + random.integer(1, 3)].map((at) => `k${`${at}`.padStart(2, "0")}`);
       const end = i % 4 === 0 ? `${start}\0` : next;
-      const query = {
-        ...everything,
-        previous: false,
-        only: (["put", "delete"] as const)[random.integer(0, 3)] ?? null,
-        from,
-      };
+      const only = (["put", "delete"] as const)[random.integer(0, 3)] ?? null;
+      const query = { ...everything, previous: false, only, from };
       const expected = linesOf(query).filter((line) => line >= start && line.slice(0, 3) < end);
       expect(linesOf({ ...query, start: bytes(start), end: bytes(end) }), `seed ${seed}`).toEqual(expected);
     }

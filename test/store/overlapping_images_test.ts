@@ -2,6 +2,8 @@
 import { expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
 import { Store } from "../../src/store/mod.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
+import { firstSeed } from "../helpers/seeds.ts";
 import { apply, compact, del, delRange, put } from "./driver.ts";
 
 function readAll(image: ReturnType<Store["image"]>): Buffer {
@@ -28,7 +30,7 @@ test("deleted keys are freed although some image is always open", () => {
 });
 
 test("an image is unchanged by the keys that other images free", () => {
-  for (let seed = 1; seed <= 40; seed++) {
+  for (let seed = firstSeed; seed < firstSeed + (runsAllSetups ? 40 : 15); seed++) {
     const random = seededRandom(seed);
     const store = new Store(1);
     const open: { readonly image: ReturnType<Store["image"]>; readonly expected: Buffer }[] = [];

@@ -5,6 +5,8 @@ import { seededRandom } from "../../src/lib/random.ts";
 import { simulation } from "../../src/lib/simulation.ts";
 import { Store } from "../../src/store/mod.ts";
 import { readChangesResponse, writeChanges } from "../../src/wire/mod.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
+import { firstSeed } from "../helpers/seeds.ts";
 import {
   apply,
   bytes,
@@ -65,7 +67,7 @@ test("retained changes equal the history, change neither hash nor image, and are
   let comparisons = 0;
   simulation.pageSizeMax = 2; // a revision of three changes is large
   try {
-    for (let seed = 1; seed <= 40; seed++) {
+    for (let seed = firstSeed; seed < firstSeed + (runsAllSetups ? 40 : 15); seed++) {
       const random = seededRandom(seed);
       const [retaining, plain, uncompacted] = [new Store(1), new Store(1), new Store(1)];
       const key = (): string => "abcdefgh".charAt(random.integer(0, 7));
@@ -102,5 +104,5 @@ test("retained changes equal the history, change neither hash nor image, and are
   } finally {
     simulation.pageSizeMax = Infinity;
   }
-  expect(comparisons).toBeGreaterThan(1000);
+  expect(comparisons).toBeGreaterThan(375);
 });

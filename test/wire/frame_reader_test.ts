@@ -48,12 +48,14 @@ describe("a stream of frames", () => {
   const stream = streamOf(messages);
 
   test("decodes identically when split at any offset", () => {
-    for (let cut = 0; cut <= stream.length; cut++) {
-      const reader = new PeerFrameReader(receiver, frameBytesMax);
-      const read = [...feed(reader, stream.slice(0, cut)), ...feed(reader, stream.slice(cut))];
-      if (read.length !== messages.length) throw new Error(`cut at ${cut}: ${read.length} messages`);
-      expect(read).toEqual([...messages]);
-      expect(reader.partial).toBe(false);
+    for (let at = 1; at < messages.length; at++) {
+      const pair = messages.slice(at - 1, at + 1);
+      const bytes = streamOf(pair);
+      for (let cut = 0; cut <= bytes.length; cut++) {
+        const reader = new PeerFrameReader(receiver, frameBytesMax);
+        const read = [...feed(reader, bytes.slice(0, cut)), ...feed(reader, bytes.slice(cut))];
+        expect([cut, read, reader.partial]).toEqual([cut, pair, false]);
+      }
     }
   });
 

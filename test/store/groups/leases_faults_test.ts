@@ -105,14 +105,13 @@ class Faults {
   /** A lease that its client may count on has its key, wherever its put was applied. */
   private check(): void {
     const now = this.cluster.clock.now();
-    for (const lease of this.held) {
-      for (const node of this.cluster.nodes) {
-        if (node.id === this.trouble?.id) continue;
-        const isThere = textOf(this.cluster.get(node, `key/${lease.id}`, "stale")) !== null;
-        if (!isThere && node.view(0).role === "leader" && node.view(0).ready) {
-          expect([lease.id, lease.sentAt + lease.ttlMs <= now]).toEqual([lease.id, true]);
-          lease.over = true;
-        }
+    for (const node of this.cluster.nodes) {
+      if (node.id === this.trouble?.id || node.view(0).role !== "leader" || !node.view(0).ready) continue;
+      for (const lease of this.held) {
+        const isDue = lease.sentAt + lease.ttlMs <= now;
+        if ((lease.over && isDue) || textOf(this.cluster.get(node, `key/${lease.id}`, "stale")) !== null) continue;
+        expect([lease.id, isDue]).toEqual([lease.id, true]);
+        lease.over = true;
       }
     }
   }

@@ -94,24 +94,27 @@ test("a new leader defers compaction for its predecessor's page holds, unless th
 });
 
 test("a slow listing on a follower keeps its revision, also under a new leader", () =>
-  inVirtualTime({ electionTimeoutMs: 10_000 }, async ({ world, client, leader, follower, other, newSession }) => {
-    const session = newSession();
-    await client.admin.changeSettings({ history_revisions: 1 });
-    await client.put("a", "v");
-    const { revision } = await client.put("b", "v");
-    const readPage = () =>
-      session.http(follower, { method: "GET", path: `/v1/kv?prefix=&limit=1&revision=${revision}` });
-    const overwriteAfter = async (ms: number): Promise<void> => {
-      await world.sleep(ms);
-      for (const value of ["1", "2", "3"]) await client.put("b", value);
-      await world.sleep(100);
-    };
-    await readPage();
-    await new Promise((done) => leader.node.transferLeader(0, other.id, done));
-    await world.sleep(100);
-    for (let page = 0; page < 2; page++) {
+  inVirtualTime(
+    { electionTimeoutMs: 10_000, heartbeatMs: 3000 },
+    async ({ world, client, leader, follower, other, newSession }) => {
+      const session = newSession();
+      await client.admin.changeSettings({ history_revisions: 1 });
+      await client.put("a", "v");
+      const { revision } = await client.put("b", "v");
+      const readPage = () =>
+        session.http(follower, { method: "GET", path: `/v1/kv?prefix=&limit=1&revision=${revision}` });
+      const overwriteAfter = async (ms: number): Promise<void> => {
+        await world.sleep(ms);
+        for (const value of ["1", "2", "3"]) await client.put("b", value);
+        await world.sleep(100);
+      };
       await readPage();
-      await overwriteAfter(0.51 * defaultLimits.pageHoldMs);
-    }
-    expect(follower.node.storeOf(0).compactedRevision).toBe(revision);
-  }));
+      await new Promise((done) => leader.node.transferLeader(0, other.id, done));
+      await world.sleep(100);
+      for (let page = 0; page < 2; page++) {
+        await readPage();
+        await overwriteAfter(0.51 * defaultLimits.pageHoldMs);
+      }
+      expect(follower.node.storeOf(0).compactedRevision).toBe(revision);
+    },
+  ));
