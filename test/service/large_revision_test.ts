@@ -12,7 +12,8 @@ const expected = keys.map((key) => `${key} ${value.length}`);
 async function* linesOf(response: Response): AsyncGenerator<string> {
   let rest = "";
   for await (const chunk of response.body) {
-    const lines = (rest + Buffer.from(chunk).toString()).split("\n");
+    const lines = Buffer.from(chunk).toString().split("\n");
+    lines[0] = rest + lines[0];
     rest = lines.pop();
     yield* lines;
   }
@@ -72,11 +73,8 @@ async function deleteAndCompact({ client, service, url }: SmallNode, count: numb
   other.add(memory.bytesMax);
   const { revision } = await client.deleteRange({ prefix: "k" });
   await client.put("later", "1");
-  const response = await fetch(`${url}/v1/compact`, {
-    method: "POST",
-    body: JSON.stringify({ revision: revision + 1 }),
-  });
-  expect(response.status).toBe(200);
+  const body = JSON.stringify({ revision: revision + 1 });
+  expect((await fetch(`${url}/v1/compact`, { method: "POST", body })).status).toBe(200);
   other.close();
 }
 

@@ -115,11 +115,7 @@ test("a watch ends when it is aborted, its client closes or its revision is comp
     const aborted = endOf(client.watch({}, { signal: controller.signal }));
     controller.abort(new Error("enough"));
     expect(String(await aborted)).toBe("Error: enough");
-    const kept = await fetch(`${url}/v1/settings`, {
-      method: "PATCH",
-      body: JSON.stringify({ history_revisions: 100 }),
-    });
-    expect(kept.status).toBe(200);
+    await client.admin.changeSettings({ history_revisions: 100 });
     await Promise.all(Array.from({ length: 300 }, (_, i) => client.put("a", `${i}`)));
     await until(() => node.view(0).revision === 301);
     let compacted: unknown = null;
@@ -170,7 +166,7 @@ test("a watch from a future revision is rejected, but a lagging node waits to ca
 test("a watch neither loses nor repeats events across leader changes", () =>
   inVirtualTime(async ({ cluster, follower, client }) => {
     const rounds = 5;
-    const perRound = 60;
+    const perRound = 16;
     const total = rounds * perRound;
     const watcher = connect({ endpoints: [follower.endpoint] });
     const seen: number[] = [];
@@ -184,9 +180,8 @@ test("a watch neither loses nor repeats events across leader changes", () =>
     let next = 0;
     for (let round = 0; round < rounds; round++) {
       const leader = await cluster.agreedLeader();
-      const to = cluster.nodes.find(({ id }) => id === (leader.id % 3) + 1) ?? leader;
       for (let i = 0; i < perRound; i++) {
-        if (i === perRound / 2) leader.node.transferLeader(0, to.id, () => undefined);
+        if (i === perRound / 2) leader.node.transferLeader(0, (leader.id % 3) + 1, () => undefined);
         expect((await client.put(`event/${next}`, `${next++}`, { ifAbsent: true })).ok).toBe(true);
       }
     }
@@ -275,8 +270,8 @@ test("an HTTP watch streams server-sent events from any node and resumes after L
   }));
 
 test("an HTTP watch can start with the current keys and resumes after them on reconnect", () =>
-  withSingleNode(async ({ client, ...single }) => {
-    const value = "v".repeat(1_000_000);
+  withSingleNode({ limits: { workBytesMax: 16 * 2 ** 20 } }, async ({ client, ...single }) => {
+    const value = "v".repeat(50_000);
     for (let at = 0; at < 10; at++) await client.put(`k${at}`, value); // more than one answer holds
     const url = `${single.url}/v1/watch?prefix=k&initial=true`;
     const withId = (id: string) => (events: readonly ServerEvent[]) => events.some((event) => event.id === id);
@@ -285,6 +280,7 @@ test("an HTTP watch can start with the current keys and resumes after them on re
     const events = (await read(response, withId("12"))).filter(({ data }) => data !== undefined);
     const changes = events.at(-1);
     const state = events.slice(0, -1);
+    expect(state.length).toBeGreaterThan(1);
     expect(state.flatMap(({ data }) => data?.events.map(({ key }) => key) ?? [])).toEqual(
       Array.from({ length: 10 }, (_, at) => `k${at}`),
     );

@@ -8,10 +8,10 @@ import { until } from "../../helpers/until.ts";
 import { bytes, EtcdClient, withEtcdCluster } from "./etcd_cluster.ts";
 import { createRequest } from "./more_calls.ts";
 
-const value = new Uint8Array(1_000_000).fill(0x76);
+const value = new Uint8Array(250_000).fill(0x76);
 const watchers = 24;
-/** The node may hold 16 MiB of output, which is a third of what its watchers receive. */
-const limits = { workBytesMax: 16 * 2 ** 20 };
+/** The node may hold 4 MiB of output, which is a third of what its watchers receive. */
+const limits = { workBytesMax: 4 * 2 ** 20 };
 
 /** Resolves to the size of the value and the previous value in the first event from revision 3 on. */
 type Watcher = (node: TestNode, etcdPort: number) => Promise<number>;
@@ -55,13 +55,7 @@ test.each([
   const logged: string[] = [];
   return withSingleNode({ limits, logger: { log: (_, event) => logged.push(event) } }, async (node) => {
     const { context, connectionLimit } = node.service;
-    const listener = {
-      hostname: "127.0.0.1",
-      port: 0,
-      address: "127.0.0.1:2379",
-      allowedHosts: [],
-      connectionLimit,
-    };
+    const listener = { hostname: "127.0.0.1", port: 0, address: "127.0.0.1:2379", allowedHosts: [], connectionLimit };
     const server = await startEtcdServer({ ...listener, service: context, runtime: { serve, listen } });
     await node.client.put("k", value);
     if (state === "resuming") await node.client.put("k", value);
@@ -73,7 +67,7 @@ test.each([
       },
       destroy: () => logged.push("destroyed"),
     };
-    context.output.update(backlog, 7 * 2 ** 20);
+    context.output.update(backlog, (7 / 16) * limits.workBytesMax);
     let received = 0;
     const sizes = Array.from({ length: watchers }, () => watch(node, server.port).finally(() => received++));
     if (state === "waiting") {

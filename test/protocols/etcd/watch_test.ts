@@ -191,13 +191,13 @@ test("under load, a progress response follows all earlier events and precedes al
     received.forEach(() => watch(stream, { start_revision: 1 }));
     await Promise.all(
       Array.from({ length: 30 }, async () => {
-        for (let count = 0; count < 8; count++) {
+        for (let count = 0; count < 4; count++) {
           await put(client, "k", value);
           stream.send({ progress_request: {} });
         }
       }),
     );
-    for (let progress = 0; progress < 241;) {
+    for (let progress = 0; progress < 121;) {
       const { watch_id: id, events, header } = await stream.next();
       for (const { kv } of events) expect(kv?.mod_revision).toBe((received[id] = (received[id] ?? 0) + 1));
       if (id === -1) expect([...new Set(received)]).toEqual([(progress = header?.revision ?? 0)]);

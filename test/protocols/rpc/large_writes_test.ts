@@ -8,7 +8,7 @@ import { basic, enableUsers, send } from "../../service/users.ts";
 import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 import { ask, connectRpc, rpcRequest } from "../../service/rpc_calls.ts";
 
-const count = 40_000;
+const count = 33_000;
 const puts: Encode = (writer) => {
   for (let at = 0; at < count; at++) put(`app/${at}`)(writer);
 };

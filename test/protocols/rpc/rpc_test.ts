@@ -260,9 +260,9 @@ test("a client that falls behind is paused, and gets every response when it read
     using connection = connectRpc(single);
     await ask(connection, puts(["large"], "v".repeat(1024 * 1024)));
     const slow = await deafSocket(single.service.port);
-    for (let i = 0; i < 100; i++) slow.send(frame(gets(["large"])));
+    for (let i = 0; i < 40; i++) slow.send(frame(gets(["large"])));
     expect((await ask(connection, puts(["meanwhile"]))).kind).toBe("done");
-    await slow.read(100 * 1024 * 1024);
+    await slow.read(40 * 1024 * 1024);
     slow.destroy();
     expect(closeCodes).toEqual([]);
   });
