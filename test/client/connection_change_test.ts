@@ -12,7 +12,7 @@ type Fault = (scene: Scene) => unknown;
 /** The reports of a client that watches a key while `fault` lasts for half a minute, and after the repair. */
 async function reportsDuring(fault: Fault, repair: Fault = () => undefined): Promise<readonly (string | null)[][]> {
   const reports: (string | null)[][] = [[], []];
-  await inVirtualTime(async (scene) => {
+  await inVirtualTime({ heartbeatMs: 300 }, async (scene) => {
     let phase = 0;
     using client = connect({
       endpoints: scene.cluster.nodes.map(({ endpoint }) => endpoint),

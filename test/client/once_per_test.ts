@@ -75,7 +75,7 @@ test("callers that arrive together return while the winner's job still runs", ()
   }));
 
 test("callers that wait for an earlier job run only the period in which it ends", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const { client } = scene;
     const endEarlier = await startJob(client);
     const calls = [];
@@ -89,7 +89,7 @@ test("callers that wait for an earlier job run only the period in which it ends"
   }));
 
 test("a held lock ends the call at its timeout, its signal, or at once without waiting", () =>
-  inVirtualTime(async ({ client }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const lock = await client.lock("job");
     expect(await client.oncePer("job", hourMs, fail, { wait: false })).toMatchObject({ ran: false, reason: "held" });
     expect((await rejection(client.oncePer("job", hourMs, fail, { timeoutMs: 500 }))).code).toBe("WAIT_TIMEOUT");
@@ -101,7 +101,7 @@ test("a held lock ends the call at its timeout, its signal, or at once without w
   }));
 
 test("a failed job restores the previous record, so the next call runs the period", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const { client } = scene;
     for (const count of [0, 1]) {
       setTime(scene, count * hourMs);
@@ -113,7 +113,7 @@ test("a failed job restores the previous record, so the next call runs the perio
   }));
 
 test("the claim stays if the job fails after its lock was revoked", () =>
-  inVirtualTime(async ({ client }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const job = async ({ key: entry }: Lock): Promise<never> => {
       await client.lease.revoke(Number(entry.split("/").at(-1)));
       return fail();
@@ -123,7 +123,7 @@ test("the claim stays if the job fails after its lock was revoked", () =>
   }));
 
 test("the claim stays if the job fails after a loss that left the key of its lock in place", () =>
-  inVirtualTime(async ({ client }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const job = async (lock: Lock): Promise<never> => {
       await client.put(lock.key, "without the lease");
       await until(() => lock.lost.aborted);
@@ -134,7 +134,7 @@ test("the claim stays if the job fails after a loss that left the key of its loc
   }));
 
 test("the claim of a host that vanished stays, and the next period runs", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const host = newHost(scene);
     await startJob(host, 1000);
     scene.world.clients.at(-1)?.pause();
@@ -256,7 +256,7 @@ test("closing the client ends a call that waits for the clocks of a majority", (
   }));
 
 test("a record from the future is an error that names the fix, but a small setback only skips", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const { client } = scene;
     setTime(scene, 5 * hourMs);
     await client.oncePer("job", hourMs, succeed);
@@ -274,7 +274,7 @@ test("a record from the future is an error that names the fix, but a small setba
   }));
 
 test("a waiter stays in the queue while a job with another period claims the lock", () =>
-  inVirtualTime(async ({ client }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const lock = await client.lock("job");
     const calls = [hourMs, dayMs].map((periodMs) => client.oncePer("job", periodMs, succeed));
     while ((await queueLength(client)) < 3);
@@ -290,7 +290,7 @@ async function claimAsReleased(scene: Scene, count: number): Promise<void> {
 }
 
 test("a claim that 0.4.0 has overwritten is found in the history, unless it was undone", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const { client } = scene;
     await claimAsReleased(scene, 0);
     expect(await client.oncePer("job", dayMs, fail).catch(String)).toBe("Error: the job failed");
@@ -306,7 +306,7 @@ test("a claim that 0.4.0 has overwritten is found in the history, unless it was 
   }));
 
 test("without the history, a record of 0.4.0 claims the periods of every length", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const { client } = scene;
     await client.oncePer("job", dayMs, succeed);
     await claimAsReleased(scene, 1);
@@ -317,7 +317,7 @@ test("without the history, a record of 0.4.0 claims the periods of every length"
   }));
 
 test("reads the samples of the stored record, and writes the same fields", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const { client } = scene;
     const sample = (name: string) => readFileSync(new URL(`../released/${name}.json`, import.meta.url), "utf8");
     await client.put(key, sample("period_record"));
@@ -332,7 +332,7 @@ test("reads the samples of the stored record, and writes the same fields", () =>
   }));
 
 test("rejects a foreign record and invalid arguments", () =>
-  inVirtualTime(async ({ client }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     for (const value of ["text", "null", '{"claimed_at":"never"}', Uint8Array.of(0xff)]) {
       await client.put(key, value);
       const { message } = await rejection(client.oncePer("job", hourMs, fail));

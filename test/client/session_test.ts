@@ -46,7 +46,7 @@ const removals: Record<string, [remove: (client: Client, key: string) => Promise
 
 for (const [name, [remove, problem]] of Object.entries(removals)) {
   test(`a holder with only the lock's permission learns of ${name}, and its release leaves nothing`, () =>
-    inVirtualTime(async (scene) => {
+    inVirtualTime({ nodes: 1 }, async (scene) => {
       const { root, user } = await restrictedClient(scene, "/proa/lock/l/");
       for (const take of [() => user.lock("l", { ttlMs }), () => user.tryLock("l", { ttlMs, holders: 2 })]) {
         const lock = await take();
@@ -62,7 +62,7 @@ for (const [name, [remove, problem]] of Object.entries(removals)) {
     }));
 
   test(`a registered key returns after ${name}`, () =>
-    inVirtualTime(async ({ client }) => {
+    inVirtualTime({ nodes: 1 }, async ({ client }) => {
       const changes: (string | null)[] = [];
       const onChange = (error: ProaError | null): number => changes.push(error?.problem ?? null);
       const registration = await client.register("k", "mine", { ttlMs, onChange });
@@ -77,7 +77,7 @@ for (const [name, [remove, problem]] of Object.entries(removals)) {
 }
 
 test("a holder learns of a deletion that was compacted while it was disconnected", () =>
-  inVirtualTime(async ({ client, world, newSession }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, world, newSession }) => {
     const holder = newSession().library;
     const [kept, deleted] = [await holder.lock("kept", { ttlMs }), await holder.lock("deleted", { ttlMs })];
     await world.sleep(500);
@@ -101,7 +101,7 @@ test("a detached key is deleted although its holder never releases the lock, or 
   }));
 
 test("a lock that has expired because its permission was withdrawn is released without an error", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const { root, user } = await restrictedClient(scene, "/proa/lock/l/");
     const lock = await user.lock("l", { ttlMs: 2000 });
     await root.admin.changeUser("app", { revoke: ["app"] });
@@ -154,7 +154,7 @@ test("in a space, the loser of two tries never enters the queue", () =>
   }));
 
 test("a registration that is released while it waits for a new lease ends", () =>
-  inVirtualTime(async ({ client, cluster, world }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, cluster, world }) => {
     const registration = await client.register("k", "v", { ttlMs: 1000 });
     for (const id of cluster.ids) cluster.kill(id);
     await world.sleep(5000);
@@ -165,13 +165,13 @@ test("a registration that is released while it waits for a new lease ends", () =
   }));
 
 test("a try reports an unreachable cluster, not a held lock", () =>
-  inVirtualTime(async ({ client, cluster }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, cluster }) => {
     for (const id of cluster.ids) cluster.kill(id);
     expect((await rejection(client.tryLock("l", { timeoutMs: 1000 }))).code).toBe("UNREACHABLE");
   }));
 
 test("the newest registration has the key, and the older one takes it back when it disappears", () =>
-  inVirtualTime(async ({ client, world }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, world }) => {
     const older = await client.register("k", "older", { ttlMs });
     const newer = await client.register("k", "newer", { ttlMs });
     await until(() => older.error?.reason === "key_taken");
@@ -186,7 +186,7 @@ test("the newest registration has the key, and the older one takes it back when 
   }));
 
 test("a registered key returns after an outage that is longer than its TTL", () =>
-  inVirtualTime(async ({ client, cluster, world }) => {
+  inVirtualTime({ heartbeatMs: 300 }, async ({ client, cluster, world }) => {
     const changes: (string | null)[] = [];
     await client.register("k", "v", { ttlMs: 2000, onChange: (error) => changes.push(error?.code ?? null) });
     for (const id of cluster.ids) cluster.pause(id);
@@ -198,7 +198,7 @@ test("a registered key returns after an outage that is longer than its TTL", () 
   }));
 
 test("a registration reports a withdrawn permission once, and recovers when it is granted again", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const { root, user } = await restrictedClient(scene, "app/");
     const changes: (string | null)[] = [];
     await user.register("app/k", "v", { ttlMs: 3000, onChange: (error) => changes.push(error?.code ?? null) });
@@ -213,7 +213,7 @@ test("a registration reports a withdrawn permission once, and recovers when it i
 
 for (const how of ["stop()", "its signal", "client.close()"] as const) {
   test(`after ${how}, a kept lease is reported as lost before it expires, but not at once`, () =>
-    inVirtualTime(async (scene) => {
+    inVirtualTime({ nodes: 1 }, async (scene) => {
       const [owner, stop] = [newClient(scene), new AbortController()];
       const kept = await owner.lease.keepAlive((await owner.lease.grant({ ttlMs: 4000 })).id, { signal: stop.signal });
       ({ "stop()": () => kept.stop(), "its signal": () => stop.abort(), "client.close()": () => owner.close() })[how]();
@@ -225,7 +225,7 @@ for (const how of ["stop()", "its signal", "client.close()"] as const) {
 }
 
 test("a release ends a session, and is never reported as a loss", () =>
-  inVirtualTime(async ({ client, world }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, world }) => {
     const lock = await client.lock("l", { ttlMs: 2000 });
     const kept = await client.lease.keepAlive((await client.lease.grant({ ttlMs: 2000 })).id);
     await world.sleep(500);
@@ -237,7 +237,7 @@ test("a release ends a session, and is never reported as a loss", () =>
   }));
 
 test("a client that closes with release leaves no key and no lease, and its waiters reject", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const owner = newClient(scene);
     const lock = await owner.lock("l", { ttlMs });
     const waiting = rejection(owner.lock("l", { ttlMs }));
@@ -246,17 +246,14 @@ test("a client that closes with release leaves no key and no lease, and its wait
     await owner.lease.keepAlive((await owner.lease.grant({ ttlMs })).id);
     expect(await remains(owner)).toEqual({ keys: 4, leases: 5 });
     await owner[Symbol.asyncDispose]();
-    expect([(await waiting).code, lock.lost.aborted, registration.error?.code]).toEqual([
-      "STOPPING",
-      true,
-      "LEASE_LOST",
-    ]);
+    expect([(await waiting).code, registration.error?.code]).toEqual(["STOPPING", "LEASE_LOST"]);
+    expect(lock.lost.aborted).toBe(true);
     expect(await remains(scene.client)).toEqual({ keys: 0, leases: 0 });
     expect((await rejection(owner.get("k"))).code).toBe("STOPPING");
   }));
 
 test("await using keeps the error of its block when the release fails in an outage", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ nodes: 1 }, async (scene) => {
     const work = async (): Promise<void> => {
       await using owner = newClient(scene);
       await owner.lock("held");

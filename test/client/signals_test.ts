@@ -103,7 +103,7 @@ async function keptLease(client: Client): Promise<KeptLease> {
 }
 
 test("the table has every method of the library", () =>
-  inVirtualTime(async ({ client }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const { lease, admin } = client;
     const [view, election, kept] = [client.json(), client.election("e"), await keptLease(client)];
     const methods = Object.entries({ client, lease, admin, view, election, kept }).flatMap(([owner, object]) =>
@@ -114,7 +114,7 @@ test("the table has every method of the library", () =>
   }));
 
 test("a call whose signal is already aborted rejects with its reason, and changes nothing", () =>
-  inVirtualTime(async ({ client, leader }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, leader }) => {
     const [signal, kept] = [AbortSignal.abort(new Error("stop")), await keptLease(client)];
     const before = leader.node.view(0).appliedIndex;
     for (const [name, call] of runnable)
@@ -177,7 +177,7 @@ test("an administrative write that was sent before the client was closed names t
   }));
 
 test("a waiter that cannot leave its queue still ends when its signal is aborted", () =>
-  inVirtualTime(async ({ client, cluster, world }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, cluster, world }) => {
     const [stop, queued, ended] = [new AbortController(), Promise.withResolvers(), [] as unknown[]];
     await client.lock("l");
     client.lock("l", { signal: stop.signal, onWaiting: queued.resolve }).catch((error) => ended.push(error));
@@ -189,15 +189,15 @@ test("a waiter that cannot leave its queue still ends when its signal is aborted
   }));
 
 test("an iterator that has received further items yields none after its signal is aborted", () =>
-  inVirtualTime(async ({ client, world }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, world }) => {
     const change = async (): Promise<void> => {
       await client.put(`${prefix}${await client.revision()}`, "v");
       await (await client.lock("e")).release();
     };
+    for (let count = 0; count < 4; count++) await change();
     for (const [name, iterate] of Object.entries(iterators)) {
       for (const steps of [1, 2, 3]) {
         const stop = new AbortController();
-        for (let count = 0; count < 4; count++) await change();
         const iterator = iterate(client, { signal: stop.signal });
         for (let step = 0; step < steps; step++) {
           await iterator.next();
@@ -211,7 +211,7 @@ test("an iterator that has received further items yields none after its signal i
   }));
 
 test("an iterator that waits for a change ends as soon as it is stopped", () =>
-  inVirtualTime(async ({ client, world }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, world }) => {
     for (const [name, iterate] of Object.entries(iterators)) {
       const iterator = iterate(client, { signal: new AbortController().signal });
       const loop = (async () => {
@@ -224,7 +224,7 @@ test("an iterator that waits for a change ends as soon as it is stopped", () =>
   }));
 
 test("a call that waits for a function of the program ends when its signal is aborted", () =>
-  inVirtualTime(async ({ client }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     await client.put("k", "1");
     const viewOf = (validate: () => Promise<never>) =>
       client.json({ "~standard": { version: 1, vendor: "test", validate } });

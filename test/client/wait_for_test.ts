@@ -4,7 +4,7 @@ import { asProaError } from "../../src/lib/errors.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 test("waitFor returns at once if the condition holds", () =>
-  inVirtualTime(async ({ client }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const { revision } = await client.put("a/1", "");
     expect(await client.waitFor({ key: "a/1", value: "" })).toMatchObject({ revision, count: 1, item: { version: 1 } });
     expect(await client.waitFor({ key: "a/", gone: true })).toEqual({ revision, count: 0, item: null });
@@ -25,7 +25,7 @@ test("waitFor outlasts a cluster that is down at the start, and a leader change"
   }));
 
 test("waitFor names the last state at its timeout, and obeys its signal and close", () =>
-  inVirtualTime(async ({ client, world }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, world }) => {
     const { revision } = await client.put("k", "old");
     expect(await client.waitFor({ key: "k", value: "new" }, { timeoutMs: 60_000 }).catch(asProaError)).toMatchObject({
       code: "WAIT_TIMEOUT",
@@ -44,7 +44,7 @@ test("waitFor names the last state at its timeout, and obeys its signal and clos
   }));
 
 test("waitFor rejects a condition whose fields contradict each other", () =>
-  inVirtualTime(async ({ client }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client }) => {
     const [key, prefix] = ["k", "p"];
     for (const condition of [
       {},
@@ -59,7 +59,7 @@ test("waitFor rejects a condition whose fields contradict each other", () =>
   }));
 
 test("mirror skips to the newest state, and stops when the loop is left", () =>
-  inVirtualTime(async ({ client, world }) => {
+  inVirtualTime({ nodes: 1 }, async ({ client, world }) => {
     await client.put("a/1", "kept");
     const states = client.mirror({ prefix: "a/" });
     const { value: first } = await states.next();

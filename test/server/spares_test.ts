@@ -41,7 +41,7 @@ function replacementEvents({ cluster }: Scene): readonly string[] {
 }
 
 test("the setting is off by default, and a learner then replaces no voter", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { cluster, world, client, leader, follower } = scene;
     expect(await client.admin.settings()).not.toHaveProperty("replace_voter_after");
     await addSpare(scene);
@@ -54,31 +54,24 @@ test("the setting is off by default, and a learner then replaces no voter", () =
   }));
 
 test("only turning the setting on raises the feature level", () =>
-  inVirtualTime({ level: 0 }, async ({ leader }) => {
+  inVirtualTime({ heartbeatMs: 300, level: 0 }, async ({ leader }) => {
     const raised = [];
     using client = connect({ endpoints: [leader.endpoint], onLevelRaised: (level) => raised.push(level) });
     const { admin } = client;
     await admin.changeSettings({ replace_voter_after: "none" });
     expect(leader.node.view(0).level).toBe(0);
-    expect(await admin.changeSettings({ ...setting, history_revisions: 7 })).toMatchObject({
-      ...setting,
-      history_revisions: 7,
-    });
+    const changes = { ...setting, history_revisions: 7 };
+    expect(await admin.changeSettings(changes)).toMatchObject(changes);
     expect([leader.node.view(0).level, raised]).toEqual([featureLevels.spares, [featureLevels.spares]]);
   }));
 
 test("a replaced voter returns as the spare, even if etcdctl added it as a voter", () =>
-  inVirtualTime({ joiners: 2 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 2 }, async (scene) => {
     const { cluster, world, leader, follower } = scene;
-    const etcd = (path: string, body: unknown): Promise<Response> =>
-      fetch(`http://n${leader.id}:3/v3/cluster/member/${path}`, { method: "POST", body: JSON.stringify(body) });
     await addSpare(scene);
     const record = { cluster: leader.node.clusterId, name: "old", addedAs: "voter" };
-    const call = {
-      context: leader.service.context,
-      caller: ownCaller,
-      deadline: leader.service.context.clock.now() + 1000,
-    };
+    const { context } = leader.service;
+    const call = { context, caller: ownCaller, deadline: context.clock.now() + 1000 };
     await changeRecords(call, [{ name: memberRecordPrefix + follower.id, value: JSON.stringify(record) }]);
     cluster.kill(follower.id);
     await until(() => leader.node.status(0).members.learners.includes(follower.id));
@@ -88,14 +81,15 @@ test("a replaced voter returns as the spare, even if etcdctl added it as a voter
     cluster.start(follower.id);
     await world.sleep(longMs);
     expect(votersAt(leader)).toEqual(voters);
-    const { members } = await (await etcd("list", {})).json();
+    const list = await fetch(`http://n${leader.id}:3/v3/cluster/member/list`, { method: "POST", body: "{}" });
+    const { members } = await list.json();
     expect(members.filter(({ isLearner }) => isLearner).map(({ ID }) => Number(ID))).toEqual([follower.id]);
     cluster.kill(4);
     await until(() => votersAt(leader).join() === "1,2,3");
   }));
 
 test("a new leader counts only the silence that it has observed", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { cluster, world, leader, follower, other } = scene;
     await addSpare(scene);
     cluster.kill(other.id);
@@ -113,7 +107,7 @@ test("a new leader counts only the silence that it has observed", () =>
   }));
 
 test("a pause of the whole cluster does not count as silence", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { cluster, world, leader, follower } = scene;
     await addSpare(scene);
     await world.sleep(afterMs);
@@ -130,7 +124,7 @@ test("a pause of the whole cluster does not count as silence", () =>
   }));
 
 test("the nearest spare goes first, and a spare with an alarm is passed over", () =>
-  inVirtualTime({ joiners: 3 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 3 }, async (scene) => {
     const { cluster, world, leader, follower } = scene;
     const full = await addSpare(scene);
     for (const id of [5, 6]) await addLearner(scene, id);
@@ -144,7 +138,7 @@ test("the nearest spare goes first, and a spare with an alarm is passed over", (
   }));
 
 test("a replacement keeps its spare if another spare becomes nearer between its steps", () =>
-  inVirtualTime({ joiners: 2 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 2 }, async (scene) => {
     const { cluster, client, world, leader, follower, other } = scene;
     await client.admin.createSpace({ name: "placed", voters: [1, 2, 3] });
     await addSpare(scene);
@@ -167,7 +161,7 @@ test("a replacement keeps its spare if another spare becomes nearer between its 
   }));
 
 test("a spare that keeps losing contact is not promoted", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { cluster, world, leader, follower } = scene;
     await addSpare(scene);
     cluster.kill(follower.id);
@@ -181,7 +175,7 @@ test("a spare that keeps losing contact is not promoted", () =>
   }));
 
 test("a node whose removal was interrupted is no spare", () =>
-  inVirtualTime({ nodes: 4 }, async ({ cluster, world, client, leader, follower, other }) => {
+  inVirtualTime({ heartbeatMs: 300, nodes: 4 }, async ({ cluster, world, client, leader, follower, other }) => {
     await client.admin.changeSettings(setting);
     await client.admin.createSpace({ name: "placed", voters: [leader.id] });
     const request = { kind: "set", voters: cluster.ids.filter((id) => id !== other.id), demote: true } as const;
@@ -193,7 +187,7 @@ test("a node whose removal was interrupted is no spare", () =>
   }));
 
 test("a replacement does not undo a promotion that the operator makes at the same time", () =>
-  inVirtualTime({ joiners: 2 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 2 }, async (scene) => {
     const { cluster, world, leader, follower, other } = scene;
     await addSpare(scene);
     await addLearner(scene, 5);
@@ -211,7 +205,7 @@ test("a replacement does not undo a promotion that the operator makes at the sam
   }));
 
 test("a space with its own voters gets the spare only if it has a quorum", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { cluster, client, leader, follower, other } = scene;
     await client.admin.createSpace({ name: "three", voters: [1, 2, 3] });
     await client.admin.createSpace({ name: "two", voters: [leader.id, follower.id] });
@@ -225,7 +219,7 @@ test("a space with its own voters gets the spare only if it has a quorum", () =>
   }));
 
 test("with the setting, a learner that stays replicates every space, unlike a joining node or a host of selected spaces", () =>
-  inVirtualTime({ joiners: 3 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 3 }, async (scene) => {
     const { client, world, leader, newSession } = scene;
     await client.admin.createSpace({ name: "placed", voters: [leader.id] });
     await newSession({ space: "placed" }).library.put("k", "v");
@@ -252,7 +246,7 @@ test.each([
   ["follower", "busy", "0.5.0"],
   ["leader of busy", "busy", "0.5.0"],
 ])("the %s is replaced in every space if its disk hangs at a write to %s (%s)", (role, space, build) =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { cluster, client, world, leader, follower, other, newSession } = scene;
     await client.admin.createSpace({ name: "busy", voters: [1, 2, 3] });
     if (build !== "0.5.0") for (const name of ["a", "b", "c"]) await client.admin.createSpace({ name });
@@ -273,7 +267,7 @@ test.each([
 );
 
 test("a spare whose disk hangs in an idle cluster is passed over", () =>
-  inVirtualTime({ joiners: 2 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 2 }, async (scene) => {
     const { cluster, client, world, leader, follower, other } = scene;
     await client.admin.createSpace({ name: "placed", voters: [1, 2, 3] });
     const hung = await addSpare(scene);
@@ -289,7 +283,7 @@ test("a spare whose disk hangs in an idle cluster is passed over", () =>
   }));
 
 test("a voter whose writes each take seconds keeps its vote", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { client, world, leader, follower } = scene;
     await addSpare(scene);
     for (let round = 0; round < 5; round++) {
@@ -302,7 +296,7 @@ test("a voter whose writes each take seconds keeps its vote", () =>
   }));
 
 test("no voter is replaced while the disks of most voters hang", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { client, world, leader, follower, other, newSession } = scene;
     await client.admin.createSpace({ name: "busy" });
     await addSpare(scene);
@@ -318,7 +312,7 @@ test("no voter is replaced while the disks of most voters hang", () =>
   }));
 
 test("a voter that is out of service is replaced", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { leader, follower, other } = scene;
     await addSpare(scene);
     const alarm = { kind: "CORRUPT", node: follower.id, message: "its state differs" };
@@ -330,7 +324,7 @@ test("a voter that is out of service is replaced", () =>
   }));
 
 test("a replacement is reported only when the last space has moved", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { cluster, client, world, leader, follower, other } = scene;
     await client.admin.createSpace({ name: "following" });
     await addSpare(scene);

@@ -8,7 +8,7 @@ const value = "v".repeat(10_000);
 /** Leaves about 300 kB for keys and history. */
 const smallLimitBytes = 1_000_000;
 /** Keeps `value` in memory, so that a few of them fill it. */
-const inMemory = { values: { limits: { ...defaultSegmentLimits, valueBytesMin: 2 ** 20 } } };
+const inMemory = { heartbeatMs: 300, values: { limits: { ...defaultSegmentLimits, valueBytesMin: 2 ** 20 } } };
 
 test("overwrites shorten the history to what a follower's memory allows, and a watcher misses none", () =>
   inVirtualTime(inMemory, async ({ world, follower, newSession }) => {

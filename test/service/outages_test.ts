@@ -25,9 +25,7 @@ test("requests that were forwarded to a frozen leader end soon after it is repla
     const calls = [
       session.http(follower, put),
       session.http(follower, { method: "POST", path: "/v1/compact", body: '{"revision":1}' }),
-      session.etcd(follower, "Lease/LeaseKeepAlive", {
-        ID,
-      }),
+      session.etcd(follower, "Lease/LeaseKeepAlive", { ID }),
     ].map(outcomeOf);
     await world.until(() => world.leader !== leader, 10_000);
     const electedAt = world.timeline.now;
@@ -163,7 +161,7 @@ test("a write to a new space waits for a host that is cut off and does not know 
   }));
 
 test("a watch that was refused for a long time still notices a silent connection soon", () =>
-  inVirtualTime(async ({ world, follower, newSession }) => {
+  inVirtualTime({ heartbeatMs: 300 }, async ({ world, follower, newSession }) => {
     await newSession().library.admin.createSpace({ name: "s", voters: [follower.id] });
     const [writer, watcher] = [newSession({ space: "s" }), newSession({ space: "s" })];
     await writer.library.put("other", "1");
@@ -205,7 +203,7 @@ test("a follower relays the result of removing the leader, which waits for the s
   }));
 
 test("a lock survives the loss of the leader", () =>
-  inVirtualTime(async ({ world, leader, newSession }) => {
+  inVirtualTime({ heartbeatMs: 300 }, async ({ world, leader, newSession }) => {
     let renewals = 0;
     const lock = await newSession().library.lock("job", { onRenewed: () => renewals++ });
     world.failPermanently(leader);
@@ -220,11 +218,8 @@ test("a partitioned holder loses the lock before the next client acquires it", (
     const lock = await newSession().library.lock("job", { ttlMs: 2000 });
     world.sockets.blocked.add(linksBetween([world.clients.at(-1).process.id], world.ids));
     const next = await newSession().library.lock("job");
-    expect([lock.lost.aborted, lock.heldUntil < world.timeline.now, next.token > lock.token]).toEqual([
-      true,
-      true,
-      true,
-    ]);
+    expect([lock.lost.aborted, lock.heldUntil < world.timeline.now]).toEqual([true, true]);
+    expect(next.token).toBeGreaterThan(lock.token);
     expect(() => lock.check()).toThrow(
       "Cannot hold the lock job any longer: no renewal of its lease was confirmed for",
     );

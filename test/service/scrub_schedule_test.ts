@@ -13,7 +13,7 @@ const values = { cacheBytes: 0, limits: { segmentBytes: 200_000, payloadBytesMin
 const { intervalMs, startDelayMs } = defaultScrubTimes;
 
 test("a scrub starts by itself, continues after a restart, and repeats when it is due", () =>
-  inVirtualTime({ nodes: 1, values, scrubs: true }, async ({ cluster, client, leader, world }) => {
+  inVirtualTime({ heartbeatMs: 300, nodes: 1, values, scrubs: true }, async ({ cluster, client, leader, world }) => {
     const status = () => leader.node.integrity.status();
     const restart = async (): Promise<void> => {
       await world.wholeNodeOf(leader).stop();

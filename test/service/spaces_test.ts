@@ -138,7 +138,7 @@ test("any node reports the role and status of every node in a space", () =>
   }));
 
 test("GET /v1/nodes does not repeat the status that a frozen node gave long ago", () =>
-  inVirtualTime(async ({ cluster, world, leader, follower }) => {
+  inVirtualTime({ heartbeatMs: 300 }, async ({ cluster, world, leader, follower }) => {
     const statusOfFollower = async (): Promise<unknown> => {
       const { nodes } = (await send(leader.url, "GET /v1/nodes")).answer as {
         nodes: { id: number; status: unknown }[];

@@ -6,7 +6,7 @@ import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 const denied = "etcdserver: invalid auth token";
 
 function withToken(use) {
-  return inVirtualTime(async (scene) => {
+  return inVirtualTime({ heartbeatMs: 300 }, async (scene) => {
     const { world, leader, newSession } = scene;
     const root = newSession({ user: "root" });
     const admin = (method, path, body) => root.http(world.leader, { method, path, body: JSON.stringify(body) });

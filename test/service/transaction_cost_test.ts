@@ -16,7 +16,7 @@ const comparisons = (count, prefix = "k") => ({
 });
 
 test("every protocol rejects an expensive transaction, and no other call of its batch", () =>
-  inVirtualTime(async ({ follower, newSession }) => {
+  inVirtualTime({ nodes: 2 }, async ({ follower, newSession }) => {
     const session = newSession();
     const { library } = session;
     await fill(library, 50);

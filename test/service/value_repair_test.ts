@@ -85,7 +85,7 @@ test("V7 a value without an intact copy is named, and every node serves everythi
     await cluster.caughtUp();
     for (const host of cluster.nodes) {
       const [version] = host.node.integrity.corruptVersions(10);
-      expect({ ...version, key: Buffer.from(version.key).toString() }).toEqual({
+      expect({ ...version, key: String(Buffer.from(version.key)) }).toEqual({
         space: "default",
         key: "b",
         revision: 3,
@@ -116,7 +116,7 @@ test("V7 a value is repaired without a read when the node with its only intact c
   }));
 
 test("V7 a transaction that compares a corrupt value waits for the only intact copy", () =>
-  inVirtualTime({ values }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, values }, async (scene) => {
     const { cluster, client, follower, other, world } = scene;
     await store(scene);
     corrupt(follower, "a");
@@ -239,7 +239,7 @@ test("V8 members are removed down to one that was silently corrupt, and no value
   }));
 
 test("V8 a removal names the remaining members that are down or cannot be repaired", () =>
-  inVirtualTime({ nodes: 5, values }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, nodes: 5, values }, async (scene) => {
     const { cluster, client, leader } = scene;
     await store(scene);
     const [leaving, down, ...others] = cluster.nodes.filter((host) => host !== leader);
@@ -252,10 +252,7 @@ test("V8 a removal names the remaining members that are down or cannot be repair
     expect(await unverified()).toEqual([{ id: down.id, reason: "no response" }]);
     for (const host of [leader, leaving, ...others]) corrupt(host, "a");
     await get(scene, leader, "a"); // otherwise its last scrub would count
-    expect(await unverified()).toContainEqual({
-      id: leader.id,
-      reason: "corrupt data is not repaired",
-    });
+    expect(await unverified()).toContainEqual({ id: leader.id, reason: "corrupt data is not repaired" });
   }));
 
 test("V7 nodes that restart with different corrupt values in one entry combine their copies", () =>
@@ -401,7 +398,7 @@ async function recentScrubs({ client, other }: Scene): Promise<readonly number[]
 }
 
 test("V8 a removal accepts a clean scrub for five minutes, and reports its age", () =>
-  inVirtualTime({ values }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, values }, async (scene) => {
     const { client, leader, follower, other, world } = scene;
     await store(scene);
     const { nodes } = await client.admin.scrub();

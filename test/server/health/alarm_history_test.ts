@@ -13,7 +13,7 @@ const spaces = [0, team];
 
 /** Each of two spaces has ten old versions. Node 1 leads the first space, node 2 the second, and node 3 neither. */
 function scene(monitored = [1, 2, 3]) {
-  const cluster = new PolicyCluster();
+  const cluster = new PolicyCluster({ heartbeatMs: 300 });
   const write = (group: number, command): void => {
     const leader = cluster.node(group + 1);
     leader.write(

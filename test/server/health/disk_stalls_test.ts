@@ -20,7 +20,7 @@ const untilHealth = (scene: Scene, health: string): ReturnType<typeof assess> =>
 test.each(["default", "other"])(
   "a follower that cannot store a write to %s degrades the cluster until it can",
   (space) =>
-    inVirtualTime(async (scene) => {
+    inVirtualTime({ heartbeatMs: 300 }, async (scene) => {
       const { client, world, leader, follower, newSession } = scene;
       await client.admin.createSpace({ name: "other", voters: [1, 2, 3] });
       await world.sleep(3000);
@@ -41,7 +41,7 @@ test.each(["default", "other"])(
 );
 
 test("a leader whose disk hangs hands over its idle groups, and is not mistaken for a partitioned node", () =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ heartbeatMs: 300 }, async (scene) => {
     const { client, world, leader, newSession } = scene;
     for (const name of ["busy", "a", "b", "c"]) await client.admin.createSpace({ name });
     await world.sleep(5000);
@@ -64,7 +64,7 @@ test("two stalled disks of three are a lost quorum", () =>
   }));
 
 test.each([false, true])("a slow disk under constant load is not stalled (older build: %p)", (isOlder) =>
-  inVirtualTime(async (scene) => {
+  inVirtualTime({ heartbeatMs: 300 }, async (scene) => {
     const { client, world, leader, follower } = scene;
     if (isOlder) hideStallReports(leader, follower.id);
     follower.disk.latencyFactor = 300;

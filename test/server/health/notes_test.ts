@@ -20,7 +20,7 @@ const untilNotes = (scene: Scene, ...notes: readonly string[]): Promise<unknown>
   until(`the notes are ${notes.join("; ")}`, async () => (await examine(scene)).notes?.join() === notes.join());
 
 test("replace_voter_after is noted while the cluster has no working spare", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { cluster, client } = scene;
     expect(await examine(scene)).not.toHaveProperty("notes");
     await client.admin.changeSettings({ replace_voter_after: "1m" });
@@ -78,7 +78,7 @@ test("a space is noted until it has its new voters", () =>
   }));
 
 test("the spaces that list a replaced voter are noted until their voters are changed", () =>
-  inVirtualTime({ joiners: 1 }, async (scene) => {
+  inVirtualTime({ heartbeatMs: 300, joiners: 1 }, async (scene) => {
     const { cluster, client, leader, follower } = scene;
     await client.admin.createSpace({ name: "solo", voters: [follower.id] });
     await client.admin.createSpace({ name: "pair", voters: [leader.id, follower.id] });
