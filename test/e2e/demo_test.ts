@@ -16,8 +16,16 @@ import { spawn } from "../helpers/child_process.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
 import { until } from "../helpers/until.ts";
-import { Terminal, withDemo, type LocalDemo } from "./local_demo.ts";
+import { Terminal, withDemo as withLocalDemo, type LocalDemo } from "./local_demo.ts";
 import { missing } from "../helpers/tools.ts";
+import { proa } from "../cli/in_process.ts";
+import { run } from "../helpers/run.ts";
+
+/** Only the commands that start nodes need the executable. */
+const withDemo = (body: (demo: LocalDemo) => Promise<void>): Promise<void> =>
+  withLocalDemo(body, (args, options) =>
+    ["up", "restart"].includes(args[1]) ? run(proaBinary(), args, options) : proa(args, options),
+  );
 
 test("data survives concurrent demo up commands, node failures and demo down", async () => {
   await withDemo(async (demo) => {
@@ -88,7 +96,7 @@ test("the demo restarts over UDP with the data that was written over TCP", async
 test("other terminals can use a foreground demo, kill and restart its nodes, and stop it", async () => {
   await withDemo(async (demo) => {
     const foreground = demo.foreground();
-    await until("the demo says that it serves", () => Promise.resolve(foreground.output().includes("kill leader")));
+    await until("the demo says that it serves", () => foreground.output().includes("kill leader"));
     expect((await demo.proa("kv put a 1")).status).toBe(0);
     expect((await demo.proa("demo up")).stdout).toContain("already running");
     expect((await demo.proa("demo kill 2")).status).toBe(0);
@@ -120,9 +128,7 @@ for (const [signal, status] of [
       process.kill(foreground.pid, signal);
       expect((await foreground.ended).status).toBe(status);
       expect(existsSync(join(demo.directory, "endpoints"))).toBe(signal === "SIGKILL"); // others were told, if there was time
-      await until("no node runs", () =>
-        Promise.resolve([...pids, ...restarted].every((pid) => !processIsRunning(pid))),
-      );
+      await until("no node runs", () => ![...pids, ...restarted].some(processIsRunning));
       expect((await demo.proa("demo status")).status).toBe(3);
       expect((await demo.proa("demo up")).status).toBe(0); // what was left behind is no obstacle
     });

@@ -30,7 +30,7 @@ import { LocalHost, withHostsOf } from "./host.ts";
 /** A command without other syntax of the shell than variables before it and single quotes. */
 const plainCommand = /^(\w+=[^\s"'$]+ )*proa( [^\s"'$|&;<>#*]+| '[^']*')+$/;
 /** Commands that send signals, keep connections open, or may exit before their end. */
-const needsProcess = / (node (start|stop|repair)|lock|watch|wait|probe|ui|--timeout|--watch)( |$)/;
+const needsProcess = / (node (start|stop|repair)|lock|watch|wait(?! ready( &&|$))|probe|ui|--timeout|--watch)( |$)/;
 
 /** Each request of an administrator has its own TLS handshake, so frequent polling is expensive. */
 const pollMs = 200;

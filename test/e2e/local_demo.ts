@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { proaBinary } from "../helpers/binary.ts";
-import { type Finished, run } from "../helpers/run.ts";
+import { type Finished, run, type RunOptions } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 
 /** What `demo status --json` says. */
@@ -36,9 +36,13 @@ export interface Foreground {
   readonly output: () => string;
 }
 
+type Execute = (args: readonly string[], options: RunOptions) => Promise<Finished>;
+
 export class LocalDemo {
   readonly home = mkdtempSync(join(tmpdir(), "proa-demo-"));
   firstPort = randomDemoPort();
+
+  constructor(private readonly execute: Execute = (args, options) => run(proaBinary(), args, options)) {}
 
   /** Where the demo of this home lives. */
   get directory(): string {
@@ -57,7 +61,7 @@ export class LocalDemo {
 
   /** Runs a command line, split at blanks. */
   async proa(line: string): Promise<Finished> {
-    const finished = await run(proaBinary(), line.split(" "), { env: this.environment });
+    const finished = await this.execute(line.split(" "), { env: this.environment });
     return { ...finished, stderr: withoutPortWarning(finished.stderr) };
   }
 
@@ -128,8 +132,8 @@ export function withoutPortWarning(text: string): string {
 }
 
 /** Runs `body` with a demo that is stopped and deleted afterwards. */
-export async function withDemo(body: (demo: LocalDemo) => Promise<void>): Promise<void> {
-  const demo = new LocalDemo();
+export async function withDemo(body: (demo: LocalDemo) => Promise<void>, execute?: Execute): Promise<void> {
+  const demo = new LocalDemo(execute);
   try {
     await body(demo);
   } finally {

@@ -3,7 +3,8 @@ import { expect, test } from "bun:test";
 import { withEmbedded } from "../cluster/embedded_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
-import { type Host, withHosts } from "./host.ts";
+import { withEmbeddedHosts } from "./embedded_host.ts";
+import type { Host } from "./host.ts";
 
 const restart = "proa node start --existing --data data";
 
@@ -48,11 +49,11 @@ test("the repair of one of two voters needs no quorum, and suggests no removal o
 
 test(
   "one of two running voters loses its raft.db, and its repair uses the certificate of its last start",
-  withHosts(async (a, b) => {
+  withEmbeddedHosts(async (a, b) => {
     const tls = `${a.home}/tls`;
     await a.ok(`proa cert ca --dir ${tls} && proa cert node localhost --dir ${tls}`);
-    const flags = `--data data --servers '1,${a.at};2,${b.at}' --cert ${tls}/localhost.crt`;
-    await Promise.all([a, b].map((host, at) => host.start(`proa node start --id ${at + 1} ${flags}`)));
+    const flags = `--data ~/data --servers '1,${a.at};2,${b.at}' --cert ${tls}/localhost.crt --heartbeat 300ms`;
+    await Promise.all([a, b].map((host, at) => host.embed(`--id ${at + 1} ${flags}`)));
     const client = `--cert ${tls}/localhost.crt -e ${a.service}`;
     await a.ok(`proa put key value ${client}`);
     await b.kill("SIGTERM");
@@ -63,16 +64,18 @@ test(
       return /proa node repair .*$/m.exec(stdout + b.log)?.[0];
     });
     await b.ok(repair);
-    await b.start(restart);
+    await b.embed("--existing --data ~/data");
     expect(await b.ok(`proa get key --cert ${tls}/localhost.crt -e ${b.service}`)).toBe("value");
   }),
 );
 
 test(
   "a single node gets its identity, its lock file, its CA and its settings back from its own data",
-  withHosts(async (a) => {
-    await a.start(`proa node start --init --advertise ${a.at} --data data --snapshot-entries 777`);
-    await a.ok("proa put key value && proa node stop --data data && cp -a data intact");
+  withEmbeddedHosts(async (a) => {
+    await a.init("--data ~/data --snapshot-entries 777");
+    await a.ok("proa put key value");
+    await a.kill("SIGTERM");
+    await a.ok("cp -a data intact");
     for (const damage of [
       "rm identity.json",
       `sed -i 's/"node_id":1/"node_id":3/' identity.json`,
@@ -80,7 +83,8 @@ test(
     ]) {
       await a.ok(`cd data && ${damage}`);
       expect(await a.ok(await suggestedRepair(a))).toContain("kept all spaces as they were");
-      await a.ok("cmp data/identity.json intact/identity.json && proa log verify data");
+      await a.ok("cmp data/identity.json intact/identity.json");
+      await a.ok("proa log verify data");
     }
 
     await a.ok("cd data && sed -i s/777/776/ security.json && sed -i 's/127.0.0.1/127.0.0.3/' pki/member.json");

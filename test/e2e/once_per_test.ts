@@ -1,6 +1,6 @@
 /** `proa lock --once-per` in the executable. test/client/once_per_test.ts has the rules about clocks. */
 import { expect, test } from "bun:test";
-import { withHosts } from "./host.ts";
+import { staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
 
 /** A period that began in 1970, and does not end during a test. */
 const oncePer = "--once-per 36500d";
@@ -8,8 +8,8 @@ const quiet = { status: 0, stdout: "", stderr: "" };
 
 test(
   "runs a program once, skips silently, and retries a failed run",
-  withHosts(async (a) => {
-    await a.start(`proa node start --id 1 --servers 1,${a.at} --data node`);
+  withEmbeddedHosts(async (a) => {
+    await a.embed(staticFlags(a));
     a.options.env["PROA_ENDPOINTS"] = a.service;
     const line = `proa lock job ${oncePer}`;
     expect((await a.run(`${line} -- sh -c 'exit 42'`)).status).toBe(42);
@@ -37,13 +37,10 @@ test(
 
 test(
   "needs only the permission of the lock, in a space, with TLS and through a follower",
-  withHosts(async (a, b, laptop) => {
-    await a.start(`proa node start --init --advertise ${a.at}`);
-    await b.start(
-      `PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} --advertise ${b.at}`,
-      "is a voter",
-    );
-    await a.ok("proa role add app; proa user add ada --no-password --role app; proa space create shop");
+  withEmbeddedHosts(async (a, b, laptop) => {
+    await a.init("--heartbeat 300ms");
+    await b.join(a, "--heartbeat 300ms");
+    await a.ok("proa role add app && proa user add ada --no-password --role app && proa space create shop");
     await a.ok("proa context export --for ada ada.json");
     await laptop.ok(`proa context import ${a.home}/ada.json`);
     const line = `proa lock 'a job' ${oncePer} --space shop -e ${b.service} --context ada@proa -- echo ran`;

@@ -4,7 +4,7 @@ import { closeSync, openSync, readdirSync, readFileSync, statSync, writeSync } f
 import { join } from "node:path";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
 import { type EmbeddedCluster, withEmbedded } from "../cluster/embedded_cluster.ts";
-import { extendedTest } from "../helpers/all_setups.ts";
+import { extendedTest, runsAllSetups } from "../helpers/all_setups.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { firstSeed } from "../helpers/seeds.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -12,7 +12,9 @@ import { withHosts } from "./host.ts";
 
 const spaces = ["default", "app"];
 const valueBytes = 4000;
-const keys = Array.from({ length: 1000 }, (_, number) => `k${number}`);
+/** The number of keys in each space, and of corruptions. */
+const count = runsAllSetups ? 1000 : 300;
+const keys = Array.from({ length: count }, (_, number) => `k${number}`);
 const valueOf = (space: string, key: string): string => `<${space}/${key}>`.padEnd(valueBytes, key);
 
 function filesOf(cluster: EmbeddedCluster, id: number): readonly string[] {
@@ -68,7 +70,7 @@ class Decay {
   }
 }
 
-test(`1,000 bit flips and bad blocks on all nodes cause no wrong byte and no failed request (FUZZ_SEED=${firstSeed})`, () =>
+test(`${count} bit flips and bad blocks on all nodes cause no wrong byte and no failed request (FUZZ_SEED=${firstSeed})`, () =>
   withEmbedded(async (cluster) => {
     await cluster.exits(0, "space create app");
     for (const space of spaces) {
@@ -84,8 +86,8 @@ test(`1,000 bit flips and bad blocks on all nodes cause no wrong byte and no fai
     const decay = new Decay(cluster, random);
     let strikes = 0;
     const load = async (space: string, id: number): Promise<void> => {
-      for (const client = cluster.client(space, [id]); strikes < 1000;) {
-        for (let left = 10; left > 0 && strikes < 1000; left--, strikes++) decay.strike();
+      for (const client = cluster.client(space, [id]); strikes < count;) {
+        for (let left = 10; left > 0 && strikes < count; left--, strikes++) decay.strike();
         const read = Array.from({ length: 20 }, () => keys[random.integer(0, keys.length - 1)]);
         const [, ...found] = await Promise.all([
           client.put("counter", `${strikes}`),
