@@ -13,8 +13,9 @@ import { situations } from "./flock_situations.ts";
 
 const binary = proaBinary();
 const onDeno = moduleProgram();
-const onCluster = shareCluster(1);
-const isHeld = (name: string): string => `${binary} locks ${name} -q | grep -q held`;
+const onCluster = shareCluster(1, ["--heartbeat", "300ms"]);
+const isHeld = (name: string): string =>
+  `curl -s "http://$PROA_ENDPOINTS/v1/kv?prefix=/proa/lock/${name}/" | grep -q '"key"'`;
 
 let hasKey: Promise<unknown> | undefined;
 
@@ -46,7 +47,11 @@ async function outputOf(
   return output;
 }
 
-const noTools = missing(["flock", "setsid", "script", "perl"]);
+const noTools = missing(["flock", "setsid", "script", "perl", "curl"]);
+
+/** These situations depend only on the supervisor and the launcher, which `lock` and `run` share. */
+const shared =
+  /^(The program (is not|changes)|A (script|soft|prompt|background)|`(\$\?|kill)|Working|Resource|The reader|Descriptors above|An ignored|SIGUSR1|The command runs|As process 1: the exit)/;
 
 for (const [at, { title, script, flock, proa = flock, isLockOnly, needs }] of situations.entries()) {
   const reason = noTools ?? (needs === undefined ? null : missing([needs], { root: true }));
@@ -56,9 +61,9 @@ for (const [at, { title, script, flock, proa = flock, isLockOnly, needs }] of si
       await (hasKey ??= cluster.proa(["kv", "put", "app/port", "80"]));
       const under = (W: string, IS_HELD = "false") => outputOf(script, cluster, { W, IS_HELD });
       const outputs = await Promise.all([
-        under("flock lock", "! flock -n lock true"),
+        runsAllSetups ? under("flock lock", "! flock -n lock true") : flock, // no change of proa affects this one
         under(`${binary} lock -q job${at} --`, isHeld(`job${at}`)),
-        isLockOnly ? proa : under(`${binary} run --prefix app/ --`),
+        isLockOnly || (shared.test(title) && !runsAllSetups) ? proa : under(`${binary} run --prefix app/ --`),
       ]);
       expect(outputs).toEqual([flock, proa, proa]);
     }),
