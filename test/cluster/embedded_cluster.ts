@@ -13,6 +13,7 @@ import { parseCommandLine } from "../../cli/parser/command_line.ts";
 import { productVersion as version } from "../../cli/version.ts";
 import { type Client, connect } from "../../src/connect.ts";
 import { lineLogger } from "../../src/lib/logger.ts";
+import { sleep } from "../../src/lib/sleep.ts";
 import { bunRuntime as runtime } from "../../src/runtime/bun.ts";
 import { limitsOf, settingsAs } from "../../src/server/setting_options.ts";
 import { startStoreNode } from "../../src/server/store_node.ts";
@@ -57,6 +58,12 @@ export class EmbeddedCluster extends ProcessCluster {
 
   override isRunning(id: number): boolean {
     return this.nodes.has(id) || super.isRunning(id);
+  }
+
+  /** A status costs milliseconds, and a wait would ask for dozens before the first election. */
+  override async statuses(ids = this.ids): ReturnType<ProcessCluster["statuses"]> {
+    await sleep(50);
+    return super.statuses(ids);
   }
 
   /** Stops a node if it runs, starts it with an empty cache, and waits until it responds. */
