@@ -91,12 +91,13 @@ test(
   withEmbeddedHosts(async (host) => {
     await host.embed(staticFlags(host));
     host.options.env["PROA_ENDPOINTS"] = host.service;
-    await host.ok("seq 25000 | sed 's|.*|put many/& v|' | proa kv batch >/dev/null");
+    const [client, keys] = [host.connect(), Array.from({ length: 20_100 }, (_, at) => `many/${at}`)]; // three pages
+    while (keys.length > 0) await client.txn({ then: keys.splice(0, 100).map((put) => ({ put, value: "v" })) });
     await host.ok("proa del --prefix many/ && proa put many/last v");
     const { revisions, below } = JSON.parse(await host.ok("proa kv history --prefix many/ --limit 2 --json"));
     expect(revisions.map(({ author, events }) => [author, events.length])).toEqual([
       [null, 1],
-      [null, 25_000],
+      [null, 20_100],
     ]);
     expect(below).toBe(revisions[1].revision);
     // The rest of the large revision has no further match, and must not let another revision exceed the limit.

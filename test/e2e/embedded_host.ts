@@ -34,6 +34,8 @@ const needsProcess = / (node (start|stop|repair)|lock|watch|wait(?! ready( &&|$)
 
 /** Each request of an administrator has its own TLS handshake, so frequent polling is expensive. */
 const pollMs = 200;
+/** Heartbeats are most of the cost of an idle cluster. */
+const heartbeat = "--heartbeat 300ms";
 
 export class EmbeddedHost extends LocalHost {
   private running: Disposals | null = null;
@@ -69,13 +71,13 @@ export class EmbeddedHost extends LocalHost {
 
   /** Creates a cluster with its own CA. */
   init(flags = ""): Promise<void> {
-    return this.embed(`--init --advertise ${this.at} ${flags}`, "cluster initialized");
+    return this.embed(`--init --advertise ${this.at} ${heartbeat} ${flags}`, "cluster initialized");
   }
 
   /** Joins with the token that `first` has printed. */
   async join(first: LocalHost, flags = ""): Promise<void> {
     const joining = `--join ${first.service} --token ${await first.token()} --advertise ${this.at} ${flags}`;
-    await this.embed(joining, flags.includes("--learner") ? "context saved" : "is a voter");
+    await this.embed(`${joining} ${heartbeat}`, flags.includes("--learner") ? "context saved" : "is a voter");
   }
 
   /** Repeats the last call of {@link embed}. */

@@ -38,8 +38,8 @@ test(
 test(
   "needs only the permission of the lock, in a space, with TLS and through a follower",
   withEmbeddedHosts(async (a, b, laptop) => {
-    await a.init("--heartbeat 300ms");
-    await b.join(a, "--heartbeat 300ms");
+    await a.init();
+    await b.join(a);
     await a.ok("proa role add app && proa user add ada --no-password --role app && proa space create shop");
     await a.ok("proa context export --for ada ada.json");
     await laptop.ok(`proa context import ${a.home}/ada.json`);

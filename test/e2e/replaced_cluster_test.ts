@@ -156,8 +156,8 @@ for (const [event, happen] of Object.entries({
       const scan = old.scan({}, { limit: 1 });
       await scan.next();
       const cursor = join(cluster.directory, "cursor");
-      const watch = "proa kv watch --space team --from 2 --count 1 --cursor cursor";
-      await cluster.host.ok(watch);
+      const watch = "kv watch --space team --from 2 --count 1 --cursor cursor";
+      await cluster.exits(0, watch);
       const saved = readFileSync(cursor, "utf8");
 
       const next = cluster.client("team");
@@ -173,7 +173,7 @@ for (const [event, happen] of Object.entries({
       await lock.release();
       await kept.revoke();
       expect((await next.lease.list()).count).toBe(3);
-      const resumed = await cluster.host.run(watch);
+      const resumed = await cluster.proa(watch);
       expect([resumed.status, resumed.stdout, readFileSync(cursor, "utf8")]).toEqual([5, "", saved]);
       expect(resumed.stderr).toContain("delete the cursor");
       await until("the lease is lost", () => renewing.lost.aborted);
