@@ -29,28 +29,22 @@ test("experiments are verified against the nodes' own reports", async () => {
 
 test("an experiment with an unexpected result exits with 7", async () => {
   const home = mkdtempSync(join(tmpdir(), "proa-lab-test-"));
-  const child = spawn(binary, ["lab", "run", "same-answer", "--step"], {
-    env: { PROA_OUTPUT: "", TMPDIR: home },
-    stdio: "pipe",
-  });
+  const child = spawn(binary, ["lab", "run", "same-answer", "--step"], { env: { TMPDIR: home } });
   const ended = new Promise((resolve) => child.once("close", resolve));
   let [stdout, stderr] = ["", ""];
   child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));
   child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
-  const asked = (times: number) =>
-    until(`step ${times}`, () => Promise.resolve(stderr.split("press Enter").length > times));
+  const asked = (times: number) => until(`step ${times}`, () => stderr.split("press Enter").length > times);
   try {
     await asked(1);
     child.stdin.write("\n");
     await asked(2);
     // Somebody else changes the key before the nodes are asked for it.
     const [cluster = ""] = readdirSync(home);
-    const status = await run(binary, ["demo", "status", "--dir", join(home, cluster), "--json"]);
+    const status = await proa(["demo", "status", "--dir", join(home, cluster), "--json"]);
     const { nodes } = JSON.parse(status.stdout) as { readonly nodes: readonly { readonly service: string }[] };
     const endpoints = nodes.map(({ service }) => service).join();
-    expect(
-      (await run(binary, ["kv", "put", "time", "noon", "--endpoints", endpoints, "--timeout", "30s"])).status,
-    ).toBe(0);
+    expect((await proa(["kv", "put", "time", "noon", "--endpoints", endpoints, "--timeout", "30s"])).status).toBe(0);
     child.stdin.write("\n");
     expect(await ended).toBe(7);
     expect(stdout).toContain('\n✗ node 1 answered "noon"\n? ');

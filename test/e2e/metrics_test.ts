@@ -10,7 +10,7 @@ const missing = spawnSync("promtool", ["--version"]).error !== undefined;
 
 test(`a leader exports every metric${missing ? " (not checked by promtool, which is not installed here)" : ""}`, async () => {
   await withCluster(async (cluster) => {
-    expect((await cluster.proa(["kv", "put", "a", "1"])).status).toBe(0);
+    expect((await cluster.fetch(1, "/v1/kv/a", { method: "PUT", body: "1" })).status).toBe(200);
     expect((await cluster.proa(["kv", "batch"], { stdin: "put\tb\t2\n" })).status).toBe(0); // over /rpc
     expect((await cluster.proa(["space", "create", "a", "--quota", "1MiB"])).status).toBe(0);
     let text = "";
@@ -27,12 +27,7 @@ test(`a leader exports every metric${missing ? " (not checked by promtool, which
     const elsewhere = process.platform === "linux" ? [] : ["process_virtual_memory_bytes"];
     expect(unsaid()).toEqual([onlyWithEtcd, ...onlyWithBackups, onlyWithTls, ...elsewhere]);
     expect(Number(/^proa_fsync_duration_seconds_count (\d+)$/m.exec(text)?.[1])).toBeGreaterThan(0);
-    if (!missing) {
-      expect(await run("promtool", ["check", "metrics"], { stdin: text })).toEqual({
-        status: 0,
-        stdout: "",
-        stderr: "",
-      });
-    }
-  });
+    const accepted = { status: 0, stdout: "", stderr: "" };
+    if (!missing) expect(await run("promtool", ["check", "metrics"], { stdin: text })).toEqual(accepted);
+  }, 2);
 });

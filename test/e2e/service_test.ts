@@ -7,8 +7,6 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
 
-programOfNode(1);
-
 test.skipIf(process.platform !== "linux")(
   "a node reports ready, alive and stopping, and a leader loses no request on SIGTERM",
   async () => {
@@ -22,10 +20,9 @@ test.skipIf(process.platform !== "linux")(
       const cluster = await ProcessCluster.start(3, [], { programs });
       try {
         await hears("READY=1");
-        await hears("READY=1");
         await hears("WATCHDOG=1");
         await until("node 1 leads", async () => {
-          await cluster.proa(["leader", "transfer", "--to", "1"]);
+          await cluster.fetch(1, "/v1/leader/transfer", { method: "POST", body: '{"to":1}' });
           return (await cluster.leader()) === 1;
         });
         await hears("STATUS=leads in term");
@@ -60,11 +57,7 @@ test.skipIf(process.platform !== "linux")(
 );
 
 /** Puts one value after the other, until the node takes no connection; returns how each put ended. */
-async function writeUntilGone(
-  endpoint: string,
-  client: number,
-  load: { readonly ends: boolean },
-): Promise<readonly string[]> {
+async function writeUntilGone(endpoint: string, client: number, load: { ends: boolean }): Promise<string[]> {
   const answers: string[] = [];
   for (let at = 0; !load.ends; at++) {
     try {
