@@ -49,10 +49,6 @@ async function outputOf(
 
 const noTools = missing(["flock", "setsid", "script", "perl", "curl"]);
 
-/** These situations depend only on the supervisor and the launcher, which `lock` and `run` share. */
-const shared =
-  /^(The program (is not|changes)|A (script|soft|prompt|background)|`(\$\?|kill)|Working|Resource|The reader|Descriptors above|An ignored|SIGUSR1|The command runs|As process 1: the exit)/;
-
 for (const [at, { title, script, flock, proa = flock, isLockOnly, needs }] of situations.entries()) {
   const reason = noTools ?? (needs === undefined ? null : missing([needs], { root: true }));
   test.skipIf(reason !== null)(
@@ -63,7 +59,7 @@ for (const [at, { title, script, flock, proa = flock, isLockOnly, needs }] of si
       const outputs = await Promise.all([
         runsAllSetups ? under("flock lock", "! flock -n lock true") : flock, // no change of proa affects this one
         under(`${binary} lock -q job${at} --`, isHeld(`job${at}`)),
-        isLockOnly || (shared.test(title) && !runsAllSetups) ? proa : under(`${binary} run --prefix app/ --`),
+        isLockOnly ? proa : under(`${binary} run --prefix app/ --`),
       ]);
       expect(outputs).toEqual([flock, proa, proa]);
     }),
