@@ -28,7 +28,7 @@ interface Scene {
 }
 
 function onNode(body: (scene: Scene) => Promise<void>, options: { readonly level?: 0 } = {}): Promise<void> {
-  return withSingleNode({ ...options, heartbeatMs: 50 }, ({ client, endpoint }) =>
+  return withSingleNode(options, ({ client, endpoint }) =>
     inTempDirectory(async (cwd) => {
       const env = { PATH, HOME: cwd, TMPDIR: cwd, PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "60s", TERM: "dumb" };
       const sh = async (line: string): Promise<string> => {

@@ -39,7 +39,7 @@ const allEntries = etcdEntries + proaEntries;
 const longId = 0x694d_7a1b_2c3d_4e5fn;
 
 function onNode(body: (scene: Scene) => Promise<void>): Promise<void> {
-  return withSingleNode({ heartbeatMs: 50 }, (node) =>
+  return withSingleNode((node) =>
     inTempDirectory(async (cwd) => {
       const { client, endpoint, service } = node;
       await using running = new AsyncDisposableStack();

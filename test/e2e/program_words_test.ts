@@ -19,7 +19,7 @@ function spellingsOf({ status, stdout, stderr }: Finished): string[] {
 }
 
 test("a short option after the program is refused, and each suggested spelling works", () =>
-  withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
+  withSingleNode(async ({ endpoint }) => {
     for (const [refused, ...outputs] of [
       [await parse(`lock a ${show} -n 4 'b c'`), "-n,4,b c,", "b c,"],
       [await parse(`-q lock -qn 2 a --ttl=9s ${show} -qn4 -x`), "-qn4,-x,", "-x,"],
@@ -67,7 +67,7 @@ test("a refusal repeats no password or token", async () => {
 });
 
 test("a suggested spelling keeps invalid UTF-8, and proa shell rejects it", () =>
-  withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
+  withSingleNode(async ({ endpoint }) => {
     const [spelling] = spellingsOf(await bash(endpoint, `proa lock a ${show} $'\\xe9' -q`));
     expect((await bash(endpoint, `${spelling} | od -An -tx1 | tr -d ' \\n'`)).stdout).toBe("e92c2d712c");
     expect((await bash(endpoint, `echo lock a -- ${show} $'\\xe9' | proa shell`)).stdout).toBe("");

@@ -10,7 +10,7 @@ import { withStub } from "../../cli/stub_node.ts";
 type Proa = (...args: readonly string[]) => Promise<Finished>;
 
 function withNode(use: (run: Proa, spawn: Proa) => Promise<void>): Promise<void> {
-  return withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
+  return withSingleNode(async ({ endpoint }) => {
     const env = { PROA_ENDPOINTS: endpoint };
     await use(
       (...args) => proa(args, { env }),
@@ -20,7 +20,7 @@ function withNode(use: (run: Proa, spawn: Proa) => Promise<void>): Promise<void>
 }
 
 test("6M means six minutes at every entry point that accepted it, with a warning", () =>
-  withSingleNode({ heartbeatMs: 50 }, async ({ endpoint }) => {
+  withSingleNode(async ({ endpoint }) => {
     const warning = "6M is read as minutes, not months: write 6m, or 30d for a month";
     const env = { PROA_ENDPOINTS: endpoint };
     const batch = '{"op":"put","key":"a","value":"1","ttl":"6M"}';

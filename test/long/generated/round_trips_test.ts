@@ -57,7 +57,7 @@ function roundTrip<Case>(
   check: (scene: Scene, drawn: Case) => Promise<void>,
 ) {
   const onNode = () =>
-    withSingleNode({ heartbeatMs: 50 }, ({ client, endpoint }) =>
+    withSingleNode(({ client, endpoint }) =>
       inTempDirectory(async (cwd) => {
         const proa = commandsWith({ cwd, env: { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "2m" } });
         await client.lease.grant({ id: lease, ttlMs: 86_400_000 });
