@@ -149,7 +149,7 @@ class Cluster {
     if (isRunning && (await examine("proa doctor --scrub")))
       await host.kill(pick(random, ["SIGKILL", "SIGTERM"] as const));
     do await host.start("proa node start --existing --data data", / serving |^hint: .*\n/m);
-    while (!(await examine("proa doctor")));
+    while (!(await examine("proa doctor --scrub"))); // a start does not read every page
     return commands;
   }
 
