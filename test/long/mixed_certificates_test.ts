@@ -1,6 +1,7 @@
 /** Rotations of the CA and client certificates in a cluster with a member of version 0.4.0. */
 import { expect, test } from "bun:test";
-import { pki, withHosts } from "../e2e/host.ts";
+import { withEmbeddedHosts } from "../e2e/embedded_host.ts";
+import { pki } from "../e2e/host.ts";
 import { extendedTestUnless } from "../helpers/all_setups.ts";
 import { release040, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
 
@@ -8,7 +9,7 @@ const mixedTest = test.skipIf(obstacleToReleasedBuilds() !== null);
 
 extendedTestUnless(obstacleToReleasedBuilds() !== null)(
   "the old CA ends only while an older member runs",
-  withHosts(async (a, b) => {
+  withEmbeddedHosts(async (a, b) => {
     // A new cluster of this build would have a level that 0.4.0 cannot join.
     await a.start(`${releasedBinary(release040)} node start --init --advertise ${a.at}`);
     const token = await a.token();
@@ -26,11 +27,11 @@ extendedTestUnless(obstacleToReleasedBuilds() !== null)(
 
 mixedTest(
   "an older leader waits until newer members have superseded the old CA, including one that joins meanwhile",
-  withHosts(async (a, b, c) => {
+  withEmbeddedHosts(async (a, b, c) => {
     await a.start(`${releasedBinary(release040)} node start --init --advertise ${a.at}`, "context saved");
     for (const host of [b, c]) {
-      const join = `proa node start --join ${a.service} --advertise ${host.at} --learner`;
-      await host.start(`PROA_JOIN_TOKEN=${await a.ok("proa token create")} ${join}`, "administrator context saved");
+      const join = `--join ${a.service} --advertise ${host.at} --learner`;
+      await host.embed(`${join} --token ${await a.ok("proa token create")}`, "administrator context saved");
       await a.ok("proa cert rotate --overlap 1h");
       expect(await host.ok(`ls ${pki}`)).toContain("ca.superseded");
     }
@@ -40,13 +41,11 @@ mixedTest(
 
 mixedTest(
   "an older leader serves forwarded requests that name a certificate, and prevents a revocation until its upgrade",
-  withHosts(async (a, b) => {
+  withEmbeddedHosts(async (a, b) => {
     await a.start(`${releasedBinary(release040)} node start --init --advertise ${a.at}`, "context saved");
-    const join = `proa node start --join ${a.service} --advertise ${b.at} --learner`;
-    await b.start(`PROA_JOIN_TOKEN=${await a.token()} ${join}`, "administrator context saved");
+    await b.join(a, "--learner");
     const onB = (line: string): string => `proa ${line} -e ${b.service} --cert ${pki}/root.crt`;
-    await b.ok(onB("user add ada --role root --no-password"));
-    await b.ok(onB("context export ada.json --for ada"));
+    await b.ok(`${onB("user add ada --role root --no-password")} && ${onB("context export ada.json --for ada")}`);
     expect((await a.run("proa context export ada.json --for ada -q")).stderr).not.toContain("cert ls");
     for (const line of ["put k v", "cluster compact", "auth disable --yes", "put k w", "cluster compact", "get k"])
       await b.ok(onB(line));
@@ -55,8 +54,9 @@ mixedTest(
     await b.fails(`proa cert ls -e ${a.service} --cert ${pki}/root.crt`, 3, "an older build");
 
     await a.kill();
-    await a.start("proa node start --existing");
-    await b.ok(`${onB("wait ready")} && ${onB("cert revoke ada.json")} && proa context import ada.json --name ada`);
+    await a.embed("--existing");
+    await b.ok(onB("wait ready"));
+    await b.ok(`${onB("cert revoke ada.json")} && proa context import ada.json --name ada`);
     await b.fails("proa get k --context ada", 8, "was revoked");
   }),
 );

@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { connect } from "../../src/connect.ts";
-import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
+import { withEmbedded } from "../cluster/embedded_cluster.ts";
+import type { ProcessCluster } from "../cluster/process_cluster.ts";
 import { obstacleToReleasedBuilds, release050, releasedBinary } from "../helpers/released_build.ts";
 import { sealedRecord } from "../helpers/sealed_record.ts";
 import { until } from "../helpers/until.ts";
@@ -31,16 +31,14 @@ function readRecord(cluster: ProcessCluster, id: number, key: string): Promise<s
 
 test.skipIf(obstacleToReleasedBuilds() !== null)(
   "an upgraded node takes no ambiguous copy, and the doctor finds the one that a node of 0.5.0 has taken",
-  async () => {
+  () => {
     const old = [releasedBinary(release050)];
     const programs: Record<number, readonly string[]> = { 1: old, 2: old, 3: old };
-    const cluster = await ProcessCluster.start(3, ["--memory", "small"], { programs });
-    const scenario = async (): Promise<void> => {
+    return withEmbedded({ programs }, async (cluster) => {
       await cluster.ok("space", "create", "app");
-      const client = connect({ endpoints: cluster.endpoints.split(","), space: "app", timeoutMs: 30_000 });
+      const client = cluster.client("app");
       await client.txn({ then: ["first", "second"].map((put) => ({ put, value: recordOf(put) })) });
       await client.put("single", recordOf("single"));
-      await client.close();
       await cluster.proa(["cluster", "compact", "--erase", "--space", "app"]); // moves the values to segments
       const restart = async (id: number, change: () => void): Promise<void> => {
         await cluster.kill(id, "SIGTERM");
@@ -67,11 +65,11 @@ test.skipIf(obstacleToReleasedBuilds() !== null)(
       expect(stdout).toContain("node 3 differs from nodes 1 and 2 in key second in space app");
       expect([status, stdout.includes(`proa node repair --data ${cluster.data(3)}`)]).toEqual([7, true]);
 
-      expect((await cluster.proa(["node", "repair", "--data", cluster.data(3)])).status).toBe(0);
+      await cluster.kill(3);
+      await cluster.exits(0, "node repair --data n3");
       await restart(3, () => undefined);
       expect(await readRecord(cluster, 3, "second")).toBe("second");
       expect((await cluster.proa(["doctor", "--scrub"])).stdout).not.toMatch(/differ|not compared/);
-    };
-    await withLogs(cluster, scenario).finally(() => cluster.stop());
+    });
   },
 );

@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { writeFileSync } from "node:fs";
-import { Host } from "../e2e/host.ts";
+import { EmbeddedHost } from "../e2e/embedded_host.ts";
 import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { connect, UnknownOutcomeError } from "../../src/mod.ts";
-import { variants } from "../helpers/all_setups.ts";
+import { runsAllSetups, variants } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import {
   latestRelease,
@@ -24,25 +24,28 @@ const obstacle = obstacleToReleasedBuilds();
 if (obstacle !== null) console.error(`the upgrade of a cluster is not tested: ${obstacle}`);
 
 test.skipIf(obstacle !== null).each(variants([release040, latestRelease], { extended: [release020, release030] }))(
-  "a cluster of %s with TLS and users is upgraded under writes, and all three nodes return to that release",
+  "a cluster of %s with TLS and users is upgraded under writes, and its nodes can return to that release",
   (release) =>
     inTempDirectory(async (directory) => {
       const old = releasedBinary(release);
       const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
       const endpoints = addresses.slice(3);
       const servers = endpoints.map((service, at) => `${at + 1},${addresses[at]},${service}`).join(";");
-      const hosts = [1, 2, 3].map((id) => new Host(join(directory, String(id))));
+      const [operator, ...hosts] = [0, 1, 2, 3].map((id) => new EmbeddedHost(join(directory, String(id)), "", ""));
       const material = await (await TestAuthority.make()).issue("node", localNode);
       for (const name of ["ca", "cert", "key"] as const)
         writeFileSync(join(directory, name), material[name] ?? "", { mode: 0o600 });
-      const operator = new Host(join(directory, "operator"));
       Object.assign(operator.options.env, { PROA_ENDPOINTS: endpoints.join(), PROA_CA: "../ca" });
-      const flags = `--servers '${servers}' --data data --ca ../ca --cert ../cert --key ../key --client-certs optional`;
-      const start = (program: string, at: number) => hosts[at]?.start(`${program} node start --id ${at + 1} ${flags}`);
+      const security = "--ca ~/../ca --cert ~/../cert --key ~/../key --client-certs optional";
+      const flags = `--servers '${servers}' --data ~/data --heartbeat 300ms ${security}`;
+      const start = (program: string, at: number) =>
+        program === old || at === 0
+          ? hosts[at].start(`${program} node start --id ${at + 1} ${flags}`)
+          : hosts[at].embed(`--id ${at + 1} ${flags}`);
       const level = async () => JSON.parse(await operator.ok("proa node status --json")).level.agreed;
       const tls = { ca: material.ca };
       const acknowledged: string[] = [];
-      let [isWriting, isStarting] = [true, false];
+      let [isWriting, isObserved] = [true, false];
       try {
         await Promise.all(hosts.map((_, at) => start(old, at)));
         await operator.ok(`echo secret-word | ${old} user add root && ${old} auth enable`);
@@ -60,18 +63,22 @@ test.skipIf(obstacle !== null).each(variants([release040, latestRelease], { exte
             (release === release020 && error instanceof UnknownOutcomeError) || Promise.reject(error);
           for (let n = 0; isWriting; n++) {
             await client.put(`key/${n}`, "value").then(() => acknowledged.push(`key/${n}`), allowUnknown);
-            await Bun.sleep(isStarting ? 250 : 20); // a start needs the CPU
+            await Bun.sleep(isObserved ? 20 : 250); // a start or a command needs the CPU
           }
         })();
         for (const program of [proaBinary(), old]) {
-          for (const [at, host] of hosts.entries()) {
+          // In CI, only one node returns to an older release than the latest.
+          const changing = program === old && release !== latestRelease && !runsAllSetups ? hosts.slice(0, 1) : hosts;
+          for (const [at, host] of changing.entries()) {
+            isObserved = true;
             await (at === 0 ? host.ok("proa node stop --data data") : host.kill("SIGTERM"));
-            isStarting = true;
+            isObserved = false;
             await start(program, at);
-            isStarting = false;
             await until("the node is ready", async () => (await fetch(`https://${endpoints[at]}/readyz`, { tls })).ok);
             const seen = acknowledged.length;
+            isObserved = true;
             await Promise.race([load, until("writes continue", () => acknowledged.length > seen + 5)]);
+            isObserved = false;
             if (release === release040 && program !== old && at === 0) await expectMixedHistory(operator, endpoints);
           }
           if (program !== old) {
@@ -93,7 +100,7 @@ test.skipIf(obstacle !== null).each(variants([release040, latestRelease], { exte
 );
 
 /** Only the first node has the new build. It forwards the reads of a space that it does not host. */
-async function expectMixedHistory(operator: Host, [upgraded, released]: readonly string[]): Promise<void> {
+async function expectMixedHistory(operator: EmbeddedHost, [upgraded, released]: readonly string[]): Promise<void> {
   await operator.ok("proa space create old --voters 2,3 && proa put k v --space old");
   for (const endpoint of [upgraded, released]) {
     const at = `--space old -e ${endpoint}`;
