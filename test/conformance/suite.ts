@@ -3,7 +3,10 @@ import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ensureSecret } from "../../src/demo/fault_files.ts";
+import { EmbeddedCluster } from "../cluster/embedded_cluster.ts";
 import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
+import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { until } from "../helpers/until.ts";
@@ -53,14 +56,16 @@ export function conformanceSuite(setups: readonly Setup[]): void {
   }
 }
 
-/** Three nodes with audit logs and etcd ports. */
+/** Three nodes with audit logs and etcd ports. In CI, only the first node with TLS is a process. */
 async function startSite(authority: TestAuthority | null) {
   const etcdPorts = await freePorts(3);
   const material = await authority?.issue("node", localNode);
   const files = material === undefined ? [] : (["ca", "cert", "key"] as const);
-  const cluster = await ProcessCluster.start(3, ["--audit-writes", "--election-timeout", "1500ms"], {
+  const flags = ["--audit-writes", "--election-timeout", "3s", "--heartbeat", "300ms"];
+  const cluster = await (runsAllSetups ? ProcessCluster : EmbeddedCluster).start(3, flags, {
     ca: material?.ca,
     allowsFaults: true,
+    programs: authority === null ? {} : { 1: [proaBinary()] },
     fill(directory) {
       for (const name of files) writeFileSync(join(directory, name), material[name], { mode: 0o600 });
     },
@@ -78,10 +83,8 @@ async function expectFaultsToNeedRoot(cluster: ProcessCluster): Promise<void> {
   await enforceUsers(cluster, true);
   const headers = { "x-proa-secret": ensureSecret(cluster.directory), authorization: `Basic ${btoa("ada:ada")}` };
   for (const method of ["GET", "POST"]) {
-    expect((await cluster.fetch(1, "/v1/faults", { method, headers })).status).toBe(403);
-    expect((await cluster.fetch(1, "/v1/faults", { method, headers: { ...headers, ...rootHeaders } })).status).toBe(
-      200,
-    );
+    const send = (own = {}) => cluster.fetch(1, "/v1/faults", { method, headers: { ...headers, ...own } });
+    expect([(await send()).status, (await send(rootHeaders)).status]).toEqual([403, 200]);
   }
 }
 
