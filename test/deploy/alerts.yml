@@ -13,7 +13,7 @@ tests:
       - { series: 'proa_has_leader{job="proa",instance="a",space="default"}', values: "1x500" }
       - { series: 'proa_backup_age_seconds{job="proa",instance="a"}', values: "60x500" }
       - { series: 'proa_backup_interval_seconds{job="proa",instance="a"}', values: "86400x500" }
-      - { series: 'proa_leader_changes_total{job="proa",instance="a"}', values: "1x250 2x250" }
+      - { series: 'proa_leader_changes_total{job="proa",instance="a"}', values: "1x35 2x465" }
       - { series: 'proa_failures_tolerated{job="proa",instance="a",space="default"}', values: "1x500" }
       - { series: 'proa_voters{job="proa",instance="a",space="default"}', values: "3x500" }
       - { series: 'proa_peer_active{job="proa",instance="a",peer="2"}', values: "1x500" }
@@ -21,9 +21,9 @@ tests:
       - { series: 'proa_peer_round_trip_seconds{job="proa",instance="a",peer="2"}', values: "0.001x500" }
       - {
           series: 'proa_proposals_failed_total{job="proa",instance="a",reason="leadership_lost"}',
-          values: "0x250 3000x250",
+          values: "0x35 3000x465",
         }
-      - { series: 'proa_proposals_failed_total{job="proa",instance="a",reason="overloaded"}', values: "0x250 3000x250" }
+      - { series: 'proa_proposals_failed_total{job="proa",instance="a",reason="overloaded"}', values: "0x35 3000x465" }
       - {
           series: 'proa_http_requests_total{job="proa",instance="a",route="/",method="PUT",code="200"}',
           values: "0+6000x500",
@@ -48,9 +48,9 @@ tests:
       - { series: 'proa_disk_size_bytes{job="proa",instance="a"}', values: "1000x500" }
       - { series: 'process_open_fds{job="proa",instance="a"}', values: "30x500" }
       - { series: 'process_max_fds{job="proa",instance="a"}', values: "1024x500" }
-      - { series: 'process_start_time_seconds{job="proa",instance="a"}', values: "7x250 8x250" }
+      - { series: 'process_start_time_seconds{job="proa",instance="a"}', values: "7x35 8x465" }
     promql_expr_test:
-      - { expr: 'count_over_time(ALERTS{alertstate="firing"}[500m])', eval_time: 500m, exp_samples: [] }
+      - { expr: 'count_over_time(ALERTS{alertstate="firing"}[500m])', eval_time: 100m, exp_samples: [] }
 
   - name: two of three nodes are gone
     interval: 1m

@@ -46,11 +46,8 @@ test("every alert has a test that triggers it, a line in the docs, a summary and
     expect([name, manual.includes(`\`${name}\``)]).toEqual([name, true]);
     const command = / command: "(.*)"/.exec(alert)?.[1]?.replaceAll("{{ $labels.instance }}", "127.0.0.1:5001") ?? "";
     const [program, ...rest] = command.split(" ");
-    expect([name, program === "proa" ? commandProblem(rest.join(" ")) : null, program === ""]).toEqual([
-      name,
-      null,
-      false,
-    ]);
+    const problem = program === "proa" ? commandProblem(rest.join(" ")) : null;
+    expect([name, problem, program === ""]).toEqual([name, null, false]);
   }
 });
 
@@ -113,18 +110,15 @@ function inCluster(cluster: string, all: readonly Series[]): Series[] {
 }
 
 test("every rule that combines nodes drops the same labels, and keeps those that tell clusters apart", () => {
-  const lists = [...rules.matchAll(/ without \((instance.*?)(?:, (?:space|reason|runtime))?\)/g)].map(
-    ([, list]) => list,
-  );
+  const pattern = / without \((instance.*?)(?:, (?:space|reason|runtime))?\)/g;
+  const lists = [...rules.matchAll(pattern)].map(([, list]) => list);
   expect(lists.length).toBeGreaterThan(5);
   expect(new Set(lists).size).toBe(1);
   expect(rules).not.toMatch(/ by \(| (without|ignoring) ?\([^)]*\b(env|namespace|cluster)\b/);
 });
 
 withPromtool("each alert fires for its cluster, and none for a healthy cluster", async (directory) => {
-  const files: { readonly tests: readonly Case[] }[] = caseFiles.map((file) =>
-    Bun.YAML.parse(readFileSync(file, "utf8")),
-  );
+  const files: { readonly tests: Case[] }[] = caseFiles.map((file) => Bun.YAML.parse(readFileSync(file, "utf8")));
   // The second cluster has the same instance names, and its own version.
   const healthy = inCluster("second", files[0].tests[0].input_series).map(({ series, values }) => ({
     series: series.replace('version="1"', 'version="9"'),
@@ -139,6 +133,9 @@ withPromtool("each alert fires for its cluster, and none for a healthy cluster",
       { ...promql_expr_test.at(-1), expr: 'ALERTS{alertstate="firing",cluster!="first"}', exp_samples: [] },
     ],
   });
+  // The healthy cluster is watched for longer in the steps of the slow cases.
+  const [quiet] = files[0].tests;
+  files[1].tests.push({ ...quiet, promql_expr_test: [{ ...quiet.promql_expr_test[0], eval_time: "500m" }] });
   const paths = files.map((file, at) => {
     const path = join(directory, `${at}.yml`);
     // A case that expects the exact labels of an alert also runs unchanged.
@@ -146,6 +143,7 @@ withPromtool("each alert fires for its cluster, and none for a healthy cluster",
     writeFileSync(path, JSON.stringify({ ...file, rule_files: [pathOf("deploy/prometheus/proa_rules.yml")], tests }));
     return path;
   });
-  const { status, stderr } = await run("promtool", ["test", "rules", ...paths]);
+  const env = { GOMAXPROCS: "1", GOGC: "400" }; // saves CPU time
+  const { status, stderr } = await run("promtool", ["test", "rules", ...paths], { env });
   expect([status, stderr]).toEqual([0, ""]);
 });
