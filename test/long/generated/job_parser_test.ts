@@ -1,4 +1,4 @@
-/** Thousands of generated command lines against the parser, with every declared option. jobs_test.ts runs such lines. */
+/** Generated command lines against the parser, with every declared option. jobs_test.ts runs such lines. */
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { commands } from "../../../cli/commands/index.ts";
@@ -7,6 +7,7 @@ import { type Command, InvalidValueError, type OptionSpec } from "../../../cli/p
 import { parseCommandLine } from "../../../cli/parser/command_line.ts";
 import { checkProgramWords } from "../../../cli/parser/program_words.ts";
 import { exactText } from "../../../src/lib/exact_text.ts";
+import { runsAllSetups } from "../../helpers/all_setups.ts";
 import { quoted } from "./byte_words.ts";
 import { checkGenerated, generatedTimeoutMs } from "./check_generated.ts";
 import {
@@ -20,6 +21,7 @@ import {
   takesShellLine,
 } from "./job_lines.ts";
 
+const runs = runsAllSetups ? 1000 : 400;
 const values = ["4", "9s", "word"];
 /** proa may refuse a line in which such a word follows an option as its value. */
 const ambiguousValues = ["-v", "--json", "--timeout", "--", "-x"];
@@ -80,10 +82,9 @@ function checkLine(command: Command, line: JobLine): void {
     expect(parsed.settings, label).toEqual(parse(command, [...own, "--", "true"])?.settings);
 }
 
-for (const command of jobCommands) {
+for (const command of jobCommands)
   test(
     `the parser of ${command.path.join(" ")} passes on the words of a program, or refuses the line`,
-    () => checkGenerated({ cases: linesOf(command), runs: 1000, check: async (line) => checkLine(command, line) }),
+    () => checkGenerated({ cases: linesOf(command), runs, check: async (line) => checkLine(command, line) }),
     generatedTimeoutMs,
   );
-}
