@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
+import { EmbeddedHost } from "../e2e/embedded_host.ts";
 import { withDemo } from "../e2e/local_demo.ts";
 import { deviations, stepsOf } from "../e2e/transcript.ts";
 import { extendedTest } from "../helpers/all_setups.ts";
@@ -89,11 +90,12 @@ test.skipIf(noJq !== null)(`the commands for users of Consul, Redis and flock su
       line.replace("\\|", "|"),
     );
     expect(lines).toHaveLength(41);
+    const host = new EmbeddedHost(demo.home, "", "");
+    Object.assign(host.options.env, demo.environment);
     const printed = new Map<string, string>();
     for (const line of lines) {
       const ending = line.startsWith("proa watch") ? `${line.includes("--write") ? "" : " --initial"} --count 1` : "";
-      const options = { cwd: demo.home, env: { ...demo.environment, PATH } };
-      const { status, stdout, stderr } = await run("sh", ["-c", line + ending], options);
+      const { status, stdout, stderr } = await host.run(`${line.includes("./job") ? "exec " : ""}${line}${ending}`);
       expect([line, status, stderr]).toEqual([line, 0, expect.any(String)]);
       if (line.includes("./job")) expect([line, stdout]).toEqual([line, expect.stringContaining("the job ran")]);
       printed.set(line, stdout);

@@ -45,7 +45,7 @@ create_world() {
   ip link set lo up
   mount -t tmpfs -o mode=755 none /run
   mkdir -p /run/{case,systemd/system,etc/systemd/system,srv/{bin,admin,share,tmp}}
-  touch /run/case/{proa,owed,secrets,rescues}
+  touch /run/case/{proa,owed,secrets,rescues} && mkfifo /run/case/never
   mount --bind -o ro "$PROA" /run/case/proa
   install "$library/systemctl.sh" /run/srv/bin/systemctl
   for each in /etc/{alternatives,ld.so.cache}; do [[ ! -e $each ]] || cp -a $each /run/etc; done
@@ -89,7 +89,7 @@ fail() {
 
 # await WHAT COMMAND...: fails if the nodes have logged nothing new for 300 attempts, which take longer on a slow machine.
 await() {
-  local what=$1 attempts=0 progress= latest
+  local what=$1 attempts=0 pause=0.05 progress= latest
   shift
   until "$@"; do
     if ((++attempts % 300 == 0 || attempts == 20)); then
@@ -97,7 +97,8 @@ await() {
       [[ $latest != "$progress" ]] || fail "gave up waiting for $what"
       progress=$latest
     fi
-    if ((attempts < 20)); then sleep 0.05; else sleep 0.2; fi
+    ((attempts < 20)) || pause=0.2
+    read -rt $pause <>/run/case/never || true # sleeps without a process
   done
 }
 
