@@ -3,17 +3,7 @@
  * starts the node. Afterwards the node has its old id, and every value is right.
  */
 import { expect, test } from "bun:test";
-import {
-  closeSync,
-  existsSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  writeSync,
-} from "node:fs";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, truncateSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
@@ -194,7 +184,7 @@ function corrupt(path: string, fault: (typeof faults)[number], random: Random): 
   if (!existsSync(path)) return; // a running node has just replaced it
   if (fault === "deletion") return rmSync(path);
   const bytes = readFileSync(path);
-  const used = bytes.findLastIndex((byte) => byte !== 0) + 1 || statSync(path).size;
+  const used = bytes.findLastIndex((byte) => byte !== 0) + 1 || bytes.length;
   const at = random.integer(0, Math.max(0, used - 1));
   if (fault === "truncation") return truncateSync(path, at);
   const position = fault === "flip" ? at : at - (at % blockBytes);
