@@ -37,7 +37,7 @@ test.skipIf(obstacle !== null).each(variants([release040, latestRelease], { exte
         writeFileSync(join(directory, name), material[name] ?? "", { mode: 0o600 });
       Object.assign(operator.options.env, { PROA_ENDPOINTS: endpoints.join(), PROA_CA: "../ca" });
       const security = "--ca ~/../ca --cert ~/../cert --key ~/../key --client-certs optional";
-      const flags = `--servers '${servers}' --data ~/data --heartbeat 300ms ${security}`;
+      const flags = `--servers '${servers}' --data ~/data --heartbeat 300ms --election-timeout 1s ${security}`;
       const start = (program: string, at: number) =>
         program === old || at === 0
           ? hosts[at].start(`${program} node start --id ${at + 1} ${flags}`)
