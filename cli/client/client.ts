@@ -35,7 +35,7 @@ export function adminOf(context: Context): Admin {
 }
 
 /** By the list of endpoints, which can change while a command waits. */
-const choices = new Map<string, ClusterChoice>();
+export const choices = new Map<string, ClusterChoice>();
 
 /** All requests of a command go to one cluster. */
 export function clusterChoiceOf(context: Context): ClusterChoice {

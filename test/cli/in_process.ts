@@ -10,6 +10,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { choices } from "../../cli/client/client.ts";
 import { splitLine } from "../../cli/input/shell_words.ts";
 import { main } from "../../cli/main.ts";
 import { warnings } from "../../cli/output/output.ts";
@@ -103,6 +104,7 @@ async function statusOf(args: readonly string[], { env, cwd = process.cwd() }: R
     for (const [at, event] of events.entries())
       for (const added of process.listeners(event)) if (!listeners[at].includes(added)) process.off(event, added);
     Object.assign(warnings, { printed: new Set(), asJson: () => false });
+    choices.clear(); // a later cluster may get the same ports
     setProcessAuthorization(null);
     setProcessSecurity(plainHttp);
     onLostAccess(ownListener);
