@@ -74,6 +74,7 @@ rootTest("a start that its flags or ports prevent changes nothing", async (scene
   const { admin } = cluster.client();
   await admin.addUser({ name: "root", password: "a-long-password", roles: ["root"] });
   await admin.setAuth(true);
+  await cluster.exits(0, "put a 1 --user root:a-long-password"); // records that the previous entry is committed
   await scene.handOver();
   expect(await scene.refusal(`${scene.flags.replace("n1", "new")} --etcd-port ${port}`)).toContain(
     "the port is in use",
