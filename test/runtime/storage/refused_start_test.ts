@@ -61,6 +61,7 @@ async function outcomesDuringCheck(replicate: HostPort, service: HostPort): Prom
     () => (isChecking = false),
   );
   for (; isChecking; await setImmediate()) {
+    await outcomes.at(-8); // a growing backlog would delay the check's own probe until it gives up
     for (const socket of [replicate, service].map((address) => connect(address))) {
       const outcome = once(socket, "connect").then(() => "connected", errorCode);
       outcomes.push(outcome.finally(() => socket.destroy()));
