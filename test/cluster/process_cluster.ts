@@ -20,7 +20,10 @@ import { drop } from "../e2e/packet_filter.ts";
  * A node compiles its code early, which doubles the CPU time of a short life. The thresholds of the test runner
  * therefore win, except in the step `suites` of the release check. Benchmarks have no runner.
  */
-const engineSettings = { ...nodeEngineSettings, ...(process.env["TEST_NODE_JIT"] !== "early" && fixedEnvironment) };
+export const engineSettings = {
+  ...nodeEngineSettings,
+  ...(process.env["TEST_NODE_JIT"] !== "early" && fixedEnvironment),
+};
 
 export interface NodePorts {
   readonly replicate: number;
