@@ -1,5 +1,5 @@
 /**
- * Bun's settings for a process that runs tests or some dozens of seeds. Together they save about 40% of its CPU time.
+ * Bun's settings for a process that runs tests or some dozens of seeds. They save CPU time at the cost of latency.
  * test/helpers/child_process.ts has the settings of the short processes that tests start.
  */
 export const engineSettings = {
