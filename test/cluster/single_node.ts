@@ -19,6 +19,9 @@ import { supportedLevel } from "../../src/wire/mod.ts";
 import { serve } from "../helpers/runtime.ts";
 import { until } from "../helpers/until.ts";
 
+/** Heartbeats are most of the CPU time of an idle node. */
+const heartbeatMs = 50;
+
 /** A node whose internals a test can inspect. */
 export interface TestNode {
   readonly id: number;
@@ -33,8 +36,6 @@ export interface SingleNodeOptions extends Pick<ServiceOptions, "audit" | "tls">
   readonly limits?: Partial<ServiceLimits>;
   /** Receives the log of the client port. */
   readonly logger?: ServiceOptions["logger"];
-  /** Default: 50. Heartbeats are most of the CPU time of an idle node. */
-  readonly heartbeatMs?: number;
   /** Uses the hasher of the simulator, because each use of scrypt takes 60 ms of CPU time and 32 MiB. */
   readonly hasFastPasswords?: boolean;
   /** Starts at feature level 0, like a node that was upgraded from 0.1.0. */
@@ -67,7 +68,6 @@ export async function withSingleNode(...args: [Body] | [SingleNodeOptions, Body]
 /** Resolves when the node is ready. */
 export async function startSingleNode({
   limits,
-  heartbeatMs = 50,
   hasFastPasswords,
   level,
   values,
