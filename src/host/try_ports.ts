@@ -14,8 +14,11 @@ interface Address {
   readonly port: number;
 }
 
-/** A local connection is refused at once, unless a firewall drops it. Milliseconds. */
-const refusalMs = 200;
+/**
+ * A local connection is refused at once, unless a firewall drops it. The wait counts ticks, because a process that has
+ * stalled can see a single timeout before it sees the refusal.
+ */
+const refusalWait = { ticks: 20, tickMs: 10 } as const;
 
 /**
  * Calls `onError`, which may throw, with each error that listeners on all of `addresses` would get. Listens only where
@@ -53,12 +56,16 @@ async function isSurelyFree({ host, port }: Address, rivals: readonly Address[])
  * listen. False also on a system that rejects port 0.
  */
 function canBind(address: string, port: number): Promise<boolean> {
-  const socket = connect({ host: address, port: 0, localAddress: address, localPort: port, timeout: refusalMs });
+  const socket = connect({ host: address, port: 0, localAddress: address, localPort: port });
+  let ticks = 0;
+  const timer = setInterval(() => ++ticks === refusalWait.ticks && socket.destroy(), refusalWait.tickMs);
   return new Promise((resolve) => {
     let isRefused = false;
     socket.on("error", (error) => (isRefused = hasCode(error, "ECONNREFUSED")));
-    socket.on("timeout", () => socket.destroy());
-    socket.on("close", () => resolve(isRefused));
+    socket.on("close", () => {
+      clearInterval(timer);
+      resolve(isRefused);
+    });
   });
 }
 

@@ -53,15 +53,15 @@ for (const transport of ["tcp", "udp"] as const) {
   );
 }
 
-/** Connects to both addresses for as long as they are checked. */
-async function outcomesDuringCheck(replicate: HostPort, service: HostPort): Promise<Set<unknown>> {
+/** Connects to both addresses for as long as they are checked. `onTurn` runs in each turn of the event loop. */
+async function outcomesDuringCheck(replicate: HostPort, service: HostPort, onTurn = () => {}): Promise<Set<unknown>> {
   const outcomes: Promise<unknown>[] = [];
   let isChecking = true;
   const check = checkPorts({ transport: "tcp" }, { replicate, service }, { openUdp }).finally(
     () => (isChecking = false),
   );
   for (; isChecking; await setImmediate()) {
-    await outcomes.at(-8); // a growing backlog would delay the check's own probe until it gives up
+    onTurn();
     for (const socket of [replicate, service].map((address) => connect(address))) {
       const outcome = once(socket, "connect").then(() => "connected", errorCode);
       outcomes.push(outcome.finally(() => socket.destroy()));
@@ -74,6 +74,13 @@ async function outcomesDuringCheck(replicate: HostPort, service: HostPort): Prom
 test("the check of the ports accepts no connection, whose request would have an unknown outcome", async () => {
   const [replicate, service] = (await freePorts(2)).map((port) => ({ host: "127.0.0.1", port }));
   expect(await outcomesDuringCheck(replicate, service)).toEqual(new Set(["ECONNREFUSED"]));
+});
+
+test("the check of the ports does not take a stalled process for a firewall", async () => {
+  const [replicate, service] = (await freePorts(2)).map((port) => ({ host: "127.0.0.1", port }));
+  let stalls = 3;
+  const stall = () => void (stalls-- > 0 && Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 210));
+  expect(await outcomesDuringCheck(replicate, service, stall)).toEqual(new Set(["ECONNREFUSED"]));
 });
 
 // Other systems have only one IPv4 loopback address.
