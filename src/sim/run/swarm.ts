@@ -109,23 +109,29 @@ function drawMachines(
   return { nodes, joiners: nodes < machinesMax ? random.integer(1, machinesMax - nodes) : 0 };
 }
 
-/** The shares of runs with membership changes and with several spaces. These are too important to leave to the mix. */
-const shares: Partial<Record<FaultName, number>> = {
-  members: 0.4,
-  spaces: 0.25,
-  "slow-loads": 0.3,
-  "segment-rot": 0.25,
-  churn: 0.35,
-  strandings: 0.2,
-};
+/**
+ * How often a fault occurs: in a random share of the runs, or in each run whose seed is a multiple of a period. With a
+ * period, any range of seeds has its part.
+ */
+export type Frequency = { readonly share: number } | { readonly period: number };
 
-/** The seed number selects the runs with an episode, so that any range of seeds has its share. */
-const periods: Partial<Record<FaultName, number>> = {
-  comebacks: 5,
-  "entry-rot": 7,
-  "space-rot": 9,
-  "lost-values": 11,
-  "late-returns": 13,
+export function occurs(frequency: Frequency, seed: number, random: Random): boolean {
+  return "period" in frequency ? seed % frequency.period === 0 : happens(random, frequency.share);
+}
+
+/** The faults that are too important to leave to the mix. */
+const frequencies: Partial<Record<FaultName, Frequency>> = {
+  members: { share: 0.4 },
+  spaces: { share: 0.25 },
+  "slow-loads": { share: 0.3 },
+  "segment-rot": { share: 0.25 },
+  churn: { share: 0.35 },
+  strandings: { share: 0.2 },
+  comebacks: { period: 5 },
+  "entry-rot": { period: 7 },
+  "space-rot": { period: 9 },
+  "lost-values": { period: 11 },
+  "late-returns": { period: 13 },
 };
 
 /** The share of runs whose only faults delay, reorder and repeat frames, so that overtaken messages do arrive. */
@@ -155,7 +161,7 @@ function drawFaults(
   for (const name of names) {
     const random = streamOf(seed, `strength of ${name}`);
     const strength = between(random, 0.05, 1);
-    const isDrawn = periods[name] === undefined ? happens(random, shares[name] ?? chance) : seed % periods[name] === 0;
+    const isDrawn = occurs(frequencies[name] ?? { share: chance }, seed, random);
     if (chosen === null ? isDrawn : chosen.includes(name)) faults.set(name, strength);
   }
   return faults;

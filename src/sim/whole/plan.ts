@@ -2,30 +2,28 @@
 import { type FaultName, type Plan, type PlanOverrides, wholeFaultNames } from "../run/plan.ts";
 import { streamOf, pick, happens, between, sample } from "../run/random_draws.ts";
 import { defaultLimits } from "../../store/groups/mod.ts";
-import { drawPlan, drawSnapshotSlots, drawValues } from "../run/swarm.ts";
+import { drawPlan, drawSnapshotSlots, drawValues, type Frequency, occurs } from "../run/swarm.ts";
 
-/** The shares of runs with the faults that are too important to leave to the mix. */
-const shares: Partial<Record<FaultName, number>> = {
-  rules: 0.6,
-  spaces: 0.35,
-  members: 0.2,
-  restores: 0.1,
-  blackouts: 0.15,
-  lags: 0.2,
-  "slow-loads": 0.2,
-  "segment-rot": 0.2,
-  churn: 0.4,
+/** The faults that are too important to leave to the mix. */
+const frequencies: Partial<Record<FaultName, Frequency>> = {
+  rules: { share: 0.6 },
+  spaces: { share: 0.35 },
+  members: { share: 0.2 },
+  restores: { share: 0.1 },
+  blackouts: { share: 0.15 },
+  lags: { share: 0.2 },
+  "slow-loads": { share: 0.2 },
+  "segment-rot": { share: 0.2 },
+  churn: { share: 0.4 },
+  rotations: { period: 3 },
+  spares: { period: 7 },
+  strandings: { period: 5 },
 };
-
-/** The seed number selects the runs with these faults, so that any range of seeds has its share. */
-const periods: Partial<Record<FaultName, number>> = { rotations: 3, spares: 7, strandings: 5 };
 
 export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
   const random = streamOf(seed, "whole plan");
   const chance = pick(random, [0, 0.05, 0.05, 0.1, 0.1, 0.15, 0.25]);
-  const drawn = wholeFaultNames.filter((name) =>
-    periods[name] === undefined ? happens(random, shares[name] ?? chance) : seed % periods[name] === 0,
-  );
+  const drawn = wholeFaultNames.filter((name) => occurs(frequencies[name] ?? { share: chance }, seed, random));
   // Requests have the most paths where a node does not host their space.
   if (drawn.includes("spaces") && chance > 0) drawn.push("disconnects");
   const nodes = pick(random, [1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5]);
