@@ -17,17 +17,17 @@ type InactiveSetting = NonNullable<HealthNotes["inactive_settings"]>[number];
 
 /** Empty lists are omitted. `autoCompaction` is false under `--no-auto-compaction`. */
 export function healthNotes(node: Node, autoCompaction: boolean): HealthNotes {
-  const led = node.ledGroups.filter((group) => node.hosts(group) && node.isEstablishedLeader(group));
-  const leadsCluster = led.includes(0);
+  const led = new Set(node.ledGroups.filter((group) => node.hosts(group) && node.isEstablishedLeader(group)));
+  const leadsCluster = led.has(0);
   const hasSetting = leadsCluster && replaceVoterAfterMs(node.records) !== null;
   const { learners } = node.inspect(0).membership;
   const spares = hasSetting ? sparesIn(node.records).filter((id) => learners.includes(id)) : [];
-  const moving = node.spaces.list.filter(({ id }) => led.includes(id) && isMoving(node, id)).map(({ name }) => name);
+  const moving = node.spaces.list.filter(({ id }) => led.has(id) && isMoving(node, id)).map(({ name }) => name);
   const unmoved = leadsCluster ? unmovedSpaces(node) : [];
   const inactive = [
     ...(hasSetting ? inactiveReplacement(node) : []),
     ...(leadsCluster ? inactiveBackups(node) : []),
-    ...(autoCompaction ? [] : led.flatMap((group) => inactiveRetention(node, group))),
+    ...(autoCompaction ? [] : [...led].flatMap((group) => inactiveRetention(node, group))),
   ];
   return {
     ...(spares.length > 0 && { spares }),
