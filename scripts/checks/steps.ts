@@ -17,14 +17,14 @@ const slotsOfCore = 3;
 export const allSlots = slotsOfCore * cores;
 
 const allSetups = { ALL_SETUPS: "1" };
-/** Nodes compile their code as early as in production, which matters for their memory but costs CPU time. */
-const productionNodes = { ...allSetups, TEST_NODE_JIT: "early" };
+/** Their nodes compile code as early as in production, which matters for the memory but costs CPU time. */
+const memoryTests = /^test\/extended\/.*(memory|space_descriptors)_test\.ts$/;
 const slowTests = /^test\/(long|e2e)\/.*_test\.ts$/;
 const quickTests = /^test\/(?!(long|e2e|browser|tidy|extended|platforms)\/).*_test\.ts$/;
 /** The tests whose length `FUZZ_SECONDS` or `FUZZ_FRAMES` sets. */
 const fuzzTests = /^test\/long\/(fuzz|generated)\/.*_test\.ts$/;
 
-/** The steps that guard a release. Those that are most likely to fail come first. */
+/** The steps that guard a release. Those that CI covers least are the most likely to fail, and come first. */
 export function releaseSteps(sources: Sources): readonly Step[] {
   const { single, testFiles, memory, fuzz } = buildersFor(sources);
   const lightSteps = { minutes: 15, slots: slotsOfCore, batch: Infinity };
@@ -35,9 +35,23 @@ export function releaseSteps(sources: Sources): readonly Step[] {
       slots: slotsOfCore,
       files: () => sources.all,
     },
-    // These compute more than they wait, and would starve each other until they count as hung.
-    { ...testFiles("suites", /^test\/extended\/.*_test\.ts$/), minutes: 45, slots: 2, env: productionNodes },
+    releasedStep(sources),
+    memory({ seed: firstSeed, minutes: 3, data: "400MB" }),
+    { ...single("programs", ["bun", "scripts/real_programs.ts"]), slots: slotsOfCore },
+    {
+      ...single("platforms", ["sh", "-c", `${release ? "" : "npm run release && "}npm test -- test/platforms/`]),
+      minutes: 25,
+      slots: slotsOfCore,
+      files: () => [
+        ...sources.reachedFrom(...sources.matching(/^test\/platforms\//)),
+        ...(release ? [join(release, "SHA256SUMS")] : []),
+      ],
+    },
     { ...testFiles("long", slowTests), minutes: 30 },
+    // CI and the step `long` use the thousand seeds before these.
+    fuzz({ seed: firstSeed + 1000, seconds: 20 }),
+    // These compute more than they wait, and would starve each other until they count as hung.
+    { ...testFiles("suites", /^test\/extended\/.*_test\.ts$/), minutes: 45, slots: 2 },
     testFiles("browser", /^test\/browser\/.*_test\.ts$/),
     { ...testFiles("quick", quickTests), slots: 2, batch: 16 }, // loading takes longer than most of these tests
     {
@@ -54,21 +68,7 @@ export function releaseSteps(sources: Sources): readonly Step[] {
       command: (files) => ["node", "scripts/node_tests.mjs", ...files],
       env: {},
     },
-    releasedStep(sources),
-    { ...single("programs", ["bun", "scripts/real_programs.ts"]), slots: slotsOfCore },
-    {
-      ...single("platforms", ["sh", "-c", `${release ? "" : "npm run release && "}npm test -- test/platforms/`]),
-      minutes: 25,
-      slots: slotsOfCore,
-      files: () => [
-        ...sources.reachedFrom(...sources.matching(/^test\/platforms\//)),
-        ...(release ? [join(release, "SHA256SUMS")] : []),
-      ],
-    },
-    // CI and the step `long` use the thousand seeds before these.
-    fuzz({ seed: firstSeed + 1000, seconds: 20 }),
     single("seeds", ["bun", "scripts/seeds.ts"]),
-    memory({ seed: firstSeed, minutes: 3, data: "400MB" }),
   ];
 }
 
@@ -95,7 +95,7 @@ export function nightlySteps(sources: Sources, { day, seed, minutes }: Night): r
     {
       ...testFiles("spaces", /\/space_descriptors_test\.ts$/),
       slots: allSlots,
-      env: { ...productionNodes, TEST_SPACES: "1000" },
+      env: { ...allSetups, TEST_SPACES: "1000" },
     },
   ];
 }
@@ -120,6 +120,7 @@ function buildersFor(sources: Sources) {
     },
     command: (files) => [
       ...(files.some((file) => /\/package/.test(file)) ? ["flock", "dist/npm.lock"] : []), // each rebuilds dist/npm
+      ...(files.some((file) => memoryTests.test(file)) ? ["env", "TEST_NODE_JIT=early"] : []),
       ...["node", "scripts/run.mjs", "test", "--parallel=1", ...files.map((file) => `./${file}`)],
     ],
     files: (file) => sources.reachedFrom(file),

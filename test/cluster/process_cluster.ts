@@ -18,7 +18,7 @@ import { drop } from "../e2e/packet_filter.ts";
 
 /**
  * A node compiles its code early, which doubles the CPU time of a short life. The thresholds of the test runner
- * therefore win, except in the step `suites` of the release check. Benchmarks have no runner.
+ * therefore win, except in the memory tests of the release check. Benchmarks have no runner.
  */
 export const engineSettings = {
   ...nodeEngineSettings,
