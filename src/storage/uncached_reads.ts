@@ -106,8 +106,7 @@ interface AlignedRead {
 }
 
 function alignedRead(into: Uint8Array, position: number): AlignedRead {
-  // A resizable buffer gets pages of its own in every runtime. No other allocation has a known alignment.
-  const buffer = freeBuffers.pop() ?? new Uint8Array(new ArrayBuffer(bufferBytes, { maxByteLength: bufferBytes }));
+  const buffer = freeBuffers.pop() ?? newAlignedBuffer();
   const skipped = position % blockBytes;
   const length = Math.min(bufferBytes, Math.ceil((skipped + into.length) / blockBytes) * blockBytes);
   return {
@@ -120,4 +119,12 @@ function alignedRead(into: Uint8Array, position: number): AlignedRead {
       return requested.length;
     },
   };
+}
+
+/**
+ * A resizable buffer gets pages of its own in every runtime. No other allocation has a known alignment. It must have room
+ * to grow: Bun protects the unused pages, and aborts under QEMU if there are none.
+ */
+function newAlignedBuffer(): Uint8Array {
+  return new Uint8Array(new ArrayBuffer(bufferBytes, { maxByteLength: 2 * bufferBytes }));
 }
