@@ -50,9 +50,18 @@ function patternOf(exceptions: readonly Exception[]): string {
   return `(${exceptions.map(({ title }) => RegExp.escape(title)).join("|")})$`;
 }
 
-/** The release's own script supplies the flags and variables that its tests expect. */
+/**
+ * The release's own script supplies the flags and variables that its tests expect. Slow variants run only in a file that
+ * has no other test.
+ */
 async function runFile(checkout: string, file: string, filter: readonly string[]): Promise<Report> {
-  const child = spawn(process.execPath, [contained, "node", "scripts/run.mjs", "test", `./${file}`, ...filter], {
+  const command = ["node", "scripts/run.mjs", "test", `./${file}`, ...filter];
+  const report = await runIn(checkout, command);
+  return /^Ran 0 tests/m.test(report.output) ? runIn(checkout, ["env", "ALL_SETUPS=1", ...command]) : report;
+}
+
+async function runIn(checkout: string, command: readonly string[]): Promise<Report> {
+  const child = spawn(process.execPath, [contained, ...command], {
     cwd: checkout,
     env: { ...process.env, NO_COLOR: "1", FORCE_COLOR: undefined, UPDATE: undefined }, // UPDATE rewrites transcripts
     stdio: ["pipe", "ignore", "pipe"],
