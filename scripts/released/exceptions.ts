@@ -63,4 +63,17 @@ export const exceptions: readonly Exception[] = [
       },
     ],
   },
+  {
+    file: "test/nightly/runbook_test.ts",
+    title: "the manual creates a cluster, replaces a host under writes, and restores all hosts",
+    corrects: "The procedure for a restore checked the health once, while the leaders of spaces could still be moving.",
+    runsOnlyCorrected: true,
+    edits: [
+      {
+        path: "docs/operating/recovery.md",
+        find: "host-c$ proa cluster status --check",
+        replace: "host-c$ until proa cluster status --check; do sleep 1; done",
+      },
+    ],
+  },
 ];
