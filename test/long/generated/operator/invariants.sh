@@ -41,8 +41,8 @@ verified_start() {
   proa log verify "${data[$host]}" --json
   local verdict=$output verified=$status
   if restart_node; then
-    # A service counts as started before it applies its log, and has no --detach that reports its end.
-    if [[ -z ${waiter[$host]-} && $verdict == *'cannot apply entry'* ]]; then
+    # A service counts as started before it applies its log, and --detach waits only for the log of the space default.
+    if [[ $verdict == *'cannot apply entry'* ]]; then
       await "the end of the node on $host" not is_running "$host"
       check_no_crash
       return 1
