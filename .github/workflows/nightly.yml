@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: ${{ fromJSON(github.event.schedule == '17 8 * * 0' && '["memory", "spaces"]' || '["core", "whole", "fuzz", "mutants"]') }}
+        step: ${{ fromJSON(github.event.schedule == '17 8 * * 0' && '["memory", "spaces"]' || '["core", "whole", "fuzz", "repairs", "mutants"]') }}
     container:
       image: node:22-bookworm
       options: --privileged --init # tests create network namespaces and mount file systems

@@ -90,6 +90,11 @@ export function nightlySteps(sources: Sources, { day, seed, minutes }: Night): r
     { ...single("core", sim.split(" ")), minutes: minutes + 15 },
     { ...single("whole", `${sim} --whole`.split(" ")), minutes: minutes + 15 },
     fuzz({ seed, seconds: Math.ceil(seconds / 2) }),
+    {
+      ...testFiles("repairs", /^test\/long\/corruptions_test\.ts$/),
+      minutes: 60,
+      env: { FUZZ_SEED: `${seed}`, FUZZ_RUNS: "200" },
+    },
     { ...single("mutants", mutants.split(" ")), minutes: 240 },
     memory({ seed, minutes: 60, data: "1GB" }),
     {

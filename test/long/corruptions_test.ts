@@ -32,7 +32,7 @@ const keyCount = 12;
 const blockBytes = 4096;
 
 const range = (from: number, count: number): number[] => Array.from({ length: count }, (_, at) => from + at);
-const runs = Number(process.env["FUZZ_RUNS"] ?? (runsAllSetups ? 200 : 0));
+const runs = Number(process.env["FUZZ_RUNS"] ?? (runsAllSetups ? 2 * kinds.length : 0));
 /** Without a number of runs: raft.db, a snapshot, the identity and the CA. */
 const seeds = runs > 0 ? range(firstSeed, runs) : [0, 2, 4, 6].map((kind) => firstSeed + kind);
 
