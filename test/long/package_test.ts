@@ -224,6 +224,7 @@ async function commandRuns({ project, nodes }: Scene): Promise<void> {
   const env = {
     XDG_STATE_HOME: join(project, "state"),
     PROA_DEMO_PORT: String(randomDemoPort()),
+    PROA_TIMEOUT: "30s", // as for every other test node: this one shares the cores with the compilers of the other checks
     NODE_COMPILE_CACHE: join(project, "cache"),
   };
   const proaOn =
