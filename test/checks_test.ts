@@ -118,10 +118,13 @@ describe.skipIf(reason !== null)(`the release check${leftOut(reason)}`, () => {
       const hanging = {
         script: `[ $0 = test/a_test.ts ] || [ -e dist/hangs ] || { ${detach}; : >dist/hangs; sleep 600; }`,
       };
-      const checking = clone.check(hanging, { parts });
+      const checking = clone.check({ parts, script: "false" }, hanging, { parts });
       await until(() => existsSync(join(clone.root, "dist/hangs")));
       clone.interruption.abort();
-      expect(await checking).toEqual({ results: ["interrupted", "interrupted"], ran: tests.slice(0, 2) });
+      expect(await checking).toEqual({
+        results: ["failed", "interrupted", "interrupted"],
+        ran: [...parts, ...tests.slice(0, 2)],
+      });
       expectNoProcess(1);
       clone.interruption = new AbortController();
       expect(await clone.check(hanging)).toEqual({ results: ["passed"], ran: tests.slice(1) });

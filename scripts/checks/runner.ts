@@ -80,6 +80,8 @@ class StepRun {
   durationMs = 0;
   private startedAt: number | null = null;
   private stop: AbortSignal;
+  /** Whether a command has failed without being stopped. */
+  private hasFailed = false;
   /** The parts that have not passed yet, and the files that will record them. */
   private readonly pending: Map<string, string>;
 
@@ -109,8 +111,8 @@ class StepRun {
 
   get result(): Result {
     if (this.pending.size === 0) return this.batches.length === 0 ? "remembered" : "passed";
-    if (this.run.interrupted.aborted) return "interrupted";
-    return this.durationMs >= this.limitMs ? "timed out" : "failed";
+    if (this.durationMs >= this.limitMs) return "timed out";
+    return this.run.interrupted.aborted && !this.hasFailed ? "interrupted" : "failed";
   }
 
   private get limitMs(): number {
@@ -135,6 +137,7 @@ class StepRun {
     const outcome = hasPassed ? "passed" : `${reason}, see ${relative(run.sources.root, log)}`;
     run.print(`${clockText(performance.now() - startedAt).padStart(6)} ${title} ${outcome}`);
     if (hasPassed) return;
+    this.hasFailed ||= !this.isStopped;
     this.failures.push(`${title} ${outcome}`);
     if (!run.interrupted.aborted) run.print(output.trimEnd().split("\n").slice(-shownLines).join("\n"));
   }
