@@ -21,6 +21,11 @@ export const regressionMutants: readonly Mutant[] = [
     { file: diskValuesTests, title: "V3 a transfer that returns to an earlier offset" },
   ),
   regression(
+    "an idle space does not reclaim after a transfer",
+    { file: "src/store/reclaimer.ts", find: "return storage.segments.whenDeleted(wake);", replace: "return;" },
+    { file: diskValuesTests, title: "the reclaimer copies nothing while a transfer" },
+  ),
+  regression(
     "a new leader counts on voters that are down",
     { file: "src/raft/membership_change.ts", find: " && leader.progress.get(id)?.boot !== 0", replace: "" },
     { file: "test/raft/rules_members_test.ts", title: "M8 a new leader" },

@@ -231,7 +231,7 @@ test("a checkpoint is rejected as a received snapshot or a backup", () => {
     expect(() => reader.readAll((piece) => sink.push(piece))).toThrow("a checkpoint without its segments");
 });
 
-test("the reclaimer copies nothing while a transfer keeps superseded segments", () => {
+test("the reclaimer copies nothing while a transfer keeps superseded segments, and is woken by its end", () => {
   const subject = filled(200);
   const transfer = subject.store.files.expand(subject.checkpoint().reader);
   for (let at = 0; at < 200; at++) if (at < 20 || at % 4 > 0) subject.apply(del(`k${at}`));
@@ -239,7 +239,10 @@ test("the reclaimer copies nothing while a transfer keeps superseded segments", 
   subject.checkpoint();
   subject.reclaim();
   expect(subject.segments.bytes).toBe(20_000);
+  let wakes = 0;
+  subject.store.files.reclaimer.step(() => wakes++);
   transfer.close();
+  expect(wakes).toBe(1); // an idle space has no other turn
   subject.reclaim();
   subject.checkpoint();
   expect(subject.segments.bytes).toBeLessThan(10_000);
