@@ -46,6 +46,8 @@ export interface ServiceLimits {
   readonly snapshotsMax: number;
   /** How long a client may read nothing of a snapshot before it is disconnected. Milliseconds. */
   readonly snapshotPauseMsMax: number;
+  /** How long a backup waits for the next bytes of a space, or for its target. Milliseconds. */
+  readonly backupStallMsMax: number;
   /** How much of a snapshot is encoded at a time, so that other requests are not delayed. Bytes. */
   readonly snapshotSliceBytes: number;
   /** How often a request may be forwarded: once to a leader, once more if that has just lost leadership. */
@@ -75,6 +77,7 @@ export const defaultServiceLimits: ServiceLimits = {
   eventStreamsMax: 100,
   snapshotsMax: 4,
   snapshotPauseMsMax: 60_000,
+  backupStallMsMax: 60_000,
   snapshotSliceBytes: 128 * 1024,
   hopsMax: 2,
   retryMs: 100,

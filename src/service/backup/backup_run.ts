@@ -178,7 +178,7 @@ export class BackupRun {
     const stopCounting = context.memory.addGauge(() => bufferBytes);
     try {
       await work(
-        await platform.openBackupTarget(to, { timeoutMs: limits.snapshotPauseMsMax, signal, dataDisk, onCreated }),
+        await platform.openBackupTarget(to, { timeoutMs: limits.backupStallMsMax, signal, dataDisk, onCreated }),
       );
       this.errors.set(step, null);
     } catch (error) {

@@ -111,7 +111,7 @@ async function* copy(
   encoder: BackupEncoder,
   { context: { clock, limits } }: Call,
 ): AsyncGenerator<Chunk> {
-  const transfer = { from: "the host of the space", clock, idleTimeoutMs: limits.snapshotPauseMsMax };
+  const transfer = { from: "the host of the space", clock, idleTimeoutMs: limits.backupStallMsMax };
   for await (const bytes of snapshotChunks(source, transfer)) {
     // Another host's stream delivers all that has arrived at once. The consumer may free a whole chunk, which empties it.
     for (let at = 0, { length } = bytes; at < length; at += chunkBytesMax) {
