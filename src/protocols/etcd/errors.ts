@@ -124,6 +124,7 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
   if (error.reason === "certificate_revoked")
     return { code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}` };
   if (error.code === "FORBIDDEN") return etcdError("permissionDenied");
+  if (error.code === "UNREACHABLE") return { code: unavailable, message: `etcdserver: ${error.message}` };
   if (error.code === "UPGRADE_NEEDED")
     return { code: grpcCodes.failedPrecondition, message: `etcdserver: ${error.message}` };
   const isAnonymous = (user?.credentials.authorization ?? null) === null;

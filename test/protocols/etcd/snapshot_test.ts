@@ -3,6 +3,8 @@ import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { statusOfError } from "../../../src/protocols/etcd/errors.ts";
 import { until } from "../../helpers/until.ts";
 import { withEtcdNode } from "./etcd_cluster.ts";
 
@@ -33,3 +35,8 @@ for (const [setup, spaces] of Object.entries({ "one space": [], "several spaces"
       {},
       { limits: { snapshotsMax: 1, snapshotPauseMsMax: 300 } },
     ));
+
+test("a snapshot whose source stalls is unavailable, not an invalid request", () => {
+  const stalled = new ProaError("UNREACHABLE", "the transfer was interrupted");
+  expect(statusOfError(stalled)).toEqual({ code: 14, message: "etcdserver: the transfer was interrupted" });
+});
