@@ -68,8 +68,8 @@ export const segmentMutants: readonly Mutant[] = [
   }),
   whole("the first entry of the log loses its segment", {
     file: segments,
-    find: "file.lastIndex <= compactedIndex &&",
-    replace: "file.lastIndex <= compactedIndex + 1 &&",
+    find: "lastIndex <= compactedIndex &&",
+    replace: "lastIndex <= compactedIndex + 1 &&",
   }),
   whole("a checkpoint does not wait for a full segment", {
     file: segments,

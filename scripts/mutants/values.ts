@@ -28,7 +28,7 @@ export const valueMutants: readonly Mutant[] = [
   }),
   fast("a segment is deleted while the log needs it", {
     file: segments,
-    find: "file.lastIndex <= compactedIndex && this.files.delete",
+    find: "lastIndex <= compactedIndex && this.files.delete",
     replace: "this.files.delete",
   }),
   fast("a start forgets the segments of the log", {

@@ -167,6 +167,7 @@ export class SegmentedLog implements Storage {
     const isLarge = ({ kind, payload }: Entry): boolean =>
       payload.length >= this.segments.limits.payloadBytesMin && kind === "commands" && this.segments.disk.isEnabled;
     const stored = writes.map((write) => {
+      if (write.truncateFrom !== null) this.segments.of(write.group).truncate(write.truncateFrom);
       if (!write.entries.some(isLarge)) return write;
       const entries = write.entries.map((entry) => (isLarge(entry) ? this.store(write.group, entry) : entry));
       return { ...write, entries };

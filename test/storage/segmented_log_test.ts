@@ -33,8 +33,9 @@ function open(disk, memory = new MemoryStorage({ autoComplete: true })) {
   let seq = 0;
   const base = { group: 0, hardState: { term: 1, vote: 1 }, truncateFrom: null, compaction: null, sendWhenDurable: [] };
   const write = (...entries) => log.persist([{ ...base, seq: ++seq, entries }]);
+  const truncate = (truncateFrom: number) => log.persist([{ ...base, seq: ++seq, truncateFrom, entries: [] }]);
   const read = (from: number, to: number, bytesMax = Infinity) => log.reader(0).entries({ from, to, bytesMax });
-  return { log, memory, segments, confirmed, write, read };
+  return { log, memory, segments, confirmed, write, truncate, read };
 }
 
 test("V1 the log stores an entry, and those after it, only once its payload is durable", () => {
@@ -52,6 +53,29 @@ test("V1 the log stores an entry, and those after it, only once its payload is d
   expect([confirmed, memory.stored(0).count, syncs.length]).toEqual([[1, 2], 2, 1]);
   syncs.shift()();
   expect([confirmed, syncs.length]).toEqual([[1, 2, 3, 4, 5], 0]);
+});
+
+test("V1 an entry waits for its payload even if a later write truncates it", () => {
+  const disk = new MemoryDisk(true);
+  const syncs: (() => void)[] = [];
+  disk.schedule = (_, complete) => syncs.push(complete);
+  const { confirmed, write, truncate } = open(disk);
+  write(entryOf(1, 1000));
+  write(entryOf(2, 100));
+  truncate(1);
+  syncs.shift()();
+  expect([confirmed, syncs.length]).toEqual([[1], 1]);
+});
+
+test("V3 a segment of truncated entries is deleted by the first snapshot that begins after the truncation", () => {
+  const { segments, write, truncate } = open(new MemoryDisk(true));
+  write(entryOf(1, 10), entryOf(2, 1000));
+  const release = segments.of(0).supersede(new Map());
+  truncate(2);
+  release(1); // storage may have recorded this snapshot, but not yet the truncation
+  expect([...segments.disk.list().keys()]).toEqual(["0-1.segment"]);
+  segments.of(0).supersede(new Map())(1);
+  expect(segments.disk.list().size).toBe(0);
 });
 
 test("entries are read back whole after a restart, within the size limit and up to a corrupt payload", () => {
