@@ -12,20 +12,20 @@ import { Sources } from "./checks/sources.ts";
 import { allSlots, nightlySteps, releaseSteps, weeklySteps } from "./checks/steps.ts";
 
 const isNightly = process.argv[2] === "nightly";
-const { values, positionals: names } = parseArgs({
-  args: process.argv.slice(3),
-  allowPositionals: true,
-  options: isNightly ? { seed: { type: "string" }, minutes: { type: "string" } } : {},
-});
+const options = isNightly ? ({ seed: { type: "string" }, minutes: { type: "string" } } as const) : {};
+const { values, positionals: names } = parseArgs({ args: process.argv.slice(3), strict: false, options });
 const day = Math.floor(Date.now() / 86_400_000);
 /** By default, each day has its own million seeds. */
-const seed = Number(values.seed ?? (day % 4000) * 1_000_000);
-const minutes = Number(values.minutes ?? 20);
+const seed = Number(values["seed"] ?? (day % 4000) * 1_000_000);
+const minutes = Number(values["minutes"] ?? 20);
 
 const sources = new Sources(dirname(import.meta.dirname));
 const steps = isNightly ? nightlySteps(sources, { day, seed, minutes }) : releaseSteps(sources);
 const known = steps.map(({ name }) => name);
-if (names.some((name) => !known.includes(name)) || !Number.isSafeInteger(seed) || !(minutes > 0)) {
+const unknown = names.find((name) => !known.includes(name));
+const hasWrongOption = Object.entries(values).some(([name, value]) => !(name in options) || value === true);
+if (unknown !== undefined || hasWrongOption || !Number.isSafeInteger(seed) || !(minutes > 0)) {
+  if (unknown !== undefined) console.error(`There is no step ${unknown}`);
   const command = isNightly ? "nightly -- [--seed FIRST] [--minutes N]" : "release:check --";
   console.error(`usage: npm run ${command} [${known.join("|")}]...`);
   process.exit(2);
