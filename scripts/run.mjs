@@ -3,7 +3,7 @@
  * the lockfile, then hands over to Bun. Imports only Node.js built-ins, because it runs before the install.
  */
 import { spawn, spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -63,6 +63,9 @@ switch (verb) {
 
 /** `selection` applies unless the arguments name files. */
 async function runTests(selection) {
+  // Bun ignores a name that matches nothing, as long as another one matches.
+  const missing = rest.find((word) => /^(\.\/)?test\/.*(\.ts|\/)$/.test(word) && !existsSync(join(root, word)));
+  if (missing !== undefined) fail(`Cannot run ${missing}: it does not exist`);
   install();
   build();
   const { startCpuReport } = await import("./cpu_report.mjs");

@@ -5,6 +5,7 @@ import process from "node:process";
 
 /** `FUZZ_SEED` if it is set. Otherwise a multiple of 1,000 that is drawn from the hash of `src`. */
 export const firstSeed = Number(process.env["FUZZ_SEED"] ?? 1000 * (1 + (hashOfSources() % 2_000_000)));
+if (!Number.isSafeInteger(firstSeed)) throw new Error("FUZZ_SEED must be an integer");
 
 function hashOfSources(): number {
   const sources = new URL("../../src/", import.meta.url);
