@@ -33,7 +33,7 @@ function describe(times, recorded) {
   const row = (ms, recordedMs, name) => `${seconds(ms)} ${seconds(recordedMs)}  ${name}`;
   const total = times.reduce((sum, [, ms]) => sum + ms, 0);
   return [
-    "\n   CPU s recorded",
+    "\nCPU time in seconds\n     now recorded",
     ...times.slice(0, shownFiles).map(([file, ms]) => row(ms, recorded[file], file)),
     row(total, undefined, times.length === 1 ? "1 file" : `${times.length} files`),
   ].join("\n");

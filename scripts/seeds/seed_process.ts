@@ -41,7 +41,7 @@ export class SeedProcess implements AsyncDisposable {
     const result = line.done === true ? null : (JSON.parse(line.value) as SeedResult);
     if (result?.failure === null) return result;
     const reason = result?.failure.message ?? "the simulator crashed or did not end";
-    const command = ["bun cli/bun.ts sim --seed", request.seed, ...optionsOf(request)].join(" ");
+    const command = ["npx bun cli/bun.ts sim --seed", request.seed, ...optionsOf(request)].join(" ");
     throw new Error(`Seed ${request.seed} failed: ${reason}\nrepeat: ${command}`);
   }
 
