@@ -132,6 +132,7 @@ step_mistake() {
   fi
   local earlier=${trouble[$host]-} words=("${@//DIR/${data[$host]}}")
   [[ -s ${data[$host]}/identity.json ]] || return 0
+  [[ $* != *'--cluster '* || ${first_flags[$host]} != *--join* ]] || return 0 # it takes the name from the cluster
   if [[ $* == *SECRET* ]]; then
     [[ -e tls/ca.key ]] || must proa cert ca
     sed -n 3p tls/ca.key >>/run/case/secrets
