@@ -14,7 +14,8 @@ if [[ $$ != 1 || ${1-} != isolated ]]; then
 fi
 
 library=$(dirname "${BASH_SOURCE[0]}")
-for part in commands invariants procedures hints faults steps; do . "$library/$part.sh"; done
+# Whole names, so that the release check sees the dependencies.
+for part in commands.sh invariants.sh procedures.sh hints.sh faults.sh steps.sh; do . "$library/$part"; done
 
 hosts=(a b c d)
 declare -A address=([a]=127.0.0.11 [b]=127.0.0.12 [c]=127.0.0.13 [d]=127.0.0.14)
