@@ -16,11 +16,13 @@ import { configureTls } from "./client/security.ts";
 import { exitOnStopSignals, handleByDefault } from "./process/stop_signals.ts";
 import { onLostAccess } from "../src/lib/acl.ts";
 import { unreachable } from "../src/lib/assert.ts";
-import { ProaError, unlessFailed } from "../src/lib/errors.ts";
+import { ProaError, unlessFailed, errorWithout } from "../src/lib/errors.ts";
 import { onAmbiguousUnit } from "../src/lib/value_parsers.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import { readContexts } from "../src/client/contexts.ts";
 import { setProcessAuthorization } from "../src/client/credentials.ts";
+import { misplacedSecrets } from "./parser/misplaced_secrets.ts";
+import { secretsIn } from "../src/lib/secrets.ts";
 
 /** Runs the command line of this process and ends it; never returns. */
 export async function main(runtime: Runtime): Promise<never> {
@@ -32,15 +34,17 @@ export async function main(runtime: Runtime): Promise<never> {
   warnings.asJson = wantsJson;
   onLostAccess(warn);
   onAmbiguousUnit(warn);
+  let invocation: Invocation | undefined;
   const fail = (error: unknown): never => {
-    const report = errorReport(error, wantsJson());
+    const secrets = invocation?.kind === "run" ? misplacedSecrets(invocation, env) : [];
+    const report = errorReport(errorWithout(error, secrets), wantsJson());
     err(report.text);
     process.exit(report.exit);
   };
   try {
     const isLossy = argv.some((word) => word.includes("\uFFFD"));
     const exactArgv = isLossy ? (await runtime.launcher()).exactArguments(argv) : argv;
-    const invocation = parseCommandLine(argv, commands, exactArgv);
+    invocation = parseCommandLine(argv, commands, exactArgv);
     if (invocation.kind === "run" && invocation.command.programIn !== undefined) await runtime.launcher();
     // A node may re-execute itself, which would discard a signal that is caught but not yet handled.
     if (invocation.kind !== "run" || invocation.command.runsNode !== true) exitOnStopSignals();
@@ -153,6 +157,7 @@ async function requireHelpPage(path: readonly string[], env: Environment): Promi
   parseCommandLine(path, commands); // throws with the unknown word and a suggestion
   throw new ProaError("USAGE", `Cannot show help for proa ${path.join(" ")}: there is no such command`, {
     hint: "see proa help",
+    secret: secretsIn(path),
   });
 }
 

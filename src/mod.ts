@@ -6,6 +6,7 @@
 import { silentLogger } from "./lib/logger.ts";
 import { currentRuntime } from "./runtime/current.ts";
 import type { NodeOptions } from "./server/node_options.ts";
+import { failWithoutSecretsOf } from "./server/secret_options.ts";
 
 export type { NodeOptions };
 export * from "./connect.ts";
@@ -29,7 +30,11 @@ export interface NodeHandle {
  * guarantee durability. A start that omits `tls` or `clusterKeyFile` inherits them from the data directory, unless it
  * passes `insecure`.
  */
-export async function startNode(options: NodeOptions): Promise<NodeHandle> {
+export function startNode(options: NodeOptions): Promise<NodeHandle> {
+  return start(options).catch(failWithoutSecretsOf(options));
+}
+
+async function start(options: NodeOptions): Promise<NodeHandle> {
   const { logger = silentLogger } = options;
   const runtime = await currentRuntime();
   const [{ startOptionsOf }, { startStoreNode }] = await Promise.all([

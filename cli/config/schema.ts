@@ -6,6 +6,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { nearest } from "../../src/lib/suggestion.ts";
 import { settingNames, settingOf, type NodeSettingName } from "../../src/server/node_settings.ts";
 import { keysOf } from "./setting_flags.ts";
+import { hideSecrets, secretsInRejected } from "../../src/lib/secrets.ts";
 
 /** One validation error. */
 export interface ConfigIssue {
@@ -48,7 +49,7 @@ function leafSchema(name: NodeSettingName, givenKey: string): z.ZodType {
       type.parse(textOf(value));
     } catch (error) {
       if (!(error instanceof InvalidValueError || error instanceof ProaError)) throw error;
-      context.addIssue({ code: "custom", message: error.message });
+      context.addIssue({ code: "custom", message: hideSecrets(error.message, secretsInRejected(textOf(value))) });
     }
   });
   if (givenKey !== key) return validated.meta({ description: `the former name of ${key}`, deprecated: true });

@@ -20,7 +20,7 @@ import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
 import { forShell, quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
 import { readDocument, type DocumentOptions } from "./documents.ts";
-import { quotable } from "../../src/lib/secrets.ts";
+import { quotable, withoutCredentials } from "../../src/lib/secrets.ts";
 
 type Chunks = AsyncGenerator<Uint8Array, void, void>;
 
@@ -140,7 +140,7 @@ function noKeyColumnError(
       ? `a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between`
       : `select the columns, as in --key-column ${quoteWord(key)} --value-column ${quoteWord(value)}`;
   const hint = [`it begins with ${JSON.stringify(shown)}; ${suggestion}; `, ...addHeaderHint];
-  return badLine(line, `the table has no column called ${keyColumn}`, hint);
+  return badLine(line, `the table has no column called ${withoutCredentials(keyColumn)}`, hint);
 }
 
 function unknownFormatError({ first, line }: FirstLine): ProaError {

@@ -3,6 +3,7 @@ import { closeSync, openSync } from "node:fs";
 import { readFully } from "../process/descriptors.ts";
 import { readFailure } from "../../src/lib/system_errors.ts";
 import { type Hint, ProaError } from "../../src/lib/errors.ts";
+import { withoutCredentials } from "../../src/lib/secrets.ts";
 
 export interface FileRequest {
   /** What the file holds, for errors: `the value`. */
@@ -18,7 +19,10 @@ export function fileBytes(path: string, { what, bytesMax, hint }: FileRequest): 
     descriptor = openSync(path, "r");
     return readFully(descriptor, bytesMax);
   } catch (error) {
-    throw new ProaError("USAGE", `Cannot read ${what} from ${path}: ${readFailure(error)}`, { hint, cause: error });
+    throw new ProaError("USAGE", `Cannot read ${what} from ${withoutCredentials(path)}: ${readFailure(error)}`, {
+      hint,
+      cause: error,
+    });
   } finally {
     if (descriptor !== null) closeSync(descriptor);
   }

@@ -5,8 +5,9 @@
 import { readFully } from "../process/descriptors.ts";
 import { exitOfSignal } from "../process/stop_signals.ts";
 import { err } from "../output/output.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { ProaError, errorWithout } from "../../src/lib/errors.ts";
 import { decodeText } from "../../src/lib/text_encoding.ts";
+import { secretsIn } from "../../src/lib/secrets.ts";
 
 const stdin = 0;
 /** The maximum length of the input, in bytes. */
@@ -78,6 +79,7 @@ function readWithoutEcho(question: string): Promise<string> {
 /** Rethrows an error about the user `name` without that name, if it may be NAME:PASSWORD, as `user add` accepts. */
 export function failWithoutPassword(name: string): (error: unknown) => never {
   return (error) => {
-    throw error instanceof ProaError && name.includes(":") ? error.with({ secret: name }) : error;
+    const isUnknown = error instanceof ProaError && error.code === "NOT_FOUND";
+    throw errorWithout(error, name.includes(":") ? [name] : isUnknown ? secretsIn(name) : []);
   };
 }

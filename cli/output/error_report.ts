@@ -1,6 +1,5 @@
 /** The text that reports a failure, and its exit status. Every failure of every command ends here. */
 import { errorCode, fileErrors } from "../../src/lib/system_errors.ts";
-import { hideSecrets } from "../../src/lib/secrets.ts";
 import { jsonLine } from "./output.ts";
 import type { Command } from "../parser/command.ts";
 import { hintText, ProaError } from "../../src/lib/errors.ts";
@@ -58,7 +57,7 @@ function internalError(thrown: unknown): ProaError {
 }
 
 function stackOf(thrown: unknown): string {
-  return thrown instanceof Error && thrown.stack !== undefined ? `${hideSecrets(thrown.stack)}\n` : "";
+  return thrown instanceof Error && thrown.stack !== undefined ? `${thrown.stack}\n` : "";
 }
 
 function oneLine(text: string): string {

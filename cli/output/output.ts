@@ -7,7 +7,6 @@ import { escapeControls } from "./escape.ts";
 import { escapeJsonControls } from "../../src/lib/json_controls.ts";
 import { writeFully } from "../process/descriptors.ts";
 import { errorCode, orNull } from "../../src/lib/system_errors.ts";
-import { hideSecrets } from "../../src/lib/secrets.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 export type OutputMode = "table" | "json" | "jsonl";
@@ -52,8 +51,7 @@ function printable(text: string): string {
 export const warnings = { printed: new Set<string>(), asJson: (): boolean => false };
 
 /** Warns once about a value that may not mean what the user intended, even with `--quiet`. */
-export function warn(text: string): void {
-  const warning = hideSecrets(text);
+export function warn(warning: string): void {
   if (!warnings.printed.has(warning)) err(warnings.asJson() ? jsonLine({ warning }) : `proa: warning: ${warning}\n`);
   warnings.printed.add(warning);
 }
@@ -104,12 +102,12 @@ export class Output {
 
   /** Prints a note on stderr, except with `--quiet` or JSON output. */
   note(text: string): void {
-    if (this.mode === "table" && !this.quiet) err(`${hideSecrets(text)}\n`);
+    if (this.mode === "table" && !this.quiet) err(`${text}\n`);
   }
 
   /** Prints on stderr with `--verbose` only. */
   trace(text: string): void {
-    if (this.verbose) err(`proa: ${hideSecrets(text)}\n`);
+    if (this.verbose) err(`proa: ${text}\n`);
   }
 
   /** `text` with terminal colour codes, if colours are enabled. */

@@ -4,7 +4,7 @@
  */
 import { assert } from "../../src/lib/assert.ts";
 import { type ErrorCode, ProaError } from "../../src/lib/errors.ts";
-import { secretInValue } from "../../src/lib/secrets.ts";
+import { secretsInRejected } from "../../src/lib/secrets.ts";
 import { InvalidValueError, type Parse } from "../../src/lib/value_parsers.ts";
 
 export { InvalidValueError, type Parse };
@@ -91,7 +91,7 @@ export function parseOrThrow<T>(text: string, parse: Parse<T>, errorOf: (reason:
   } catch (error) {
     if (!(error instanceof InvalidValueError)) throw error;
     const failure = errorOf(error.message);
-    throw failure instanceof ProaError ? failure.with({ secret: secretInValue(text) }) : failure;
+    throw failure instanceof ProaError ? failure.with({ secret: secretsInRejected(text) }) : failure;
   }
 }
 

@@ -17,13 +17,15 @@ import {
   equivalentCommand,
   flockAdviceFor,
   translateOptions,
+  type LineChecks,
 } from "./synonyms.ts";
 import { usageError } from "./usage_error.ts";
 import { warn } from "../output/output.ts";
 import { assert } from "../../src/lib/assert.ts";
-import { ProaError, unlessFailed } from "../../src/lib/errors.ts";
+import { ProaError, unlessFailed, errorWithout } from "../../src/lib/errors.ts";
 import { similarWords } from "../../src/lib/suggestion.ts";
-import { hideSecrets, quotable, secretInValue, secretMark } from "../../src/lib/secrets.ts";
+import { quotable, secretMark, secretsIn, secretsInRejected, withoutCredentials } from "../../src/lib/secrets.ts";
+import { repeatableLine } from "./misplaced_secrets.ts";
 
 /** What a command line asks for. */
 export type Invocation =
@@ -47,17 +49,18 @@ export type Invocation =
  */
 export function parseCommandLine(argv: readonly string[], table: readonly Command[], exactArgv = argv): Invocation {
   // A suggestion is tested without suggestions of its own, which could lead back to the same line forever.
-  const isAccepted = (line: readonly string[]): boolean =>
-    unlessFailed(() =>
-      maySuggest(
-        parse(line, table, () => false),
-        line,
-      ),
-    ) ?? false;
-  for (const warning of checkProgramWords(exactArgv, table, isAccepted)) warn(warning);
-  const invocation = parse(argv, table, isAccepted);
+  const parseAlone = (line: readonly string[]) => parse(line, table, { accepts: () => false, textOf: () => null });
+  const checks: LineChecks = {
+    accepts: (line) => unlessFailed(() => maySuggest(parseAlone(line), line)) ?? false,
+    textOf(line) {
+      const suggested = parseAlone(line);
+      return repeatableLine(line, suggested.kind === "run" ? suggested : null);
+    },
+  };
+  for (const warning of checkProgramWords(exactArgv, table, checks.accepts)) warn(warning);
+  const invocation = parse(argv, table, checks);
   if (exactArgv === argv || invocation.kind !== "run" || invocation.command.programIn === undefined) return invocation;
-  const exact = parse(exactArgv, table, isAccepted);
+  const exact = parse(exactArgv, table, checks);
   assert(exact.kind === "run", "invalid UTF-8 changed the meaning of a command line");
   const { input } = invocation;
   const name = invocation.command.programIn;
@@ -72,11 +75,7 @@ function maySuggest(invocation: Invocation, line: readonly string[]): boolean {
   return !Array.isArray(program) || program.length === 0 || line.includes("--");
 }
 
-function parse(
-  typedArgv: readonly string[],
-  table: readonly Command[],
-  accepts: (argv: readonly string[]) => boolean,
-): Invocation {
+function parse(typedArgv: readonly string[], table: readonly Command[], checks: LineChecks): Invocation {
   const argv = resolveAliases(typedArgv, table);
   const decisions: (() => Invocation)[] = [];
   const root = buildParser(routesFor(argv, table.flatMap(routesTo)), (decision) => decisions.push(decision));
@@ -84,7 +83,7 @@ function parse(
     root.parse(passthroughArgs(argv, table) ?? markBarePrefix(argv), { from: "user" });
   } catch (error) {
     if (!(error instanceof ParserExit)) throw error;
-    decisions.push(() => invocationOfExit(error, argv, accepts));
+    decisions.push(() => invocationOfExit(error, argv, checks));
   }
   const [decision] = decisions;
   if (root.getOptionValue("version") !== undefined) return { kind: "version", globals: readGlobals(root) };
@@ -227,12 +226,7 @@ export function optionFlags(name: string, spec: OptionSpec): string {
   return `${short}--${kebabCase(name)}${value}`;
 }
 
-/** `accepts` tests whether a command line is valid, so that a hint only suggests one that works. */
-function invocationOfExit(
-  exit: ParserExit,
-  argv: readonly string[],
-  accepts: (argv: readonly string[]) => boolean,
-): Invocation {
+function invocationOfExit(exit: ParserExit, argv: readonly string[], checks: LineChecks): Invocation {
   const { code, path, parser } = exit;
   if (code === "commander.helpDisplayed") return { kind: "help", path };
   if (code === "commander.help") return { kind: "missingVerb", path };
@@ -243,14 +237,14 @@ function invocationOfExit(
   if (advice !== null) throw syntaxError(text, advice);
   const flockAdvice = kind === "option" && path.join() === "lock" ? flockAdviceFor(word) : null;
   if (flockAdvice !== null) throw syntaxError(text, flockAdvice);
-  const command = parser.commands.length > 0 ? equivalentCommand(argv, typed, accepts) : null;
-  const equivalent = command ?? (kind === "option" ? translateOptions(argv, accepts) : null);
+  const command = parser.commands.length > 0 ? equivalentCommand(argv, typed, checks) : null;
+  const equivalent = command ?? (kind === "option" ? translateOptions(argv, checks) : null);
   if (equivalent !== null) throw syntaxError(text, equivalent);
   const corrections = correctionsOf(word, similar, kind === "command" && path.length === 0);
   const [meant] = corrections;
   if (meant === undefined) throw syntaxError(text, `see ${helpCommand(path)}`);
   const isUnique = corrections.length === 1;
-  const corrected = isUnique ? correctedCommand(argv, { typed: word, meant }, accepts) : null;
+  const corrected = isUnique ? correctedCommand(argv, { typed: word, meant }, checks) : null;
   const next = corrected === null ? `See ${helpCommand(path)}` : `Then run: ${corrected}`;
   throw syntaxError(text, `did you mean ${isUnique ? "" : "one of "}${corrections.join(", ")}? ${next}`);
 }
@@ -284,7 +278,7 @@ function mistakeOf({ code, parser }: ParserExit, argv: readonly string[]): Mista
     const switchName = names.map((name) => `--${name}`).find((name) => word.startsWith(`${name}=`));
     return {
       kind: "option",
-      text: `unknown option '${switchName === undefined ? withoutValue(word) : word}'`,
+      text: `unknown option '${switchName === undefined ? withoutValue(word) : withoutCredentials(word)}'`,
       word,
       similar,
       switchName,
@@ -303,7 +297,7 @@ function mistakeOf({ code, parser }: ParserExit, argv: readonly string[]): Mista
 
 /** The value of an unknown option may be a password, as in `--pasword=x` or `-px`. */
 function withoutValue(option: string): string {
-  return hideSecrets(option).replace(/(?<=[=:]|^-p(?!refix)).+/s, "…");
+  return withoutCredentials(option).replace(/(?<=[=:]|^-p(?!refix)).+/s, "…");
 }
 
 function syntaxError(text: string, hint: string): ProaError {
@@ -380,12 +374,12 @@ function readValue<T>(
   try {
     return read(source.typed);
   } catch (error) {
-    if (!(error instanceof InvalidValueError)) throw error;
+    if (!(error instanceof InvalidValueError)) throw errorWithout(error, secretsIn(source.typed));
     const shown = source.isAccumulated === true ? source.typed : source.typed.slice(-1);
     const values = shown.map((text) => JSON.stringify(text)).join(", ");
     throw new ProaError("USAGE", `Cannot use ${source.label} ${values}: ${error.message}`, {
       hint: `see ${helpCommand(source.path)}`,
-      secret: secretInValue(values),
+      secret: source.typed.flatMap(secretsInRejected),
     });
   }
 }

@@ -4,9 +4,9 @@ import { pathText } from "../../src/host/home_path.ts";
 import { choice, duration, spaceName, switchText, text } from "./values.ts";
 import { serviceList } from "../../src/api/endpoint_parsers.ts";
 import type { Environment, Globals } from "../context.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { ProaError, errorWithout } from "../../src/lib/errors.ts";
 import { unsetCommand } from "../../src/lib/shell_quote.ts";
-import { secretInValue } from "../../src/lib/secrets.ts";
+import { secretsInRejected } from "../../src/lib/secrets.ts";
 
 /** The global flags. All but `--json`, `--version` and `--help` have an environment variable. */
 export const globalOptions = {
@@ -95,11 +95,11 @@ export function readVariable<T>(variable: string, value: string, read: (text: st
   try {
     return read(value);
   } catch (error) {
-    if (!(error instanceof InvalidValueError)) throw error;
+    if (!(error instanceof InvalidValueError)) throw errorWithout(error, secretsInRejected(value));
     if (value !== value.trim()) return readVariable(variable, value.trim(), read);
     throw new ProaError("USAGE", `Cannot use ${variable}=${value}: ${error.message}`, {
       hint: `correct it, or run: ${unsetCommand(variable)}`,
-      secret: secretInValue(value),
+      secret: secretsInRejected(value),
     });
   }
 }

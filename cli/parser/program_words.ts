@@ -148,7 +148,7 @@ function spellings({ before, after }: ProgramLine, accepts: (argv: readonly stri
   const moved = after.filter(({ kind }) => kind === "short" || kind === "long");
   const kept = after.filter(({ kind }) => kind === "operand" || kind === "unknown");
   const lineOf = (own: readonly Token[], program: readonly Token[]): readonly string[] => [
-    ...hideSecretArguments(own.flatMap(withoutPassword)),
+    ...own.flatMap(publicWords),
     "--",
     ...hideSecretArguments(wordsOf(program)),
   ];
@@ -165,7 +165,8 @@ function spellings({ before, after }: ProgramLine, accepts: (argv: readonly stri
   ].join("; ");
 }
 
-/** proa asks for the password of a user who is named without one. */
-function withoutPassword({ name, words }: Token): readonly string[] {
-  return name === "--user" ? words.map((word) => word.replace(/:.*/s, "")) : words;
+/** The name of a lock and a key stay as they are. proa asks for the password of a user who is named without one. */
+function publicWords({ kind, name, words }: Token): readonly string[] {
+  if (kind === "operand" || name === "--prefix" || name === "--register") return words;
+  return hideSecretArguments(name === "--user" ? words.map((word) => word.replace(/:.*/s, "")) : words);
 }

@@ -1,8 +1,15 @@
 /** Words of etcdctl, redis-cli, kubectl, consul and shells whose meaning here is a guess. They are only suggested. */
 import { inGroup, mapWords, oneWordSynonyms } from "./aliases.ts";
-import { hideSecretArguments } from "../../src/lib/secrets.ts";
+import { withoutCredentials } from "../../src/lib/secrets.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 import { nearest } from "../../src/lib/suggestion.ts";
+
+/** The checks of a suggested command line, so that a hint prints only a line that works. */
+export interface LineChecks {
+  readonly accepts: (argv: readonly string[]) => boolean;
+  /** The text of an accepted line; null if it may hold a secret. */
+  readonly textOf: (argv: readonly string[]) => string | null;
+}
 
 /** Keyed by lower-case words. Text after … is appended to the line. */
 const synonyms = (): Readonly<Record<string, string>> => ({
@@ -85,7 +92,7 @@ export function adviceFor(typed: readonly string[]): string | null {
     case "cluster demote":
       return "no command turns a voter into a learner; to move leadership away from a node: proa leader transfer";
     case "node join":
-      return `set PROA_JOIN_TOKEN, then run: proa node start --join ${argument("HOST")}`;
+      return `set PROA_JOIN_TOKEN, then run: proa node start --join ${withoutCredentials(argument("HOST"))}`;
     default:
       return null;
   }
@@ -140,10 +147,7 @@ const optionSynonyms = (): Readonly<Record<string, string>> => ({
 });
 
 /** A hint with the options of other programs replaced by proa's; null if the result is not a valid command line. */
-export function translateOptions(
-  argv: readonly string[],
-  accepts: (argv: readonly string[]) => boolean,
-): string | null {
+export function translateOptions(argv: readonly string[], { accepts, textOf }: LineChecks): string | null {
   // Other commands read the state at the time of --at, not the changes since then.
   const readsChanges = argv.includes("diff") || argv.includes("revert");
   const known: Readonly<Record<string, string>> = { ...optionSynonyms(), ...(readsChanges && { "--since": "--at" }) };
@@ -154,22 +158,23 @@ export function translateOptions(
     return replacement === "" ? [] : [replacement + text.slice(name.length)];
   });
   const isChanged = line.length !== argv.length || line.some((text, at) => text !== argv[at]);
-  return isChanged && accepts(line) ? equivalent(line) : null;
+  const names = line.filter((text) => !argv.includes(text)).map((text) => text.replace(/=.*/s, ""));
+  return isChanged && accepts(line) ? equivalent(textOf(line), names) : null;
 }
 
 /**
  * A hint with the proa command line that is equivalent to `argv`; null if none is known. `typed` are the command's
- * words in `argv`, and `accepts` tests whether a command line is valid.
+ * words in `argv`.
  */
 export function equivalentCommand(
   argv: readonly string[],
   typed: readonly string[],
-  accepts: (argv: readonly string[]) => boolean,
+  { accepts, textOf }: LineChecks,
 ): string | null {
   const known = synonyms();
   if (typed[0] === "backup" && /[./]/.test(typed[1] ?? "")) {
     const line = replaceWords(argv, ["backup"], ["backup", "save"]);
-    if (accepts(line)) return equivalent(line);
+    if (accepts(line)) return equivalent(textOf(line), ["backup", "save"]);
   }
   for (const count of [2, 1]) {
     const words = typed.slice(0, count);
@@ -178,20 +183,22 @@ export function equivalentCommand(
     if (replacement === undefined) continue;
     const [command = [], options = []] = replacement.split(" … ").map((part) => part.split(" "));
     const line = [...replaceWords(withPrefixForPattern(argv, typed[count], replacement), words, command), ...options];
-    if (accepts(line)) return equivalent(line);
+    if (accepts(line)) return equivalent(textOf(line), [...command, ...options]);
     if (accepts([...command, "--help"])) return `see proa help ${command.join(" ")}`;
   }
   for (const count of [1, 2]) {
     const words = typed.slice(0, count);
     const lower = words.map((word) => word.toLowerCase());
     const line = replaceWords(argv, words, lower);
-    if (lower.join() !== words.join() && accepts(line)) return equivalent(line);
+    if (lower.join() !== words.join() && accepts(line)) return equivalent(textOf(line), lower);
   }
   return null;
 }
 
-function equivalent(line: readonly string[]): string {
-  return `the equivalent command is: proa ${quoteLine(hideSecretArguments(line))}`;
+/** `change` is the part that differs from the typed line. */
+function equivalent(line: string | null, change: readonly string[]): string | null {
+  if (line !== null) return `the equivalent command is: ${line}`;
+  return change.length === 0 ? null : `the equivalent in proa is ${change.join(" ")}`;
 }
 
 /** Turns a pattern such as `app/*` into the prefix for `command`. Never widens a command that changes keys. */
@@ -210,11 +217,11 @@ function withPrefixForPattern(
 export function correctedCommand(
   argv: readonly string[],
   { typed, meant }: { readonly typed: string; readonly meant: string },
-  accepts: (argv: readonly string[]) => boolean,
+  { accepts, textOf }: LineChecks,
 ): string | null {
   const words = meant.startsWith("-") ? [meant + (/=.*/s.exec(typed)?.[0] ?? "")] : meant.split(" ");
   const line = replaceWords(argv, [typed], words);
-  return argv.includes(typed) && accepts(line) ? `proa ${quoteLine(hideSecretArguments(line))}` : null;
+  return argv.includes(typed) && accepts(line) ? textOf(line) : null;
 }
 
 /** Replaces the first of `words` in `argv` with `replacement` and drops the others. Options between them stay. */

@@ -16,6 +16,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { errorCode, fileErrors, orNull } from "../../src/lib/system_errors.ts";
 import { windows } from "../../src/lib/windows.ts";
 import { type Ending, killedBy, type Launch, type Launched, type Launcher } from "../../src/runtime/launcher.ts";
+import { withoutCredentials } from "../../src/lib/secrets.ts";
 
 export interface Program {
   /** A program and its arguments, or a line for the system's shell. */
@@ -208,7 +209,7 @@ export class Supervisor {
       // Like execvp(3), this passes a script without a #! line to the shell.
       if (code === "ENOEXEC" && launch.argv[0] !== "/bin/sh")
         return this.launch({ ...launch, argv: ["/bin/sh", "-c", 'exec "$@"', "proa", ...launch.argv] });
-      const message = `Cannot run ${escapeText(launch.argv[0]?.toWellFormed() ?? "")}: ${fileErrors[code]?.[0] ?? code}`;
+      const message = `Cannot run ${escapeText(withoutCredentials(launch.argv[0]?.toWellFormed() ?? ""))}: ${fileErrors[code]?.[0] ?? code}`;
       err(errorReport(new ProaError("LOCAL_RESOURCE", message), this.context.output.mode !== "table").text);
       return { status: code === "ENOENT" ? 127 : 126, signal: null };
     }

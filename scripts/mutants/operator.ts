@@ -68,8 +68,8 @@ export const operatorMutants: readonly Mutant[] = [
   }),
   edge("an error repeats a private key", 4, {
     file: "src/lib/secrets.ts",
-    find: "export function hideSecrets(text: string, secret?: string): string {",
-    replace: "export function hideSecrets(text: string, secret?: string): string { return text;",
+    find: "export function hideSecrets(text: string, secrets: readonly string[]): string {",
+    replace: "export function hideSecrets(text: string, secrets: readonly string[]): string { return text;",
   }),
 ];
 

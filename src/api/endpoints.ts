@@ -1,5 +1,6 @@
 /** Parses service endpoints: `host:port`, with brackets around an IPv6 address. Does not resolve names. */
 import type { Attempt, AttemptCause, ProaError } from "../lib/errors.ts";
+import { withoutSecrets, secretsIn } from "../lib/secrets.ts";
 
 /** The endpoints of a local cluster on the default ports. */
 export const defaultEndpoints: readonly string[] = ["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"];
@@ -120,5 +121,5 @@ export function failureOfError(error: ProaError): EndpointFailure {
 
 /** The failure as a fact of an error. */
 export function attemptOf(endpoint: string, { cause = "connection_failed", reason }: EndpointFailure): Attempt {
-  return { endpoint, cause, message: reason };
+  return withoutSecrets({ endpoint, cause, message: reason }, secretsIn(endpoint));
 }

@@ -4,7 +4,7 @@ import { readClientEndpoint } from "../api/endpoints.ts";
 import { isSpaceName, spaceNameError } from "../lib/space_name.ts";
 import type { PutCommand } from "../wire/mod.ts";
 import { invalidCall } from "./outcomes.ts";
-import { quotable } from "../lib/secrets.ts";
+import { quotable, hideSecrets, secretsIn } from "../lib/secrets.ts";
 
 /** A `typeof` name, "array", "signal", a list of allowed strings, or "checked" for a value that its consumer checks. */
 type FieldType =
@@ -167,7 +167,7 @@ export function checkedLimit(limit: number | undefined): number | null {
 /** Null for the default space. */
 export function checkedSpace(space: string | undefined): string | null {
   if (space === undefined || isSpaceName(space)) return space ?? null;
-  throw invalidCall(`Cannot connect to the space ${JSON.stringify(space)}: ${spaceNameError(space)}`);
+  throw invalidCall(`Cannot connect to the space ${JSON.stringify(quotable(space))}: ${spaceNameError(space)}`);
 }
 
 /** Any positive number of milliseconds, also `Infinity`. */
@@ -181,7 +181,7 @@ export function endpointOf(text: string): string {
   if (typeof text !== "string") throw wrongType("endpoint", "a string", text);
   const result = readClientEndpoint(text);
   if (result.ok) return result.endpoint;
-  const detail = result.reason === null ? "" : `: ${result.reason}`;
+  const detail = result.reason === null ? "" : `: ${hideSecrets(result.reason, secretsIn(text))}`;
   const shown = JSON.stringify(quotable(text));
   throw invalidCall(`Cannot connect: the endpoint ${shown} is not host:port${detail}`);
 }

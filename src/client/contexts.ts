@@ -6,6 +6,7 @@ import { homeDirectory, xdgDirectory } from "../lib/home_directory.ts";
 import { isRecord, readJson } from "../lib/json.ts";
 import { readFailure } from "../lib/system_errors.ts";
 import { hasSecureScheme, readClientEndpoint } from "../api/endpoints.ts";
+import { secretsIn } from "../lib/secrets.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -83,7 +84,10 @@ export function givenCredentials(user: string | undefined, env: Variables): Conn
 export function contextNamed({ contexts }: Contexts, name: string): SavedContext {
   const saved = contexts.get(name);
   if (saved !== undefined) return saved;
-  throw new ProaError("USAGE", `The context ${JSON.stringify(name)} does not exist`, { hint: "proa context ls" });
+  throw new ProaError("USAGE", `The context ${JSON.stringify(name)} does not exist`, {
+    hint: "proa context ls",
+    secret: secretsIn(name),
+  });
 }
 
 /** The path of the contexts file; null if the environment names no home directory. */

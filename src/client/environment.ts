@@ -4,6 +4,7 @@ import type { ConnectOptions } from "./calls.ts";
 import { givenCredentials, withContext, type Variables } from "./contexts.ts";
 import { splitEndpoints } from "../api/endpoints.ts";
 import { invalidCall } from "./outcomes.ts";
+import { withoutCredentials } from "../lib/secrets.ts";
 
 export interface EnvironmentOptions extends ConnectOptions {
   /** The saved context to use. Default: PROA_CONTEXT, or the current context. */
@@ -33,7 +34,7 @@ export function optionsFromEnvironment(
     (timeout === undefined ? undefined : durationMs(timeout, (warning) => console.warn(`PROA_TIMEOUT: ${warning}`)));
   if (timeoutMs === null) throw invalidCall("Invalid PROA_TIMEOUT: expected a duration such as 150ms or 2s");
   if (user !== undefined && password === undefined)
-    throw invalidCall(`Cannot connect as ${user}: PROA_PASSWORD is not set`);
+    throw invalidCall(`Cannot connect as ${withoutCredentials(user)}: PROA_PASSWORD is not set`);
   const tls = {
     ...(ca !== undefined && { ca }),
     ...(cert !== undefined && { cert }),

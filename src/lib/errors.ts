@@ -220,8 +220,8 @@ export interface ErrorDetail {
   /** Marks a permanent failure whose code normally has exit status 3. The exit status becomes 2. */
   readonly final?: boolean;
   readonly cause?: unknown;
-  /** Text that the error must not repeat. Secrets with a known form are removed without this. */
-  readonly secret?: string | undefined;
+  /** Texts that the error must not repeat. Nothing else is hidden. */
+  readonly secret?: string | readonly string[] | undefined;
 }
 
 /** The two parts of the message "Cannot <action>: <problem>", for callers that replace one of them. */
@@ -252,8 +252,9 @@ export class ProaError extends Error {
   readonly passing: boolean;
 
   constructor(code: ErrorCode, text: string | Cannot, given: ErrorDetail = {}) {
-    const message = withoutSecrets(text, given.secret);
-    const detail = withoutSecrets(given, given.secret);
+    const secrets = typeof given.secret === "string" ? [given.secret] : (given.secret ?? []);
+    const message = withoutSecrets(text, secrets);
+    const detail = withoutSecrets(given, secrets);
     const { action, problem } = typeof message === "string" ? { action: undefined, problem: message } : message;
     super(
       action === undefined ? problem : `Cannot ${action}: ${problem}`,
@@ -343,6 +344,12 @@ export function invalidRequest(action: string, reason: string, hint?: Hint): Pro
 /** Binds {@link invalidRequest} to one action. `hint` shows a valid request. */
 export function invalidRequestTo(action: string, hint: Hint): (reason: string) => ProaError {
   return (reason) => invalidRequest(action, reason, hint);
+}
+
+/** Any thrown value without `secrets`. A value that repeats none of them is returned itself. */
+export function errorWithout(thrown: unknown, secrets: readonly string[]): unknown {
+  const hidden = withoutSecrets(thrown, secrets);
+  return hidden !== thrown && thrown instanceof ProaError ? thrown.with({ secret: secrets }) : hidden;
 }
 
 /** A rejection handler that returns a {@link ProaError} as a value. Any other exception is a bug, and is rethrown. */

@@ -1,6 +1,5 @@
 /** Leveled logging, with one human-readable line per event. The caller chooses the destination. */
 import { escapeJsonControls } from "./json_controls.ts";
-import { hideSecrets, withoutSecrets } from "./secrets.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
@@ -27,8 +26,8 @@ export function lineLogger(options: {
     wantsDebug: options.minLevel === "debug",
     log(level, event, fields = {}) {
       if (rank[level] < rank[options.minLevel]) return;
-      const pairs = Object.entries(withoutSecrets(fields)).map(([name, value]) => ` ${name}=${quoted(value)}`);
-      const message = hideSecrets(event).replace(/[^\P{Cc}\t\n]/gu, (control) => JSON.stringify(control).slice(1, -1));
+      const pairs = Object.entries(fields).map(([name, value]) => ` ${name}=${quoted(value)}`);
+      const message = event.replace(/[^\P{Cc}\t\n]/gu, (control) => JSON.stringify(control).slice(1, -1));
       options.write(
         escapeJsonControls(`${options.timestamp()} ${level.padEnd(5)} ${message}${pairs.join("")}\n`),
         level,
@@ -53,13 +52,9 @@ export function jsonLogger(options: {
     wantsDebug: options.minLevel === "debug",
     log(level, event, fields = {}) {
       if (rank[level] < rank[options.minLevel]) return;
-      const message = hideSecrets(event);
       const time = options.timestamp();
-      const head = { ...(options.head?.(time, level, message) ?? { time, level, message }), ...options.always };
-      const pairs = Object.entries(withoutSecrets(fields)).map(([name, value]) => [
-        name in head ? `${name}_` : name,
-        value,
-      ]);
+      const head = { ...(options.head?.(time, level, event) ?? { time, level, message: event }), ...options.always };
+      const pairs = Object.entries(fields).map(([name, value]) => [name in head ? `${name}_` : name, value]);
       options.write(`${escapeJsonControls(JSON.stringify({ ...head, ...Object.fromEntries(pairs) }))}\n`, level);
     },
   };

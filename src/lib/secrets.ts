@@ -1,64 +1,101 @@
 /**
- * Removes secrets from messages. Errors quote the values that they reject, and end up in logs and bug reports, so a key
- * that was passed in place of its path would be published. Errors, loggers and the CLI's notes all pass through here.
+ * Finds secrets in a value that is parsed as a credential, a path or an address, or that a parser rejects. The error
+ * about that value then omits them. Messages are never searched, because a key of the store may look like any secret.
  */
 
 /** Stands for a secret in a message. */
 export const secretMark = "[secret]";
 
-/**
- * Each pattern matches a secret, and its first group is the text before the secret. A message may have truncated the
- * secret, or escaped it as JSON once or twice.
- */
+/** Each pattern matches a secret, and its first group is the text before the secret. */
 const patterns: readonly RegExp[] = [
   // A private key in PEM.
   /()-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----(?:(?:[^-]|-(?!----)){1,16384}-----END [A-Z ]{1,40}-----|(?:(?:\s|\\{1,4}[nr]){1,8}[\w+/=]+)+)/g,
   // Base64 of a PEM file, of a private key in DER, or of a connection file. It may be wrapped.
   /()(?:LS0tLS1CRUdJT|MIG[\w+/]AgE[AB]|MHcCAQEE|MC4CAQAw|MII[\w+/]{3}IBA[AD]|ewogICJmb3JtYXQi|eyJmb3JtYXQi)(?:[\w+/]{40,}(?:\r?\n|(?:\\{1,4}[nr]){1,2}))*[\w+/]*=*/g,
-  // An age identity, a join token, a JWT and an access token. A host name is quoted in lower case.
+  // An age identity, a join token, a JWT and an access token. A parsed host name is in lower case.
   /()AGE-SECRET-KEY-[0-9A-Z-]{8,}/gi,
   /()proa1-[0-9a-f]{16}[0-9a-f-]*/g,
   /()(?<![\w-])eyJ[\w-]{10,}\.eyJ[\w-]+(?:\.[\w-]+)?/gi,
   /()(?<![\w-])A[\w-]{8,16}AAA[\w-]{4,400}\.[\w-]{43}/gi,
-  // A field of a connection file. Examples have "…" there.
-  /("(?:password|token)":\s?")(?!…)(?:[^"\\\n]|\\.)+/g,
-  /(\\"(?:password|token)\\":\s?\\")(?!…)(?:[^"\\\n]|\\\\\\?.)+/g,
+  // A field of a connection file.
+  /("(?:password|token)":\s?")(?:[^"\\\n]|\\.)+/g,
   // The password of a URL, which may hold any delimiter. Digits before a path or another URL are a port.
-  /(:\/\/[^\s/:@"[]{0,256}:)(?!\d+[/,;?]|\*{3}@)[^\s"]{1,256}(?=@)/g,
-  /((?<![^\s"'=,;])[\w.-]{1,64}:)(?!\/\/|\d+[,;]|\*{3}@)[^\s"]{1,256}(?=@[\w.-]{1,255}:\d)/g,
+  // A password includes its @, so that a short one matches nowhere else in a message.
+  /(:\/\/[^\s/:@"[]{0,256}:)(?!\d+[/,;?])[^\s"]{1,256}@/g,
+  /((?<![^\s"'=,;])[\w.-]{1,64}:)(?!\/\/|\d+[,;])[^\s"]{1,256}@(?=[\w.-]{1,255}:\d)/g,
   // A command line that was passed as one word.
-  /(--user[= ](?!\d+:)[\w.@-]{1,256}:)(?!password\b|\*{3})[^\s'"\\]+/gi,
+  /(--user[= ](?!\d+:)[\w.@-]{1,256}:)[^\s'"\\]+/gi,
 ];
 
-/** Every match of a pattern needs one of these. Most errors have none, such as that of a missing key, and stay cheap. */
-const markers = /PRIVATE KEY|LS0t|MI[GI]|MHcC|MC4C|ewog|eyJ|AGE-SECRET|proa1-|AAA|"password|"token|@|--user/i;
-
-/** A message may quote megabytes of a request, and searching those would stall the node. Characters. */
+/** A request may hold a value of megabytes, and searching those would stall the node. Characters. */
 const searchedLengthMax = 32 * 1024;
 
-/** `text` without the secrets that have a known form, and without the text `secret`. It may truncate a very long text. */
-export function hideSecrets(text: string, secret?: string): string {
-  if (secret === undefined) return hideForms(text);
-  // A password includes its @, so that a short one matches nowhere else in the text.
-  const mark = secret.endsWith("@") ? `${secretMark}@` : secretMark;
-  // `secret` comes last, because it may be the part by which a longer secret is recognized.
-  return hideForms(text).replaceAll(hideForms(secret), mark);
+/**
+ * The secrets of a known form in a string, or in the strings of arrays and plain objects. The name of an existing file is
+ * no secret, whatever its form.
+ */
+export function secretsIn(value: unknown, isFile?: (path: string) => boolean): readonly string[] {
+  const secrets: string[] = [];
+  mapStrings(value, (text) => {
+    const head = text.slice(0, searchedLengthMax);
+    const matches = patterns.flatMap((pattern) => [...head.matchAll(pattern)]);
+    if (matches.length > 0 && isFile?.(text) !== true)
+      for (const [match, before = ""] of matches) secrets.push(match.slice(before.length));
+    return text;
+  });
+  return secrets;
 }
 
-function hideForms(text: string): string {
-  if (!markers.test(text)) return text;
-  const head = text.length > searchedLengthMax ? `${text.slice(0, searchedLengthMax)}…` : text;
-  return patterns.reduce((result, pattern) => result.replace(pattern, `$1${secretMark}`), head);
+/** {@link secretsIn} a value that a parser rejects. Here a random key and the password of `name:password@host` count too. */
+export function secretsInRejected(value: string): readonly string[] {
+  const known = secretsIn(value);
+  const text = hideSecrets(value.slice(0, searchedLengthMax), known);
+  const password = /(?<=:)(?!\/\/).{1,256}@/.exec(text)?.[0];
+  const other = password ?? /[0-9a-f]{32,}/i.exec(text)?.[0] ?? text.match(/[A-Za-z0-9+/]{32,}=*/g)?.find(isBase64);
+  return other === undefined ? known : [...known, other];
+}
+
+/** A rejected value as a message may quote it. */
+export function quotable(value: string): string {
+  return hideSecrets(value, secretsInRejected(value));
+}
+
+/** An accepted address or program name as a message may quote it. */
+export function withoutCredentials(address: string): string {
+  return hideSecrets(address, secretsIn(address));
+}
+
+/** `text` with a mark in place of each of `secrets`, also where it quotes a secret as JSON, or in part. */
+export function hideSecrets(text: string, secrets: readonly string[]): string {
+  const escaped = (secret: string): string => JSON.stringify(secret).slice(1, -1);
+  const hidden = secrets.reduce((result, secret) => {
+    const mark = secret.endsWith("@") ? `${secretMark}@` : secretMark;
+    const forms = new Set([escaped(escaped(secret)), escaped(secret), secret]);
+    return [...forms].reduce((rest, form) => rest.replaceAll(form, mark), result);
+  }, text);
+  return secrets.length === 0 ? text : hideFragments(hidden, secrets.join(" ").toLowerCase());
+}
+
+/** A parser may split or truncate a value, or change its case. A run of 16 letters and digits still identifies a secret. */
+function hideFragments(text: string, lowerCaseSecrets: string): string {
+  return text.replace(/[\w+/=-]{16,}/g, (word) => {
+    const runs = word.toLowerCase().match(/[a-z0-9+]{16}/g) ?? [];
+    return runs.some((run) => lowerCaseSecrets.includes(run)) ? secretMark : word;
+  });
 }
 
 /** The cause of an error may be any object of the application. */
 const depthMax = 16;
 
 /** {@link hideSecrets} for the strings in arrays, plain objects and errors. A value without secrets is returned itself. */
-export function withoutSecrets<T>(root: T, secret?: string): T {
+export function withoutSecrets<T>(root: T, secrets: readonly string[]): T {
+  return secrets.length === 0 ? root : mapStrings(root, (text) => hideSecrets(text, secrets));
+}
+
+function mapStrings<T>(root: T, map: (text: string) => string): T {
   const visited = new Map<object, object>();
   const visit = (value: unknown, depth: number): unknown => {
-    if (typeof value === "string") return hideSecrets(value, secret);
+    if (typeof value === "string") return map(value);
     if (typeof value !== "object" || value === null || depth > depthMax) return value;
     if (!visited.has(value)) {
       visited.set(value, value); // ends a cycle
@@ -88,24 +125,9 @@ function mapFields(value: object, map: (field: unknown) => unknown): object {
   return Object.assign(Array.isArray(value) ? [] : {}, value, changes);
 }
 
-/**
- * The part of a rejected value that may be a secret: the password in `name:password@host`, or a random key. The keys of a
- * store look the same, so these forms are not hidden in every message.
- */
-export function secretInValue(text: string): string | undefined {
-  const password = /(?<=:)(?!\/\/).{1,256}@/.exec(text)?.[0];
-  return password ?? /[0-9a-f]{32,}/i.exec(text)?.[0] ?? text.match(/[A-Za-z0-9+/]{32,}=*/g)?.find(isBase64);
-}
-
 /** The text of a syntax error without its quotation of the input, which may be a secret. */
 export function withoutExcerpt(text: string): string {
   return text.replace(/,? ?(?:\.\.\.)?".*"(?:\.\.\.)?/s, "").trim();
-}
-
-/** A rejected value as a message may quote it. */
-export function quotable(value: string): string {
-  const text = hideSecrets(value);
-  return hideSecrets(text, secretInValue(text));
 }
 
 /**
@@ -113,6 +135,7 @@ export function quotable(value: string): string {
  * it is long and has no extension. The path may have been made absolute.
  */
 export function secretInPath(path: string): string | undefined {
+  if (secretsIn(path).length > 0) return path;
   return /[^/\\.]{32}$/.test(path) || isBase64(/[A-Za-z0-9+/]{32}=*$/.exec(path)?.[0] ?? "") ? path : undefined;
 }
 
@@ -137,5 +160,5 @@ export function hideSecretArguments(words: readonly string[]): readonly string[]
   return argumentPatterns
     .reduce((line, pattern) => line.replace(pattern, "$1***"), words.join("\0"))
     .split("\0")
-    .map(hideForms);
+    .map(withoutCredentials);
 }

@@ -9,6 +9,7 @@ import { withSingleNode } from "../cluster/single_node.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { proa } from "./in_process.ts";
 
 const key = newPrivateKey();
 const clusterKey = "fedcba9876543210".repeat(4);
@@ -50,6 +51,38 @@ test("the error of a command repeats no misplaced secret", () =>
     expect(leaking).toEqual([]);
   }));
 
+test("an error omits a secret in place of any path, address, setting or unknown name", () =>
+  withSingleNode(({ endpoint }) =>
+    inTempDirectory(async (cwd) => {
+      for (const secret of [key, `proa1-${clusterKey}`, `http://ada:${password}@127.0.0.1:1`])
+        for (const line of [
+          "backup info -- SECRET",
+          "cluster remove -- SECRET",
+          "cluster set history_age=SECRET",
+          "config print --config=SECRET",
+          "context use -- SECRET",
+          "kv import --file=SECRET",
+          "put a @SECRET",
+          "role show -- SECRET",
+          "set a -- SECRET",
+        ]) {
+          const args = line.split(" ").map((word) => word.replace("SECRET", secret));
+          const { status, stderr } = await proa(args, { cwd, env: { PROA_ENDPOINTS: endpoint } });
+          expect([status > 1, leaks(stderr)], stderr).toEqual([true, false]);
+        }
+    }),
+  ));
+
+test("a corrected command keeps its key, and never has a mark in place of a word", async () => {
+  const hintOf = async (line: string) => (await proa(line.split(" "))).stderr.split("hint: ")[1];
+  expect(await hintOf("kv dle --prefix db://a:b@c/ --user ada:pw")).toEndWith(
+    "kv del --prefix db://a:b@c/ --user ada\n",
+  );
+  expect(await hintOf("set token=1 on")).toEndWith("put token=1 on\n");
+  expect(await hintOf("set a password=pw")).toBe("the equivalent in proa is kv put\n");
+  expect(await hintOf("lock db://a:b@c/ true -q")).toContain("proa lock db://a:b@c/ -- true -q");
+});
+
 test("NAME:PASSWORD in place of a name is not repeated", () =>
   withSingleNode(async ({ endpoint }) => {
     for (const line of ["user show NAME", "user rm NAME", "user grant NAME root", "context export --for NAME"]) {
@@ -76,6 +109,7 @@ test("an error of the library has no misplaced secret in its message, stack, cau
       get({ tls: { cert: key } }),
       get({ endpoints: [`https://ada:${password}@127.0.0.1:1`] }),
       get({ endpoints: [`ada:${password}@127.0.0.1:1`] }),
+      startNode({ data, id: 1, servers: `1,ada:${password}@127.0.0.1:1` }),
       startNode({ data, id: 1, servers: "1,127.0.0.1:1,127.0.0.1:2", clusterKeyFile: clusterKey }),
     ]);
     expect(results.filter(({ status }) => status !== "rejected")).toEqual([]);

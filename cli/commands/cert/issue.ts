@@ -18,6 +18,7 @@ import {
 } from "../../../src/net/tls/ca_files.ts";
 import { type DirectoryLocation, lockFilesIn, whileHolding } from "../../../src/storage/mod.ts";
 import { withLoopback } from "../../../src/net/tls/member_certificate.ts";
+import { withoutCredentials } from "../../../src/lib/secrets.ts";
 
 export async function makeCaFiles(
   { dir, name, days, renew }: RequestOf<"cert ca">,
@@ -112,11 +113,11 @@ function validateName(name: string): void {
         ? "it must be a valid file name"
         : null;
   if (violation !== null)
-    throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(name)}: ${violation}`, {
+    throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(withoutCredentials(name))}: ${violation}`, {
       hint: "choose letters, digits, dots, dashes and @",
     });
   if (name === "ca")
-    throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(name)}`, {
+    throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(withoutCredentials(name))}`, {
       hint: "ca is reserved for the CA; choose another name",
     });
 }

@@ -12,6 +12,7 @@ import { argumentBytes } from "../../input/argument_bytes.ts";
 import type { RequestOf } from "../index.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { defaultCommandLimits } from "../../../src/wire/limits.ts";
+import { secretsIn } from "../../../src/lib/secrets.ts";
 
 export async function put(request: RequestOf<"kv put">, context: Context): Promise<void> {
   if (request.ifAbsent && request.ifRev !== undefined)
@@ -38,7 +39,9 @@ export function readValueArgument(text: string, keys: TypedKeys): Uint8Array<Arr
   const fromStdin = kvCommand("put", keys, [], ["-"]);
   // The echo of Windows would append a line break.
   const shown =
-    text.length > 200 || /\p{Cc}/u.test(text) || localShell === "windows" ? "" : `printf %s ${quoteWord(text)} | `;
+    text.length > 200 || /\p{Cc}/u.test(text) || localShell === "windows" || secretsIn(text).length > 0
+      ? ""
+      : `printf %s ${quoteWord(text)} | `;
   const unreadableHint = [`@FILE reads a file; to store the text itself, use stdin: ${shown}`, fromStdin];
   const notTextMessage = { action: "read the value argument", hint: ["pass the bytes through stdin: ", fromStdin] };
   const value =

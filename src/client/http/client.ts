@@ -21,6 +21,7 @@ import { jsonBody } from "./response_fields.ts";
 import { type Platform, systemPlatform, randomHex } from "../../runtime/platform.ts";
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import { pause } from "../../lib/sleep.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 const noTimeLeft: EndpointFailure = { cause: "timeout", reason: "no time left to send the request" };
 
@@ -190,7 +191,9 @@ export class HttpClient {
       this.network.measure(this.platform.clock.now() - startedAt);
     const outcomeText = result.kind === "answered" ? String(result.response.status) : result.reason;
     const elapsedMs = (this.platform.clock.now() - startedAt).toFixed(1);
-    this.options.trace?.(`${endpoint} ${request.method} ${request.path}: ${outcomeText}, ${elapsedMs} ms`);
+    this.options.trace?.(
+      `${withoutCredentials(endpoint)} ${request.method} ${request.path}: ${outcomeText}, ${elapsedMs} ms`,
+    );
     return result;
   }
 

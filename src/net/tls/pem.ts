@@ -4,7 +4,7 @@
  */
 import { readFileSync, statSync } from "node:fs";
 import { ProaError, type ErrorDetail } from "../../lib/errors.ts";
-import { hideSecrets, secretInPath } from "../../lib/secrets.ts";
+import { secretInPath, secretsIn } from "../../lib/secrets.ts";
 import { forShell, quoteWord } from "../../lib/shell_quote.ts";
 import { hasCode, readFailure } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
@@ -145,14 +145,14 @@ function bytesOf(path: string): Uint8Array {
           posix: `give the file to this user: chown ${process.getuid?.() ?? "USER"} ${quoteWord(path)}`,
           windows: `let this user read the file: icacls ${quoteWord(path)} /grant USER:R`,
         })
-      : hideSecrets(path) === path
+      : secretsIn(path).length === 0
         ? "proa cert makes certificates and keys"
         : "specify the path of a file, and not its content";
     throw tlsError(`Cannot read ${path}: ${readFailure(error)}`, {
       hint,
       reason: "unreadable_file",
       subject: path,
-      secret: secretInPath(path),
+      secret: hasCode(error, "EACCES") ? undefined : secretInPath(path),
       cause: error,
     });
   }

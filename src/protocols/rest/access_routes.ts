@@ -22,6 +22,7 @@ import { rootRole } from "../../auth/policy_state.ts";
 import type { Exchange } from "./request/exchange.ts";
 import type { Json } from "../../api/types.ts";
 import { warnAbout } from "./request/responses.ts";
+import { secretsIn } from "../../lib/secrets.ts";
 
 export const accessHandlers = routeHandlers({
   /** Any client learns whether authentication is enabled. Users also get their own details. */
@@ -156,5 +157,6 @@ async function findSpaces(
 function notFound(kind: "user" | "role", name: string): ProaError {
   return new ProaError("NOT_FOUND", `Cannot show ${kind} ${JSON.stringify(name)}: it does not exist`, {
     hint: `proa ${kind} ls`,
+    secret: secretsIn(name),
   });
 }

@@ -33,6 +33,7 @@ import { wrapFileErrors } from "../../storage/mod.ts";
 import type { Json } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { withWaitedTime } from "../../lib/released_texts.ts";
+import { hideSecrets, secretsIn } from "../../lib/secrets.ts";
 
 /** The content of the node's `pki` directory. */
 type Enrollment = Parameters<PkiDirectory["create"]>;
@@ -132,7 +133,8 @@ async function requestGrant(
       reason = result;
     } else if (rejection !== undefined) throw rejection.error;
     reason = withWaitedTime(reason, null); // differs with each attempt
-    if (reason !== reported) logger.log("warn", "waiting to join the cluster", { reason });
+    if (reason !== reported)
+      logger.log("warn", "waiting to join the cluster", { reason: hideSecrets(reason, secretsIn(others)) });
     reported = reason;
   }
 }

@@ -25,6 +25,7 @@ import { PeerHttp } from "../../service/routing/peer_http.ts";
 import { catchErrors, throwUncaught } from "../../net/http/failure_boundary.ts";
 import { containedClock } from "../node_boundary.ts";
 import { replicaRules } from "../checks/content_rules.ts";
+import { failWithoutSecretsOf } from "../secret_options.ts";
 
 const optionNames = [
   "id",
@@ -55,7 +56,11 @@ const optionNames = [
 export function startReplica<Command, Result, Query, Answer, State>(
   options: ReplicaOptions<StateMachine<Command, Result, Query, Answer, State>>,
 ): Promise<Replica<Command, Result, Query, Answer>>;
-export async function startReplica(options: ReplicaOptions): Promise<Replica> {
+export function startReplica(options: ReplicaOptions): Promise<Replica> {
+  return openReplica(options).catch(failWithoutSecretsOf({ ...options, machine: null }));
+}
+
+async function openReplica(options: ReplicaOptions): Promise<Replica> {
   checkOptions(options);
   const { logger = silentLogger } = options;
   const environment = { runtime: await currentRuntime(), logger };

@@ -8,6 +8,7 @@ import {
   validationFailure,
   type RulesChange,
 } from "../../wire/mod.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 const nameBytesMax = 128;
 const tokenSecretBytesMin = 16;
@@ -50,7 +51,7 @@ function checkName(kind: "user" | "role", name: string): ValidationFailure | nul
     "space";
   return validationFailure(
     "INVALID_REQUEST",
-    `Cannot add the ${kind} ${JSON.stringify(name.slice(0, nameBytesMax))}: ${rule}`,
+    `Cannot add the ${kind} ${JSON.stringify(withoutCredentials(name).slice(0, nameBytesMax))}: ${rule}`,
   );
 }
 

@@ -23,6 +23,7 @@ import { operation } from "../operation.ts";
 import { wrongPassword } from "./access_errors.ts";
 import { usersEvent } from "./audit_events.ts";
 import { Caller } from "./caller.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 /** Applies all changes or none. Users may change their own password; everything else needs the role root. */
 export const changeRules = operation<readonly RulesChange[], CommandResult>({
@@ -174,7 +175,7 @@ export class PolicyChangeError extends ProaError {
 }
 
 function policyChangeError({ reason, name }: RulesRejection): ProaError {
-  const quoted = JSON.stringify(name);
+  const quoted = JSON.stringify(reason === "noUser" || reason === "noRole" ? withoutCredentials(name) : name);
   const reject = (detail: string, hint?: Hint, code: ProaError["code"] = "INVALID_REQUEST"): ProaError =>
     new PolicyChangeError(reason, code, `Cannot change users and roles: ${detail}`, { hint });
   switch (reason) {

@@ -22,6 +22,7 @@ import { release } from "../../lib/release.ts";
 import { withBundledRequire } from "../../runtime/bundled_require.ts";
 import { credentialProgramFailure } from "../../runtime/credential_program.ts";
 import { isError } from "../../lib/system_errors.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 export interface S3Options extends TargetOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -54,7 +55,7 @@ export class S3Target implements BackupTarget {
     this.timeoutMs = timeoutMs;
     this.sendOptions = signal === undefined ? {} : { abortSignal: signal };
     const endpoint = address.endpoint ?? variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
-    this.where = `s3://${address.bucket}/${this.prefix}${endpoint === undefined ? "" : ` at ${endpoint}`}`;
+    this.where = `s3://${address.bucket}/${this.prefix}${endpoint === undefined ? "" : ` at ${withoutCredentials(endpoint)}`}`;
     this.transport = new S3Transport(variable, timeoutMs);
     if (endpoint !== undefined && !(/^https?:/.test(endpoint) && URL.canParse(endpoint)))
       throw targetError("USAGE", `use ${this.where}`, "the endpoint is not an HTTP or HTTPS URL");

@@ -14,6 +14,7 @@ import { systemCaCertificates, trustOnly } from "../../net/tls/trust.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { isError, readFailure } from "../../lib/system_errors.ts";
 import { withoutProxy } from "../../runtime/fetch_once.ts";
+import { secretsIn } from "../../lib/secrets.ts";
 
 /** Returns the first of these environment variables that is set. */
 type Variable = (...names: readonly string[]) => string | undefined;
@@ -177,7 +178,10 @@ export class S3Transport {
     try {
       return (this.ca ??= bundle === undefined ? systemCaCertificates() : readFileSync(bundle, "latin1"));
     } catch (cause) {
-      throw new ProaError("USAGE", `Cannot read AWS_CA_BUNDLE, ${bundle ?? ""}: ${readFailure(cause)}`, { cause });
+      throw new ProaError("USAGE", `Cannot read AWS_CA_BUNDLE, ${bundle ?? ""}: ${readFailure(cause)}`, {
+        cause,
+        secret: secretsIn(bundle),
+      });
     }
   }
 

@@ -1,0 +1,55 @@
+/** Separates the words of a command line that name stored data, and are never hidden, from those that may hold a secret. */
+import { existsSync } from "node:fs";
+import { hideSecretArguments, secretsIn } from "../../src/lib/secrets.ts";
+import { quoteLine } from "../../src/lib/shell_quote.ts";
+import type { Environment } from "../context.ts";
+import type { ArgumentSpecs, Command, Input, OptionSpecs } from "./command.ts";
+import type { GlobalInput } from "./global_options.ts";
+
+export interface ParsedLine {
+  readonly command: Command;
+  readonly input: Input<ArgumentSpecs, OptionSpecs>;
+  readonly globals: GlobalInput;
+}
+
+/** The placeholders of keys, and of the names of locks, users, roles and contexts. */
+const namePlaceholders = ["key", "prefix", "end", "name", "role", "user"];
+/** The placeholders of values and programs, which proa passes on without parsing them. */
+const contentPlaceholders = ["value", "text", "cmd", "command"];
+/** Variables that proa sets for the programs that it runs, and variables in which a secret belongs. */
+const uncheckedVariables = /^PROA_(?:KEY|VALUE|AUTHOR|LOCK.*|PASSWORD|TOKEN|JOIN_TOKEN|USER)$/;
+
+/** The secrets that a command got in place of a path, an address or a setting. Its error must not repeat them. */
+export function misplacedSecrets(line: ParsedLine, env: Environment): readonly string[] {
+  const names = valuesOf(line, (placeholder) => namePlaceholders.includes(placeholder));
+  const settings = [
+    ...valuesOf(line, (placeholder) => ![...namePlaceholders, ...contentPlaceholders].includes(placeholder)),
+    { ...line.globals, user: (line.globals.user ?? env["PROA_USER"])?.split(":")[0] },
+    ...Object.keys(env).flatMap((name) =>
+      /^(?:PROA|ETCD)_/.test(name) && !uncheckedVariables.test(name) ? env[name] : [],
+    ),
+  ];
+  return secretsIn(settings, existsSync).filter((secret) => !names.some((name) => String(name).includes(secret)));
+}
+
+/**
+ * The valid command line `words` as a hint may print it. It lacks the password of `--user`, for which proa asks. Null if
+ * another word may hold a secret, because the command would do something else with a mark in that place.
+ */
+export function repeatableLine(words: readonly string[], line: ParsedLine | null): string | null {
+  const names = line === null ? [] : valuesOf(line, (placeholder) => namePlaceholders.includes(placeholder));
+  const isName = (word: string): boolean => names.includes(word) || names.includes(word.replace(/^--[\w-]+=/, ""));
+  const end = words.includes("--") ? words.indexOf("--") : words.length;
+  const shown = words.map((word, at) =>
+    at < end && (words[at - 1] === "--user" || word.startsWith("--user=")) ? word.replace(/:.*/s, "") : word,
+  );
+  const hidden = hideSecretArguments(shown);
+  return shown.every((word, at) => word === hidden[at] || isName(word)) ? `proa ${quoteLine(shown)}` : null;
+}
+
+function valuesOf({ command, input }: ParsedLine, selects: (placeholder: string) => boolean): readonly unknown[] {
+  return [
+    ...Object.entries(input.args).filter(([name]) => selects(name)),
+    ...Object.entries(input.options).filter(([name]) => selects(command.options[name]?.placeholder ?? "")),
+  ].map(([, value]) => value);
+}
