@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { JwtTokens } from "../src/auth/jwt.ts";
 import { withBackup } from "../src/recovery/backup_reader.ts";
 import { issuedIn, revocationOf } from "../src/service/access/certificate_records.ts";
-import { certificateIdsOf } from "../src/service/access/revoked_certificates.ts";
+import { readForwardedCertificates } from "../src/service/access/forwarded_certificates.ts";
 import { resultIn, scheduleIn, stoppedScheduleIn } from "../src/service/backup/schedule.ts";
 import { hasCertificate } from "../src/service/join/ca_adoption.ts";
 import { lineageField, recoveredFromField } from "../src/service/cluster/lineage.ts";
@@ -115,7 +115,7 @@ test("a revoked certificate is named by its serial number and the checksum of it
 
 test("a delegation token names the certificates of a forwarded request after its signature", () => {
   for (const token of ["claims.signature..0A-c5dee518,0B-0", "...0A-c5dee518,0B-0"])
-    expect(certificateIdsOf({ authorization: `Bearer ${token}` })).toEqual(["0A-c5dee518", "0B-0"]);
+    expect(readForwardedCertificates(`Bearer ${token}`)?.ids).toEqual(["0A-c5dee518", "0B-0"]);
 });
 
 test("the payload of a Copy message keeps its bytes", () => {

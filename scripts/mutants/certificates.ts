@@ -26,13 +26,13 @@ export const certificateMutants: readonly Mutant[] = [
   }),
   wholeMutant("edge: certificates: a removed node keeps its open connections", {
     file: policy,
-    find: "return member !== null && this.isRevoked(member);",
+    find: "return member !== null && this.isRemoved(member);",
     replace: "return false;",
   }),
   wholeMutant("certificates: a node that missed the end serves the clients of the old CA", {
     file: trust,
-    find: '(this.statusOf(certificate) !== "current" || this.isRevoked(certificate))',
-    replace: "this.isRevoked(certificate)",
+    find: '(this.statusOf(certificate) !== "current" || this.isRemoved(certificate))',
+    replace: "this.isRemoved(certificate)",
   }),
   wholeMutant("certificates: a node that missed the end accepts old tokens", {
     file: trust,
@@ -102,7 +102,7 @@ export const certificateMutants: readonly Mutant[] = [
   }),
   wholeMutant("certificates: a removed node keeps its running watch", {
     file: "src/service/access/access.ts",
-    find: "if (revoked !== null) return revoked;",
+    find: "if (removal !== null) return removal;",
     replace: "",
   }),
   wholeMutant("certificates: a watch of another space outlasts its CA", {
@@ -111,12 +111,12 @@ export const certificateMutants: readonly Mutant[] = [
     replace: "return",
   }),
   wholeMutant("certificates: a follower that missed a revocation forwards without naming the certificate", {
-    file: "src/service/access/revoked_certificates.ts",
-    find: "return presented.length === 0 ? token",
-    replace: "return presented.length >= 0 ? token",
+    file: "src/service/access/forwarded_certificates.ts",
+    find: "return ids.length === 0 ? token",
+    replace: "return ids.length >= 0 ? token",
   }),
   wholeMutant("certificates: a revocation keeps the policy revision", {
-    file: "src/service/access/certificates.ts",
+    file: "src/service/access/certificate_records.ts",
     find: "writeRules(writer, []);",
     replace: "writeRecordChanges(writer, []);",
   }),

@@ -21,6 +21,7 @@ import {
   writePayloadHeader,
 } from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
+import { isCertificateRevocation } from "./access/certificate_records.ts";
 import { policyLeaseMs } from "./access/freshness.ts";
 import { type GuardedWrite, LeaseGuard } from "./access/lease_guard.ts";
 import { capacityError } from "./alarms.ts";
@@ -139,11 +140,6 @@ function mayRevoke(commands: Uint8Array, before: Rules): boolean {
       isCertificateRevocation(command) ||
       (command.kind === "rules" && decodeRules(command.body()).some((change) => !onlyGrants(change, before))),
   );
-}
-
-/** The revocation of a certificate ends with a `rules` command without changes. It also counts while users are disabled. */
-function isCertificateRevocation(command: CommandCursor): boolean {
-  return command.kind === "rules" && command.body().length === 0;
 }
 
 function onlyGrants(change: RulesChange, before: Rules): boolean {

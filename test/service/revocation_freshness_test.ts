@@ -1,6 +1,6 @@
 /** Without users, log entries have no stamp. A leader must then know a revocation before it proposes a later write. */
 import { expect, test } from "bun:test";
-import { Caller } from "../../src/service/access/caller.ts";
+import { Caller, credentialsOf } from "../../src/service/access/caller.ts";
 import { storeChange } from "../../src/service/access/certificate_records.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { withCertificateIds } from "../../src/service/access/revoked_certificates.ts";
@@ -15,7 +15,7 @@ const revocation: Encode[] = [
 
 /** A client whose request another node has forwarded. */
 const holderOf = (serial: string) =>
-  new Caller("10.0.0.1", { authorization: `Bearer ...${serial}-0`, commonName: null });
+  new Caller("10.0.0.1", credentialsOf({ certificate: null }, `Bearer ...${serial}-0`));
 
 async function clusterWithoutUsers() {
   const cluster = new PolicyCluster();
@@ -72,13 +72,12 @@ test("a node with a certificate of an outside CA does not hide the certificates 
   const { cluster, write } = await clusterWithoutUsers();
   expect(await cluster.endOf(write(1, 0, ownCaller, revocation))).toBe("ok");
   const connectionOf = (serialNumber: string) => ({
-    commonName: "host",
     certificate: { commonName: "host", organizations: [], alternativeNames: [], issuer: "CA", serialNumber, chain: [] },
   });
   const outcomeOver = (...serials: string[]) => {
-    let credentials = { ...connectionOf(serials[0]), authorization: null };
+    let credentials = credentialsOf(connectionOf(serials[0]), null);
     for (const serial of serials.slice(1))
-      credentials = { ...connectionOf(serial), authorization: `Bearer ${withCertificateIds(null, credentials)}` };
+      credentials = credentialsOf(connectionOf(serial), `Bearer ${withCertificateIds(null, credentials)}`);
     return cluster.endOf(write(1, 0, new Caller("10.0.0.1", credentials), [put("a")]));
   };
   expect(await outcomeOver("0B", "0C", "0D")).toBe("ok");

@@ -13,7 +13,7 @@ import type {
   WebSocketReceiver,
 } from "../../net/http/types.ts";
 import type { GroupId } from "../../raft/mod.ts";
-import type { Caller, Credentials } from "../../service/access/caller.ts";
+import { type Caller, type Credentials, forwardedCredentials } from "../../service/access/caller.ts";
 import { holdUntilCaughtUp, isGateOpen } from "../../service/access/startup_gate.ts";
 import { deny } from "../../service/call.ts";
 import { spaceStatus } from "../../service/cluster/status_json.ts";
@@ -194,7 +194,7 @@ class RpcSession implements WebSocketReceiver {
     const credentials =
       proof === undefined || context.access.trust === null
         ? caller.credentials
-        : { ...caller.credentials, authorization: `Bearer ${proof}` };
+        : forwardedCredentials(caller.credentials, proof);
     const isEarly = kind === "status" && context.access.trust?.mayHaveEnded(credentials) !== true;
     if (isEarly || isGateOpen(context, this.groupOf(request), credentials)) this.dispatch(request);
     else this.waitFor(this.dispatchWhenCaughtUp(request, credentials), request);

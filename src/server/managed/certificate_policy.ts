@@ -23,7 +23,7 @@ export class CertificatePolicy {
       files,
       (certificate) => {
         const member = parseMemberName(certificate);
-        return member !== null && this.isRevoked(member);
+        return member !== null && this.isRemoved(member);
       },
       cryptography,
     );
@@ -46,7 +46,7 @@ export class CertificatePolicy {
       return clientRejected(
         reason,
         hint,
-        member !== null && this.isRevoked(member) ? "certificate_revoked" : undefined,
+        member !== null && this.isRemoved(member) ? "certificate_revoked" : undefined,
       );
     const node = this.node();
     if (member !== null || node.rules(0).enabled || (certificate !== null && path === "/api/status")) return null;
@@ -78,10 +78,10 @@ export class CertificatePolicy {
     const { id, clusterId } = member;
     if (clusterId !== this.clusterId) return `the certificate of node ${id} belongs to another cluster`;
     // Compatibility (0.2.0): nodes recognize their removal by this text.
-    return this.isRevoked(member) ? `node ${id} was removed from the cluster, so its certificate is revoked` : null;
+    return this.isRemoved(member) ? `node ${id} was removed from the cluster, so its certificate is revoked` : null;
   }
 
-  private isRevoked({ id, clusterId }: MemberName): boolean {
+  private isRemoved({ id, clusterId }: MemberName): boolean {
     // A removal that is not committed can still be undone, and the removed leader may be needed to commit it.
     return clusterId === this.clusterId && this.node().inspect(0).hasLeft(id);
   }

@@ -43,7 +43,7 @@ export class CaTrust {
     private readonly records: () => NodeService["records"],
     readonly files: () => CaFiles,
     /** Whether the certificate belongs to a member that was removed. */
-    private readonly isRevoked: (certificate: ClientCertificate) => boolean,
+    private readonly isRemoved: (certificate: ClientCertificate) => boolean,
     private readonly cryptography: Cryptography,
   ) {}
 
@@ -60,7 +60,7 @@ export class CaTrust {
    * end too, because their secret is on every disk that has the old CA key. Also true for a removed member.
    */
   mayHaveEnded({ certificate, authorization }: Credentials): boolean {
-    if (certificate !== undefined && (this.statusOf(certificate) !== "current" || this.isRevoked(certificate)))
+    if (certificate !== undefined && (this.statusOf(certificate) !== "current" || this.isRemoved(certificate)))
       return true;
     if (isMemberCertificate(certificate)) return false; // a node has checked the client whose token it forwards
     const { authority, isRecordBehind } = this.state;
@@ -75,7 +75,7 @@ export class CaTrust {
 
   /** The error for a connection of a removed member; null for any other connection. */
   checkRemoval({ certificate }: Credentials): ProaError | null {
-    if (certificate === undefined || !this.isRevoked(certificate)) return null;
+    if (certificate === undefined || !this.isRemoved(certificate)) return null;
     return new ProaError("NO_LEADER", "Cannot serve this connection: its certificate belongs to a removed node");
   }
 

@@ -4,6 +4,7 @@ import type { Rules } from "../../auth/rules.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
+import { type ForwardedCertificates, readForwardedCertificates } from "./forwarded_certificates.ts";
 import type { SlidingToken } from "./sliding_tokens.ts";
 
 /** The credentials that a client presents. */
@@ -14,6 +15,8 @@ export interface Credentials {
   readonly commonName: string | null;
   /** The certificate of the connection, which for a forwarded request is that of a node. */
   readonly certificate?: ClientCertificate | undefined;
+  /** The certificates that `authorization` names. */
+  readonly forwarded?: ForwardedCertificates | undefined;
   /** Set for a TLS connection without a client certificate. */
   readonly lacksCertificate?: boolean;
   /** The name and password of a request to sign in. A name from etcd may contain a colon, unlike one in a header. */
@@ -96,6 +99,11 @@ export class Caller {
     return this.identity.kind === "node" || (this.identity.kind === "user" && this.identity.isForwarded === true);
   }
 
+  /** Whether the connection or an earlier hop has presented a certificate. */
+  get hasCertificate(): boolean {
+    return this.credentials.certificate !== undefined || this.credentials.forwarded !== undefined;
+  }
+
   /** The authenticated user name, or null. */
   get user(): string | null {
     return this.identity.kind === "user" ? this.identity.name : null;
@@ -111,8 +119,15 @@ export function credentialsOf(
     authorization,
     commonName: name === "" ? null : name,
     certificate: certificate ?? undefined,
+    forwarded: readForwardedCertificates(authorization),
     lacksCertificate: isEncrypted && certificate === null,
   };
+}
+
+/** The credentials of a request that a node forwards over a connection with the credentials `sender`. */
+export function forwardedCredentials(sender: Credentials, delegationToken: string | null): Credentials {
+  const authorization = delegationToken === null ? null : `Bearer ${delegationToken}`;
+  return { ...sender, authorization, forwarded: readForwardedCertificates(delegationToken), commonName: null };
 }
 
 /** An anonymous client. */

@@ -2,8 +2,9 @@
  * The cluster records of client certificates. A certificate is identified by its serial number and its issuer, and not by
  * its fingerprint: the holder of an ECDSA certificate can change the signature, and with it the fingerprint.
  */
+import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
-import type { RecordChange } from "../../wire/mod.ts";
+import { type CommandCursor, type RecordChange, writeRecordChanges, writeRules } from "../../wire/mod.ts";
 import type { Cryptography } from "../join/cryptography.ts";
 import { authorityIn, type Records } from "../join/join_records.ts";
 
@@ -61,6 +62,25 @@ export function deleteChange(certificate: StoredCertificate): RecordChange {
 
 function recordNameOf(certificate: StoredCertificate): string {
   return (certificate.revokedAt === undefined ? issuedRecordPrefix : revokedRecordPrefix) + certificateId(certificate);
+}
+
+/**
+ * The commands of a revocation: its records, and a `rules` command without changes. The new policy revision makes every
+ * node authorize its requests and watches again. That command is last, because it outdates the entry.
+ */
+export function revocationCommands(changes: readonly RecordChange[]): {
+  readonly count: number;
+  readonly body: Uint8Array;
+} {
+  const writer = new ByteWriter();
+  writeRecordChanges(writer, changes);
+  writeRules(writer, []);
+  return { count: 2, body: writer.take() };
+}
+
+/** Whether `command` is the last of {@link revocationCommands}. */
+export function isCertificateRevocation(command: CommandCursor): boolean {
+  return command.kind === "rules" && command.body().length === 0;
 }
 
 /** The certificates of the cluster's own CAs, the newest first. Empty if the operator manages the certificates. */

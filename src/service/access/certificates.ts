@@ -1,13 +1,12 @@
 /** The operations on client certificates. The holder of a CA key signs offline, so the cluster knows only what it is told. */
 import type { Json } from "../../api/types.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
 import { isoText } from "../../lib/moment.ts";
 import { isMemberName } from "../../net/tls/member_certificate.ts";
 import { splitPem } from "../../net/tls/pem.ts";
 import { parseSerial } from "../../net/tls/serial_number.ts";
-import { featureLevels, readResult, type RecordChange, writeRecordChanges, writeRules } from "../../wire/mod.ts";
+import { featureLevels, readResult, type RecordChange } from "../../wire/mod.ts";
 import { type Call, submit } from "../call.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
@@ -21,6 +20,7 @@ import {
   endTest,
   issuedIn,
   ownCasIn,
+  revocationCommands,
   revocationOf,
   revokedIn,
   storeChange,
@@ -100,11 +100,8 @@ const storeRevoked = operation<StoredCertificate, Certificate>({
     await agreeOnLevel(call, featureLevels.revocation);
     const { records } = context.node;
     const revoked = { ...certificate, revokedAt: certificate.revokedAt ?? context.platform.wallTime() };
-    const writer = new ByteWriter();
-    writeRecordChanges(writer, revocationChanges(context, records, revoked));
-    // A new policy revision makes every node authorize its requests and watches again. Last, because it outdates the entry.
-    writeRules(writer, []);
-    const batch = { kind: "write", consistency: "linearizable", count: 2, body: writer.take() } as const;
+    const commands = revocationCommands(revocationChanges(context, records, revoked));
+    const batch = { kind: "write", consistency: "linearizable", ...commands } as const;
     if ((await submit(call, batch, readResult)).status !== "ok") throw fullError("the cluster records are full");
     return certificateJson(revoked, context);
   },

@@ -1,12 +1,4 @@
-/**
- * Decides whether a request uses a revoked client certificate.
- *
- * The node that has the client's connection may not have applied a revocation yet. A forwarded request therefore names
- * the client's certificate after its delegation token, and the next node checks it too. The name needs no signature,
- * because it can only cause a denial. Compatibility (0.4.0): nodes read only the first two parts of a token.
- *
- *     CLAIMS.SIGNATURE..ID,ID      while users are disabled: ...ID,ID
- */
+/** Decides whether a request uses a client certificate that the cluster has revoked. */
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import type { Revocations } from "../../net/http/types.ts";
@@ -14,15 +6,12 @@ import { normalSerial } from "../../net/tls/serial_number.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Records } from "../join/join_records.ts";
 import { isMemberCertificate } from "./ca_trust.ts";
-import type { Caller, Credentials } from "./caller.ts";
+import type { Credentials } from "./caller.ts";
 import { certificateId, revokedRecordPrefix } from "./certificate_records.ts";
+import { writeForwardedCertificates } from "./forwarded_certificates.ts";
 import { clientRejected } from "./tls.ts";
 
-/** Takes the place of a delegation token while users are disabled. */
-const noToken = ".";
-const idPattern = /^[0-9A-F]{2,128}-[0-9a-f]{1,8}$/;
-/** More than a request has hops. A client can send ids too, so the list must be bounded. */
-const forwardedIdsMax = 8;
+export type PresentedCertificates = Pick<Credentials, "certificate" | "forwarded">;
 
 const ids = new WeakMap<ClientCertificate, string | null>();
 
@@ -48,11 +37,11 @@ export class RevokedCertificates implements Revocations {
   }
 
   isRevoked({ certificate }: ClientConnection): boolean {
-    return certificate !== null && this.check({ certificate, authorization: null }) !== null;
+    return certificate !== null && this.check({ certificate }) !== null;
   }
 
   /** The denial for a revoked certificate, as far as this node has applied the log; otherwise null. */
-  check(credentials: Pick<Credentials, "certificate" | "authorization">): ProaError | null {
+  check(credentials: PresentedCertificates): ProaError | null {
     this.readRecords();
     const { revoked } = this;
     if (revoked.size === 0) return null;
@@ -74,31 +63,14 @@ export class RevokedCertificates implements Revocations {
 }
 
 /** The certificates of the connection and of the earlier hops, the nearest first. */
-export function certificateIdsOf({
-  certificate,
-  authorization,
-}: Pick<Credentials, "certificate" | "authorization">): readonly string[] {
+export function certificateIdsOf({ certificate, forwarded }: PresentedCertificates): readonly string[] {
   const own = certificate === undefined ? null : idOf(certificate);
-  const list = authorization?.includes("..") === true ? authorization.split(".", 4)[3] : undefined;
-  const forwarded = list?.split(",", forwardedIdsMax).filter((id) => idPattern.test(id)) ?? [];
-  return own === null ? forwarded : [own, ...forwarded];
-}
-
-/** A quick test that is true for every caller that {@link certificateIdsOf} finds a certificate for. */
-export function mayHaveCertificate(caller: Caller | undefined): boolean {
-  const { certificate, authorization } = caller?.credentials ?? {};
-  return certificate !== undefined || authorization?.includes("..") === true;
+  return [...(own === null ? [] : [own]), ...(forwarded?.ids ?? [])];
 }
 
 /** Appends the certificates of `credentials` to a delegation token. Null if there is neither. */
-export function withCertificateIds(token: string | null, credentials: Credentials): string | null {
-  const presented = certificateIdsOf(credentials);
-  return presented.length === 0 ? token : `${token ?? noToken}..${presented.join()}`;
-}
-
-/** Whether a result of {@link withCertificateIds} has no delegation token. */
-export function hasOnlyCertificateIds(text: string): boolean {
-  return text.startsWith(`${noToken}..`);
+export function withCertificateIds(token: string | null, credentials: PresentedCertificates): string | null {
+  return writeForwardedCertificates(token, certificateIdsOf(credentials));
 }
 
 /** Null for a member of a cluster with its own CA, whose certificate ends with its membership. */

@@ -56,12 +56,9 @@ export function checkClient(client: ClientConnection, path: string, tls: Omit<Se
 export function checkRevocation(
   { certificate }: ClientConnection,
   path: string,
-  {
-    revoked,
-  }: { readonly revoked: { check(credentials: Pick<Credentials, "certificate" | "authorization">): ProaError | null } },
+  { revoked }: { readonly revoked: { check(credentials: Pick<Credentials, "certificate">): ProaError | null } },
 ): void {
-  const denial =
-    certificate === null || openPaths.has(path) ? null : revoked.check({ certificate, authorization: null });
+  const denial = certificate === null || openPaths.has(path) ? null : revoked.check({ certificate });
   if (denial !== null) throw denial;
 }
 

@@ -1,0 +1,32 @@
+/**
+ * The certificates that a forwarded request names after its delegation token.
+ *
+ * The node that has the client's connection may not have applied a revocation yet, so the next node checks the client's
+ * certificate too. The ids need no signature, because they can only cause a denial. Compatibility (0.4.0): nodes read
+ * only the first two parts of a token.
+ *
+ *     CLAIMS.SIGNATURE..ID,ID      while users are disabled: ...ID,ID
+ */
+
+export interface ForwardedCertificates {
+  /** The certificates of the earlier hops, the nearest first. See `certificateId`. */
+  readonly ids: readonly string[];
+  /** False while users are disabled. */
+  readonly hasToken: boolean;
+}
+
+const idPattern = /^[0-9A-F]{2,128}-[0-9a-f]{1,8}$/;
+/** More than the hops of a request need. A client can send ids too, so the list must be bounded. */
+const idsMax = 8;
+
+/** Appends `ids` to a delegation token. Null if there is neither. */
+export function writeForwardedCertificates(token: string | null, ids: readonly string[]): string | null {
+  return ids.length === 0 ? token : `${token ?? "."}..${ids.join()}`;
+}
+
+/** Reads a token, or the header that holds it. Undefined if it names no certificates. */
+export function readForwardedCertificates(authorization: string | null): ForwardedCertificates | undefined {
+  if (authorization?.includes("..") !== true) return undefined;
+  const [, signature, , list = ""] = authorization.split(".", 4);
+  return { ids: list.split(",", idsMax).filter((id) => idPattern.test(id)), hasToken: signature !== "" };
+}
