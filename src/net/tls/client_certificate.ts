@@ -4,6 +4,7 @@ import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:t
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import { alternativeNamesOf, certificateDetails, parseCertificate, usagesIn } from "./inspect.ts";
 import { namesIn } from "./names.ts";
+import { serialNumberIn } from "./serial_number.ts";
 import { invalidityOf } from "./checks.ts";
 
 /** Bounds the signatures that are checked for one connection. Certificates. */
@@ -23,7 +24,7 @@ export function clientOf(socket: TLSSocket): ClientConnection {
 }
 
 function certificateOf(presented: DetailedPeerCertificate): ClientCertificate {
-  const { subjectaltname = "", serialNumber, raw } = presented;
+  const { subjectaltname = "", raw } = presented;
   const { subject, issuer } = namesIn(raw);
   const chain = chainOf(presented);
   return {
@@ -31,7 +32,7 @@ function certificateOf(presented: DetailedPeerCertificate): ClientCertificate {
     organizations: subject.organizations,
     alternativeNames: alternativeNamesOf(subjectaltname),
     issuer: issuer.commonName,
-    serialNumber,
+    serialNumber: serialNumberIn(raw),
     chain,
     chainDigest: createHash("sha256").update(chain.join()).digest("base64"),
     isServer: usagesIn(raw)?.includes("server") ?? true,

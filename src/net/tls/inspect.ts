@@ -7,6 +7,7 @@ import { forShell, quoteWord } from "../../lib/shell_quote.ts";
 import { tlsError, splitPem } from "./pem.ts";
 import { childrenOf } from "./der.ts";
 import { namesIn, certificateHost } from "./names.ts";
+import { serialNumberIn } from "./serial_number.ts";
 
 export interface CertificateDetails {
   /** The common name, else the first alternative name, else the whole subject. */
@@ -58,7 +59,7 @@ export function certificateDetails(certificate: X509Certificate): CertificateDet
     }
   };
   const [subject, issuer] = [textOf("subject"), textOf("issuer")];
-  const { subjectAltName, serialNumber, fingerprint256, ca } = certificate;
+  const { subjectAltName, fingerprint256, ca } = certificate;
   const alternativeNames = alternativeNamesOf(subjectAltName ?? "");
   const decoded = namesIn(certificate.raw);
   return {
@@ -69,7 +70,7 @@ export function certificateDetails(certificate: X509Certificate): CertificateDet
     alternativeNames,
     from: new Date(certificate.validFrom),
     until: new Date(certificate.validTo),
-    serialNumber,
+    serialNumber: serialNumberIn(certificate.raw),
     fingerprint: fingerprint256.replaceAll(":", "").toLowerCase(),
     usages: usagesIn(certificate.raw),
   };

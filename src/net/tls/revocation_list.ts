@@ -8,6 +8,7 @@ import { readOnce } from "../../lib/pipes.ts";
 import { childrenOf } from "./der.ts";
 import type { ClientCertificate } from "../http/client_connection.ts";
 import { distinguishedNameOf } from "./names.ts";
+import { integerText } from "./serial_number.ts";
 
 interface RevocationList {
   /** The common name of the CA. */
@@ -66,7 +67,7 @@ function parseList(der: Buffer): RevocationList {
   const serialNumbers = childrenOf(entries?.tag === tags.sequence ? entries : undefined).map((entry) => {
     const [serialNumber] = childrenOf(entry);
     if (serialNumber?.tag !== tags.integer) throw new SyntaxError("not a CRL");
-    return normalizeSerial(serialNumber.content.toString("hex"));
+    return normalizeSerial(integerText(serialNumber.content));
   });
   const [, issuer] = fields.filter(({ tag }) => tag === tags.sequence);
   return { issuer: distinguishedNameOf(issuer).commonName, serialNumbers: new Set(serialNumbers) };

@@ -1,16 +1,57 @@
-/** Serial numbers of certificates, in the one form that proa stores and prints. */
+/** Serial numbers of certificates. They are read from the DER, because each runtime prints them differently. */
+import { childrenOf } from "./der.ts";
 
+/** A serial number as the cluster stores it. */
+export interface Serial {
+  /** See {@link normalSerial}. */
+  readonly serial: string;
+  /**
+   * The two's complement of a negative number, as a certificate encodes it. Compatibility (0.5.0): on Deno, a node stores
+   * and checks only this form.
+   */
+  readonly complement?: string;
+}
+
+const integerTag = 0x02;
 /** RFC 5280 §4.1.2.2 allows 20 bytes, but not every CA obeys it. */
 const digitsMax = 128;
 
-/** Whole bytes in upper-case hexadecimal, as `openssl x509 -serial` prints them. `digits` must be hexadecimal. */
+/** The serial number of a certificate, as {@link integerText} prints it. */
+export function serialNumberIn(der: Uint8Array): string {
+  const [signedPart] = childrenOf(childrenOf({ content: Buffer.from(der) })[0]);
+  return integerText(childrenOf(signedPart).find(({ tag }) => tag === integerTag)?.content ?? Buffer.of(0));
+}
+
+/** The content of a DER integer as OpenSSL prints it: `0`, or an optional minus and whole bytes in hexadecimal. */
+export function integerText(content: Buffer): string {
+  const value = BigInt.asIntN(8 * content.length, BigInt(`0x0${content.toString("hex")}`));
+  if (value === 0n) return "0";
+  return value < 0n ? `-${wholeBytes((-value).toString(16))}` : wholeBytes(value.toString(16));
+}
+
+/** `number` is hexadecimal, with an optional minus. */
+export function serialOf(number: string): Serial {
+  const serial = normalSerial(number);
+  if (!number.startsWith("-")) return { serial };
+  const value = -BigInt(`0x${number.slice(1)}`);
+  let bits = 8;
+  while (BigInt.asIntN(bits, value) !== value) bits += 8;
+  const complement = normalSerial(BigInt.asUintN(bits, value).toString(16));
+  return complement === serial ? { serial } : { serial, complement };
+}
+
+/** The texts under which a record may name the number. */
+export function serialForms({ serial, complement }: Serial): readonly string[] {
+  return complement === undefined ? [serial] : [serial, complement];
+}
+
+/** Whole bytes in upper-case hexadecimal, without a sign. `digits` must be hexadecimal. */
 export function normalSerial(digits: string): string {
-  const significant =
-    digits
-      .toUpperCase()
-      .replace(/^[-0]+/, "")
-      .slice(-digitsMax) || "0";
-  return significant.length % 2 === 0 ? significant : `0${significant}`;
+  return wholeBytes(digits.replace(/^[-0]+/, "").slice(-digitsMax) || "0");
+}
+
+function wholeBytes(digits: string): string {
+  return (digits.length % 2 === 0 ? digits : `0${digits}`).toUpperCase();
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
+import { type Serial, serialForms } from "../../net/tls/serial_number.ts";
 import { type CommandCursor, type RecordChange, writeRecordChanges, writeRules } from "../../wire/mod.ts";
 import type { Cryptography } from "../join/cryptography.ts";
 import { authorityIn, type Records } from "../join/join_records.ts";
@@ -17,9 +18,7 @@ export const revokedRecordPrefix = "certificate/revoked/";
 export const certificatesMax = 1000;
 
 /** Times are in milliseconds since 1970. Of a certificate that was revoked by its number alone, little else is known. */
-export interface StoredCertificate {
-  /** See `normalSerial`. */
-  readonly serial: string;
+export interface StoredCertificate extends Serial {
   /** The common name of the issuer, or an empty string. If it is unknown, the serial number counts for every issuer. */
   readonly issuer?: string;
   readonly name?: string;
@@ -36,6 +35,15 @@ export function certificateId({ serial, issuer }: Pick<StoredCertificate, "seria
   return issuer === undefined ? serial : `${serial}-${(crc32(Buffer.from(issuer)) >>> 0).toString(16)}`;
 }
 
+/** The id for each form of the serial number. */
+export function certificateIds(certificate: StoredCertificate): readonly string[] {
+  return serialForms(certificate).map((serial) => certificateId({ ...certificate, serial }));
+}
+
+export function isSameCertificate(one: StoredCertificate, other: StoredCertificate): boolean {
+  return one.issuer === other.issuer && serialForms(one).some((form) => serialForms(other).includes(form));
+}
+
 export function issuedIn(records: Records): readonly StoredCertificate[] {
   return records.list(issuedRecordPrefix).map(({ value }) => JSON.parse(value) as StoredCertificate);
 }
@@ -46,9 +54,8 @@ export function revokedIn(records: Records): readonly StoredCertificate[] {
 
 /** The revocation that covers `certificate`, or null. */
 export function revocationOf(records: Records, certificate: StoredCertificate): StoredCertificate | null {
-  const record =
-    records.get(revokedRecordPrefix + certificateId(certificate)) ??
-    records.get(revokedRecordPrefix + certificate.serial);
+  const names = [...certificateIds(certificate), ...serialForms(certificate)];
+  const [record = null] = names.flatMap((name) => records.get(revokedRecordPrefix + name) ?? []);
   return record === null ? null : (JSON.parse(record.value) as StoredCertificate);
 }
 
@@ -58,6 +65,12 @@ export function storeChange(certificate: StoredCertificate): RecordChange {
 
 export function deleteChange(certificate: StoredCertificate): RecordChange {
   return { name: recordNameOf(certificate), value: null };
+}
+
+/** Stores or deletes a revocation under each of its ids. */
+export function revocationRecords(certificate: StoredCertificate, action: "store" | "delete"): readonly RecordChange[] {
+  const value = action === "store" ? JSON.stringify(certificate) : null;
+  return certificateIds(certificate).map((id) => ({ name: revokedRecordPrefix + id, value }));
 }
 
 function recordNameOf(certificate: StoredCertificate): string {

@@ -18,10 +18,12 @@ import {
   certificatesMax,
   deleteChange,
   endTest,
+  isSameCertificate,
   issuedIn,
   ownCasIn,
   revocationCommands,
   revocationOf,
+  revocationRecords,
   revokedIn,
   storeChange,
   type StoredCertificate,
@@ -62,7 +64,7 @@ const storeIssued = operation<StoredCertificate, Certificate>({
   async run(call, certificate) {
     const { context } = call;
     const { records } = context.node;
-    const known = knownIn(records).find((one) => certificateId(one) === certificateId(certificate));
+    const known = knownIn(records).find((one) => isSameCertificate(one, certificate));
     if (known !== undefined && (known.host !== undefined || certificate.host === undefined))
       return certificateJson(known, context);
     const issued = issuedIn(records);
@@ -86,8 +88,8 @@ export async function revokeCertificate(call: Call, request: Json<"certificateRe
   // An old copy of a host's certificate is not listed, but may have the key that the host still uses.
   const keyId = context.platform.cryptography.keyIdOf(splitPem(request.certificate)[0] ?? "");
   const host = known.find((one) => one.host?.keyId === keyId)?.host;
-  const listed = known.find((one) => certificateId(one) === certificateId(described));
-  return storeRevoked(call, listed ?? { ...described, ...(host && { host }) });
+  const listed = known.find((one) => isSameCertificate(one, described));
+  return storeRevoked(call, { ...(host && { host }), ...listed, ...described });
 }
 
 const storeRevoked = operation<StoredCertificate, Certificate>({
@@ -114,7 +116,7 @@ function revocationChanges(
   revoked: StoredCertificate & { readonly revokedAt: number },
 ): readonly RecordChange[] {
   const { host, revokedAt } = revoked;
-  const isTarget = (one: StoredCertificate): boolean => certificateId(one) === certificateId(revoked);
+  const isTarget = (one: StoredCertificate): boolean => isSameCertificate(one, revoked);
   const hasEnded = endTestOf(context, records);
   const replaced = issuedIn(records).filter((one) => isTarget(one) || (host && one.host?.keyId === host.keyId));
   const renewals = replaced.filter((one) => !isTarget(one) && !hasEnded(one));
@@ -123,8 +125,9 @@ function revocationChanges(
   const ended = others.length < certificatesMax ? [] : others.filter(hasEnded);
   if (others.length - ended.length >= certificatesMax) throw fullError(`${certificatesMax} certificates are revoked`);
   return [
-    ...[...ended, ...replaced].map(deleteChange),
-    ...[revoked, ...renewals].map((one) => storeChange({ ...one, revokedAt })),
+    ...replaced.map(deleteChange),
+    ...ended.flatMap((one) => revocationRecords(one, "delete")),
+    ...[revoked, ...renewals].flatMap((one) => revocationRecords({ ...one, revokedAt }, "store")),
   ];
 }
 
@@ -158,7 +161,7 @@ function describe(context: ServiceContext, text: string, action: string): Stored
   const [pem = ""] = splitPem(text);
   const details = cryptography.identityOf(pem);
   if (details === null) throw invalidRequest(action, "certificate is not a certificate in PEM format");
-  const { serial, issuer, name, until, isCa, isServer, alternativeNames } = details;
+  const { serial, complement, issuer, name, until, isCa, isServer, alternativeNames } = details;
   if (isCa) throw invalidRequest(action, `${name} is a CA`, "specify the certificate of a client");
   const hosts = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "").toLowerCase());
   const namesMember = context.node.servers.some(({ replicate }) => hosts.includes(parseHost(replicate)?.name ?? ""));
@@ -173,6 +176,7 @@ function describe(context: ServiceContext, text: string, action: string): Stored
     throw invalidRequest(action, "the CA of this cluster has not signed it", ["check the context: ", proa`context ls`]);
   return {
     serial,
+    ...(complement !== undefined && { complement }),
     issuer,
     name: name.slice(0, nameLengthMax),
     expiresAt: until.getTime(),

@@ -2,18 +2,18 @@
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import type { Revocations } from "../../net/http/types.ts";
-import { normalSerial } from "../../net/tls/serial_number.ts";
+import { serialOf } from "../../net/tls/serial_number.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Records } from "../join/join_records.ts";
 import { isMemberCertificate } from "./ca_trust.ts";
 import type { Credentials } from "./caller.ts";
-import { certificateId, revokedRecordPrefix } from "./certificate_records.ts";
+import { certificateIds, revokedRecordPrefix } from "./certificate_records.ts";
 import { writeForwardedCertificates } from "./forwarded_certificates.ts";
 import { clientRejected } from "./tls.ts";
 
 export type PresentedCertificates = Pick<Credentials, "certificate" | "forwarded">;
 
-const ids = new WeakMap<ClientCertificate, string | null>();
+const ids = new WeakMap<ClientCertificate, readonly string[]>();
 
 export class RevokedCertificates implements Revocations {
   /** Never shrinks: the record of an expired certificate may be deleted while a connection with it is still open. */
@@ -64,8 +64,8 @@ export class RevokedCertificates implements Revocations {
 
 /** The certificates of the connection and of the earlier hops, the nearest first. */
 export function certificateIdsOf({ certificate, forwarded }: PresentedCertificates): readonly string[] {
-  const own = certificate === undefined ? null : idOf(certificate);
-  return [...(own === null ? [] : [own]), ...(forwarded?.ids ?? [])];
+  const own = certificate === undefined ? [] : idsOf(certificate);
+  return forwarded === undefined ? own : [...own, ...forwarded.ids];
 }
 
 /** Appends the certificates of `credentials` to a delegation token. Null if there is neither. */
@@ -73,14 +73,14 @@ export function withCertificateIds(token: string | null, credentials: PresentedC
   return writeForwardedCertificates(token, certificateIdsOf(credentials));
 }
 
-/** Null for a member of a cluster with its own CA, whose certificate ends with its membership. */
-function idOf(certificate: ClientCertificate): string | null {
-  let id = ids.get(certificate);
-  if (id === undefined) {
-    const named = { serial: normalSerial(certificate.serialNumber), issuer: certificate.issuer ?? "" };
-    ids.set(certificate, (id = isMemberCertificate(certificate) ? null : certificateId(named)));
+/** Empty for a member of a cluster with its own CA, whose certificate ends with its membership. */
+function idsOf(certificate: ClientCertificate): readonly string[] {
+  let found = ids.get(certificate);
+  if (found === undefined) {
+    const named = { ...serialOf(certificate.serialNumber), issuer: certificate.issuer ?? "" };
+    ids.set(certificate, (found = isMemberCertificate(certificate) ? [] : certificateIds(named)));
   }
-  return id;
+  return found;
 }
 
 function serialIn(id: string): string {

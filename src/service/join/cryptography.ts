@@ -12,11 +12,11 @@ import {
 import type { CertificateRequest, KeyPair } from "../../net/tls/issue.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
 import { namesIn } from "../../net/tls/names.ts";
-import { normalSerial } from "../../net/tls/serial_number.ts";
+import { type Serial, serialOf } from "../../net/tls/serial_number.ts";
 
 /** What the list of client certificates needs to know. */
-export interface CertificateIdentity extends Pick<CertificateDetails, "name" | "until" | "isCa" | "alternativeNames"> {
-  readonly serial: string;
+export interface CertificateIdentity
+  extends Serial, Pick<CertificateDetails, "name" | "until" | "isCa" | "alternativeNames"> {
   /** The common name of the issuer, or an empty string. */
   readonly issuer: string;
   readonly isServer: boolean;
@@ -66,7 +66,7 @@ function identityOf(cert: string): CertificateIdentity | null {
     const { name, until, isCa, alternativeNames, serialNumber, usages } = certificateDetails(certificate);
     const issuer = namesIn(certificate.raw).issuer.commonName ?? "";
     const isServer = usages?.includes("server") ?? true;
-    return { name, until, isCa, alternativeNames, serial: normalSerial(serialNumber), issuer, isServer };
+    return { name, until, isCa, alternativeNames, ...serialOf(serialNumber), issuer, isServer };
   } catch (error) {
     if (error instanceof ProaError) return null;
     throw error;

@@ -40,13 +40,22 @@ export function bytesOf(number: bigint | number): Buffer {
   return Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, "hex");
 }
 
-/** A zero byte keeps the number positive. */
-function integer(number: bigint): Buffer {
-  const bytes = bytesOf(number);
-  return der(0x02, Buffer.alloc(bytes.readUInt8(0) >> 7), bytes);
+/** The shortest two's complement. */
+export function integer(number: bigint): Buffer {
+  let bits = 8;
+  while (BigInt.asIntN(bits, number) !== number) bits += 8;
+  return der(
+    0x02,
+    Buffer.from(
+      BigInt.asUintN(bits, number)
+        .toString(16)
+        .padStart(bits / 4, "0"),
+      "hex",
+    ),
+  );
 }
 
-function der(tag: number, ...parts: Buffer[]): Buffer {
+export function der(tag: number, ...parts: Buffer[]): Buffer {
   const content = Buffer.concat(parts);
   const length = bytesOf(content.length);
   return Buffer.concat([Buffer.of(tag, ...(content.length < 0x80 ? [] : [0x80 + length.length])), length, content]);
