@@ -81,7 +81,7 @@ export const caRotation = z.strictObject({
 const certificate = text.describe("in PEM, without its key");
 export const newCertificate = z.strictObject({ certificate });
 export const certificateRevocation = z.union([
-  z.strictObject({ serial: text.describe("hexadecimal, with or without colons") }),
+  z.strictObject({ serial: text.describe("hexadecimal, with or without colons; a long number may be decimal") }),
   z.strictObject({ certificate }),
 ]);
 

@@ -10,6 +10,8 @@ import { PeerTls } from "../net/tls/peer_tls.ts";
 import type { CertificatePolicy } from "./managed/certificate_policy.ts";
 import type { ClientMaterial, TlsCredentials, TlsMaterial } from "../net/tls/credentials.ts";
 import { readPemFile } from "../net/tls/pem.ts";
+import { verifiedCertificateOf } from "../net/tls/explain.ts";
+import { x509Cryptography } from "../service/join/cryptography.ts";
 
 export interface NodeSecurity {
   readonly tls: NodeTls;
@@ -53,6 +55,11 @@ export function secureNode(
       ...serviceRulesOf(settings, credentials, policy),
       listen: tls.listener(),
       certificates: () => tls.certificates(),
+      async probeCertificate(endpoint, timeoutMs) {
+        const material = credentials.current();
+        const pem = endpoint === null ? material.cert : await verifiedCertificateOf(endpoint, material, timeoutMs);
+        return pem === null ? null : x509Cryptography.identityOf(pem);
+      },
     },
   };
 }

@@ -118,6 +118,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     audit,
     jwt: options.jwt ?? null,
     trust: tls?.trust ?? null,
+    probeCertificate: tls?.probeCertificate,
   });
   const bodies = new BodyReceiver(clock, limits);
   const { budget: input } = bodies;

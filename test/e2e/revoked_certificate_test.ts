@@ -1,5 +1,6 @@
 /** Revoked client certificates with real TLS. The simulator checks the races and the outages. */
 import { expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/connect.ts";
@@ -36,6 +37,7 @@ test(
     await b.fails("proa cert revoke ada", 2, "neither a file nor a serial number");
     await c.fails("proa cert revoke lost.json --context lost", 2, "this request uses it");
     await a.fails(`proa cert revoke ${pki}/node.crt`, 2, "it is valid for a node");
+    await c.fails("cat lost.json kept.json >both && proa cert revoke both", 2, "2 certificates were given");
     const revoked = await b.ok(`proa cert revoke ${c.home}/lost.json -e ${b.service}`);
     expect(revoked).toBe(`ok revoked the certificate ${lost?.serial} of ada`);
     expect(await watch).toMatchObject({ status: 8, stderr: expect.stringContaining("was revoked") });
@@ -55,6 +57,33 @@ test(
     const list = await c.ok(`proa cert ls --context kept -e ${a.service}`);
     expect(list).toMatch(new RegExp(`${lost?.serial}\\s+ada\\s.*revoked`));
     expect(list).toMatch(new RegExp(`${kept?.serial}\\s+ada\\s.*valid`));
+  }),
+);
+
+test(
+  "the serial number of a node is refused, and does not stop a node that was down at the revocation",
+  withEmbeddedHosts(async (a, b, c) => {
+    await a.ok("proa cert ca && proa cert client admin");
+    for (const name of ["0", "1", "2", "unused"]) await a.ok(`proa cert node 127.0.0.1 --name ${name}`);
+    const fileOf = (name: string): string => join(a.home, `tls/${name}.crt`);
+    const serialOf = (name: string): string => new X509Certificate(readFileSync(fileOf(name))).serialNumber;
+    const start = (host: typeof a, at: number) =>
+      host.embed(`${staticFlags(host, [a, b, c])} --cert ${fileOf(String(at))}`);
+    const revoke = (name: string): string =>
+      `proa cert revoke ${serialOf(name)} -e ${a.service} --cert ${fileOf("admin")}`;
+    const tls = { cert: fileOf("admin") };
+    await Promise.all([a, b, c].map(start));
+    // The first revocation may need every member. A file makes no node read the certificates of the others.
+    await a.ok("proa cert client ada");
+    await a.connect({ tls }).admin.revokeCertificate({ certificate: readFileSync(fileOf("ada"), "utf8") });
+    await c.kill();
+    await a.connect({ tls }).put("k", "before");
+    for (const name of ["0", "1"]) await a.fails(revoke(name), 2, "it is valid for a node");
+    for (const name of ["2", "unused"]) await a.ok(revoke(name));
+
+    await start(c, 2);
+    await c.ok(`proa put k after -e ${c.service} --cert ${tls.cert}`);
+    await a.fails(`proa get k -e ${a.service} --cert ${fileOf("unused")}`, 8, "was revoked");
   }),
 );
 

@@ -4,6 +4,7 @@ import { parseSerial } from "../../src/net/tls/serial_number.ts";
 import { initializeCluster } from "../../src/server/managed/initialize.ts";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { certificatesMax, issuedIn, revokedIn, storeChange } from "../../src/service/access/certificate_records.ts";
+import { readingsOf, rejectMistake } from "../../src/service/access/certificate_lookup.ts";
 import { addCertificate, listCertificates, revokeCertificate } from "../../src/service/access/certificates.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { caRecord } from "../../src/service/join/join_records.ts";
@@ -41,11 +42,17 @@ test.each([
   ["4096 (0x1000)", "1000"],
   ["0xada", "0ADA"],
   ["AB", "AB"],
+  ["4f 1a 00 09", "4F1A0009"],
+  ["serial=-7F3A", "7F3A"],
+  ["-32570 (-0x7f3a)", "7F3A"],
+  ["(Negative)7f:3a", "7F3A"],
+  ["0A 0B", null],
+  ["0A\n0B", null],
   ["ada", null],
   ["tls/ada.crt", null],
   ["", null],
 ])("the serial number %j is read as %p", (text, serial) => {
-  expect(parseSerial(text)).toBe(serial);
+  expect(parseSerial(text)?.hexadecimal.serial ?? null).toBe(serial);
 });
 
 test("an expired certificate leaves the list, and the next addition deletes its record", () =>
@@ -95,16 +102,83 @@ test("a full list drops only the revocations that have expired or whose CA has e
     const filler = (_: unknown, at: number) =>
       storeChange({ serial: `F${1e4 + at}`, revokedAt: 1, ca: cryptography.keyIdOf(ca.cert) });
     await changeRecords(call, Array.from({ length: certificatesMax - 1 }, filler));
-    expect((await rejection(revokeCertificate(call, { serial: "01" }))).code).toBe("TOO_LARGE");
+    expect((await rejection(revokeCertificate(call, { serial: "serial=01" }))).code).toBe("TOO_LARGE");
 
     time.now += 1001;
-    await revokeCertificate(call, { serial: "01" });
+    await revokeCertificate(call, { serial: "serial=01" });
     expect(revokedIn(node.records).some(({ name }) => name === "expiring")).toBe(false);
     // A connection from before the expiry may still be open.
     expect(call.context.access.revoked.check({ certificate, authorization: null })?.reason).toBe("certificate_revoked");
-    expect((await rejection(revokeCertificate(call, { serial: "02" }))).code).toBe("TOO_LARGE");
+    expect((await rejection(revokeCertificate(call, { serial: "serial=02" }))).code).toBe("TOO_LARGE");
 
     await changeRecords(call, [{ name: caRecord, value: JSON.stringify(await cryptography.newAuthority("new")) }]);
-    await revokeCertificate(call, { serial: "02" });
+    await revokeCertificate(call, { serial: "serial=02" });
     expect(revokedIn(node.records).map(({ serial }) => serial)).toEqual(["02"]);
+  }));
+
+test("a long serial number may be decimal, whether or not its certificate is listed", () =>
+  withCa(async ({ cryptography, call, issue, list }) => {
+    const [listed, offline] = [await issue("listed", 1000), await issue("offline", 1000)];
+    await addCertificate(call, listed);
+    for (const pem of [listed, offline])
+      await revokeCertificate(call, { serial: String(BigInt(`0x${cryptography.identityOf(pem).serial}`)) });
+    await addCertificate(call, offline);
+    expect(await list()).toEqual(["listed revoked", "null revoked", "offline revoked"]);
+  }));
+
+test("a mistyped serial number revokes nothing, and the error names the similar certificate", () =>
+  withCa(async ({ call, issue, list }) => {
+    const { serial } = await addCertificate(call, await issue("ada", 1000));
+    const reasonOf = async (text: string) => (await rejection(revokeCertificate(call, { serial: text }))).message;
+    for (const text of [serial, String(BigInt(`0x${serial}`))]) {
+      const typos = text
+        .split("")
+        .flatMap((digit, at) =>
+          ["", digit + digit, digit === "1" ? "2" : "1"].map((typed) => text.slice(0, at) + typed + text.slice(at + 1)),
+        );
+      for (const typo of [...typos, text.slice(0, 8), text.slice(-16), text + text])
+        expect(await reasonOf(typo)).toContain(`resembles ${serial} of ada`);
+    }
+    for (const text of ["1", "DEADBEEF", "AB".repeat(32)]) expect(await reasonOf(text)).toContain("no such numbers");
+    expect(await list()).toEqual(["ada"]);
+  }));
+
+test("with the operator's CA, an unlisted number is accepted unless it points to a listed certificate", () => {
+  const random = "5C1E0A7B93D2F4468A01B7C3E95D2F1044AA10FF";
+  const known = [
+    { serial: random, name: "ada" },
+    { serial: "1000", name: "bob" },
+    { serial: "0A", name: "eve", revokedAt: 1 },
+  ];
+  const revokedBy = (text: string): string => {
+    rejectMistake("revoke", { typed: parseSerial(text), known, hasOwnCa: false });
+    return readingsOf(parseSerial(text))
+      .map(({ serial }) => serial)
+      .join();
+  };
+  const next = random.replace(/10FF$/, "1100");
+  expect(["1001", "10", "0x4096", next].map(revokedBy)).toEqual(["1001", "10", "4096", next]);
+  expect(["1700000000", "0x1700000000"].map(revokedBy)).toEqual(["1700000000,6553F100", "1700000000"]);
+  expect(() => revokedBy("4096")).toThrow("1000 of bob has it in decimal");
+  expect(() => revokedBy(random.replace("7B", "B7"))).toThrow("resembles");
+});
+
+test("a chain in any order names its client, and a text with several clients changes nothing", () =>
+  withCa(async ({ call, ca, issue, list }) => {
+    const [ada, bob] = [await issue("ada", 1000), await issue("bob", 1000)];
+    for (const send of [addCertificate, (_, certificate) => revokeCertificate(call, { certificate })]) {
+      expect((await rejection(send(call, ada + ca.cert + bob))).message).toMatch(/of ada and \w+ of bob/);
+      expect((await rejection(send(call, ada + bob.slice(0, 50)))).message).toContain("truncated");
+    }
+    expect(await list()).toEqual([]);
+    for (const certificate of [ca.cert + ada, bob + bob + ca.cert]) await revokeCertificate(call, { certificate });
+    expect(await list()).toEqual(["ada revoked", "bob revoked"]);
+  }));
+
+test("a negative serial number is stored in the form of each runtime, and listed once", () =>
+  withCa(async ({ node, call, list }) => {
+    await revokeCertificate(call, { serial: "serial=-81" });
+    const names = node.records.list("certificate/").map(({ name }) => name);
+    expect(names).toEqual(["certificate/revoked/81", "certificate/revoked/FF7F"]);
+    expect(await list()).toEqual(["null revoked"]);
   }));

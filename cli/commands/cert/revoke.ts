@@ -17,10 +17,18 @@ import { orNull } from "../../../src/lib/system_errors.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import { readPemFile, splitPem, tlsError } from "../../../src/net/tls/pem.ts";
 import { normalSerial, parseSerial } from "../../../src/net/tls/serial_number.ts";
+import {
+  certificateCount,
+  findBySerial,
+  findLeaf,
+  readingsOf,
+} from "../../../src/service/access/certificate_lookup.ts";
+import { x509Cryptography } from "../../../src/service/join/cryptography.ts";
 import { failOnOldNode } from "./old_node.ts";
 
 type Revocation = Json<"certificateRevocation">;
 
+const revoking = "revoke the certificate";
 /** How long the command waits for the node on this host to replace the certificate that it uses. */
 const replacementMsMax = 3000;
 
@@ -40,10 +48,10 @@ export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, con
   const { output } = context;
   const request = revocationOf(certificate);
   await confirmAtTerminal({ yes }, output, async () => `Revoke ${await describe(request, context)} permanently?`);
-  const revoked = await adminOf(context).revokeCertificate(request).catch(failOnOldNode("revoke the certificate"));
+  const revoked = await adminOf(context).revokeCertificate(request).catch(failOnOldNode(revoking));
   const { serial, name, node } = revoked;
   output.confirmation(revoked, `ok revoked ${label(serial, name)}`);
-  if (name === null) warn("the cluster knows no certificate with this serial number, so check it for typing errors");
+  if (name === null) warn(unlistedWarning(certificate));
   if (node === null) return;
   output.note(`node ${node} replaces the certificate and key of root on its host; exported copies stay revoked`);
   await awaitReplacement(serial, context);
@@ -52,8 +60,7 @@ export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, con
 /** A file takes precedence, as in `proa cert show`. Only the certificate is sent, even if the file has its key. */
 function revocationOf(argument: string): Revocation {
   if (existsSync(argument)) return { certificate: certificateIn(argument) };
-  const serial = parseSerial(argument);
-  if (serial !== null) return { serial: `0x${serial}` };
+  if (parseSerial(argument) !== null) return { serial: argument };
   throw new ProaError("USAGE", `Cannot revoke ${JSON.stringify(argument)}: it is neither a file nor a serial number`, {
     hint: ["find the serial number with: ", proa`cert ls`],
   });
@@ -61,13 +68,19 @@ function revocationOf(argument: string): Revocation {
 
 /** Reads PEM, DER, or a connection file of `proa context export`. */
 function certificateIn(path: string): string {
-  const json = readJsonText(orNull(() => readOnce(path, () => readFileSync(path)))?.toString() ?? "");
-  const exported = json.ok && isRecord(json.value) ? json.value : null;
-  const [first] = exported === null ? readPemFile(path).certificates : splitPem(String(exported["cert"]));
-  if (first !== undefined) return first;
-  throw tlsError(`Cannot use ${path}: it holds no client certificate`, {
-    hint: "specify the certificate, and not its key",
-  });
+  const text = orNull(() => readOnce(path, () => readFileSync(path)))?.toString() ?? "";
+  const json = readJsonText(text);
+  const exported = json.ok && isRecord(json.value) ? String(json.value["cert"]) : null;
+  const certificates = exported === null ? readPemFile(path).certificates : splitPem(exported);
+  if (certificates.length === 0)
+    throw tlsError(`Cannot use ${path}: it holds no client certificate`, {
+      hint: "specify the certificate, and not its key",
+    });
+  if (certificates.length < certificateCount(exported ?? text))
+    throw tlsError(`Cannot use ${path}: one of its certificates is truncated`, {
+      hint: "specify only the certificate of the client",
+    });
+  return findLeaf(revoking, certificates.join(""), x509Cryptography).pem;
 }
 
 async function describe(request: Revocation, context: Context): Promise<string> {
@@ -75,9 +88,19 @@ async function describe(request: Revocation, context: Context): Promise<string> 
     const { serialNumber, name } = certificateDetails(parseCertificate(request.certificate, "the file"));
     return label(normalSerial(serialNumber), name);
   }
-  const serial = parseSerial(request.serial) ?? "";
-  const { certificates } = await adminOf(context).certificates().catch(failOnOldNode("revoke the certificate"));
-  return label(serial, certificates.find((one) => one.serial === serial)?.name ?? null);
+  const typed = parseSerial(request.serial);
+  const { certificates } = await adminOf(context).certificates().catch(failOnOldNode(revoking));
+  const known = certificates.flatMap(({ serial, name }) => (name === null ? [] : { serial, name }));
+  const match = typed && findBySerial(revoking, { typed, known });
+  return label((match ?? typed?.hexadecimal)?.serial ?? "", match?.name ?? null);
+}
+
+function unlistedWarning(argument: string): string {
+  const warning =
+    "the cluster knows no certificate with this serial number, so check it for typing errors, and check its user for a password and other certificates";
+  const typed = parseSerial(argument);
+  if (typed?.notation !== "ambiguous" || readingsOf(typed).length > 1) return warning;
+  return `${warning}; the number was read as hexadecimal, so if it is decimal, the certificate 0x${typed.decimal?.serial} is still valid`;
 }
 
 function label(serial: string, name: string | null): string {

@@ -7,7 +7,7 @@ import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
 import { certificateDetails, parseCertificate, parseCertificates } from "./inspect.ts";
 import { isMemberName } from "./member_certificate.ts";
-import { tlsError } from "./pem.ts";
+import { pemOf, tlsError } from "./pem.ts";
 import { withSystemTrust } from "./trust.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 
@@ -53,6 +53,17 @@ export async function certificateOf(
   };
 }
 
+/** The certificate of `endpoint` in PEM; null unless a trusted CA has issued it for that host. */
+export async function verifiedCertificateOf(
+  endpoint: string,
+  material: ClientMaterial,
+  timeoutMs: number,
+): Promise<string | null> {
+  const presented = await probeServer(endpoint, material, timeoutMs);
+  if (presented === null || presented === "plain" || !presented.isTrusted || presented.identityError) return null;
+  return pemOf({ label: "CERTIFICATE", base64: presented.certificate.raw.toString("base64") });
+}
+
 function plaintextServerError(endpoint: string): ProaError {
   return tlsError(`Cannot connect to ${endpoint} with TLS: the server uses another protocol`, {
     subject: endpoint,
@@ -76,6 +87,7 @@ function probeServer(
   material: ClientMaterial,
   timeoutMs: number,
 ): Promise<PresentedCertificate | "plain" | null> {
+  if (!URL.canParse(`https://${endpoint}`)) return Promise.resolve(null); // an IPv6 address with a zone
   const { hostname, port } = new URL(`https://${endpoint}`);
   const to = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 443) };
   let cleanup = (): void => undefined;

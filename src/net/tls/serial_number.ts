@@ -12,9 +12,20 @@ export interface Serial {
   readonly complement?: string;
 }
 
+/** The readings of a serial number that a person has typed or pasted. */
+export interface TypedSerial {
+  readonly hexadecimal: Serial;
+  /** Null unless all digits are decimal digits. */
+  readonly decimal: Serial | null;
+  /** `ambiguous`: nothing in the text shows its base. `openssl`: the output of `openssl x509 -serial`. */
+  readonly notation: "ambiguous" | "hexadecimal" | "openssl";
+}
+
 const integerTag = 0x02;
 /** RFC 5280 §4.1.2.2 allows 20 bytes, but not every CA obeys it. */
 const digitsMax = 128;
+/** Bounds the work for a typed number. */
+const typedLengthMax = 1024;
 
 /** The serial number of a certificate, as {@link integerText} prints it. */
 export function serialNumberIn(der: Uint8Array): string {
@@ -55,12 +66,21 @@ function wholeBytes(digits: string): string {
 }
 
 /**
- * Reads `4F1A`, `4f:1a`, `0x4f1a`, `serial=4F1A` or `20250 (0x4f1a)`. Returns null for any other text, and for a short
- * word such as `ada`, which is more likely a name.
+ * Reads `4F1A`, `4f:1a`, `4f 1a`, `0x4f1a`, `serial=4F1A`, `20250` or `20250 (0x4f1a)`, each also negative. Returns null
+ * for any other text, and for a short word such as `ada`, which is more likely a name.
  */
-export function parseSerial(text: string): string | null {
-  const trimmed = text.trim();
-  if (/^[A-Fa-f][a-f]{1,14}$/.test(trimmed)) return null;
-  const digits = trimmed.replace(/^\d+ \((0x\w+)\)$/, "$1").replace(/^(?:serial=|0x)|:/gi, "");
-  return /^[0-9a-f]+$/i.test(digits) && digits.length <= digitsMax ? normalSerial(digits) : null;
+export function parseSerial(text: string): TypedSerial | null {
+  const trimmed = text.trim().replaceAll(/\\\r?\n/g, ""); // OpenSSL wraps a long number
+  if (trimmed.length > typedLengthMax || /^[A-Fa-f][a-f]{1,14}$/.test(trimmed)) return null;
+  const number = trimmed
+    .replace(/^-?\d+ \((-?0x\w+)\)$/, "$1")
+    .replace(/^\(Negative\)/, "-")
+    .replace(/^\w\w(?: \w\w){3,}$/, (bytes) => bytes.replaceAll(" ", ""))
+    .replace(/^serial=|(?<=^-?)0x|:/gi, "");
+  if (!/^-?[0-9a-f]+$/i.test(number)) return null;
+  return {
+    hexadecimal: serialOf(number),
+    decimal: /^-?\d+$/.test(number) ? serialOf(BigInt(number).toString(16)) : null,
+    notation: /^-?[1-9]\d+$/.test(trimmed) ? "ambiguous" : /^serial=/i.test(trimmed) ? "openssl" : "hexadecimal",
+  };
 }

@@ -4,15 +4,15 @@ import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
 import { isoText } from "../../lib/moment.ts";
 import { isMemberName } from "../../net/tls/member_certificate.ts";
-import { splitPem } from "../../net/tls/pem.ts";
-import { parseSerial } from "../../net/tls/serial_number.ts";
+import { parseSerial, type Serial } from "../../net/tls/serial_number.ts";
 import { featureLevels, readResult, type RecordChange } from "../../wire/mod.ts";
-import { type Call, submit } from "../call.ts";
+import { type Call, remainingMs, submit } from "../call.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
 import type { ServiceContext } from "../context.ts";
 import type { Records } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
+import { findBySerial, findLeaf, readingsOf, rejectMistake } from "./certificate_lookup.ts";
 import {
   certificateId,
   certificatesMax,
@@ -28,6 +28,7 @@ import {
   storeChange,
   type StoredCertificate,
 } from "./certificate_records.ts";
+import { probeTimeoutMs } from "./node_certificates.ts";
 import { certificateIdsOf } from "./revoked_certificates.ts";
 
 type Certificate = Json<"clientCertificate">;
@@ -54,7 +55,8 @@ export const listCertificates = operation({
 /** Adds a certificate to the list. This grants nothing, and never undoes a revocation. */
 export async function addCertificate(call: Call, pem: string, host?: StoredCertificate["host"]): Promise<Certificate> {
   await newestRecords(call);
-  return storeIssued(call, { ...describe(call.context, pem, adding), ...(host && { host }) });
+  const leaf = findLeaf(adding, pem, call.context.platform.cryptography);
+  return storeIssued(call, { ...describe(call.context, leaf, adding), ...(host && { host }) });
 }
 
 const storeIssued = operation<StoredCertificate, Certificate>({
@@ -80,16 +82,49 @@ const storeIssued = operation<StoredCertificate, Certificate>({
 });
 
 /** Revokes a certificate for good. It need not be in the list, and a repeated request is harmless. */
-export async function revokeCertificate(call: Call, request: Json<"certificateRevocation">): Promise<Certificate> {
-  const { context } = call;
-  const known = knownIn(await newestRecords(call));
-  if ("serial" in request) return storeRevoked(call, findBySerial(context, known, request.serial));
-  const described = describe(context, request.certificate, revoking);
+export const revokeCertificate = operation<Json<"certificateRevocation">, Certificate>({
+  action: revoking,
+  need: "root",
+  async run(call, request) {
+    const known = knownIn(await newestRecords(call));
+    const [target, ...otherReadings] =
+      "serial" in request
+        ? await targetsOfSerial(call, known, request.serial)
+        : [targetOfPem(call.context, known, request.certificate)];
+    for (const other of otherReadings) await storeRevoked(call, other);
+    return storeRevoked(call, target);
+  },
+});
+
+async function targetsOfSerial(
+  call: Call,
+  listed: readonly StoredCertificate[],
+  text: string,
+): Promise<readonly [StoredCertificate, ...StoredCertificate[]]> {
+  const { access, node, platform } = call.context;
+  const typed = parseSerial(text);
+  if (typed === null) throw invalidRequest(revoking, "serial is not a hexadecimal serial number", proa`cert ls`);
+  const match = findBySerial(revoking, { typed, known: listed });
+  if (match !== null) return [match];
+  const ofNodes = (await access.nodeCertificates?.read(Math.min(probeTimeoutMs, remainingMs(call) / 3))) ?? [];
+  if (ofNodes.some((one) => findBySerial(revoking, { typed, known: [one] }) !== null))
+    throw nodeCertificateError(revoking);
+  const [ca] = ownCasIn(node.records);
+  rejectMistake(revoking, { typed, known: listed, hasOwnCa: ca !== undefined });
+  const unlisted = (number: Serial): StoredCertificate =>
+    withRevocation(node.records, { ...number, ...(ca !== undefined && { ca: platform.cryptography.keyIdOf(ca) }) });
+  const [first, ...others] = readingsOf(typed);
+  return [unlisted(first), ...others.map(unlisted)];
+}
+
+function targetOfPem(context: ServiceContext, known: readonly StoredCertificate[], text: string): StoredCertificate {
+  const { cryptography } = context.platform;
+  const leaf = findLeaf(revoking, text, cryptography);
+  const described = describe(context, leaf, revoking);
   // An old copy of a host's certificate is not listed, but may have the key that the host still uses.
-  const keyId = context.platform.cryptography.keyIdOf(splitPem(request.certificate)[0] ?? "");
+  const keyId = cryptography.keyIdOf(leaf.pem);
   const host = known.find((one) => one.host?.keyId === keyId)?.host;
-  const listed = known.find((one) => isSameCertificate(one, described));
-  return storeRevoked(call, { ...(host && { host }), ...listed, ...described });
+  return { ...(host && { host }), ...known.find((one) => isSameCertificate(one, described)), ...described };
 }
 
 const storeRevoked = operation<StoredCertificate, Certificate>({
@@ -145,31 +180,20 @@ function rejectLockout({ caller, context }: Call, certificate: StoredCertificate
     throw invalidRequest(revoking, "this request uses it", "connect with another certificate, or with a password");
 }
 
-function findBySerial(context: ServiceContext, known: readonly StoredCertificate[], text: string): StoredCertificate {
-  const serial = parseSerial(text);
-  if (serial === null) throw invalidRequest(revoking, "serial is not a hexadecimal serial number", proa`cert ls`);
-  const [match, other] = known.filter((one) => one.serial === serial);
-  if (other !== undefined)
-    throw invalidRequest(revoking, `several CAs have used the serial number ${serial}`, "specify the certificate");
-  const [ca] = ownCasIn(context.node.records);
-  return match ?? { serial, ...(ca !== undefined && { ca: context.platform.cryptography.keyIdOf(ca) }) };
+function nodeCertificateError(action: string): ProaError {
+  return invalidRequest(action, "it is valid for a node, and the peer port would still accept it", [
+    "remove the node, and replace the CA: ",
+    proa`cluster remove ID`,
+  ]);
 }
 
-/** Throws INVALID_REQUEST unless `text` begins with a certificate that a client of this cluster could have. */
-function describe(context: ServiceContext, text: string, action: string): StoredCertificate {
+/** Throws INVALID_REQUEST unless a client of this cluster could have the certificate. */
+function describe(context: ServiceContext, leaf: ReturnType<typeof findLeaf>, action: string): StoredCertificate {
   const { cryptography } = context.platform;
-  const [pem = ""] = splitPem(text);
-  const details = cryptography.identityOf(pem);
-  if (details === null) throw invalidRequest(action, "certificate is not a certificate in PEM format");
-  const { serial, complement, issuer, name, until, isCa, isServer, alternativeNames } = details;
-  if (isCa) throw invalidRequest(action, `${name} is a CA`, "specify the certificate of a client");
+  const { pem, serial, complement, issuer, name, until, isServer, alternativeNames } = leaf;
   const hosts = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "").toLowerCase());
   const namesMember = context.node.servers.some(({ replicate }) => hosts.includes(parseHost(replicate)?.name ?? ""));
-  if (isServer && (isMemberName(name) || namesMember))
-    throw invalidRequest(action, "it is valid for a node, and the peer port would still accept it", [
-      "remove the node, and replace the CA: ",
-      proa`cluster remove ID`,
-    ]);
+  if (isServer && (isMemberName(name) || namesMember)) throw nodeCertificateError(action);
   const cas = ownCasIn(context.node.records);
   const ca = cas.find((one) => cryptography.hasSigned(one, pem));
   if (cas.length > 0 && ca === undefined)

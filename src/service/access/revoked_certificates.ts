@@ -1,17 +1,22 @@
 /** Decides whether a request uses a client certificate that the cluster has revoked. */
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
+import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { Revocations } from "../../net/http/types.ts";
 import { serialOf } from "../../net/tls/serial_number.ts";
-import type { NodeService } from "../../store/groups/mod.ts";
+import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { Records } from "../join/join_records.ts";
 import { isMemberCertificate } from "./ca_trust.ts";
 import type { Credentials } from "./caller.ts";
 import { certificateIds, revokedRecordPrefix } from "./certificate_records.ts";
 import { writeForwardedCertificates } from "./forwarded_certificates.ts";
+import type { NodeCertificates } from "./node_certificates.ts";
 import { clientRejected } from "./tls.ts";
 
 export type PresentedCertificates = Pick<Credentials, "certificate" | "forwarded">;
+
+/** How often the certificates of the members are read while a revoked number is rejected or exempt. Milliseconds. */
+const probeIntervalMs = { rejected: 1000, exempt: 10_000 };
 
 const ids = new WeakMap<ClientCertificate, readonly string[]>();
 
@@ -20,8 +25,14 @@ export class RevokedCertificates implements Revocations {
   private readonly revoked = new Set<string>();
   private lastRead: Records | null = null;
   private readonly listeners = new Set<() => void>();
+  private probedAt = -Infinity;
 
-  constructor(private readonly node: Pick<NodeService, "records" | "onChange">) {
+  constructor(
+    private readonly node: Pick<NodeService, "records" | "onChange">,
+    private readonly clock: Clock,
+    /** Set if the nodes use the CA of the operator. */
+    private readonly members: NodeCertificates | null = null,
+  ) {
     let announced = 0;
     node.onChange(() => {
       this.readRecords();
@@ -45,13 +56,30 @@ export class RevokedCertificates implements Revocations {
     this.readRecords();
     const { revoked } = this;
     if (revoked.size === 0) return null;
-    const id = certificateIdsOf(credentials).find((one) => revoked.has(one) || revoked.has(serialIn(one)));
+    const id = certificateIdsOf(credentials).find(
+      (one) => revoked.has(one) || (revoked.has(serialIn(one)) && !this.isExempt(one, credentials)),
+    );
     if (id === undefined) return null;
     return clientRejected(
       `its certificate ${serialIn(id)} was revoked`,
       "ask an administrator for a new certificate: see proa help context export",
       "certificate_revoked",
     );
+  }
+
+  /**
+   * A number alone does not revoke a certificate while a member uses it, because that member could forward no request.
+   * Such a record exists if the member was down at the revocation. Compatibility (0.5.0): nodes accept every number.
+   */
+  private isExempt(id: string, { certificate }: PresentedCertificates): boolean {
+    const { members, clock } = this;
+    if (members === null || certificate?.isServer !== true) return false;
+    const isExempt = members.has(id);
+    if (clock.now() >= this.probedAt + probeIntervalMs[isExempt ? "exempt" : "rejected"]) {
+      this.probedAt = clock.now();
+      members.read().catch((error: unknown) => reportInternalError("request", error));
+    }
+    return isExempt;
   }
 
   private readRecords(): void {

@@ -5,6 +5,7 @@ import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
 import type { Credentials } from "./caller.ts";
 import type { CaTrust } from "./ca_trust.ts";
+import type { CertificateProbe } from "./node_certificates.ts";
 import type { UsedCertificate } from "../../net/tls/node_tls.ts";
 
 export interface ServiceTls {
@@ -19,6 +20,7 @@ export interface ServiceTls {
   /** Set in a cluster with its own CA. */
   readonly trust?: CaTrust | undefined;
   readonly certificates?: () => readonly UsedCertificate[];
+  readonly probeCertificate?: CertificateProbe;
 }
 
 /** Tells plain clients that this port also supports TLS. Nodes check it during a migration to TLS. */

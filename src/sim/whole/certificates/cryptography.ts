@@ -114,7 +114,7 @@ export class SimCryptography implements Cryptography {
   }
 
   private sign(key: string, content: Omit<Certificate, "issuer" | "serial">): string {
-    const serial = normalSerial((0x1000 + this.issued.size).toString(16));
+    const serial = normalSerial(`4${this.fingerprintOf(String(this.issued.size)).slice(0, 31)}`);
     const certificate = { ...content, serial, issuer: this.publicKeyOf(key) };
     const text = `-----BEGIN CERTIFICATE-----\n${JSON.stringify(certificate)}\n-----END CERTIFICATE-----\n`;
     this.issued.set(text, certificate);
