@@ -13,3 +13,17 @@ export const clientCertificate = z.strictObject({
   revoked_at: text.nullable(),
 });
 export const clientCertificates = z.strictObject({ certificates: z.array(clientCertificate) });
+
+export const revokedCertificate = clientCertificate.extend({
+  remaining_access: z
+    .strictObject({
+      password: z
+        .boolean()
+        .nullable()
+        .describe("whether the user can sign in with a password; null for an unknown user"),
+      certificates: z.array(text).describe("the serial numbers of the user's valid certificates in the list"),
+      anonymous: z.boolean().describe("whether this node serves clients without any credentials"),
+    })
+    .optional()
+    .describe("absent on nodes of 0.5.0"),
+});

@@ -270,7 +270,7 @@ export const apiRoutes = {
     action: "revoke the certificate",
     example: '{"serial":"4F1A09"}',
     body: "certificateRevocation",
-    response: "clientCertificate",
+    response: "revokedCertificate",
     errors: [413, 503],
   },
   "POST /v1/scrub": {

@@ -294,7 +294,7 @@ export class Admin {
   }
 
   /** Permanent. Rejects with UPGRADE_NEEDED while a member may run a build that would accept the certificate. */
-  revokeCertificate(body: Json<"certificateRevocation">, options?: Options): Promise<Json<"clientCertificate">> {
+  revokeCertificate(body: Json<"certificateRevocation">, options?: Options): Promise<Json<"revokedCertificate">> {
     return this.call("POST /v1/certificates/revocations", { body }, "revoke the certificate", options);
   }
 

@@ -47,6 +47,8 @@ export interface ServiceContext {
   readonly start: Json<"machine">["start"];
   /** The certificates in use; empty without TLS. */
   readonly certificates: () => readonly UsedCertificate[];
+  /** Whether the client port rejects every client without a certificate. */
+  readonly requiresCertificate: boolean;
   readonly clock: Clock;
   readonly platform: ServicePlatform;
   readonly limits: ServiceLimits;

@@ -96,6 +96,7 @@ async function revokesAfterConfirmation(page: Page, { admin }: Client): Promise<
     .waitFor();
   await confirmation.getByRole("button", { name: "Revoke permanently" }).click();
   await page.locator("[data-certificate]", { hasText: /ada.*revoked/ }).waitFor();
+  await page.getByText("The user ada still has a password").waitFor();
 }
 
 /** Returns a revision that has changed several keys. */

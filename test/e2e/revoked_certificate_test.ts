@@ -38,8 +38,11 @@ test(
     await c.fails("proa cert revoke lost.json --context lost", 2, "this request uses it");
     await a.fails(`proa cert revoke ${pki}/node.crt`, 2, "it is valid for a node");
     await c.fails("cat lost.json kept.json >both && proa cert revoke both", 2, "2 certificates were given");
-    const revoked = await b.ok(`proa cert revoke ${c.home}/lost.json -e ${b.service}`);
-    expect(revoked).toBe(`ok revoked the certificate ${lost?.serial} of ada`);
+    await a.admin.changeUser("ada", { password: "set by the holder" });
+    const revoked = await b.run(`proa cert revoke ${c.home}/lost.json -e ${b.service}`);
+    expect(revoked).toMatchObject({ status: 0, stdout: `ok revoked the certificate ${lost?.serial} of ada\n` });
+    expect(revoked.stderr).toMatch(/ada still has a password.*proa user passwd ada/);
+    expect(revoked.stderr).toContain(`another valid certificate: ${kept?.serial}\n`);
     expect(await watch).toMatchObject({ status: 8, stderr: expect.stringContaining("was revoked") });
     await c.fails("proa get k --context lost", 8, `its certificate ${lost?.serial} was revoked`);
     expect(await c.ok("proa get k --context kept")).toBe("v");

@@ -182,3 +182,26 @@ test("a negative serial number is stored in the form of each runtime, and listed
     expect(names).toEqual(["certificate/revoked/81", "certificate/revoked/FF7F"]);
     expect(await list()).toEqual(["null revoked"]);
   }));
+
+test("a revocation names only the valid certificates of the same user", () =>
+  withCa(async ({ time, call, issue }) => {
+    const add = async (name: string, lifetimeMs: number) =>
+      (await addCertificate(call, await issue(name, lifetimeMs))).serial;
+    const [lost, kept] = [
+      await add("ada", 9000),
+      await add("ada", 9000),
+      await add("ada", 1000),
+      await add("bob", 9000),
+    ];
+    time.now += 1001;
+    const remainingAfter = async (serial: string) => (await revokeCertificate(call, { serial })).remaining_access;
+    expect(await remainingAfter(lost)).toEqual({ password: false, certificates: [kept], anonymous: false });
+    expect((await remainingAfter(kept)).certificates).toEqual([]);
+    expect((await remainingAfter("serial=01")).password).toBeNull();
+  }));
+
+test("a revocation says so if clients need no credentials", () =>
+  withSingleNode(async ({ service: { context } }) => {
+    const call = { context, caller: ownCaller, deadline: context.clock.now() + 60_000 };
+    expect((await revokeCertificate(call, { serial: "01" })).remaining_access.anonymous).toBe(true);
+  }));

@@ -105,9 +105,14 @@ const revoke = command({
   path: ["cert", "revoke"],
   summary: "Revoke a client certificate",
   description:
-    "All nodes reject the certificate, also on open connections. Its user, and the user's password, tokens and other certificates stay valid. " +
+    "All nodes reject the certificate, also on open connections. Its user, and the user's password, tokens and other certificates stay valid, and a warning names them. " +
     "The certificate need not be listed. A revocation cannot be undone.",
-  args: { certificate: required(text, "a serial number, a certificate file, or a file from proa context export") },
+  args: {
+    certificate: required(
+      text,
+      "a hexadecimal serial number, a file with one client certificate, or a file from proa context export",
+    ),
+  },
   options: { yes: yesFlag },
   examples: [
     { command: "proa cert revoke 5C1E0A7B93D2F4468A01B7C3E95D2F10", description: "a serial number from proa cert ls" },

@@ -35,8 +35,8 @@ type Certificate = Json<"clientCertificate">;
 
 const adding = "add the certificate";
 const revoking = "revoke the certificate";
-/** The limit of X.509 for a common name. */
-const nameLengthMax = 64;
+/** The limit for the name of a user. */
+const nameLengthMax = 128;
 
 /** The certificates that were added or revoked, until they expire or their CA ends. */
 export const listCertificates = operation({
@@ -82,7 +82,7 @@ const storeIssued = operation<StoredCertificate, Certificate>({
 });
 
 /** Revokes a certificate for good. It need not be in the list, and a repeated request is harmless. */
-export const revokeCertificate = operation<Json<"certificateRevocation">, Certificate>({
+export const revokeCertificate = operation<Json<"certificateRevocation">, Json<"revokedCertificate">>({
   action: revoking,
   need: "root",
   async run(call, request) {
@@ -92,9 +92,30 @@ export const revokeCertificate = operation<Json<"certificateRevocation">, Certif
         ? await targetsOfSerial(call, known, request.serial)
         : [targetOfPem(call.context, known, request.certificate)];
     for (const other of otherReadings) await storeRevoked(call, other);
-    return storeRevoked(call, target);
+    const revoked = await storeRevoked(call, target);
+    await call.context.access.catchUp(); // the holder may have set a password just before the revocation
+    return { ...revoked, remaining_access: remainingAccess(call.context, target) };
   },
 });
+
+/** Tokens need no entry: only a password gets a token, and the token ends with that password. */
+function remainingAccess(
+  context: ServiceContext,
+  revoked: StoredCertificate,
+): Json<"revokedCertificate">["remaining_access"] {
+  const { rules, trust } = context.access;
+  const { records } = context.node;
+  const { name } = revoked;
+  const anonymous = !rules.enabled && trust === null && !context.requiresCertificate;
+  if (name === undefined) return { password: null, certificates: [], anonymous };
+  const hasEnded = endTestOf(context, records);
+  const certificates = knownIn(records)
+    .filter(
+      (one) => one.name === name && one.revokedAt === undefined && !hasEnded(one) && !isSameCertificate(one, revoked),
+    )
+    .map(({ serial }) => serial);
+  return { password: rules.enabled && (rules.users.get(name)?.digest.length ?? 0) > 0, certificates, anonymous };
+}
 
 async function targetsOfSerial(
   call: Call,

@@ -1,7 +1,9 @@
 /** The lists of client certificates and of join tokens, and their revocation. The page never has their secrets. */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
+import { remainingAccessHints } from "../../api/remaining_access.ts";
 import type { Json } from "../../api/types.ts";
+import { hintText } from "../../lib/errors.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
 import { featureLevels } from "../../wire/level.ts";
 import { AccessList } from "./access_list.tsx";
@@ -10,7 +12,7 @@ import * as api from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { ErrorNotice, useFormFocus } from "./form.tsx";
 import { view } from "./state.ts";
-import { dateTime } from "./texts.ts";
+import { capitalize, dateTime } from "./texts.ts";
 
 interface Revocation {
   /** Names the object, as in "the join token 1f3a". */
@@ -22,6 +24,7 @@ interface Revocation {
 
 export function CertificatesPanel(): JSX.Element {
   const [revocation, setRevocation] = useState<Revocation | null>(null);
+  const [revoked, setRevoked] = useState<Json<"revokedCertificate"> | null>(null);
   const { value, failure } = certificates.value;
   const row = (certificate: Json<"clientCertificate">): JSX.Element => {
     const { serial, name, node, expires_at: expiresAt, revoked_at: revokedAt } = certificate;
@@ -37,7 +40,9 @@ export function CertificatesPanel(): JSX.Element {
           {revokedAt === null ? "valid" : <span class="warning">revoked {dateTime(Date.parse(revokedAt))}</span>}
         </td>
         <td class="action">
-          {revokedAt === null && <RevokeButton revocation={certificateRevocation(certificate)} ask={setRevocation} />}
+          {revokedAt === null && (
+            <RevokeButton revocation={certificateRevocation(certificate, setRevoked)} ask={setRevocation} />
+          )}
         </td>
       </tr>
     );
@@ -56,6 +61,12 @@ export function CertificatesPanel(): JSX.Element {
       {value !== null && (
         <p class="dim small inset">A certificate that was signed offline with the CA's key is valid, but not listed.</p>
       )}
+      {revoked &&
+        remainingAccessHints(revoked).map((hint, at) => (
+          <p key={at} class="warning inset" role="status">
+            {capitalize(hintText(hint))}
+          </p>
+        ))}
       {revocation && (
         <Confirmation key={revocation.subject} revocation={revocation} close={() => setRevocation(null)} />
       )}
@@ -63,7 +74,10 @@ export function CertificatesPanel(): JSX.Element {
   );
 }
 
-function certificateRevocation({ serial, name, node }: Json<"clientCertificate">): Revocation {
+function certificateRevocation(
+  { serial, name, node }: Json<"clientCertificate">,
+  onRevoked: (revoked: Json<"revokedCertificate">) => void,
+): Revocation {
   const replacement = ` Node ${node} replaces the certificate on its host, but exported copies stay revoked.`;
   const levels = view.value?.nodes.flatMap(({ status }) => status?.level?.agreed ?? []) ?? [];
   const raisesLevel = levels.length > 0 && Math.max(...levels) < featureLevels.revocation;
@@ -72,7 +86,11 @@ function certificateRevocation({ serial, name, node }: Json<"clientCertificate">
     subject: `the certificate ${serial}${name === null ? "" : ` of ${name}`}`,
     consequence: `Every node will reject the certificate and close its connections.${node === null ? "" : replacement}${raisesLevel ? rise : ""}`,
     command: ["proa", "cert", "revoke", serial],
-    send: () => api.call("POST /v1/certificates/revocations", { body: { serial: `0x${serial}` } }),
+    async send() {
+      const response = await api.call("POST /v1/certificates/revocations", { body: { serial: `0x${serial}` } });
+      if (response.ok) onRevoked(response.value);
+      return response;
+    },
   };
 }
 

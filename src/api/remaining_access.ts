@@ -1,0 +1,34 @@
+/** Describes the access that a revocation has not ended, for `proa cert revoke` and the dashboard. */
+import { type Hint, proa } from "../lib/errors.ts";
+import { listText } from "../lib/phrases.ts";
+import type { Json } from "./types.ts";
+
+const serialsShownMax = 10;
+
+/** One sentence for each kind of access, with its remedy. */
+export function remainingAccessHints({
+  name,
+  remaining_access: remaining,
+}: Json<"revokedCertificate">): readonly Hint[] {
+  // Compatibility (0.5.0): nodes do not report it.
+  if (remaining === undefined)
+    return ["this node's version does not report whether the user has a password or other certificates"];
+  const { password, certificates, anonymous } = remaining;
+  const hints: Hint[] = [];
+  if (anonymous)
+    hints.push(
+      "clients need no certificate, so the holder keeps full access; enable users, or require client certificates",
+    );
+  if (password === true && name !== null)
+    hints.push([
+      `the user ${name} still has a password, which the holder of the certificate may have set; change it, which also ends its tokens: `,
+      proa`user passwd ${name}`,
+    ]);
+  if (certificates.length > 0) {
+    const more = certificates.length - serialsShownMax;
+    const serials = listText([...certificates.slice(0, serialsShownMax), ...(more > 0 ? [`${more} more`] : [])]);
+    const subject = certificates.length === 1 ? "another valid certificate" : "other valid certificates";
+    hints.push(`the user ${name} still has ${subject}: ${serials}`);
+  }
+  return hints;
+}
