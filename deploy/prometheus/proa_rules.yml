@@ -226,3 +226,12 @@ groups:
         annotations:
           summary: "The certificate of the {{ $labels.kind }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           command: "proa cert show {{ $labels.instance }}"
+      - alert: ProaClientCertificateExpires
+        expr: >-
+          min without (instance, pod, node, host, zone, kubernetes_pod_name, statefulset_kubernetes_io_pod_name, apps_kubernetes_io_pod_index, controller_revision_hash) (proa_client_certificate_expiry_time_seconds)
+          - time() < 14 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "A client certificate without a successor {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}"
+          command: "proa doctor"

@@ -12,7 +12,13 @@ export const clientCertificate = z.strictObject({
   expires_at: ifKnown,
   revoked_at: text.nullable(),
 });
-export const clientCertificates = z.strictObject({ certificates: z.array(clientCertificate) });
+export const clientCertificates = z.strictObject({
+  certificates: z.array(clientCertificate),
+  expiring: z
+    .array(clientCertificate)
+    .optional()
+    .describe("the certificates without a successor, from 30 days before their expiry to 7 days after it"),
+});
 
 export const revokedCertificate = clientCertificate.extend({
   remaining_access: z

@@ -21,7 +21,7 @@ export interface Examiner {
   readonly deadline: number;
 }
 
-export type ReportRoute = `GET /v1/${"auth" | "backup" | "ca" | "join/tokens" | "machine" | "spaces"}`;
+export type ReportRoute = `GET /v1/${"auth" | "backup" | "ca" | "certificates" | "join/tokens" | "machine" | "spaces"}`;
 
 /** The part of an examination that the nodes provide. The caller adds what it knows of itself. */
 export type Collected = Omit<Examination, "replicaHashes" | "here" | "ownCertificate" | "isDemo">;
@@ -59,11 +59,12 @@ export async function collect(examiner: Examiner): Promise<Collected> {
   const { reports, silent } = isUnsettled ? await surveyAfter(electionWaitMs) : second;
   const assessment = assessHealth({ reports, silent });
   const { leader } = assessment;
-  const [spaces, backup, ca, join] = await Promise.all([
+  const [spaces, backup, ca, join, listed] = await Promise.all([
     leader === null ? [] : spacesOf(leader, get),
     isRoot ? get(null, "GET /v1/backup") : null,
     leader !== null && isRoot ? get(null, "GET /v1/ca") : null,
     leader !== null && isRoot ? get(null, "GET /v1/join/tokens") : null,
+    leader !== null && isRoot ? get(null, "GET /v1/certificates") : null,
   ]);
   return {
     ...assessment,
@@ -79,6 +80,7 @@ export async function collect(examiner: Examiner): Promise<Collected> {
     backup: backup ?? undefined,
     ca: ca ?? undefined,
     joinTokens: join?.tokens,
+    expiringCertificates: listed?.expiring,
     isManaged: [...machines.values()].some(({ certificates }) => certificates.some(({ name }) => isMemberName(name))),
   };
 }

@@ -21,10 +21,12 @@ export interface Finding {
   readonly message: string;
   /** The suggested fix. Words in capitals are placeholders. */
   readonly command: string;
+  /** Set if the command runs on another machine, where the flags of this connection mean nothing. Not in the JSON. */
+  readonly runsElsewhere?: boolean;
 }
 
 /** Compatibility (0.3.0): `check` calls free disk space `space`, although `spaces` is the check of key spaces. */
-export function findingJson(finding: Finding): Finding & { readonly name: string } {
+export function findingJson({ runsElsewhere: _, ...finding }: Finding): Finding & { readonly name: string } {
   return { ...finding, check: finding.check === "disk_space" ? "space" : finding.check, name: finding.check };
 }
 

@@ -13,7 +13,7 @@ test.skipIf(browserIsMissing !== null)(
     const token = await host.token();
     using root = clientOf(host);
     await addUsers(root);
-    await host.ok("proa context export --for ada > ada.json");
+    await host.ok("proa context export --for ada > ada.json && proa context export --for eve --days 5 > eve.json");
     using ada = clientOf(host, { credentials: { user: "ada", password: "pw" } });
     await withPage("about:blank", async (page) => {
       await withUi(page, host, { query: "?view=access" }, async () => {
@@ -45,7 +45,7 @@ async function addUsers({ admin }: Client): Promise<void> {
 async function listsAccess(page: Page, token: string): Promise<void> {
   const rowsOf = (name: string) => textsOf(page.getByRole("region", { name, exact: true }).locator("tbody tr"));
   await page.locator("[data-token]").waitFor();
-  await page.locator("[data-certificate]", { hasText: "ada" }).waitFor();
+  await page.locator("[data-certificate]", { hasText: /^ada/ }).waitFor();
   expect(await rowsOf("Users")).toEqual([
     "<b>bob</b> <i>audit</i> no, certificate only",
     "ada app yes",
@@ -58,6 +58,7 @@ async function listsAccess(page: Page, token: string): Promise<void> {
     "app read and write prefix app/ read key motd 1",
   ]);
   expect(await rowsOf("Certificates")).toContainEqual(expect.stringMatching(/^ada [\dA-F]+ \d{4}-\S+ \S+ valid/));
+  expect((await rowsOf("Certificates"))[0]).toMatch(/^eve .* expires in \d days, no successor/);
   expect(await textsOf(page.locator("main .head .command"))).toEqual(
     ["auth status", "user ls", "role ls", "cert ls", "token ls"].map((words) => `proa ${words}`),
   );

@@ -42,6 +42,7 @@ tests:
       - { series: 'proa_apply_duration_seconds_bucket{job="proa",instance="a",le="+Inf"}', values: "0+6000x500" }
       - { series: 'proa_transport_frames_refused_total{job="proa",instance="a",reason="foreign"}', values: "0x500" }
       - { series: 'proa_certificate_expiry_time_seconds{job="proa",instance="a",kind="node"}', values: "2592000x500" }
+      - { series: 'proa_client_certificate_expiry_time_seconds{job="proa",instance="a"}', values: "2592000x500" }
       - { series: 'proa_build_info{job="proa",instance="a",version="1",runtime="bun"}', values: "1x500" }
       - { series: 'proa_build_info{job="proa",instance="b",version="1",runtime="deno"}', values: "1x500" }
       - { series: 'proa_disk_available_bytes{job="proa",instance="a"}', values: "900-1x500" }

@@ -48,3 +48,29 @@ tests:
           - { labels: '{alertname="ProaDiskAlmostFull"}', value: 1 }
           - { labels: '{alertname="ProaDiskFillsUp"}', value: 1 }
           - { labels: '{alertname="ProaFileDescriptors"}', value: 1 }
+
+  - name: a client certificate raises one alert for its cluster, before and after its expiry
+    interval: 1m
+    input_series:
+      - { series: 'proa_client_certificate_expiry_time_seconds{job="proa",instance="a"}', values: "1800x60" }
+      - { series: 'proa_client_certificate_expiry_time_seconds{job="proa",instance="b"}', values: "1800x60" }
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - { labels: '{alertname="ProaClientCertificateExpires"}', value: 1 }
+    alert_rule_test:
+      - alertname: ProaClientCertificateExpires
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { job: proa, severity: warning }
+            exp_annotations:
+              summary: A client certificate without a successor expires in 10m 0s
+              command: proa doctor
+      - alertname: ProaClientCertificateExpires
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: { job: proa, severity: warning }
+            exp_annotations:
+              summary: A client certificate without a successor has expired
+              command: proa doctor

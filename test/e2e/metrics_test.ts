@@ -23,9 +23,9 @@ test(`a leader exports every metric${missing ? " (not checked by promtool, which
     });
     const onlyWithEtcd = "proa_etcd_requests_total";
     const onlyWithBackups = ["proa_backup_age_seconds", "proa_backup_interval_seconds"];
-    const onlyWithTls = "proa_certificate_expiry_time_seconds";
+    const onlyWithTls = ["proa_certificate_expiry_time_seconds", "proa_client_certificate_expiry_time_seconds"];
     const elsewhere = process.platform === "linux" ? [] : ["process_virtual_memory_bytes"];
-    expect(unsaid()).toEqual([onlyWithEtcd, ...onlyWithBackups, onlyWithTls, ...elsewhere]);
+    expect(unsaid()).toEqual([onlyWithEtcd, ...onlyWithBackups, ...onlyWithTls, ...elsewhere]);
     expect(Number(/^proa_fsync_duration_seconds_count (\d+)$/m.exec(text)?.[1])).toBeGreaterThan(0);
     const accepted = { status: 0, stdout: "", stderr: "" };
     if (!missing) expect(await run("promtool", ["check", "metrics"], { stdin: text })).toEqual(accepted);

@@ -24,7 +24,7 @@ test(
     await a.connect().put("k", "v");
     await a.admin.addUser({ name: "ada", password: null, roles: ["root"] });
     for (const name of ["lost", "kept"]) {
-      await a.ok(`proa context export ${c.home}/${name}.json --for ada`);
+      await a.ok(`proa context export ${c.home}/${name}.json --for ada --days 2`);
       await c.ok(`proa context import ${name}.json --name ${name}`);
     }
     await until("both hosts are listed", async () => (await b.admin.certificates()).certificates.length === 4);
@@ -47,6 +47,13 @@ test(
     await c.fails("proa get k --context lost", 8, `its certificate ${lost?.serial} was revoked`);
     expect(await c.ok("proa get k --context kept")).toBe("v");
     await written(b, "audit.log", `"change":"revoke","serial":"${lost?.serial}","name":"ada","outcome":"ok"`);
+
+    const { findings } = JSON.parse((await c.run(`proa doctor --json --context kept`)).stdout);
+    expect(findings.filter(({ name }) => name === "certificates")).toMatchObject([
+      { severity: "critical", here: true },
+    ]);
+    const advice = new RegExp(`^advice .* ${kept?.serial} of ada has no successor.*--for ada`, "m");
+    await until("the doctor has the list", async () => advice.test((await b.run("proa doctor")).stdout));
 
     await b.ok(`cp -r ${pki} copy && proa cert revoke ${pki}/root.crt && proa get k`);
     expect((await b.run(`cmp copy/root.key ${pki}/root.key`)).status).toBe(1);

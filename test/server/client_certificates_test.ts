@@ -8,6 +8,7 @@ import { readingsOf, rejectMistake } from "../../src/service/access/certificate_
 import { addCertificate, listCertificates, revokeCertificate } from "../../src/service/access/certificates.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { caRecord } from "../../src/service/join/join_records.ts";
+import { scrapeMetrics } from "../../src/service/metrics/scrape.ts";
 import { SimCryptography } from "../../src/sim/whole/certificates/cryptography.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 import { rejection } from "../helpers/errors.ts";
@@ -29,7 +30,9 @@ function withCa(body): Promise<void> {
       });
     };
     const list = async (): Promise<string[]> =>
-      (await listCertificates(call)).map(({ name, revoked_at }) => `${name}${revoked_at ? " revoked" : ""}`).sort();
+      (await listCertificates(call)).certificates
+        .map(({ name, revoked_at }) => `${name}${revoked_at ? " revoked" : ""}`)
+        .sort();
     await body({ node, time, cryptography, call, ca, issue, list });
   });
 }
@@ -204,4 +207,29 @@ test("a revocation says so if clients need no credentials", () =>
   withSingleNode(async ({ service: { context } }) => {
     const call = { context, caller: ownCaller, deadline: context.clock.now() + 60_000 };
     expect((await revokeCertificate(call, { serial: "01" })).remaining_access.anonymous).toBe(true);
+  }));
+
+test("a certificate is reported from 30 days before its expiry to 7 days after it, unless it has a successor", () =>
+  withCa(async ({ node, time, call, issue }) => {
+    const dayMs = 86_400_000;
+    const add = async (name: string, days: number, host?) =>
+      (await addCertificate(call, await issue(name, days * dayMs), host)).serial;
+    const expiring = async () => (await listCertificates(call)).expiring?.map(({ serial }) => serial) ?? [];
+    const [first, twin] = [await add("root", 31), await add("root", 31.1)];
+    await add("no such user", 5);
+    for (const days of [5, 365]) await add("root", days, { node: node.id, clusterId: node.clusterId, keyId: "host" });
+    expect(await expiring()).toEqual([]);
+    time.now += 2 * dayMs;
+    expect(await expiring()).toEqual([first, twin]);
+    const successor = await add("root", 365);
+    expect(await expiring()).toEqual([]);
+    for (const serial of [successor, twin]) await revokeCertificate(call, { serial });
+    expect(await expiring()).toEqual([first]);
+    time.now += 35 * dayMs;
+    await add("no such user", 5);
+    expect(await expiring()).toEqual([first]);
+    const { text } = await scrapeMetrics(call, null);
+    expect(text).toContain(`\nproa_client_certificate_expiry_time_seconds ${1000 + 31 * 86_400}\n`);
+    time.now += 2 * dayMs;
+    expect(await expiring()).toEqual([]);
   }));

@@ -14,6 +14,7 @@ import { remainingAccessHints } from "../../../src/api/remaining_access.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
+import { formatInstant } from "../../../src/lib/moment.ts";
 import { readOnce } from "../../../src/lib/pipes.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
@@ -44,6 +45,10 @@ export async function listCertificates(_request: unknown, context: Context): Pro
     revoked_at === null ? "valid" : "revoked",
   ]);
   context.output.result(response, () => table(["SERIAL", "USER", "NODE", "EXPIRES", "STATE"], rows));
+  for (const { serial, name, expires_at } of response.expiring ?? [])
+    context.output.note(
+      `${label(serial, name)} has no successor; its expiry is ${formatInstant(new Date(expires_at ?? 0))}`,
+    );
 }
 
 export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, context: Context): Promise<void> {

@@ -83,8 +83,7 @@ export async function runDoctor({ scrub }: RequestOf<"doctor">, context: Context
 
 const styles: Record<Severity, Style> = { critical: "red", warning: "yellow", advice: "dim" };
 
-function lineOf({ severity, message, command, check, here }: Finding, context: Context): string {
-  // A new client certificate is issued on another machine, where the flags of this connection mean nothing.
-  const fix = check === "certificates" && here ? command : connectedText(commandsInLine(command, context), context);
+function lineOf({ severity, message, command, runsElsewhere }: Finding, context: Context): string {
+  const fix = runsElsewhere === true ? command : connectedText(commandsInLine(command, context), context);
   return `${context.output.paint(styles[severity], severity.padEnd(8))}  ${message} → ${fix}\n`;
 }

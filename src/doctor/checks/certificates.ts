@@ -1,7 +1,7 @@
-/** Certificates that expire soon: those of the nodes, and the doctor's own client certificate. Also unfinished CA rotations. */
+/** Certificates that expire soon: those of the nodes, of the doctor itself and of other clients. Also unfinished CA rotations. */
 import type { Examination } from "../examination.ts";
 import type { Finding, Severity } from "../finding.ts";
-import { backdateMs, isMemberName } from "../../net/tls/member_certificate.ts";
+import { backdateMs, expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
 import { nodesText } from "../../lib/phrases.ts";
 import { forShell, quoteAlways, quoteLine } from "../../lib/shell_quote.ts";
@@ -9,11 +9,10 @@ import { forShell, quoteAlways, quoteLine } from "../../lib/shell_quote.ts";
 const searchLog = forShell({ posix: "grep 'cannot renew'", windows: 'findstr /c:"cannot renew"' });
 
 const dayMs = 86_400_000;
-/** Leaves enough time to issue new certificates and distribute them to all machines. */
-const expiryWarningMs = 30 * dayMs;
 const expiryCriticalMs = 3 * dayMs;
 
-export function certificateFindings({ machines, ownCertificate, reports, isManaged }: Examination): readonly Finding[] {
+export function certificateFindings(examination: Examination): readonly Finding[] {
+  const { machines, ownCertificate, reports, isManaged } = examination;
   // A managed node renews its certificates after half of their lifetime, which may be shorter than `expiryWarningMs`.
   const expiresSoon = ({ name, from, until }: { name: string; from: number | null; until: number }): boolean => {
     const isRenewed = isManaged && from !== null && (isMemberName(name) || name === "root");
@@ -51,10 +50,48 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
       return [expiryFinding(subject, { until, nodes, here: false, command })];
     },
   );
-  if (ownCertificate === null || !expiresSoon(ownCertificate)) return findings;
+  if (ownCertificate === null || !expiresSoon(ownCertificate))
+    return [...findings, ...clientFindings(examination, null)];
   const { name, until, renewal: command = `proa cert client ${quoteLine([name])}` } = ownCertificate;
   const subject = `the client certificate ${name}`;
-  return [...findings, expiryFinding(subject, { until, nodes: [], here: true, command })];
+  return [
+    ...findings,
+    expiryFinding(subject, { until, nodes: [], here: true, command, runsElsewhere: true }),
+    ...clientFindings(examination, ownCertificate),
+  ];
+}
+
+/** Leaves out the certificate that has its own finding. Compatibility (0.5.0): these findings leave the exit code at 0. */
+function clientFindings(
+  { expiringCertificates = [], isManaged }: Examination,
+  reported: Examination["ownCertificate"],
+): readonly Finding[] {
+  const all = expiringCertificates.map(({ serial, name, expires_at }) => ({
+    serial,
+    name: name ?? "",
+    until: Date.parse(expires_at ?? ""),
+  }));
+  const own = all.filter(({ name, until }) => name === reported?.name && until === reported.until);
+  return all
+    .filter((one) => own.length !== 1 || one !== own[0])
+    .map(({ serial, name, until }) => {
+      const user = name.startsWith("-") ? [`--for=${name}`] : ["--for", name];
+      const issue = quoteLine([
+        "proa",
+        "context",
+        "export",
+        "FILE",
+        ...user,
+        ...(isManaged ? [] : ["--ca-key", "CA_KEY"]),
+      ]);
+      const command = `${issue}${isManaged ? " on a host" : ""}, and import the file on the client with --replace`;
+      const subject = `the client certificate ${serial} of ${name} has no successor, and`;
+      return {
+        ...expiryFinding(subject, { until, nodes: [], here: false, command }),
+        severity: "advice",
+        runsElsewhere: isManaged,
+      };
+    });
 }
 
 export function rotationFindings({ ca, machines }: Examination): readonly Finding[] {
@@ -87,7 +124,7 @@ export function rotationFindings({ ca, machines }: Examination): readonly Findin
 
 function expiryFinding(
   subject: string,
-  details: Pick<Finding, "nodes" | "here" | "command"> & { readonly until: number },
+  details: Pick<Finding, "nodes" | "here" | "command" | "runsElsewhere"> & { readonly until: number },
 ): Finding {
   const { until, ...rest } = details;
   const remainingMs = until - Date.now();

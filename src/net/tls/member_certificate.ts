@@ -3,6 +3,8 @@ import type { ClientCertificate } from "../http/client_connection.ts";
 import type { Subject, Validity } from "./issue.ts";
 
 export const certificateLifetimeMsDefault = 365 * 86_400_000;
+/** Leaves enough time to issue new certificates and distribute them to all machines. */
+export const expiryWarningMs = 30 * 86_400_000;
 /** Certificates are backdated, so that a host whose clock is behind accepts them. */
 export const backdateMs = 3_600_000;
 /** User names cannot contain a colon, so a member's certificate never authenticates a user. */

@@ -50,7 +50,7 @@ export const accessHandlers = routeHandlers({
     tokens: access.rules.enabled ? access.slidingTokens.merge(tokens) : tokens,
   }),
 
-  "GET /v1/certificates": async (exchange) => ({ certificates: await listCertificates(exchange) }),
+  "GET /v1/certificates": (exchange) => listCertificates(exchange),
   "POST /v1/certificates": (exchange, { body }) => addCertificate(exchange, body.certificate),
   "POST /v1/certificates/revocations": (exchange, { body }) => revokeCertificate(exchange, body),
 

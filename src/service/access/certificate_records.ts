@@ -59,6 +59,19 @@ export function revocationOf(records: Records, certificate: StoredCertificate): 
   return record === null ? null : (JSON.parse(record.value) as StoredCertificate);
 }
 
+/** Each certificate once. A certificate may have been added after its revocation, and then tells more about it. */
+export function knownIn(records: Records): readonly StoredCertificate[] {
+  const issued = issuedIn(records).map((certificate) => withRevocation(records, certificate));
+  const byId = new Map([...issued, ...revokedIn(records)].map((one) => [certificateId(one), one]));
+  const described = new Set([...byId.values()].flatMap((one) => (one.issuer === undefined ? [] : one.serial)));
+  return [...byId.values()].filter(({ issuer, serial }) => issuer !== undefined || !described.has(serial));
+}
+
+export function withRevocation(records: Records, certificate: StoredCertificate): StoredCertificate {
+  const revokedAt = revocationOf(records, certificate)?.revokedAt;
+  return revokedAt === undefined ? certificate : { ...certificate, revokedAt };
+}
+
 export function storeChange(certificate: StoredCertificate): RecordChange {
   return { name: recordNameOf(certificate), value: JSON.stringify(certificate) };
 }

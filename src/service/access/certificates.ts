@@ -3,7 +3,7 @@ import type { Json } from "../../api/types.ts";
 import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseHost } from "../../lib/hosts.ts";
 import { isoText } from "../../lib/moment.ts";
-import { isMemberName } from "../../net/tls/member_certificate.ts";
+import { expiryWarningMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { parseSerial, type Serial } from "../../net/tls/serial_number.ts";
 import { featureLevels, readResult, type RecordChange } from "../../wire/mod.ts";
 import { type Call, remainingMs, submit } from "../call.ts";
@@ -12,6 +12,7 @@ import { changeRecords, newestRecords } from "../cluster/records.ts";
 import type { ServiceContext } from "../context.ts";
 import type { Records } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
+import { withoutSuccessor } from "./certificate_expiry.ts";
 import { findBySerial, findLeaf, readingsOf, rejectMistake } from "./certificate_lookup.ts";
 import {
   certificateId,
@@ -20,13 +21,14 @@ import {
   endTest,
   isSameCertificate,
   issuedIn,
+  knownIn,
   ownCasIn,
   revocationCommands,
-  revocationOf,
   revocationRecords,
   revokedIn,
   storeChange,
   type StoredCertificate,
+  withRevocation,
 } from "./certificate_records.ts";
 import { probeTimeoutMs } from "./node_certificates.ts";
 import { certificateIdsOf } from "./revoked_certificates.ts";
@@ -42,13 +44,15 @@ const nameLengthMax = 128;
 export const listCertificates = operation({
   action: "list certificates",
   need: "root",
-  async run(call): Promise<readonly Certificate[]> {
+  async run(call): Promise<Json<"clientCertificates">> {
     const { context } = call;
     const records = await newestRecords(call);
     const hasEnded = endTestOf(context, records);
-    return knownIn(records)
-      .filter((certificate) => !hasEnded(certificate))
-      .map((certificate) => certificateJson(certificate, context));
+    const jsonOf = (certificate: StoredCertificate): Certificate => certificateJson(certificate, context);
+    const certificates = knownIn(records).filter((certificate) => !hasEnded(certificate));
+    const warnedUntil = context.platform.wallTime() + expiryWarningMs;
+    const expiring = withoutSuccessor(context).filter(({ expiresAt }) => expiresAt < warnedUntil);
+    return { certificates: certificates.map(jsonOf), ...(expiring.length > 0 && { expiring: expiring.map(jsonOf) }) };
   },
 });
 
@@ -76,7 +80,9 @@ const storeIssued = operation<StoredCertificate, Certificate>({
       throw new ProaError("TOO_LARGE", `Cannot ${adding}: the list has ${certificatesMax} valid certificates`, {
         hint: "keep the certificate or its serial number, with which it can still be revoked",
       });
-    await changeRecords(call, [...ended.map(deleteChange), storeChange(certificate)]);
+    const reported = new Set(issued.length < certificatesMax ? withoutSuccessor(context).map(certificateId) : []);
+    const obsolete = ended.filter((one) => !reported.has(certificateId(one)));
+    await changeRecords(call, [...obsolete.map(deleteChange), storeChange(certificate)]);
     return certificateJson(withRevocation(records, certificate), context);
   },
 });
@@ -227,19 +233,6 @@ function describe(context: ServiceContext, leaf: ReturnType<typeof findLeaf>, ac
     expiresAt: until.getTime(),
     ...(ca !== undefined && { ca: cryptography.keyIdOf(ca) }),
   };
-}
-
-/** Each certificate once. A certificate may have been added after its revocation, and then tells more about it. */
-function knownIn(records: Records): readonly StoredCertificate[] {
-  const issued = issuedIn(records).map((certificate) => withRevocation(records, certificate));
-  const byId = new Map([...issued, ...revokedIn(records)].map((one) => [certificateId(one), one]));
-  const described = new Set([...byId.values()].flatMap((one) => (one.issuer === undefined ? [] : one.serial)));
-  return [...byId.values()].filter(({ issuer, serial }) => issuer !== undefined || !described.has(serial));
-}
-
-function withRevocation(records: Records, certificate: StoredCertificate): StoredCertificate {
-  const revokedAt = revocationOf(records, certificate)?.revokedAt;
-  return revokedAt === undefined ? certificate : { ...certificate, revokedAt };
 }
 
 function endTestOf({ platform }: ServiceContext, records: Records): (certificate: StoredCertificate) => boolean {

@@ -25,6 +25,8 @@ export interface Readings {
   readonly data: DataStats | null;
   /** Omitted if the node does not use TLS. */
   readonly certificates?: readonly UsedCertificate[];
+  /** The first expiry of a client certificate without a successor, in milliseconds since 1970. */
+  readonly clientCertificateExpiresAt?: number | undefined;
 }
 
 /** The readings that do not depend on the kind of state machine. */

@@ -1,4 +1,5 @@
 /** Collects the metrics of this node. It needs no leader and contacts no other node. */
+import { withoutSuccessor } from "../access/certificate_expiry.ts";
 import { backupStatus } from "../backup/schedule.ts";
 import { groupZero } from "../group.ts";
 import { type Operation, operation } from "../operation.ts";
@@ -51,6 +52,7 @@ export function scraper(extra: readonly Metric[], need: AccessRequirement): Scra
         process,
         data,
         certificates: call.context.certificates(),
+        clientCertificateExpiresAt: withoutSuccessor(call.context)[0]?.expiresAt,
       };
       return { contentType: contentTypes[format], text: exposition(readings, format, extra) };
     },

@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { remainingAccessHints } from "../../api/remaining_access.ts";
 import type { Json } from "../../api/types.ts";
+import { relativeTimeText } from "../../lib/duration.ts";
 import { hintText } from "../../lib/errors.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
 import { featureLevels } from "../../wire/level.ts";
@@ -26,19 +27,19 @@ export function CertificatesPanel(): JSX.Element {
   const [revocation, setRevocation] = useState<Revocation | null>(null);
   const [revoked, setRevoked] = useState<Json<"revokedCertificate"> | null>(null);
   const { value, failure } = certificates.value;
+  const expiring = new Set(value?.expiring?.map(keyOf));
+  const items = value && [...(value.expiring ?? []), ...value.certificates.filter((one) => !expiring.has(keyOf(one)))];
   const row = (certificate: Json<"clientCertificate">): JSX.Element => {
     const { serial, name, node, expires_at: expiresAt, revoked_at: revokedAt } = certificate;
     return (
-      <tr key={`${serial} ${certificate.issuer}`} data-certificate={serial}>
+      <tr key={keyOf(certificate)} data-certificate={serial}>
         <td class="who">
           {name ?? <span class="dim">unknown user</span>}
           {node !== null && <span class="dim"> on the host of node {node}</span>}
           <p class="mono dim">{serial}</p>
         </td>
         <td data-label="expires">{expiresAt === null ? "–" : dateTime(Date.parse(expiresAt))}</td>
-        <td data-label="state">
-          {revokedAt === null ? "valid" : <span class="warning">revoked {dateTime(Date.parse(revokedAt))}</span>}
-        </td>
+        <td data-label="state">{stateOf(certificate, expiring.has(keyOf(certificate)))}</td>
         <td class="action">
           {revokedAt === null && (
             <RevokeButton revocation={certificateRevocation(certificate, setRevoked)} ask={setRevocation} />
@@ -51,7 +52,7 @@ export function CertificatesPanel(): JSX.Element {
     <AccessList
       title="Certificates"
       command="proa cert ls"
-      items={value?.certificates ?? null}
+      items={items}
       failure={failureOf(value, failure)}
       columns={["Issued to", "Expires", "State", ""]}
       textOf={({ serial, name }) => `${serial}\n${name ?? ""}`}
@@ -71,6 +72,21 @@ export function CertificatesPanel(): JSX.Element {
         <Confirmation key={revocation.subject} revocation={revocation} close={() => setRevocation(null)} />
       )}
     </AccessList>
+  );
+}
+
+function keyOf({ serial, issuer }: Json<"clientCertificate">): string {
+  return `${serial} ${issuer}`;
+}
+
+function stateOf({ expires_at, revoked_at }: Json<"clientCertificate">, isExpiring: boolean): JSX.Element | string {
+  if (revoked_at !== null) return <span class="warning">revoked {dateTime(Date.parse(revoked_at))}</span>;
+  if (!isExpiring || expires_at === null) return "valid";
+  const remainingMs = Date.parse(expires_at) - Date.now();
+  return (
+    <span class="warning">
+      {remainingMs < 0 ? "expired" : "expires"} {relativeTimeText(remainingMs)}, no successor
+    </span>
   );
 }
 

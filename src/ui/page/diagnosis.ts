@@ -35,7 +35,12 @@ const pauseMsMin = 1000;
 const syncIntervalMs = 10 * 60_000;
 
 /** The reports that a node reads from its store. */
-const storeRoutes = new Set<ReportRoute>(["GET /v1/ca", "GET /v1/join/tokens", "GET /v1/spaces"]);
+const storeRoutes = new Set<ReportRoute>([
+  "GET /v1/ca",
+  "GET /v1/certificates",
+  "GET /v1/join/tokens",
+  "GET /v1/spaces",
+]);
 
 /** The last measurement of each node's disk. */
 const syncTimes = new Map<number, { readonly ms: number | null; readonly at: number }>();

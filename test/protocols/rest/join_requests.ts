@@ -51,13 +51,14 @@ export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promi
   for (const status of [200, 404]) await ask(`DELETE /v1/join/tokens/${parseJoinToken(token).id}`, status);
 
   const { cert } = requireAuthority(node.records);
-  const request = { kind: "client", subject: { commonName: "ada" }, validity: validFor(60_000) } as const;
+  const request = { kind: "client", subject: { commonName: "root" }, validity: validFor(60_000) } as const;
   const { cert: certificate } = await issueCertificate(requireAuthority(node.records), request);
   await ask("POST /v1/members", 200, { remove: 3 });
   for (const call of ["POST /v1/certificates", "POST /v1/certificates/revocations"]) {
     await ask(call, 400, { certificate: "none" });
     await ask(call, 413, " ".repeat(20_000));
     await ask(call, 200, { certificate });
+    await ask("GET /v1/certificates", 200);
   }
   await ask("POST /v1/certificates/revocations", 200, { serial: "serial=0A" });
   await ask("GET /v1/certificates", 200);
