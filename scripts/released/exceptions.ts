@@ -23,6 +23,12 @@ const compactBefore = (find: string) => [{ find, replace: `await succeed(cluster
 
 export const exceptions: readonly Exception[] = [
   {
+    file: "test/e2e/transcripts_test.ts",
+    title: "the transcripts hold, and run every command, format and lazily loaded module of the executable",
+    corrects: "proa cert revoke reported success for a serial number that identified no certificate.",
+    edits: [{ path: "test/e2e/other_verbs.txt", find: "cert revoke 0A", replace: "cert revoke serial=0A" }],
+  },
+  {
     file: "test/long/alarms_test.ts",
     title: "a follower's full disk blocks puts until keys are deleted",
     corrects: droppedHistory,
