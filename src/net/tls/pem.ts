@@ -75,7 +75,7 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
   const decoded = decodeText(bytes);
   if (!decoded.ok) throw tlsError(`Cannot use ${path}: ${decoded.reason}`, { hint: hintFor("", path) });
   const text = decoded.text.trimStart().startsWith("LS0tLS1CRUdJT") // "-----BEGIN" in Base64, as in a Kubernetes secret
-    ? Buffer.from(decoded.text, "base64").toString("latin1")
+    ? decodeBase64(decoded.text)
     : decoded.text;
   const found = text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([^]*?)-----END \1-----/g);
   const blocks = [...found].map(([, label = "", content = ""]) => blockOf(label, content));
@@ -85,6 +85,11 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
       hint: "copy all of it, with the line that begins with -----END",
     });
   return blocks;
+}
+
+/** A decoder stops at the first padding, which would drop the later parts of concatenated files. */
+function decodeBase64(text: string): string {
+  return Buffer.concat(text.split(/=+/).map((part) => Buffer.from(part, "base64"))).toString("latin1");
 }
 
 /** A block, without the text around its lines. */

@@ -141,3 +141,10 @@ function encrypted(key: string): string {
     createPrivateKey(key).export({ type: "pkcs8", format: "pem", cipher: "aes-256-cbc", passphrase: "secret" }),
   );
 }
+
+test("every part of concatenated Base64 is read, whatever its padding", () => {
+  inDirectory((write) => {
+    const parts = ["", "\n", "\n\n", ""].map((end) => Buffer.from(node.cert + end).toString("base64"));
+    expect(readPemFile(write("all.crt", parts.join("\n"))).certificates.length).toBe(4);
+  });
+});
