@@ -12,15 +12,22 @@ export function connectionVariables({ globals, env }: Context): Readonly<Record<
 
 type Flag = readonly [name: string, value: string];
 
-/** As flags, for a printed command. Omits what the environment or the context provides. */
+/**
+ * As flags, for a printed command. Omits what the environment or the context provides, except for PROA_SPACE and
+ * PROA_CONTEXT, which are often set for one command only.
+ */
 export function connectionFlags({ globals, env }: Context): readonly Flag[] {
   const { context, isContextTyped } = globals;
-  const saved = publicOptions(readContexts(env).contexts.get(context ?? "") ?? {});
+  const { current, contexts } = readContexts(env);
+  const saved = publicOptions(contexts.get(context ?? "") ?? {});
   const flags = [...publicOptions(connectionSettings(globals, env))].flatMap(([name, value]): Flag[] => {
     const inherited = env[environmentVariableOf(name) ?? name] || saved.get(name);
+    if (name === "space" && value !== (saved.get(name) ?? "default")) return [["--space", value]];
     return value === (name === "user" ? inherited?.split(":")[0] : inherited) ? [] : [[`--${name}`, value]];
   });
-  return context !== undefined && isContextTyped === true ? [["--context", context], ...flags] : flags;
+  return context !== undefined && (isContextTyped === true || context !== current)
+    ? [["--context", context], ...flags]
+    : flags;
 }
 
 /** As flags for another user, who has other contexts and credentials. The endpoints replace `--context`. */

@@ -16,8 +16,9 @@ import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { isShortTimeout, withShortTimeout } from "../../src/client/call_errors.ts";
 import { processSecurity } from "../../src/client/security.ts";
 import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
-import { quoteLine, unsetCommand } from "../../src/lib/shell_quote.ts";
+import { quoteLine, unsetCommand, optionWords, operandWords } from "../../src/lib/shell_quote.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
+import { isTypableKey, percentEncode } from "../../src/lib/key_text.ts";
 
 export interface FailedCommand {
   readonly declared: Pick<Command, "options" | "readsThenWrites" | "writesManyKeys">;
@@ -87,7 +88,13 @@ function contextFileHint(error: ProaError, { globals, env }: Pick<Context, "glob
       : isNamedByVariable
         ? unsetCommand("PROA_CONTEXT")
         : proa`context use --none`;
-  return [...fix, "; to leave the context: ", leave, "; to delete it: ", proa`context rm ${globals.context ?? ""}`];
+  return [
+    ...fix,
+    "; to leave the context: ",
+    leave,
+    "; to delete it: ",
+    proa`context rm ${operandWords([globals.context ?? ""])}`,
+  ];
 }
 
 /** A hint that depends on where the connection settings come from; null if the error's own hint is right. */
@@ -142,7 +149,10 @@ export async function renewalSteps({ globals, env }: Context): Promise<readonly 
   if (!usesImportedFiles(env, name, connectionSettings(globals, env))) return null;
   const user = await userOf(saved);
   const file = `${user.replaceAll(/[^\w@.]/g, "_")}.json`;
-  const options = [...(user === "root" ? [] : ["--for", user]), ...(saved.space ? ["--space", saved.space] : [])];
+  const options = [
+    ...(user === "root" ? [] : optionWords("for", user)),
+    ...(saved.space ? ["--space", saved.space] : []),
+  ];
   return [
     "run on a host: ",
     `proa context export ${quoteLine([file, ...options])}; copy the file, and run here: `,
@@ -174,7 +184,8 @@ function render({ command }: SuggestedCommand, { code }: ProaError, failed: Fail
   );
   // Otherwise the command would send this user's PROA_PASSWORD, instead of asking for the right password.
   const ownUser = context.globals.user?.split(":")[0];
-  const isOtherUser = ownUser !== undefined && words.at(-2) === "--user" && words.at(-1) !== ownUser;
+  const [flag, user] = (words.includes("--") ? words.slice(0, words.indexOf("--")) : words).slice(-2);
+  const isOtherUser = ownUser !== undefined && flag === "--user" && user !== ownUser;
   const hidesPassword = isOtherUser && context.env["PROA_PASSWORD"] !== undefined && stderrIsTerminal();
   return hidesPassword && context.output.mode === "table" ? ["env -u PROA_PASSWORD ", connected] : [connected];
 }
@@ -186,7 +197,7 @@ function widenGrant(command: readonly string[], { declared, options }: FailedCom
   const isOneKey = !key.startsWith("-") && [undefined, "--space", "--user"].includes(rest[0]);
   const { prefix = key.slice(0, key.lastIndexOf("/") + 1), dryRun } = options;
   if (declared.writesManyKeys === true && isOneKey && typeof prefix === "string" && prefix !== "")
-    return proa`role grant ${role} readwrite --prefix ${prefix} ${rest}`.command;
+    return proa`role grant ${role} readwrite ${optionWords("prefix", prefix)} ${rest}`.command;
   return declared.readsThenWrites === true && dryRun !== true ? command.with(4, "readwrite") : command;
 }
 
@@ -202,7 +213,11 @@ function fillPlaceholders(command: readonly string[], { context, args, options }
   };
   const name = names[command.slice(1).join(" ")];
   if (typeof name !== "string") return command;
-  const { keyEncoding = "text" } = command.at(-1) === "KEY" ? options : {};
-  const encoding = typeof keyEncoding !== "string" || keyEncoding === "text" ? [] : ["--key-encoding", keyEncoding];
-  return [...command.slice(0, -1), ...encoding, ...(name.startsWith("-") ? ["--", name] : [name])];
+  const start = command.slice(0, -1);
+  if (start.at(-1) === "--user") return [...start, name];
+  if (command.at(-1) !== "KEY") return [...start, ...operandWords([name])];
+  const given = typeof options["keyEncoding"] === "string" ? options["keyEncoding"] : "text";
+  const [key, encoding] =
+    given === "text" && !isTypableKey(name) ? [percentEncode(Buffer.from(name)), "percent"] : [name, given];
+  return [...start, ...(encoding === "text" ? [] : ["--key-encoding", encoding]), ...operandWords([key])];
 }

@@ -1,7 +1,5 @@
 /** Splits a command line into words: at proa's own prompt, and for the completion of bash. */
 import { ProaError } from "../../src/lib/errors.ts";
-import { exactBytes } from "../../src/lib/exact_text.ts";
-import { localShell, quoteWord } from "../../src/lib/shell_quote.ts";
 
 /** The open quote. Only `$'` supports escapes. */
 export type Quote = "'" | '"' | "$'";
@@ -25,16 +23,6 @@ export const escapes: Readonly<Record<string, string>> = {
   "'": "\\'",
   "\\": "\\\\",
 };
-
-/** Quotes a word for a message, which cannot hold control characters or invalid UTF-8. */
-export function quoteExactly(word: string): string {
-  if (localShell !== "posix" || !/[\p{Cc}\p{Cf}\p{Cs}]/u.test(word)) return quoteWord(word);
-  const characters = Array.from(exactBytes(word), (byte) => {
-    const character = String.fromCharCode(byte);
-    return escapes[character] ?? (/[ -~]/.test(character) ? character : `\\${byte.toString(8).padStart(3, "0")}`);
-  });
-  return `$'${characters.join("")}'`;
-}
 
 /** The words of a complete line at the prompt. Throws USAGE for an unclosed quote. */
 export function splitWords(line: string): readonly string[] {

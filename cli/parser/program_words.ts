@@ -7,8 +7,8 @@ import { type Command, InvalidValueError, kebabCase, type OptionSpec, type Optio
 import { globalOptions } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
 import { usageError } from "./usage_error.ts";
-import { quoteExactly } from "../input/shell_words.ts";
 import { similarWords } from "../../src/lib/suggestion.ts";
+import { quoteLine } from "../../src/lib/shell_quote.ts";
 
 /** An operand, `--`, or an option with its value. `short` and `long` are options of proa. */
 interface Token {
@@ -152,7 +152,7 @@ function spellings({ before, after }: ProgramLine, accepts: (argv: readonly stri
     "--",
     ...hideSecretArguments(wordsOf(program)),
   ];
-  const textOf = (line: readonly string[]): string => `proa ${line.map(quoteExactly).join(" ")}`;
+  const textOf = (line: readonly string[]): string => `proa ${quoteLine(line)}`;
   const forProgram = lineOf(before, after);
   const forProa = lineOf([...before, ...moved], kept);
   // An option at the end of the line would take the separator as its value.

@@ -1,7 +1,7 @@
 /** Command lines for the system's shell, and the error when that shell does not start. */
 import { errorCode } from "../../src/lib/system_errors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { quoteLine } from "../../src/lib/shell_quote.ts";
+import { quoteLiterally } from "../../src/lib/shell_quote.ts";
 
 /** Converts the system error with which /bin/sh failed to start. */
 export function shellError(cause: unknown): unknown {
@@ -15,7 +15,7 @@ export function shellError(cause: unknown): unknown {
 
 /** `words` as a command line for the system's shell. Throws USAGE if cmd.exe cannot pass on one of them. */
 export function shellLine(words: readonly string[], platform: string = process.platform): string {
-  if (platform !== "win32") return quoteLine(words);
+  if (platform !== "win32") return words.map(quoteLiterally).join(" ");
   if (words.some((word) => /[\r\n]/.test(word)))
     throw new ProaError("USAGE", "Cannot run the command: on Windows, an argument cannot contain a line break");
   const [program = "", ...args] = words;

@@ -82,3 +82,21 @@ export function displayKey(key: Uint8Array): string {
   const text = utf8Text(key.subarray(0, 65));
   return text !== null && /^[\x21-\x7e]{1,64}$/.test(text) ? text : percentEncode(key.subarray(0, 64));
 }
+
+/** Control, format, line separator and unassigned characters, which a terminal or a browser would interpret or hide. */
+const invisible = /[\p{C}\p{Zl}\p{Zp}]/gu;
+
+/** Whether `text` has a character that cannot be shown as it is. */
+export function hasInvisible(text: string): boolean {
+  return text.search(invisible) !== -1;
+}
+
+/** Replaces each character that cannot be shown as it is. */
+export function escapeInvisible(text: string, escape: (character: string) => string): string {
+  return text.replace(invisible, escape);
+}
+
+/** Whether a printed command can hold this key as text. An argument with U+FFFD is rejected as invalid UTF-8. */
+export function isTypableKey(text: string): boolean {
+  return !hasInvisible(text) && !text.includes("\uFFFD");
+}

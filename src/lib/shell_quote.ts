@@ -1,4 +1,6 @@
 /** Shell quoting for printed commands that contain a path or a key, so that they can be pasted. */
+import { exactBytes } from "./exact_text.ts";
+import { hasInvisible } from "./key_text.ts";
 
 /** `windows` stands for both PowerShell and cmd.exe, because a program cannot tell which of them has started it. */
 export type Shell = "posix" | "windows";
@@ -52,8 +54,33 @@ export function quoteAlways(word: string): string {
   return quoted === word ? mark + word + mark : quoted;
 }
 
+/** An option with its value. A separate value that begins with a dash could be read as another option. */
+export function optionWords(name: string, value: string): readonly string[] {
+  return value.startsWith("-") ? [`--${name}=${value}`] : [`--${name}`, value];
+}
+
+/** The words after the name of a command. If an operand would be read as an option, the operands follow `--`. */
+export function operandWords(operands: readonly string[], options: readonly string[] = []): readonly string[] {
+  return operands.some((word) => /^-./s.test(word)) ? [...options, "--", ...operands] : [...operands, ...options];
+}
+
+/**
+ * Quotes a word for a POSIX shell or fish, with its control characters as they are. zsh expands `=name`. fish expands
+ * `%self`, and reads a backslash before a quote or a backslash as an escape, even in single quotes.
+ */
+export function quoteLiterally(word: string): string {
+  if (/^(?!=.|%self)[\w@%+=:,./-]+$/.test(word)) return word;
+  return `'${word.replace(/'|\\(?=['\\]|$)/g, "'\\$&'")}'`;
+}
+
+/** Invisible characters do not survive a copy from a terminal. dash and fish lack `$'…'`, but `$(…)` drops a final newline. */
 function quoteForPosix(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  if (!hasInvisible(word)) return quoteLiterally(word);
+  const escaped = Array.from(exactBytes(word), (byte) => {
+    const character = String.fromCharCode(byte);
+    return /[\w@+=:,./]/.test(character) ? character : `\\${byte.toString(8).padStart(3, "0")}`;
+  }).join("");
+  return word.endsWith("\n") ? `$'${escaped}'` : `"$(printf '${escaped}')"`;
 }
 
 /**

@@ -17,7 +17,7 @@ import { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
 import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { quoteWord, optionWords, operandWords } from "../../../src/lib/shell_quote.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 import { readSigner, signCertificate } from "../../../src/net/tls/ca_files.ts";
 import { ClientFiles } from "../../../src/net/tls/client_files.ts";
@@ -135,7 +135,7 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
   if ((await Promise.all(probes)).some((response) => response !== null)) return {};
   warn(
     `the nodes require a client certificate, so the export holds the private key of ${owner}; ` +
-      `to issue a separate certificate: ${hintText(proa`context export --for ${user}`)}`,
+      `to issue a separate certificate: ${hintText(proa`context export ${optionWords("for", user)}`)}`,
   );
   return { cert, key };
 }
@@ -156,7 +156,7 @@ async function credentialsFor(
       .catch((error: unknown) => {
         if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
         throw error.with({
-          hint: ["add the user first: ", proa`user add ${user} ${canSign ? ["--no-password"] : []}`],
+          hint: ["add the user first: ", proa`user add ${operandWords([user], canSign ? ["--no-password"] : [])}`],
         });
       })
       .catch(failWithoutPassword(user));
@@ -164,7 +164,7 @@ async function credentialsFor(
   }
   if (!canSign) {
     const reason = ca === null ? "this connection has no CA file" : `there is no ca.key next to ${ca}`;
-    const withPassword = ["omit --ca-key and --days, and set a password: ", proa`user passwd ${user}`];
+    const withPassword = ["omit --ca-key and --days, and set a password: ", proa`user passwd ${operandWords([user])}`];
     throw new ProaError("USAGE", `Cannot issue a certificate for ${user}: ${reason}`, {
       hint: ca === null ? withPassword : ["specify the CA's key with --ca-key, or ", ...withPassword],
     });

@@ -1,8 +1,8 @@
 /** Builds the commands that the hints of `proa kv` suggest, so that they can be pasted. */
 import type { KeyEncoding } from "../../input/key_encoding.ts";
-import { escapeText } from "../../output/escape.ts";
-import { percentEncode, utf8Text } from "../../../src/lib/key_text.ts";
+import { percentEncode, utf8Text, isTypableKey } from "../../../src/lib/key_text.ts";
 import { proa, type SuggestedCommand } from "../../../src/lib/errors.ts";
+import { operandWords, optionWords } from "../../../src/lib/shell_quote.ts";
 
 /** A key or a range, as it was typed. */
 export interface TypedKeys {
@@ -20,14 +20,14 @@ export function kvCommand(
   options: readonly (string | number)[] = [],
   values: readonly string[] = [],
 ): SuggestedCommand {
-  const range = Object.entries({ prefix, start, end }).flatMap(([name, text]) => {
-    if (text === undefined) return [];
-    return text.startsWith("-") ? [`--${name}=${text}`] : [`--${name}`, text];
-  });
-  const flags = [...range, ...options.map(String), ...(keyEncoding === "text" ? [] : ["--key-encoding", keyEncoding])];
-  const args = key === undefined ? [] : [key, ...values];
-  const words = key?.startsWith("-") === true ? [...flags, "--", ...args] : [...args, ...flags];
-  return proa`kv ${subcommand} ${words.map(escapeControls)}`;
+  const mustEncode = keyEncoding === "text" && [key, prefix, start, end].some((text = "") => !isTypableKey(text));
+  const typed = (text: string): string => (mustEncode ? percentEncode(Buffer.from(text)) : text);
+  const encoding = mustEncode ? "percent" : keyEncoding;
+  const range = Object.entries({ prefix, start, end }).flatMap(([name, text]) =>
+    text === undefined ? [] : optionWords(name, typed(text)),
+  );
+  const flags = [...range, ...options.map(String), ...(encoding === "text" ? [] : ["--key-encoding", encoding])];
+  return proa`kv ${subcommand} ${operandWords(key === undefined ? [] : [typed(key), ...values], flags)}`;
 }
 
 /** The prefix that a user probably meant by the key `app/` or `app/*`, or by the prefix `app/*`; otherwise null. */
@@ -45,9 +45,5 @@ export function prefixOfPattern(text: string): string | null {
 /** A way to type any key. */
 export function typedKey(key: Uint8Array): TypedKeys {
   const text = utf8Text(key);
-  return text === null || /\p{Cc}/u.test(text) ? { key: percentEncode(key), keyEncoding: "percent" } : { key: text };
-}
-
-function escapeControls(word: string): string {
-  return word.replace(/\p{Cc}/gu, (character) => escapeText(character));
+  return text === null ? { key: percentEncode(key), keyEncoding: "percent" } : { key: text };
 }

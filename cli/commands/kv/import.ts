@@ -53,7 +53,7 @@ export async function importFile(request: ImportRequest, context: Context): Prom
     throw usageError("kv import", `--delete needs --prefix; ${emptyPrefix} means every key`);
   if (prefix !== undefined && /[\p{L}\p{N}]$/u.test(prefix) && !request.yes) {
     const reason = `the prefix ${escapeText(prefix)} does not end with a separator`;
-    const hint = `use --prefix ${escapeText(quoteWord(`${prefix}/`))}, or add --yes if that is intended`;
+    const hint = `use --prefix ${quoteWord(`${prefix}/`)}, or add --yes if that is intended`;
     if (request.delete && !request.dryRun)
       throw usageError("kv import", `${reason}, so --delete would include keys such as ${escapeText(prefix)}2/a`, hint);
     context.output.note(`warning: ${reason}, and none is added; ${hint}`);

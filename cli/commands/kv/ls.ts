@@ -18,6 +18,7 @@ import { prefixEnd } from "../../../src/lib/key_order.ts";
 import { pagesOf } from "../../../src/lib/pages.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
 import { quoteAlways } from "../../../src/lib/shell_quote.ts";
+import { type HintPart } from "../../../src/lib/errors.ts";
 
 type LsRequest = WithPrefix<RequestOf<"kv ls">>;
 
@@ -55,10 +56,27 @@ export async function list(typed: LsRequest, context: Context): Promise<void> {
       }),
     );
   else if (next !== null && request.depth !== undefined) context.output.note("more may follow: raise --limit");
-  else if (next !== null)
-    context.output.note(
-      `more keys follow: continue with --start ${quoteAlways(next)} --key-encoding percent${request.at === undefined ? "" : `, and --rev ${request.rev} instead of --at`}`,
-    );
+  else if (next !== null) noteCommand(["more keys follow: continue with ", continuation(next, request)], context);
+}
+
+/** The options that list the next page; or a whole command, if the typed prefix or end cannot be combined with them. */
+function continuation(next: string, request: LsRequest): HintPart {
+  const { prefix, at, rev, limit, values, consistency } = request;
+  const start = next.replace(/^-/, "%2D");
+  const end = rangeFromOptions(request, "ls")?.end ?? null;
+  if (prefix === undefined && end === null)
+    return `--start ${quoteAlways(start)} --key-encoding percent${at === undefined ? "" : `, and --rev ${rev} instead of --at`}`;
+  const options = [
+    ...(limit === undefined ? [] : ["--limit", limit]),
+    ...(rev === undefined ? [] : ["--rev", rev]),
+    ...(values ? ["--values"] : []),
+    ...(consistency === "linearizable" ? [] : ["--consistency", consistency]),
+  ];
+  return kvCommand(
+    "ls",
+    { start, end: end === null ? undefined : percentEncode(end), keyEncoding: "percent" },
+    options,
+  );
 }
 
 async function count(request: LsRequest, context: Context): Promise<void> {

@@ -23,7 +23,7 @@ export async function put(request: RequestOf<"kv put">, context: Context): Promi
   const { ttl, lease, requestId } = request;
   const written = await putKey(clientOf(context), {
     query: { key, lease, ttl: ttl === undefined ? null : `${ttl}ms` },
-    body: readValueArgument(request.value, request),
+    body: readValueArgument(request.value, request, optionsOf(request)),
     expected: request.ifAbsent ? null : request.ifRev,
     requestId,
   });
@@ -31,12 +31,23 @@ export async function put(request: RequestOf<"kv put">, context: Context): Promi
   context.output.confirmation(written, `ok rev=${written.revision}${granted}`);
 }
 
+/** The condition and the lease, which a suggested command must keep. */
+function optionsOf({ ifAbsent, ifRev, ttl, lease }: RequestOf<"kv put">): readonly string[] {
+  const values = Object.entries({ "--if-rev": ifRev, "--ttl": ttl && `${ttl}ms`, "--lease": lease });
+  const options = values.flatMap(([name, value]) => (value === undefined ? [] : [name, String(value)]));
+  return ifAbsent ? ["--if-absent", ...options] : options;
+}
+
 const stdin = 0;
 const { valueBytesMax } = defaultCommandLimits;
 
 /** The bytes of `text`. Throws TOO_LARGE beyond what nodes accept, without reading further, and USAGE for an unreadable file. */
-export function readValueArgument(text: string, keys: TypedKeys): Uint8Array<ArrayBuffer> {
-  const fromStdin = kvCommand("put", keys, [], ["-"]);
+export function readValueArgument(
+  text: string,
+  keys: TypedKeys,
+  options: readonly string[] = [],
+): Uint8Array<ArrayBuffer> {
+  const fromStdin = kvCommand("put", keys, options, ["-"]);
   // The echo of Windows would append a line break.
   const shown =
     text.length > 200 || /\p{Cc}/u.test(text) || localShell === "windows" || secretsIn(text).length > 0

@@ -34,7 +34,7 @@ export async function runLocked(request: RequestOf<"lock">, context: Context): P
   if (program === undefined) {
     const hint = ["ls", "list", "show", "status", "info"].includes(name)
       ? ["to list the locks: ", proa`locks`]
-      : `name it after --, as in proa lock ${quoteWord(name)} -- ./backup.sh`;
+      : `name it after --, as in proa lock ${name.startsWith("-") ? `-- ${quoteWord(name)}` : `${quoteWord(name)} --`} ./backup.sh`;
     throw usageError("lock", "the program is missing", hint);
   }
   if (conflictExitCode !== undefined && !noWait && oncePer === undefined && context.globals.timeoutMs === null)

@@ -14,6 +14,7 @@ import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
 import type { Json } from "../../../src/api/types.ts";
+import { operandWords } from "../../../src/lib/shell_quote.ts";
 
 type PermissionOptions = RequestOf<"role revoke">;
 
@@ -50,7 +51,7 @@ function noteMeantPrefix(keys: PermissionOptions, access: Access, context: Conte
   const prefix = meantPrefix(given === undefined ? { key } : { prefix: given === true ? key : given });
   if (prefix === null) return;
   const reason = given === undefined ? "this permission covers one key" : "a prefix needs no *";
-  const command = proa`role grant ${name} ${access} ${`--prefix=${prefix}`}`;
+  const command = proa`role grant ${operandWords([name, access], [`--prefix=${prefix}`])}`;
   noteCommand([`proa: warning: ${reason}; for all keys under the prefix: `, command], context);
 }
 

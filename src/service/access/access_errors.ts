@@ -5,6 +5,7 @@ import { type Hint, proa, ProaError } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import { asRoot, type Denial, keyDenial, leaseDenial } from "./grant_hints.ts";
 import { displayKey } from "../../lib/key_text.ts";
+import { operandWords } from "../../lib/shell_quote.ts";
 
 const signInHint = "specify a user: --user NAME, or PROA_USER and PROA_PASSWORD; over HTTP with Authorization";
 
@@ -40,7 +41,7 @@ export const badAuthorization = (): ProaError =>
 export const unknownCertificate = (name: string, rules: Rules): ProaError =>
   unauthorized(`the client certificate is for ${JSON.stringify(name)}, and there is no such user`, [
     "sign in with --user, or add the user: ",
-    proa`user add ${name} --no-password ${name === "admin" ? ["--role", "root"] : []} ${asRoot(rules)}`,
+    proa`user add ${operandWords([name], ["--no-password", ...(name === "admin" ? ["--role", "root"] : []), ...asRoot(rules)])}`,
   ]);
 
 const tooManyFailures = (from: string): string =>
@@ -66,7 +67,7 @@ export function forbidden(user: string, missing: MissingPermission, denial: Deni
     return new ProaError("FORBIDDEN", `Permission denied: user ${user} does not have the role root`, {
       hint: [
         "ask a user with that role to do it, or to grant the role: ",
-        proa`user grant ${user} root ${asRoot(denial.rules)}`,
+        proa`user grant ${operandWords([user, "root"], asRoot(denial.rules))}`,
       ],
       permission: { user, access: "root" },
     });

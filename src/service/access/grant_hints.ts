@@ -2,11 +2,12 @@
 import type { MissingPermission } from "../../auth/permission_checks.ts";
 import { Rights } from "../../auth/rights.ts";
 import { rootRole, type Rules } from "../../auth/rules.ts";
-import { percentEncode, utf8Text } from "../../lib/key_text.ts";
+import { percentEncode, utf8Text, isTypableKey } from "../../lib/key_text.ts";
 import { lockNameOf, lockPrefix } from "../../client/leases/lock_entries.ts";
 import { type HintPart, type Permission, proa } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import { defaultSpace, type KeyRange, type Right } from "../../wire/mod.ts";
+import { operandWords } from "../../lib/shell_quote.ts";
 
 /** A permission on a key or a range. */
 export type KeyPermission = Exclude<MissingPermission, { kind: "root" }>;
@@ -167,7 +168,7 @@ function keyArguments(keys: readonly Uint8Array[]): readonly string[] {
 }
 
 function isTypable(text: string): boolean {
-  return !/^-|\p{C}/u.test(text);
+  return !text.startsWith("-") && isTypableKey(text);
 }
 
 /** The commands that grant permissions to `user`. A role that already has permissions in the space is preferred. */
@@ -179,12 +180,20 @@ function grantHint(
   const root = asRoot(rules);
   const inSpace = space === defaultSpace ? [] : ["--space", space];
   const grantTo = (role: string): readonly HintPart[] =>
-    grants.flatMap((grant) => [" && ", proa`role grant ${role} ${grant} ${inSpace} ${root}`]);
+    grants.flatMap((grant) => {
+      const firstOption = grant.findIndex((word) => word.startsWith("--"));
+      const operands = firstOption === -1 ? grant : grant.slice(0, firstOption);
+      const options = [...grant.slice(operands.length), ...inSpace, ...root];
+      return [" && ", proa`role grant ${operandWords([role, ...operands], options)}`];
+    });
   const roles = rules.users.get(user)?.roles ?? [];
   const role = roles.find((name) => rules.roles.get(name)?.some((right) => right.space === space)) ?? roles[0];
   if (role !== undefined) return [`root can grant it to all users with the role ${role}: `, ...grantTo(role).slice(1)];
   let name = user;
   for (let suffix = 2; name === rootRole || rules.roles.has(name); suffix++) name = `${user}-${suffix}`;
-  const [add, assign] = [proa`role add ${name} ${root}`, proa`user grant ${user} ${name} ${root}`];
+  const [add, assign] = [
+    proa`role add ${operandWords([name], root)}`,
+    proa`user grant ${operandWords([user, name], root)}`,
+  ];
   return ["root can grant it through a new role: ", add, ...grantTo(name), " && ", assign];
 }

@@ -24,6 +24,7 @@ import { wrongPassword } from "./access_errors.ts";
 import { usersEvent } from "./audit_events.ts";
 import { Caller } from "./caller.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
+import { operandWords } from "../../lib/shell_quote.ts";
 
 /** Applies all changes or none. Users may change their own password; everything else needs the role root. */
 export const changeRules = operation<readonly RulesChange[], CommandResult>({
@@ -184,13 +185,17 @@ function policyChangeError({ reason, name }: RulesRejection): ProaError {
     case "noRole":
       return reject(`there is no role ${quoted}`, proa`role ls`, "NOT_FOUND");
     case "noRight":
-      return reject(`role ${quoted} has no permission on exactly these keys`, proa`role show ${name}`, "NOT_FOUND");
+      return reject(
+        `role ${quoted} has no permission on exactly these keys`,
+        proa`role show ${operandWords([name])}`,
+        "NOT_FOUND",
+      );
     case "lacksRole":
       return reject(`the user does not have the role ${quoted}`, proa`user ls`, "NOT_FOUND");
     case "userExists":
-      return reject(`user ${quoted} already exists`, proa`user passwd ${name}`, "ALREADY_EXISTS");
+      return reject(`user ${quoted} already exists`, proa`user passwd ${operandWords([name])}`, "ALREADY_EXISTS");
     case "roleExists":
-      return reject(`role ${quoted} already exists`, proa`role show ${name}`, "ALREADY_EXISTS");
+      return reject(`role ${quoted} already exists`, proa`role show ${operandWords([name])}`, "ALREADY_EXISTS");
     case "hasRole":
       return reject(`the user has the role ${quoted} already`, proa`user ls`, "ALREADY_EXISTS");
     case "lastRoot":

@@ -7,7 +7,7 @@ import type { Gap, Item, Scope } from "./change_feed.ts";
 import { ChangeList, releaseHolds } from "./change_state.ts";
 import { CommandLine } from "./command_line.tsx";
 import { ErrorNotice, fieldOf, submitTo } from "./form.tsx";
-import { kvCommand, optionWords } from "./key_commands.ts";
+import { kvCommand } from "./key_commands.ts";
 import { KeyInput, typedBytes } from "./key_field.tsx";
 import { Link } from "./link.tsx";
 import { navigate, selectedAuthor, selectedKey, selectedPrefix, space } from "./location.ts";
@@ -18,6 +18,7 @@ import { RevertPanel } from "./revert_panel.tsx";
 import { currentRevert } from "./revert_state.ts";
 import { staleness } from "./state.ts";
 import { integer } from "./texts.ts";
+import { optionWords } from "../../lib/shell_quote.ts";
 
 export function ChangesView(): JSX.Element {
   const author = selectedAuthor.value;

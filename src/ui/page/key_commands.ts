@@ -1,6 +1,6 @@
 /** The `proa kv` commands that correspond to the Changes view, quoted so that they can be pasted. Pure. */
-import { percentEncode, utf8Text } from "../../lib/key_text.ts";
-import { quoteLine } from "../../lib/shell_quote.ts";
+import { percentEncode, utf8Text, isTypableKey } from "../../lib/key_text.ts";
+import { quoteLine, operandWords, optionWords } from "../../lib/shell_quote.ts";
 import { toUint8Array } from "./bytes.ts";
 import type { Scope } from "./change_feed.ts";
 import { defaultSpace } from "./place.ts";
@@ -13,8 +13,8 @@ export function revisionCommand(subcommand: "diff" | "revert", scope: Scope, rev
 export function kvCommand(subcommand: string, { space, key, prefix }: Scope, options: readonly string[]): string {
   const bytes = toUint8Array(key ?? prefix);
   const text = utf8Text(bytes);
-  // A terminal would interpret control characters, and the page would hide format characters.
-  const isPlain = text !== null && !/[\p{Cc}\p{Cf}]| {2}/u.test(text);
+  // A copy from the page could turn two spaces, or a no-break space, into one space.
+  const isPlain = text !== null && isTypableKey(text) && !/ {2}|\u00a0/.test(text);
   const typed = isPlain ? text : percentEncode(bytes);
   const flags = [
     ...options,
@@ -23,10 +23,5 @@ export function kvCommand(subcommand: string, { space, key, prefix }: Scope, opt
   ];
   const start = ["proa", "kv", subcommand];
   if (key === null) return quoteLine([...start, ...optionWords("prefix", typed), ...flags]);
-  return quoteLine(typed.startsWith("-") ? [...start, ...flags, "--", typed] : [...start, typed, ...flags]);
-}
-
-/** A value that begins with a dash would be read as another option. */
-export function optionWords(name: string, value: string): readonly string[] {
-  return value.startsWith("-") ? [`--${name}=${value}`] : [`--${name}`, value];
+  return quoteLine([...start, ...operandWords([typed], flags)]);
 }

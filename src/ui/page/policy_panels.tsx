@@ -1,7 +1,7 @@
 /** The lists of users and of roles. */
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import { quoteLine } from "../../lib/shell_quote.ts";
+import { quoteLine, operandWords } from "../../lib/shell_quote.ts";
 import { AccessList } from "./access_list.tsx";
 import { policy, type Viewer } from "./access_state.ts";
 import { displayText } from "./bytes.ts";
@@ -99,5 +99,5 @@ function RoleRow({ role, userCount }: { readonly role: Role; readonly userCount:
 }
 
 function showCommand(kind: "user" | "role", name: string): string {
-  return quoteLine(["proa", kind, "show", ...(name.startsWith("-") ? ["--"] : []), name]);
+  return quoteLine(["proa", kind, "show", ...operandWords([name])]);
 }
