@@ -1,7 +1,8 @@
 /** Builds the HTTP request for a route of the table. The library, the commands, the dashboard and peers all use it. */
 import type { AnyRouteName } from "./routes.ts";
 import type { RouteInput, ExpectedRevision } from "./types.ts";
-import { percentEncode } from "../lib/key_text.ts";
+import { percentEncode, hasLoneSurrogate } from "../lib/key_text.ts";
+import { invalidRequest } from "../lib/errors.ts";
 
 export interface ApiRequest {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -30,7 +31,7 @@ export function requestOf<R extends AnyRouteName>(route: R, input: RouteInput<R>
     value === undefined || value === null ? [] : `${key}=${encode(value)}`,
   );
   const path =
-    template.replace(/\{\w+\}/, () => encode(name)) + (parameters.length === 0 ? "" : `?${parameters.join("&")}`);
+    template.replace(/\{\w+\}/, () => segmentOf(name)) + (parameters.length === 0 ? "" : `?${parameters.join("&")}`);
   const headers = {
     ...(expected === null && { "if-none-match": "*" }),
     ...(typeof expected === "number" && { "if-match": `"${expected}"` }),
@@ -48,6 +49,13 @@ export function requestOf<R extends AnyRouteName>(route: R, input: RouteInput<R>
   };
 }
 
+/** URL parsers remove the segments `.` and `..`, even if they are percent-encoded, so these names follow a colon. */
+function segmentOf(name: Value): string {
+  return name === "." || name === ".." ? `:${name}` : encode(name);
+}
+
 function encode(value: Value): string {
+  if (typeof value === "string" && hasLoneSurrogate(value))
+    throw invalidRequest(`send ${JSON.stringify(value)}`, "it has an unpaired surrogate");
   return typeof value === "object" ? percentEncode(value) : encodeURIComponent(value);
 }

@@ -94,7 +94,11 @@ export function watchRevisionOf(encoded: string, label: string): number {
 export const placeholders = {
   key: { description: "percent-encoded bytes", schema: string, parse: keyOf },
   id: { ...positive("the id of a lease"), parse: leaseIdOf },
-  name: { description: "a name, percent-encoded", schema: string, parse: nameOf },
+  name: {
+    description: "a name, percent-encoded; write the names . and .. as :. and :..",
+    schema: string,
+    parse: nameOf,
+  },
   space: { description: "the name of a space", schema: { ...string, pattern: spaceNamePattern.source }, parse: nameOf },
 } as const satisfies Record<string, Parameter>;
 
@@ -121,6 +125,7 @@ function leaseIdOf(encoded: string): number {
 }
 
 function nameOf(encoded: string): string {
+  if (encoded === ":." || encoded === ":..") return encoded.slice(1);
   const decoded = utf8Text(decodedBytes(encoded, "the name"));
   if (decoded !== null && decoded !== "") return decoded;
   throw invalidRequest(action, "the path does not end in a name");

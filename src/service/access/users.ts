@@ -15,6 +15,7 @@ import {
   type RecordChange,
   writeRecordChanges,
   writeRules,
+  isStorableName,
 } from "../../wire/mod.ts";
 import { type Call, catchUp, deny, submit } from "../call.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
@@ -25,6 +26,7 @@ import { usersEvent } from "./audit_events.ts";
 import { Caller } from "./caller.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
 import { operandWords } from "../../lib/shell_quote.ts";
+import { hasLoneSurrogate } from "../../lib/key_text.ts";
 
 /** Applies all changes or none. Users may change their own password; everything else needs the role root. */
 export const changeRules = operation<readonly RulesChange[], CommandResult>({
@@ -82,6 +84,7 @@ export const signIn = operation<
 });
 
 async function change(call: Call, changes: readonly RulesChange[]): Promise<CommandResult> {
+  for (const each of changes) checkExactNames(each);
   const body = written(writeRules, changes);
   await agreeOnLevel(call, featureLevels.users);
   const batch = { kind: "write", consistency: "linearizable", count: 1, body } as const;
@@ -90,6 +93,16 @@ async function change(call: Call, changes: readonly RulesChange[]): Promise<Comm
     if (result.status === "rulesRefused") throw policyChangeError(decodeStart(rulesRejection, result.body));
     return result;
   });
+}
+
+/** The log would hold another name in place of such a name, so the change could reach another user or role. */
+function checkExactNames(each: RulesChange): void {
+  const names = ["name" in each ? each.name : "", "role" in each ? each.role : ""];
+  if (names.some((name) => hasLoneSurrogate(name) || !isStorableName(name)))
+    throw invalidRequest(
+      "change users and roles",
+      "a name has an unpaired surrogate, begins with a byte order mark, or is too long",
+    );
 }
 
 /** The policy, including all acknowledged changes. */
