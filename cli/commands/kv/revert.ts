@@ -4,7 +4,7 @@ import type { Context } from "../../context.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { localTimeText } from "../../output/local_time.ts";
-import { err } from "../../output/output.ts";
+import { err, warn } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { printChanges } from "./changes.ts";
 import { kvCommand, typedKey } from "./hints.ts";
@@ -16,7 +16,7 @@ import type { RequestOf } from "../index.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
-import { type HintPart, ProaError, type SuggestedCommand, nullIfFailed } from "../../../src/lib/errors.ts";
+import { type HintPart, ProaError, type SuggestedCommand, nullIfFailed, proa } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
 /** The options that both commands have. */
@@ -31,6 +31,8 @@ const skipReasons = {
   too_large: "its old value exceeds 7.5 MiB, or 1 MiB on a node of version 0.3.0 or older",
   lock: "it belongs to a lock",
 } as const;
+
+const compactedHint = ["compacted values remain only in backups; ", proa`cluster set`, " shows the retention settings"];
 
 export async function diff(typed: RequestOf<"kv diff">, context: Context): Promise<void> {
   const request = keyOrPrefix(typed, "diff");
@@ -173,7 +175,23 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
   const from = older ?? (await latestChange(client, range.start, until)) - 1;
   const selection = { start: range.start, ...(range.end !== null && { end: range.end }) };
   // Reports a compacted or future revision before anything is printed or written.
-  await Promise.all([from, until].map((revision) => client.range(selection, { revision, limit: 1, keysOnly: true })));
+  const reads = [from, until].map((revision) => client.range(selection, { revision, limit: 1, keysOnly: true }));
+  const pages = await Promise.all(reads).catch((error: unknown) => {
+    if (!(error instanceof ProaError) || error.code !== "COMPACTED" || error.revision === undefined) throw error;
+    if (older !== undefined) {
+      const retained = ["; to see the changes that can be undone: ", readAt(["--rev", error.revision])];
+      throw subcommand === "revert" ? error.with({ hint: [...compactedHint, ...retained] }) : error;
+    }
+    const problem = `the history before its latest change, at revision ${from + 1}, is compacted`;
+    throw error.with({
+      message: { action: `${subcommand} ${escapeBytes(range.start)}`, problem },
+      hint: compactedHint,
+    });
+  });
+  if (subcommand === "revert" && pages.every(({ items }) => items.length === 0))
+    warn(
+      `nothing to revert: no key matches at revision ${from} or ${until} in the space ${context.globals.space ?? "default"}`,
+    );
   return { selection, from, until, from_time: fromTime, until_time: untilTime };
 }
 
