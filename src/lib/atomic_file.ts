@@ -374,8 +374,15 @@ function targetOf(givenPath: string, options: FileOptions): Target {
   // The link is replaced, and the directories that protected its target do not protect the new file.
   if (isRedirected) return { ...target, mode: 0o600 };
   if (options.isSecret === true && isSharedDirectory(dirname(path)) && status.uid !== process.getuid?.()) return target;
+  // On Node.js, reading an ACL starts a program, which would stall a node at each write of its private files.
+  if (isInternal && (status.mode & 0o077) === 0)
+    return { ...target, mode: 0o600, access: { owner: status, mode: status.mode & 0o700 } };
   const isExposed = options.isSecret === true && (status.mode & 0o006) !== 0;
-  return { ...target, mode: 0o600, access: isExposed ? { owner: status, mode: 0o600 } : accessOf(path, status) };
+  return {
+    ...target,
+    mode: 0o600,
+    access: isExposed ? { owner: status, mode: 0o600, acl: "none" } : accessOf(path, status),
+  };
 }
 
 function newTarget(

@@ -35,7 +35,7 @@ const readBit = 4;
 /** The access of the file or directory at `path`, whose `status` the caller has just read. */
 export function accessOf(path: string, status: fs.Stats): FileAccess {
   const mode = status.mode & (status.isDirectory() ? 0o3777 : 0o777);
-  const acl = ignoresAcl(mode) ? "none" : aclFunctions().read(path);
+  const acl = aclFunctions().read(path);
   // A file that has just been deleted seems to have no ACL.
   return { owner: { uid: status.uid, gid: status.gid }, mode, acl: fs.existsSync(path) ? acl : "unreadable" };
 }
@@ -91,15 +91,15 @@ function forAnotherGroup(entries: readonly AclEntry[]): readonly AclEntry[] {
 /** Replaces the ACL that `file` may have inherited from its directory. Returns the widest mode that is then safe. */
 function setAcl(file: OpenFile, entries: readonly AclEntry[], former: Acl | undefined): number {
   const mode = modeOf(entries);
-  const ownerOnly = mode & 0o700;
-  if (former === "unreadable") return ownerOnly;
-  if (former === undefined || ignoresAcl(mode)) return mode;
-  if (former === "undetectable") return (mode & readBit) === 0 ? ownerOnly : mode;
+  const restricted = ignoresAcl(mode) ? mode : mode & 0o700;
+  if (former === "unreadable") return restricted;
+  if (former === undefined) return mode;
+  if (former === "undetectable") return (mode & readBit) === 0 ? restricted : mode;
   if (former === "none" && aclFunctions().read(file.path) === "none") return mode;
-  return aclFunctions().write(file.descriptor, entries) ? mode : ownerOnly;
+  return aclFunctions().write(file.descriptor, entries) ? mode : restricted;
 }
 
-/** Linux does not consult an ACL whose mask is empty. */
+/** Linux does not consult an ACL whose mask is empty. Its entries take effect again after a chmod. */
 function ignoresAcl(mode: number): boolean {
   return (mode & 0o070) === 0;
 }

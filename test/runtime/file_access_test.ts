@@ -71,7 +71,7 @@ for (const [name, open] of Object.entries(ways))
     `with ${name}, a file keeps its ACL and inherits none`,
     open,
     async ({ directory, path, warnings, replace }) => {
-      const acls = [forGroup, forAll, allButOne, forService];
+      const acls = [forOwner, forService.replace("mask::r--", "mask::---"), forGroup, forAll, allButOne, forService];
       expect(acls.map(replace)).toEqual(acls);
       setfacl("-m", "default:user:4003:r", directory);
       expect(acls.map(replace)).toEqual(acls);
