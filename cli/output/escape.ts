@@ -1,5 +1,5 @@
 /** Formats bytes as one readable line: printable UTF-8 unchanged, other bytes as `\xNN`, a backslash as `\\`. */
-import { utf8Text } from "../../src/lib/key_text.ts";
+import { utf8Text, escapeInvisible, hasInvisible } from "../../src/lib/key_text.ts";
 
 /** Escapes `bytes` reversibly; `printf '%b'` restores them. */
 export function escapeBytes(bytes: Uint8Array): string {
@@ -35,11 +35,14 @@ export function unescapeText(text: string): Uint8Array<ArrayBuffer> | null {
 
 const utf8 = new TextEncoder();
 
-/** Control, format, line separator and unassigned characters, which a terminal would interpret or hide. */
+/** Escapes backslashes, and the characters that a terminal would interpret or hide. */
 export function escapeText(text: string): string {
-  return text.replace(/[\p{C}\p{Zl}\p{Zp}\\]/gu, (character) => {
-    return character === "\\" ? "\\\\" : [...utf8.encode(character)].map(hex).join("");
-  });
+  return escapeInvisible(text.replaceAll("\\", "\\\\"), (character) => [...utf8.encode(character)].map(hex).join(""));
+}
+
+/** Like {@link escapeText}, but keeps a name such as `CORP\ada`, which cannot be taken for an escaped name. */
+export function escapeName(name: string): string {
+  return hasInvisible(name) || name.includes("\\x") ? escapeText(name) : name;
 }
 
 /** Characters that a terminal interprets, apart from tab and line feed, and those that reorder or break a line. */

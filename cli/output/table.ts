@@ -1,4 +1,6 @@
 /** Formats tables: columns aligned by display width, two spaces apart, without trailing spaces. */
+import { escapeInvisible } from "../../src/lib/key_text.ts";
+import { escapeText } from "./escape.ts";
 
 /** The title of a left-aligned column, or a column from {@link rightAligned}. */
 export type Column = string | { readonly title: string };
@@ -26,18 +28,37 @@ export function fieldLines(fields: readonly (readonly [name: string, value: stri
   return aligned([], rows, [false, false]);
 }
 
-/**
- * The display width of `text`, excluding colour codes. Assumes one column per character, as in all of proa's own text.
- */
+/** The columns that `text` takes on a terminal. Colour codes and combining marks take none. */
 export function displayWidth(text: string): number {
-  return /^[ -~]*$/.test(text) ? text.length : [...text.replace(colorSequence, "")].length;
+  if (isPlain(text)) return text.length;
+  return [
+    ...text
+      .replace(colorSequence, "")
+      .replace(/[\p{Mn}\p{Me}]/gu, "")
+      .replace(wide, "  "),
+  ].length;
 }
 
-const colorSequence = new RegExp("\\u001b\\[\\d+m", "g");
+const colorSequence = new RegExp("(\\u001b\\[\\d+m)", "g");
+/** Emoji, and the blocks of Chinese, Japanese, Korean and fullwidth characters. */
+const wide = /[\p{Emoji_Presentation}\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\uff01-\uff60\u{20000}-\u{3ffff}]/gu;
+
+function isPlain(text: string): boolean {
+  return /^[ -~]*$/.test(text);
+}
+
+/** A cell is escaped before it is measured. Its colour codes stay. */
+function visible(cell: string): string {
+  return cell
+    .split(colorSequence)
+    .map((part, at) => (at % 2 === 0 ? escapeInvisible(part, escapeText) : part))
+    .join("");
+}
 
 type Rows = readonly (readonly string[])[];
 
-function aligned(head: Rows, rows: Rows, alignsRight: readonly boolean[]): string {
+function aligned(head: Rows, body: Rows, alignsRight: readonly boolean[]): string {
+  const rows = body.map((cells) => (cells.every(isPlain) ? cells : cells.map(visible)));
   const lines = [...head, ...rows];
   const widths = alignsRight.map((_, at) => Math.max(displayWidth(head[0]?.[at] ?? ""), columnWidth(rows, at)));
   const padded = (cell: string, at: number): string => {

@@ -6,6 +6,7 @@ import { closeSync, fstatSync, fsyncSync, openSync, statSync, write } from "node
 import type { Logger } from "../lib/logger.ts";
 import { errorCode, isError } from "../lib/system_errors.ts";
 import { windows } from "../lib/windows.ts";
+import { escapeJsonInvisible } from "../lib/json_controls.ts";
 
 export type AuditFields = Readonly<Record<string, unknown>>;
 
@@ -61,7 +62,7 @@ export class AuditLog {
 
   /** Appends a line. `fields` must contain no stored value and no secret. */
   record(event: string, fields: AuditFields): void {
-    const line = `${JSON.stringify({ time: new Date(this.now()).toISOString(), node: this.options.node, event, ...fields })}\n`;
+    const line = `${escapeJsonInvisible(JSON.stringify({ time: new Date(this.now()).toISOString(), node: this.options.node, event, ...fields }))}\n`;
     if (this.waitingBytes + line.length > waitingBytesMax) return this.dropLines(1, "the disk is too slow");
     this.waiting.push(line);
     this.waitingBytes += line.length;

@@ -1,5 +1,5 @@
 /** Leveled logging, with one human-readable line per event. The caller chooses the destination. */
-import { escapeJsonControls } from "./json_controls.ts";
+import { escapeJsonInvisible } from "./json_controls.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
@@ -29,7 +29,7 @@ export function lineLogger(options: {
       const pairs = Object.entries(fields).map(([name, value]) => ` ${name}=${quoted(value)}`);
       const message = event.replace(/[^\P{Cc}\t\n]/gu, (control) => JSON.stringify(control).slice(1, -1));
       options.write(
-        escapeJsonControls(`${options.timestamp()} ${level.padEnd(5)} ${message}${pairs.join("")}\n`),
+        escapeJsonInvisible(`${options.timestamp()} ${level.padEnd(5)} ${message}${pairs.join("")}\n`),
         level,
       );
     },
@@ -55,7 +55,7 @@ export function jsonLogger(options: {
       const time = options.timestamp();
       const head = { ...(options.head?.(time, level, event) ?? { time, level, message: event }), ...options.always };
       const pairs = Object.entries(fields).map(([name, value]) => [name in head ? `${name}_` : name, value]);
-      options.write(`${escapeJsonControls(JSON.stringify({ ...head, ...Object.fromEntries(pairs) }))}\n`, level);
+      options.write(`${escapeJsonInvisible(JSON.stringify({ ...head, ...Object.fromEntries(pairs) }))}\n`, level);
     },
   };
 }

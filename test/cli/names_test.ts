@@ -15,3 +15,15 @@ test("a name that the log cannot hold exactly changes no user", () =>
     expect(await proa("proa user rm '\ufeffada'")).toEndWith("exit 2");
     expect(await proa("proa user ls")).toBe("USER  PASSWORD  ROLES\nada   no\n");
   }));
+
+test("user ls distinguishes names that look alike, and aligns them", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const proa = commandsAt(endpoint);
+    for (const name of ["a", "a\\xc2\\xad", "a\u00ad", "日本"]) await proa(`proa user add '${name}' --no-password`);
+    expect((await proa("proa user ls")).split("\n").slice(1, -1)).toEqual([
+      "a            no",
+      "a\\\\xc2\\\\xad  no",
+      "a\\xc2\\xad    no",
+      "日本         no",
+    ]);
+  }));

@@ -30,6 +30,7 @@ test("a tree level with many keys stops loading once the limit is reached", asyn
 test("keys are percent-encoded in URLs and displayed as text with escapes", () => {
   expect(percentEncoded(bytesOfText("a/ü <b>"))).toBe("a%2F%C3%BC%20%3Cb%3E");
   expect(displayText(bytesOfText("ü\n"))).toBe("ü\\n");
+  expect(["\\n", "a\\b", "a\u200b"].map(bytesOfText).map(displayText)).toEqual(["\\\\n", "a\\b", "a\\xE2\\x80\\x8B"]);
   expect(displayText("\xFF\0a")).toBe("\\xFF\\x00a");
   expect([prefixEnd("a/"), prefixEnd("a\xFF\xFF"), prefixEnd("\xFF")]).toEqual(["a0", "b", null]);
   expect(hexDump(Uint8Array.of(0, 65, 255))).toContain("00 41 ff");

@@ -15,6 +15,7 @@ import { adminOf, clientOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { operandWords } from "../../../src/lib/shell_quote.ts";
+import { escapeName } from "../../output/escape.ts";
 
 type PermissionOptions = RequestOf<"role revoke">;
 
@@ -22,7 +23,7 @@ type Access = Json<"role">["rights"][number]["access"];
 
 export async function add({ name }: RequestOf<"role add">, context: Context): Promise<void> {
   const role = await adminOf(context).addRole({ name });
-  context.output.confirmation(role, `ok role ${name}`);
+  context.output.confirmation(role, `ok role ${escapeName(name)}`);
 }
 
 export async function grant({ access: given, ...keys }: RequestOf<"role grant">, context: Context): Promise<void> {
@@ -106,7 +107,7 @@ async function leaseKeys(
 
 async function change({ name }: PermissionOptions, body: Json<"roleChange">, context: Context): Promise<void> {
   const role = await adminOf(context).changeRole(name, body);
-  context.output.confirmation(role, `ok role ${name} rights=${role.rights.length}`);
+  context.output.confirmation(role, `ok role ${escapeName(name)} rights=${role.rights.length}`);
 }
 
 function spaceOf({ globals: { space } }: Context): { readonly space?: string } {
@@ -146,20 +147,20 @@ export async function show({ name }: RequestOf<"role show">, context: Context): 
 }
 
 function rowsOf(role: Json<"role">): readonly (readonly string[])[] {
-  const permissions = role.rights.map((permission) => [role.name, ...permissionCells(permission)]);
-  return permissions.length === 0 ? [[role.name, "–", "–", "–"]] : permissions;
+  const permissions = role.rights.map((permission) => [escapeName(role.name), ...permissionCells(permission)]);
+  return permissions.length === 0 ? [[escapeName(role.name), "–", "–", "–"]] : permissions;
 }
 
 export async function remove({ name, yes }: RequestOf<"role rm">, context: Context): Promise<void> {
   await confirmAtTerminal({ yes }, context.output, () => removalQuestion(name, context));
   const response = await adminOf(context).removeRole(name);
-  context.output.confirmation(response, `ok deleted role ${name}`);
+  context.output.confirmation(response, `ok deleted role ${escapeName(name)}`);
 }
 
 /** Throws if the node would reject the removal. */
 async function removalQuestion(name: string, context: Context): Promise<string> {
-  const operation = `delete the role ${name}`;
+  const operation = `delete the role ${escapeName(name)}`;
   if (name === "root") throw new ProaError("INVALID_REQUEST", `Cannot ${operation}: it is built in`);
   await adminOf(context).role(name).catch(failAs(operation));
-  return `Delete the role ${name}, and revoke it from all users?`;
+  return `Delete the role ${escapeName(name)}, and revoke it from all users?`;
 }

@@ -9,17 +9,21 @@ import type { Json } from "../../../src/api/types.ts";
 import { adminOf } from "../../client/client.ts";
 import type { RequestOf } from "../index.ts";
 import { givenCredentials } from "../../../src/client/contexts.ts";
+import { escapeName } from "../../output/escape.ts";
 
 export async function add(request: RequestOf<"user add">, context: Context): Promise<void> {
   const { name, password } = await passwordOf(request);
   const user = await adminOf(context).addUser({ name, password, roles: request.role ?? [] });
-  context.output.confirmation(user, `ok user ${name} roles=${user.roles.join()}`);
+  context.output.confirmation(user, `ok user ${escapeName(name)} roles=${user.roles.map(escapeName).join()}`);
 }
 
 export async function passwd(request: RequestOf<"user passwd">, context: Context): Promise<void> {
   const { name, password } = await passwordOf(request);
   const user = await adminOf(context).changeUser(name, { password });
-  context.output.confirmation(user, `ok user ${name} ${password === null ? "has no password" : "has a new password"}`);
+  context.output.confirmation(
+    user,
+    `ok user ${escapeName(name)} ${password === null ? "has no password" : "has a new password"}`,
+  );
 }
 
 /** Splits `name:password`, or reads the password if the argument has none. */
@@ -43,7 +47,7 @@ export function revoke({ name, role }: RequestOf<"user revoke">, context: Contex
 
 async function changeRoles(name: string, change: Json<"userChange">, context: Context): Promise<void> {
   const user = await adminOf(context).changeUser(name, change).catch(failWithoutPassword(name));
-  context.output.confirmation(user, `ok user ${name} roles=${user.roles.join()}`);
+  context.output.confirmation(user, `ok user ${escapeName(name)} roles=${user.roles.map(escapeName).join()}`);
 }
 
 export async function ls(_request: unknown, context: Context): Promise<void> {
@@ -51,7 +55,11 @@ export async function ls(_request: unknown, context: Context): Promise<void> {
   context.output.result(response, () =>
     table(
       ["USER", "PASSWORD", "ROLES"],
-      response.users.map(({ name, password, roles }) => [name, password ? "yes" : "no", roles.join()]),
+      response.users.map(({ name, password, roles }) => [
+        escapeName(name),
+        password ? "yes" : "no",
+        roles.map(escapeName).join(),
+      ]),
     ),
   );
 }
@@ -61,8 +69,10 @@ export async function show({ name }: RequestOf<"user show">, context: Context): 
   const user = await admin.user(name).catch(failWithoutPassword(name));
   const roles = await Promise.all(user.roles.map((role) => admin.role(role)));
   context.output.result({ ...user, rights: roles }, () => {
-    const rows = roles.flatMap((role) => role.rights.map((permission) => [role.name, ...permissionCells(permission)]));
-    const head = `user ${name}${user.password ? "" : ", without a password"}\n`;
+    const rows = roles.flatMap((role) =>
+      role.rights.map((permission) => [escapeName(role.name), ...permissionCells(permission)]),
+    );
+    const head = `user ${escapeName(name)}${user.password ? "" : ", without a password"}\n`;
     return head + table(["ROLE", "ACCESS", "KEYS", "SPACE"], rows);
   });
 }
@@ -72,7 +82,7 @@ export async function remove({ name, yes }: RequestOf<"user rm">, context: Conte
     removalQuestion(name, context).catch(failWithoutPassword(name)),
   );
   const response = await adminOf(context).removeUser(name).catch(failWithoutPassword(name));
-  context.output.confirmation(response, `ok deleted user ${name}`);
+  context.output.confirmation(response, `ok deleted user ${escapeName(name)}`);
 }
 
 /** Throws if the node would reject the removal. */
@@ -87,5 +97,5 @@ async function removalQuestion(name: string, context: Context): Promise<string> 
     throw new ProaError("INVALID_REQUEST", `Cannot ${operation}: no user with the role root would be left`, {
       hint: ["give the role to another user first, or: ", proa`auth disable`],
     });
-  return `Delete the user ${name} (roles: ${user.roles.join() || "none"}), and invalidate its tokens?`;
+  return `Delete the user ${escapeName(name)} (roles: ${user.roles.map(escapeName).join() || "none"}), and invalidate its tokens?`;
 }

@@ -6,6 +6,7 @@ import { CommandLine } from "./command_line.tsx";
 import { CertificatesPanel, JoinTokensPanel } from "./credential_panels.tsx";
 import { KeyAccessPanel } from "./key_access_panel.tsx";
 import { RolesPanel, UsersPanel } from "./policy_panels.tsx";
+import { displayName } from "./bytes.ts";
 
 export function AccessView(): JSX.Element {
   useEffect(watchAccess, []);
@@ -58,7 +59,8 @@ function Status({ viewer: { hasUsers, user, isRoot } }: { readonly viewer: Viewe
   return (
     <p class="inset">
       Users are enabled: a client may do only what the roles of its user allow.
-      {!isRoot && ` You are ${user}. Only the role root can see other users, certificates and join tokens.`}
+      {!isRoot &&
+        ` You are ${displayName(user ?? "")}. Only the role root can see other users, certificates and join tokens.`}
     </p>
   );
 }

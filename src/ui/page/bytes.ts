@@ -2,7 +2,7 @@
  * Pure helpers for byte strings. A key is a string with one character per byte, so order and prefixes match its bytes.
  */
 import type { KeyItem, Version } from "./shapes.ts";
-import { utf8Text } from "../../lib/key_text.ts";
+import { utf8Text, escapeInvisible } from "../../lib/key_text.ts";
 
 export type Bytes = string;
 
@@ -43,12 +43,28 @@ export function percentEncoded(bytes: Bytes): string {
 
 const namedEscapes: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
-/** Formats bytes for one line. Control characters and invalid UTF-8 are escaped, as in `\x1F`. */
-export function displayText(bytes: Bytes): string {
+/** Formats a value for one line. Invisible characters and invalid UTF-8 are escaped, as in `\x1F`. */
+export function displayValue(bytes: Bytes): string {
   const text = utf8Text(toUint8Array(bytes));
-  const escaped = (character: string): string =>
-    namedEscapes[character] ?? `\\x${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
-  return text === null ? bytes.replaceAll(/[^ -~]/g, escaped) : text.replaceAll(/[\0-\x1F\x7F]/g, escaped);
+  return text === null ? asAscii(bytes) : escapeInvisible(text, (character) => asAscii(bytesOfText(character)));
+}
+
+/** Formats a key. If the result has an escape, or text that looks like one, the key's backslashes are doubled. */
+export function displayText(bytes: Bytes): string {
+  const text = displayValue(bytes);
+  return /\\[nrtx]/.test(text) ? displayValue(bytes.replaceAll("\\", "\\\\")) : text;
+}
+
+/** {@link displayText} for the name of a user, a role or a lock. */
+export function displayName(name: string): string {
+  return displayText(bytesOfText(name));
+}
+
+function asAscii(bytes: Bytes): string {
+  return bytes.replaceAll(
+    /[^ -~]/g,
+    (byte) => namedEscapes[byte] ?? `\\x${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`,
+  );
 }
 
 /** The first key after all keys that begin with `prefix`; null if there is none. */

@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import * as api from "./api.ts";
-import { displayText } from "./bytes.ts";
+import { displayText, displayName } from "./bytes.ts";
 import { type Entry, type KeyChange, keyChangeOf, type Scope } from "./change_feed.ts";
 import { differencesIn, eventsIn } from "./change_reads.ts";
 import { useHold } from "./change_state.ts";
@@ -42,7 +42,9 @@ export function ChangeEntry({ entry, scope, revert, canRevert }: EntryProps): JS
           {author === null ? (
             <span class="dim">no author recorded</span>
           ) : (
-            <Link to={{ author }}>{author === leaseExpiry ? "a lease expired" : <bdi>by {author}</bdi>}</Link>
+            <Link to={{ author }}>
+              {author === leaseExpiry ? "a lease expired" : <bdi>by {displayName(author)}</bdi>}
+            </Link>
           )}
         </p>
         {(keyCount > 1 || continues) && (

@@ -19,6 +19,7 @@ import { currentRevert } from "./revert_state.ts";
 import { staleness } from "./state.ts";
 import { integer } from "./texts.ts";
 import { optionWords } from "../../lib/shell_quote.ts";
+import { displayName } from "./bytes.ts";
 
 export function ChangesView(): JSX.Element {
   const author = selectedAuthor.value;
@@ -131,7 +132,8 @@ function Revisions({ list, items }: { readonly list: ChangeList; readonly items:
       <div class="ending dim small">
         {items.length === 0 && (
           <p>
-            No {compacted > 1 && "retained "}changes{author !== null && ` by ${author}`}. New changes appear here.
+            No {compacted > 1 && "retained "}changes{author !== null && ` by ${displayName(author)}`}. New changes
+            appear here.
           </p>
         )}
         {items.at(-1)?.kind !== "gap" &&

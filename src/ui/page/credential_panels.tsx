@@ -14,6 +14,7 @@ import { CommandLine } from "./command_line.tsx";
 import { ErrorNotice, useFormFocus } from "./form.tsx";
 import { view } from "./state.ts";
 import { capitalize, dateTime } from "./texts.ts";
+import { displayName } from "./bytes.ts";
 
 interface Revocation {
   /** Names the object, as in "the join token 1f3a". */
@@ -34,7 +35,7 @@ export function CertificatesPanel(): JSX.Element {
     return (
       <tr key={keyOf(certificate)} data-certificate={serial}>
         <td class="who">
-          {name ?? <span class="dim">unknown user</span>}
+          {name === null ? <span class="dim">unknown user</span> : displayName(name)}
           {node !== null && <span class="dim"> on the host of node {node}</span>}
           <p class="mono dim">{serial}</p>
         </td>
@@ -99,7 +100,7 @@ function certificateRevocation(
   const raisesLevel = levels.length > 0 && Math.max(...levels) < featureLevels.revocation;
   const rise = ` This raises the feature level to ${featureLevels.revocation}, after which older builds cannot run.`;
   return {
-    subject: `the certificate ${serial}${name === null ? "" : ` of ${name}`}`,
+    subject: `the certificate ${serial}${name === null ? "" : ` of ${displayName(name)}`}`,
     consequence: `Every node will reject the certificate and close its connections.${node === null ? "" : replacement}${raisesLevel ? rise : ""}`,
     command: ["proa", "cert", "revoke", serial],
     async send() {

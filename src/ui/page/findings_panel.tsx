@@ -10,6 +10,7 @@ import { disconnectedSince } from "./state.ts";
 import * as texts from "./texts.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
 import { sizeText } from "../../lib/size.ts";
+import { displayName } from "./bytes.ts";
 
 const classes: Readonly<Record<Severity, string>> = { critical: "error", warning: "warning", advice: "dim" };
 
@@ -56,8 +57,8 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
       </ul>
       {!isRoot && (
         <p class="small dim inset">
-          Disks, memory, certificates, backups and join tokens are not checked: that needs the role root, which {user}{" "}
-          lacks.
+          Disks, memory, certificates, backups and join tokens are not checked: that needs the role root, which{" "}
+          {displayName(user ?? "")} lacks.
         </p>
       )}
       {isRoot && unchecked.length > 0 && (

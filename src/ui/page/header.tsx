@@ -14,6 +14,7 @@ import { defaultSpace } from "./location.ts";
 import { SpaceSelector } from "./spaces_panel.tsx";
 import { currentView, latest, disconnectedSince, displayedTime, isDemo, knownServices } from "./state.ts";
 import { clock, integer, plural } from "./texts.ts";
+import { displayName } from "./bytes.ts";
 
 const levelIcons: Readonly<Record<Level, string>> = { ok: "✓", warn: "!", bad: "✕" };
 
@@ -23,10 +24,10 @@ export function Header({ cluster, title }: { readonly cluster: ClusterView; read
   const user = diagnosis.value?.examination.user ?? null;
   const isLost = disconnectedSince.value !== null && displayedTime.value === null;
   const { level, verdict, sentence } = health;
-  const displayName = cluster.space === defaultSpace ? name : `${name}/${cluster.space}`;
+  const fullName = cluster.space === defaultSpace ? name : `${name}/${cluster.space}`;
   useEffect(() => {
-    document.title = `${levelIcons[level]} ${displayName}: ${verdict} – ${title}`;
-  }, [level, displayName, verdict, title]);
+    document.title = `${levelIcons[level]} ${fullName}: ${verdict} – ${title}`;
+  }, [level, fullName, verdict, title]);
   return (
     <header class={level}>
       <div class="top">
@@ -39,10 +40,10 @@ export function Header({ cluster, title }: { readonly cluster: ClusterView; read
         </label>
         {session.value !== null && (
           <button type="button" class="chip" onClick={() => setSession(null)}>
-            Sign {session.value.user} out
+            Sign {displayName(session.value.user)} out
           </button>
         )}
-        {session.value === null && user !== null && <span>Signed in as {user}</span>}
+        {session.value === null && user !== null && <span>Signed in as {displayName(user)}</span>}
         <span class="through">{connectionText()}</span>
       </div>
       <div class="health" role="status">

@@ -10,6 +10,7 @@ import { useExcerpt } from "./long_list.tsx";
 import { KeyText, PermissionText } from "./permission_text.tsx";
 import { accessTo, type UserAccess } from "./permissions.ts";
 import { plural } from "./texts.ts";
+import { displayName } from "./bytes.ts";
 
 const usersShown = 10;
 const grantsShown = 3;
@@ -102,13 +103,13 @@ function UserRow({ access: { user, mayRead, grants } }: { readonly access: UserA
   return (
     <tr data-user={user}>
       <td class="who">
-        {user}
+        {displayName(user)}
         {!mayRead && <span class="dim small"> cannot read it</span>}
       </td>
       <td class="wide">
         {shown.map(({ role, permission }, index) => (
           <p key={index}>
-            <b>{role}</b>: <PermissionText permission={permission} impliedSpace={space.value} />
+            <b>{displayName(role)}</b>: <PermissionText permission={permission} impliedSpace={space.value} />
           </p>
         ))}
         {more}

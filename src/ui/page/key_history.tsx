@@ -1,6 +1,6 @@
 /** The retained versions of a key, with their authors. The values are shown only on request. */
 import type { JSX } from "preact";
-import { type Bytes, displayText, fromUint8Array, valueOf } from "./bytes.ts";
+import { type Bytes, displayText, fromUint8Array, valueOf, displayValue, displayName } from "./bytes.ts";
 import { areOldValuesShown, history, loadHistory } from "./key_selection.ts";
 import { Link } from "./link.tsx";
 import type { Version } from "./shapes.ts";
@@ -51,7 +51,7 @@ function Entry({ version }: { readonly version: Version }): JSX.Element {
       </span>
       <span class="dim">{timeOf(version)}</span>
       {areOldValuesShown.value && !isDeleted && (
-        <code>{displayText(fromUint8Array(valueOf(version).subarray(0, previewBytesMax)))}</code>
+        <code>{displayValue(fromUint8Array(valueOf(version).subarray(0, previewBytesMax)))}</code>
       )}
     </li>
   );
@@ -64,7 +64,7 @@ function Author({ author }: { readonly author: string | undefined }): JSX.Elemen
   ) : (
     <>
       {" "}
-      by <bdi>{author}</bdi>
+      by <bdi>{displayName(author)}</bdi>
     </>
   );
 }

@@ -9,7 +9,7 @@ import {
   lockPrefix,
   locksOf,
 } from "../../client/leases/lock_entries.ts";
-import { prefixEnd } from "./bytes.ts";
+import { prefixEnd, displayName } from "./bytes.ts";
 import { CommandLine } from "./command_line.tsx";
 import { named } from "./hosts.ts";
 import { permissions, readableKeys, resetKeys } from "./key_state.ts";
@@ -64,7 +64,7 @@ export function LocksPanel(): JSX.Element {
             <tbody>
               {locks.map(({ name, holders, waiters }) => (
                 <tr key={name} data-lock={name}>
-                  <td class="who mono">{name}</td>
+                  <td class="who mono">{displayName(name)}</td>
                   <td data-label="held by">{holders.map(entryLine)}</td>
                   <td data-label="waiting">
                     {waiters.length === 0 ? (

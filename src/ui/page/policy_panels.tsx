@@ -4,7 +4,7 @@ import { useMemo } from "preact/hooks";
 import { quoteLine, operandWords } from "../../lib/shell_quote.ts";
 import { AccessList } from "./access_list.tsx";
 import { policy, type Viewer } from "./access_state.ts";
-import { displayText } from "./bytes.ts";
+import { displayText, displayName } from "./bytes.ts";
 import { defaultSpace } from "./location.ts";
 import { useExcerpt } from "./long_list.tsx";
 import { PermissionText } from "./permission_text.tsx";
@@ -34,9 +34,9 @@ function UserRow({ user: { name, roles, password } }: { readonly user: User }): 
   const { shown, more } = useExcerpt(roles, rolesShown, "roles");
   return (
     <tr data-user={name}>
-      <td class="who">{name}</td>
+      <td class="who">{displayName(name)}</td>
       <td data-label="roles">
-        {roles.length === 0 ? <span class="dim">none</span> : shown.join(", ")} {more}
+        {roles.length === 0 ? <span class="dim">none</span> : shown.map(displayName).join(", ")} {more}
       </td>
       <td data-label="password" class="last">
         {password ? "yes" : <span class="dim">no, certificate only</span>}
@@ -78,7 +78,7 @@ function RoleRow({ role, userCount }: { readonly role: Role; readonly userCount:
   const impliedSpace = role.rights.every(({ space }) => space === defaultSpace) ? defaultSpace : null;
   return (
     <tr data-role={role.name}>
-      <td class="who">{role.name}</td>
+      <td class="who">{displayName(role.name)}</td>
       <td data-label="permissions" class="wide">
         {shown.length === 0 && <span class="dim">none</span>}
         {shown.map((permission, index) => (

@@ -4,7 +4,7 @@ import type { KeyState } from "../../client/keys/revert.ts";
 import { compareBytes } from "../../lib/key_order.ts";
 import { utf8Text } from "../../lib/key_text.ts";
 import { sizeText } from "../../lib/size.ts";
-import { bytesOfText, displayText } from "./bytes.ts";
+import { bytesOfText, displayValue } from "./bytes.ts";
 
 type Side = Pick<KeyState, "value" | "lease"> | null;
 
@@ -77,6 +77,6 @@ function allLines(sign: string, side: Side): readonly string[] {
 function escaped(line: string): string {
   return line
     .split("\t")
-    .map((part) => displayText(bytesOfText(part)))
+    .map((part) => displayValue(bytesOfText(part)))
     .join("\t");
 }
