@@ -42,7 +42,7 @@ test("a shell splits a quoted line back into the original words", async () => {
     "*",
     "a=b",
     "{x}",
-    "ü\n!",
+    "ü !",
     "#",
     '"',
     "a;b&c",

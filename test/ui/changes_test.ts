@@ -2,10 +2,11 @@
 import { expect, test } from "bun:test";
 import { differences, expectedOutcome, revert } from "../../src/client/keys/revert.ts";
 import { entriesOf, type HistoryPage, type Item, withNewer } from "../../src/ui/page/change_feed.ts";
-import { kvCommand, optionWords, revisionCommand } from "../../src/ui/page/key_commands.ts";
+import { kvCommand, revisionCommand } from "../../src/ui/page/key_commands.ts";
 import { valueDiff } from "../../src/ui/page/value_diff.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { commandProblem } from "../helpers/command_problem.ts";
+import { optionWords } from "../../src/lib/shell_quote.ts";
 
 function pageOf(revisions: readonly number[], cursor: { below?: number; skip?: number } = {}): HistoryPage {
   return {
