@@ -2,6 +2,7 @@
 import { type Hint, proa } from "../lib/errors.ts";
 import { listText } from "../lib/phrases.ts";
 import type { Json } from "./types.ts";
+import { operandWords } from "../lib/shell_quote.ts";
 
 const serialsShownMax = 10;
 
@@ -22,7 +23,7 @@ export function remainingAccessHints({
   if (password === true && name !== null)
     hints.push([
       `the user ${name} still has a password, which the holder of the certificate may have set; change it, which also ends its tokens: `,
-      proa`user passwd ${name}`,
+      proa`user passwd ${operandWords([name])}`,
     ]);
   if (certificates.length > 0) {
     const more = certificates.length - serialsShownMax;
