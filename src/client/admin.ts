@@ -15,6 +15,7 @@ import { servicePortOffset } from "../api/server_list.ts";
 import { type Platform, randomHex, systemPlatform } from "../runtime/platform.ts";
 import { raisedLevelText, supportedLevel } from "../wire/mod.ts";
 import { mapSettings, readSetting, settingsJson } from "../lib/cluster_settings.ts";
+import { withoutCredentials } from "../lib/secrets.ts";
 
 /** A member's id, name, host or address. */
 export type MemberReference = number | string;
@@ -397,7 +398,9 @@ function memberIdOf(reference: number | string, members: readonly Member[]): num
     ({ id, name, replicate }) => `${id} (${name ?? replicate})`,
   );
   const problem = match === undefined ? "matches no member" : "matches several members";
-  throw new ProaError("USAGE", `${JSON.stringify(reference)} ${problem}`, { hint: `use one of ${list.join(", ")}` });
+  throw new ProaError("USAGE", `${JSON.stringify(withoutCredentials(reference))} ${problem}`, {
+    hint: `use one of ${list.join(", ")}`,
+  });
 }
 
 /** The same for a list, in ascending order. Throws USAGE if it names a member twice. */

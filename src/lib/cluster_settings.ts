@@ -6,6 +6,7 @@ import { ambiguityOf, durationMs, durationText, type Warn } from "./duration.ts"
 import { invalidRequest, invalidRequestTo } from "./errors.ts";
 import { sizeBytes, sizeText } from "./size.ts";
 import { isRecord } from "./json.ts";
+import { secretsIn, withoutSecrets } from "./secrets.ts";
 
 export interface ClusterSetting {
   /** The number in log entries and snapshots of each space; it never changes. Settings of the whole cluster are cluster records instead. */
@@ -235,7 +236,7 @@ export function settingProblem(
         : `from ${least} to ${most}${hasNone(row) ? ", or none" : ""}`;
   const expected = `${isDuration ? "a duration" : type === "size" ? "a size" : "an integer"} ${range}`;
   const ambiguity = isDuration && value === null ? ambiguityOf(String(given)) : null;
-  return ambiguity ?? `${JSON.stringify(given)} is not ${expected}`;
+  return ambiguity ?? `${JSON.stringify(withoutSecrets(given, secretsIn(given)))} is not ${expected}`;
 }
 
 /** The stored values for the body of `PATCH /v1/settings`. Throws INVALID_REQUEST. */

@@ -93,6 +93,19 @@ test("NAME:PASSWORD in place of a name is not repeated", () =>
     }
   }));
 
+test("a node does not repeat the password in an address, a setting or the name of a space", () =>
+  withSingleNode(async ({ client: { admin } }) => {
+    const url = `http://ada:${password}@127.0.0.1:1`;
+    const calls = [
+      admin.space(url),
+      admin.createSpace({ name: url }),
+      admin.changeSettings({ history_age: url }),
+      admin.idOf(url),
+    ];
+    for (const result of await Promise.allSettled(calls))
+      expect([result.status, leaks(inspect(result))]).toEqual(["rejected", false]);
+  }));
+
 test("a token with a line break is rejected without being repeated", () => {
   expect(() => connect({ credentials: { token: `${password}\n${password}` } })).toThrow(
     /^Cannot use the token: it has/,

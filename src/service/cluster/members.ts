@@ -17,6 +17,7 @@ import { memberIds } from "../../api/cluster_view.ts";
 import { unverifiedText } from "../../api/scrub_text.ts";
 import { verifyRemaining } from "./file_tasks.ts";
 import { pause, within } from "../../lib/sleep.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 export interface MemberChange {
   readonly request: MembershipRequest;
@@ -165,7 +166,7 @@ export function checkServer({ id, replicate, service }: Server): void {
     if (!addressPattern.test(address) || port < 1 || port > 65_535)
       throw invalidRequest(
         action,
-        `${JSON.stringify(address.slice(0, 100))} is not host:port with a port from 1 to 65535`,
+        `${JSON.stringify(withoutCredentials(address).slice(0, 100))} is not host:port with a port from 1 to 65535`,
       );
   }
   if (unlessFailed(() => parseServers(`${id},${replicate},${service}`)) === null)

@@ -7,6 +7,7 @@ import { changeRecords, newestRecords } from "../cluster/records.ts";
 import { operation } from "../operation.ts";
 import type { ServicePlatform } from "../platform.ts";
 import { requireAuthority, type StoredToken, tokenChange, tokenRecordPrefix, tokensIn } from "./join_records.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 /** An expired token is kept for this long, so that a late host gets the error "expired" instead of "unknown". */
 const retentionMs = 7 * 86_400_000;
@@ -56,7 +57,9 @@ export const revokeToken = operation<string>({
   audit: (id) => ({ event: "join_token", change: "revoke", token_id: id }),
   async run(call, id) {
     if (!(await newestTokens(call)).some((token) => token.id === id))
-      throw new ProaError("NOT_FOUND", `There is no join token with the id ${id}`, { hint: proa`token ls` });
+      throw new ProaError("NOT_FOUND", `There is no join token with the id ${withoutCredentials(id)}`, {
+        hint: proa`token ls`,
+      });
     await changeRecords(call, [{ name: tokenRecordPrefix + id, value: null }]);
   },
 });

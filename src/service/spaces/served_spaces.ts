@@ -5,6 +5,7 @@ import type { GroupId } from "../../raft/mod.ts";
 import { defaultSpace } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
 import { groupZero } from "../group.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 /** The name and group id of a space. */
 export interface NamedSpace {
@@ -72,7 +73,7 @@ export class ServedSpaces<Context extends StoppableContext> {
     const more = names.length > namesMax ? `, and ${names.length - namesMax} more` : "";
     return new ProaError(
       "NO_SPACE",
-      `Cannot find the space ${JSON.stringify(name.slice(0, 64))}: there is ${names.slice(0, namesMax).join(", ")}${more}`,
+      `Cannot find the space ${JSON.stringify(withoutCredentials(name).slice(0, 64))}: there is ${names.slice(0, namesMax).join(", ")}${more}`,
       { hint: [proa`space ls`, ", or: ", proa`space create NAME`] },
     );
   }

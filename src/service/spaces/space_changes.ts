@@ -21,6 +21,7 @@ import { agreeOnLevel } from "../cluster/level.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { awaitSpaceVoters } from "./space_voters.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 /** The settings in a request that creates or changes a space. */
 export interface SpaceOptions {
@@ -32,7 +33,7 @@ export interface SpaceOptions {
 /** Resolves once this node knows the new space. Its members then create the group. */
 export async function createSpace(call: Call, name: string, options: SpaceOptions): Promise<GroupId> {
   const reject = (reason: string, hint?: Hint): ProaError =>
-    invalidRequest(`create the space ${JSON.stringify(name.slice(0, 64))}`, reason, hint);
+    invalidRequest(`create the space ${JSON.stringify(withoutCredentials(name).slice(0, 64))}`, reason, hint);
   if (!isSpaceName(name)) throw reject(spaceNameError(name));
   await agreeOnLevel(call, featureLevels.spaces);
   const all = await votersOfDefault(call);
@@ -87,7 +88,7 @@ async function newestSpace(call: Call, name: string, action: string): Promise<Sp
 export function noSuchSpace(name: string, action: string): ProaError {
   return new ProaError(
     "NOT_FOUND",
-    `Cannot ${action} the space ${JSON.stringify(name.slice(0, 64))}: it does not exist`,
+    `Cannot ${action} the space ${JSON.stringify(withoutCredentials(name).slice(0, 64))}: it does not exist`,
     {
       hint: proa`space ls`,
     },
