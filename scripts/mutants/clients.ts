@@ -34,8 +34,8 @@ export const clientMutants: readonly Mutant[] = [
   }),
   wholeMutant("edge: the listing of a lease reveals key names", {
     file: "src/service/access/lease_reads.ts",
-    find: "if (hasHiddenKey(leases, id, rights)) return deny(id);",
-    replace: "void id;",
+    find: "firstKey === null ? deny(withHidden) : ",
+    replace: "",
   }),
   wholeMutant("edge: a repeated compaction at revision 1 succeeds", {
     file: "src/protocols/etcd/kv_service.ts",

@@ -34,6 +34,16 @@ export function firstReadOnly(leases: LeaseIndex, id: number, rights: Rights): U
   return key;
 }
 
+/** The first key of the lease that `rights` may read. */
+export function firstReadable(leases: LeaseIndex, id: number, rights: Rights): Uint8Array | null {
+  let key = firstKey(leases, id, new Uint8Array(0));
+  while (key !== null && !rights.mayReadKey(key)) {
+    const next = rights.readableFrom(key);
+    key = next === null ? null : firstKey(leases, id, next.start);
+  }
+  return key;
+}
+
 /** Whether the lease has a key that `rights` may not read. */
 export function hasHiddenKey(leases: LeaseIndex, id: number, rights: Rights): boolean {
   let key = firstKey(leases, id, new Uint8Array(0));

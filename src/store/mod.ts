@@ -43,6 +43,7 @@ export { bytesReadBy } from "./value_prefetch.ts";
 export { mayScan } from "./scan_cost.ts";
 export {
   countReadable,
+  firstReadable,
   firstReadOnly,
   firstUnwritable,
   hasHiddenKey,

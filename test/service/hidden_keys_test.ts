@@ -6,6 +6,7 @@ import { asProaError } from "../../src/lib/errors.ts";
 import { Caller } from "../../src/service/access/caller.ts";
 import { submit } from "../../src/service/call.ts";
 import { keyBytes, readLeaseResponse, writeLeaseQuery } from "../../src/wire/mod.ts";
+import { commandsWith } from "../cli/in_process.ts";
 import type { TestNode } from "../cluster/single_node.ts";
 import { withEtcdNode } from "../protocols/etcd/etcd_cluster.ts";
 import { basic, enableUsers, passwords, send, type UserName } from "./users.ts";
@@ -43,6 +44,12 @@ test("no response depends on the names or the number of the hidden keys of a lea
   expect(await responsesWith(["z/1", "z/2", "z".repeat(8000)])).toEqual(first);
   expect(first["reader GET /v1/leases"]).toContain('"key_count":1');
   expect(first["reader DELETE /v1/leases/7"]).toContain("app/x");
+  // Released commands request one key in order to learn the time.
+  expect(first["reader GET /v1/leases/7?start=&limit=1"]).toContain('"keys":[{"key":"app/x"}],"more":true');
+  expect(first["reader library times"]).toMatch(/"keyCount":1.*"keyCount":1/);
+  expect(first["reader lease ttl 7"]).toContain("keys=1");
+  expect(first["nobody lease ttl 7"]).toContain("keys=0");
+  expect(first["reader lease ttl 7 --keys"]).toContain("exit 8");
 });
 
 /** Lease 7 has the key `app/x` and the keys `hidden`. Remaining times and log indexes depend on timing, and are left out. */
@@ -57,7 +64,7 @@ async function responsesWith(hidden: readonly string[]): Promise<Record<string, 
       const headers = basic(user);
       const record = (call: string, response: unknown): void => {
         responses[`${user} ${call}`] = JSON.stringify(response).replace(
-          /"(remaining_ms|remainingMs|TTL|applied)":"?\d+/g,
+          /"(remaining_ms|remainingMs|TTL|applied)":"?\d+|left=\S+|127\.0\.0\.1:\d+/g,
           "",
         );
       };
@@ -66,8 +73,13 @@ async function responsesWith(hidden: readonly string[]): Promise<Record<string, 
         record(path + JSON.stringify(body), (await send(etcd.url, `POST /v3/${path}`, { body, headers })).answer);
       for (const start of starts) record(`no keys from ${start}`, await readLeases(node, user, { start, limit: 0 }, 1));
       record("a large batch", await readLeases(node, user, { start: "m", limit: 10 }, 5000));
+      record("many first keys", await readLeases(node, user, { start: "", limit: 1 }, 5000));
+      const proa = commandsWith({ env: { PROA_ENDPOINTS: node.endpoint, PROA_USER: `${user}:${passwords[user]}` } });
+      for (const line of ["lease ttl 7", "lease ttl 7 --keys"]) record(line, await proa(`proa ${line}`));
       const client = connect({ endpoints: [node.endpoint], credentials: { user, password: passwords[user] } });
       record("library revoke", await client.lease.revoke(7).catch(asProaError));
+      const times = [7, 7].map((id) => client.lease.timeToLive(id, { limit: 1 }).catch(asProaError));
+      record("library times", await Promise.all(times));
       record("library list", await client.lease.list());
       await client.close();
     }

@@ -79,7 +79,7 @@ function leasesText(leases: Json<"leasesPage">["leases"]): string {
 
 export async function ttl({ id, keys: withKeys }: RequestOf<"lease ttl">, context: Context): Promise<void> {
   const pages = pagesOf({ start: noKey }, async ({ start }) => {
-    const page = await showLease(id, { start, limit: withKeys ? null : 1 }, context);
+    const page = await (withKeys ? showLease(id, { start }, context) : showTimes(id, context));
     return { ...page, items: page.keys, next: withKeys ? nextKeyOf(page) : null };
   });
   const { ttl_ms, remaining_ms, bound, key_count, revision, items: keys } = await joinPages(pages);
@@ -89,6 +89,21 @@ export async function ttl({ id, keys: withKeys }: RequestOf<"lease ttl">, contex
     const lines = withKeys ? keys.map((key) => `${escapeBytes(bytesOfJson("key", key) ?? new Uint8Array())}\n`) : [];
     return `lease ${lease.id} ${times} keys=${lease.key_count}\n${lines.join("")}`;
   });
+}
+
+/** A page over HTTP has at least one key, which needs a read permission. The slower library can request no key. */
+async function showTimes(id: number, context: Context): Promise<Json<"leasePage">> {
+  try {
+    return await showLease(id, { limit: 1 }, context);
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
+    const { leaseQueryOperation } = await import("../../../src/client/leases/operations.ts");
+    using client = (await import("../../client/library.ts")).libraryClient(context);
+    const { revision, lease } = await client.run(leaseQueryOperation({ id, start: noKey, limit: 0 }));
+    if (lease === null) return await showLease(id, { limit: 1 }, context); // reports that the lease has just ended
+    const { ttlMs: ttl_ms, remainingMs: remaining_ms, bound, keyCount: key_count } = lease;
+    return { revision, id, ttl_ms, remaining_ms, bound, key_count, keys: [], more: false };
+  }
 }
 
 /** The remaining time in seconds, as text. */

@@ -6,7 +6,13 @@ import { Rights } from "../../auth/rights.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { countReadable, hasHiddenKey, type LeaseIndex, type NodeService } from "../../store/groups/mod.ts";
+import {
+  countReadable,
+  firstReadable,
+  hasHiddenKey,
+  type LeaseIndex,
+  type NodeService,
+} from "../../store/groups/mod.ts";
 import {
   type LeaseView,
   QueryCursor,
@@ -35,6 +41,8 @@ interface Viewer {
   readonly leases: LeaseIndex;
   readonly rights: Rights;
   readonly deny: (id: number) => ProaError;
+  /** Replaces the page of a lease with hidden keys, if only its first key was requested. */
+  readonly firstKey: Uint8Array | null;
 }
 
 /** The responses of a read on this node as its caller may see them, or the error for the whole read. */
@@ -67,8 +75,20 @@ function authorizeLeases(
   if (rights.mayReadAll) return null;
   const leases = node.leasesOf(group);
   const deny = (id: number): ProaError => unreadableLease(caller.user ?? "", id, { rules, rights, space });
-  for (const id of listedLeases(body)) if (hasHiddenKey(leases, id, rights)) return deny(id);
-  return { leases, rights, deny };
+  const withHidden = [...listedLeases(body)].find((id) => hasHiddenKey(leases, id, rights));
+  if (withHidden === undefined) return { leases, rights, deny, firstKey: null };
+  const firstKey = requestsOnlyFirstKey(body) ? firstReadable(leases, withHidden, rights) : null;
+  return firstKey === null ? deny(withHidden) : { leases, rights, deny, firstKey };
+}
+
+/**
+ * The smallest page is how HTTP clients and the library request the time of a lease. In a batch, the length of a hidden key
+ * could decide whether the responses are too large, so a batch is denied, and its sender repeats each query separately.
+ */
+function requestsOnlyFirstKey(queries: Uint8Array): boolean {
+  const cursor = new QueryCursor(queries);
+  const query = cursor.next() ? cursor.decode() : null;
+  return query?.kind === "lease" && query.limit === 1 && query.start.length === 0 && !cursor.next();
 }
 
 function readsLeases(queries: Uint8Array): boolean {
@@ -88,7 +108,7 @@ function listedLeases(queries: Uint8Array): ReadonlySet<number> {
 
 function rewrite(
   { queries, responses }: { readonly queries: Uint8Array; readonly responses: Uint8Array },
-  { leases, rights, deny }: Viewer,
+  { leases, rights, deny, firstKey }: Viewer,
 ): Uint8Array | ProaError {
   /** Null for a lease without hidden keys. */
   const counts = new Map<number, number | null>();
@@ -110,7 +130,9 @@ function rewrite(
       checks += page.leases.length;
       writeLeasesResponse(writer, { ...page, leases: page.leases.map(visible) });
     } else {
-      const { revision, lease, keys, more } = readLeaseResponse(reader);
+      const { revision, lease, ...page } = readLeaseResponse(reader);
+      // The next page is denied, so that no caller takes the readable keys for all keys.
+      const { keys, more } = firstKey === null ? page : { keys: [firstKey], more: true };
       checks += keys.length;
       // A read that took several slices may list a key that the lease no longer has.
       if (lease !== null && keys.some((key) => !rights.mayReadKey(key))) return deny(lease.id);

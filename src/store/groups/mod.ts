@@ -37,5 +37,14 @@ export type { SpaceVoters } from "./space_reconciler.ts";
 export { sparesChange, sparesIn } from "./spares_record.ts";
 export type { NodeStatus } from "./status.ts";
 export type { PolicyFloor } from "./store_machine.ts";
-export { countReadable, firstReadOnly, firstUnwritable, hasHiddenKey, isAttached, mayRenew, mayScan } from "../mod.ts";
+export {
+  countReadable,
+  firstReadable,
+  firstReadOnly,
+  firstUnwritable,
+  hasHiddenKey,
+  isAttached,
+  mayRenew,
+  mayScan,
+} from "../mod.ts";
 export { targetOf } from "../../driver/mod.ts";

@@ -2,7 +2,7 @@
 import { type Change, revisionsOf, versionsOf, unreadable } from "../../model/reference_history.ts";
 import { expiryAuthor } from "../../../wire/mod.ts";
 import { matches } from "../../checks/matches.ts";
-import { covers, type ReferencePolicy } from "../../model/reference_policy.ts";
+import { covers } from "../../model/reference_policy.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
 import { driftMax } from "../../run/plan.ts";
 import type { Command } from "../../workload/commands.ts";
@@ -122,29 +122,39 @@ export function remainingOf({ session, startedAt }: Draws, lease: Lease, unitMs 
 }
 
 /** Accepts the number of a lease's keys that the client may read under a policy of this run. */
-export function keyCountOf({ session }: Draws, keys: readonly string[]): (actual: number) => boolean {
+export function keyCountOf(draw: Draws, keys: readonly string[]): (actual: number) => boolean {
+  return (actual) => readableParts(draw, keys).some(({ length }) => length === actual);
+}
+
+/** For each policy of this run, those of `keys` that the client may read. */
+function readableParts({ session }: Draws, keys: readonly string[]): readonly (readonly string[])[] {
   const { cluster, identity, space } = session;
-  const countUnder = (policy: ReferencePolicy): number => {
-    const name = identity.user ?? "";
-    if (policy.enabledAt === null || policy.isRoot(name)) return keys.length;
-    return keys.filter((key) => covers(policy.permissionsOf(name, space), "read", spanOf({ key }))).length;
-  };
-  return (actual) => cluster.ledger.policiesFrom(0).some((policy) => countUnder(policy) === actual);
+  const name = identity.user ?? "";
+  return cluster.ledger.policiesFrom(0).map((policy) => {
+    if (policy.enabledAt === null || policy.isRoot(name)) return keys;
+    return keys.filter((key) => covers(policy.permissionsOf(name, space), "read", spanOf({ key })));
+  });
 }
 
 /** The read of a lease with a page of its keys. `formOf` gets no lease if it has ended. */
 export function expectLease(
+  draw: Draws,
   { id, limit, start }: { readonly id: number; readonly limit: number | undefined; readonly start: string },
   formOf: (lease: Lease | undefined, keys: ReturnType<typeof pageOf<string>>, store: ReferenceStore) => unknown,
 ): Expectation {
-  const keysIn = (store: ReferenceStore) =>
-    pageOf(
-      store.keysOn(id).filter((key) => key >= start),
-      limit,
-    );
+  const needsOneKey = (store: ReferenceStore): boolean => limit === 1 && start === "" && store.keysOn(id).length > 1;
   return {
-    needs: (user, store) => store.keysOn(id).every((key) => user.may("read", { key })),
-    expect: (store) => formOf(store.leases.get(id), keysIn(store), store),
+    needs(user, store) {
+      const isReadable = (key: string): boolean => user.may("read", { key });
+      return needsOneKey(store) ? store.keysOn(id).some(isReadable) : store.keysOn(id).every(isReadable);
+    },
+    expect(store) {
+      const [lease, keys] = [store.leases.get(id), store.keysOn(id).filter((key) => key >= start)];
+      if (!needsOneKey(store)) return formOf(lease, pageOf(keys, limit), store);
+      const firstKeys = readableParts(draw, keys).flatMap((part) => part.slice(0, 1));
+      const forms = firstKeys.map((key) => formOf(lease, { page: [key], last: key }, store));
+      return (actual: unknown) => forms.some((form) => matches(form, actual));
+    },
   };
 }
 

@@ -118,7 +118,7 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
     const [id, limit, start] = [draw.lease(), draw.limit(), draw.chance(0.3) ? draw.key() : ""];
     return {
       ...routeCall(draw, "GET /v1/leases/{id}", { name: id, query: { limit, start } }),
-      ...expectLease({ id, limit, start }, (lease, { page, last }, store) => {
+      ...expectLease(draw, { id, limit, start }, (lease, { page, last }, store) => {
         if (lease === undefined) return { error: "LEASE_NOT_FOUND" };
         return { ...leaseJson(draw, store, lease), keys: page.map((key) => keyFields({ key })), ...cursorJson(last) };
       }),

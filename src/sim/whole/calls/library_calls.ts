@@ -235,7 +235,7 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
     return {
       input: { id, limit, start },
       send: (client, limits) => client.lease.timeToLive(id, { ...limits, limit, start: keyBytes(start) }),
-      ...expectLease({ id, limit, start }, (lease, { page, last }, store) => {
+      ...expectLease(draw, { id, limit, start }, (lease, { page, last }, store) => {
         if (lease === undefined) return null;
         return {
           lease: leaseOf(draw, store, lease),
