@@ -32,7 +32,9 @@ class CommandClient extends Client {
   }
 
   override run<T>(operation: Operation<T>, options: CallOptions = {}): Promise<T> {
-    return super.run(operation, HistoryPin.of(options) === null ? this.pin.add(options) : options);
+    const pin = HistoryPin.of(options);
+    if (pin !== null) pin.aliases = this.pin.aliases; // where one part of the command has followed, its other calls follow
+    return super.run(operation, pin === null ? this.pin.add(options) : options);
   }
 }
 

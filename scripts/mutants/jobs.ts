@@ -64,7 +64,7 @@ export const jobMutants: readonly Mutant[] = [
     { file: "src/client/watch/mirror.ts", find: "pin.id = null;", replace: "pin.id = pin.lineage = null;" },
     {
       file: "cli/commands/kv/watch_files.ts",
-      find: "if (lineage !== (this.lineage ?? lineage)) {",
+      find: "if (isForeign) {",
       replace: "if (false) {",
     },
   ),

@@ -24,6 +24,11 @@ export class HistoryPin {
   constructor(
     public id: string | null = null,
     public lineage: string | null = null,
+    /**
+     * Other names of the lineage. Compatibility (0.4.0): a restore records no lineage, so after an upgrade the restored
+     * cluster reports its own id instead. Work that has followed that cluster knows the id. A new cluster never reports it.
+     */
+    public aliases = new Set<string>(),
   ) {}
 
   /** The pin that {@link add} has put into `options`, or null. */
@@ -38,7 +43,8 @@ export class HistoryPin {
 
   /** Why a call must not reach `history`; null if it may. */
   rejectionOf(history: History, operationName: string): NotAppliedError | null {
-    if (isSameHistory(history, { id: this.id ?? history.id, lineage: this.lineage })) return null;
+    const lineage = this.isAlias(history.lineage) ? history.lineage : this.lineage;
+    if (isSameHistory(history, { id: this.id ?? history.id, lineage })) return null;
     return this.id === null ? otherClusterError(operationName) : otherHistoryError(operationName);
   }
 
@@ -46,18 +52,28 @@ export class HistoryPin {
   bind({ id, lineage }: History): void {
     this.id ??= id;
     this.lineage ??= lineage;
+    if (lineage === null) this.aliases.add(id.slice(0, id.lastIndexOf("/")));
+    else if (this.lineage !== lineage && this.isAlias(lineage)) {
+      this.aliases.add(this.lineage ?? lineage);
+      this.lineage = lineage;
+    }
   }
 
   /** A pin for work that starts again. It accepts any history of this lineage. */
   successor(): HistoryPin {
-    return new HistoryPin(null, this.lineage);
+    return new HistoryPin(null, this.lineage, this.aliases);
+  }
+
+  private isAlias(lineage: string | null): boolean {
+    return lineage !== null && this.aliases.has(lineage);
   }
 }
 
 /** Binds independent calls, which keep no revision, to a lineage alone. */
 export class LineagePin extends HistoryPin {
-  override bind({ lineage }: History): void {
-    this.lineage ??= lineage;
+  override bind(history: History): void {
+    super.bind(history);
+    this.id = null;
   }
 }
 

@@ -52,7 +52,7 @@ export async function keepFilesCurrent(client: Client, request: WriteRequest, co
   const writeNewest = (): number => {
     keys.failed.throwIfAborted();
     const { revision, items, lineage } = keys.newest;
-    const { written, removed } = files.update(items, lineage);
+    const { written, removed } = files.update(items, lineage, [...pin.aliases]);
     if ("key" in selection && items.length === 0)
       warn(`the key does not exist at revision ${revision}, so ${path} is unchanged`);
     else if (keys.newest !== applied && (written + removed > 0 || batches === 0)) {
