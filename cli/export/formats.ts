@@ -4,6 +4,7 @@ import { dirname, join, resolve } from "node:path";
 import { isSkippedName } from "../import/directory.ts";
 import { documentBytesMax } from "../import/documents.ts";
 import { envName } from "../import/env_pairs.ts";
+import { markComment, markedJsonName, marksFileName } from "../import/lease_marks.ts";
 import { depthMax } from "../import/tree.ts";
 import { windowsPath } from "../input/escaped_field.ts";
 import { escapeBytes, escapeControls } from "../output/escape.ts";
@@ -18,14 +19,17 @@ export interface ExportItem {
   /** The key without the exported prefix. */
   readonly name: Uint8Array;
   readonly value: Uint8Array;
+  /** Whether the key is named by its lease, so that an import must skip it. */
+  readonly isMarked?: boolean;
 }
 
-type Tree = Map<string, Tree | string | Uint8Array>;
+type Leaf = string | Uint8Array | { readonly markedValue: string };
+type Tree = Map<string, Tree | Leaf>;
 
 /** The text of a file with these keys. Throws USAGE, naming a key that the format cannot hold, and TOO_LARGE. */
 export async function exportText(items: readonly ExportItem[], format: "json" | "yaml" | "env"): Promise<string> {
-  if (format === "env") return items.map(envLine).join("");
-  const text = format === "yaml" ? await yamlText(items) : jsonText(items);
+  if (format === "env") return items.map((item) => commentsOf([item]) + envLine(item)).join("");
+  const text = format === "yaml" ? (await yamlText(items)) + commentsOf(items) : jsonText(items);
   if (Buffer.byteLength(text) > documentBytesMax) throw documentTooLarge();
   return text;
 }
@@ -65,7 +69,13 @@ export function exportDirectory(items: readonly ExportItem[], directory: string)
         throw writeError(cause, `the file for ${escapeBytes(item.key)}`);
       }
     }
+    const comments = commentsOf(items);
+    if (comments !== "") writeFileSync(join(staging, marksFileName), comments, { mode: 0o600 });
   });
+}
+
+function commentsOf(items: readonly ExportItem[]): string {
+  return items.map(({ name, isMarked }) => (isMarked === true ? markComment(name) : "")).join("");
 }
 
 /** The file names that Windows forbids, alters or takes for something else: a path, a stream, a device, or `.git`. */
@@ -88,9 +98,18 @@ export function whyNotAPath(path: string, platform: string = process.platform): 
 }
 
 function jsonText(items: readonly ExportItem[]): string {
+  const tree = treeOf(items, (item) => {
+    if (item.isMarked !== true) return textOf(item);
+    if (item.name.length < 2) throw cannotExport(item, "its name is too short for a mark");
+    return { markedValue: textOf(item) };
+  });
+  // No key has a lone surrogate, so one can stand for the mark until the text exists.
+  const memberOf = ([name, child]: [string, Tree | Leaf]): [string, unknown] =>
+    typeof child === "object" && "markedValue" in child ? [`${name}\ud800`, child.markedValue] : [name, child];
   const replacer = (_name: string, value: unknown): unknown =>
-    value instanceof Map ? Object.fromEntries(value as Tree) : value;
-  return `${JSON.stringify(treeOf(items, textOf), replacer, 2)}\n`;
+    value instanceof Map ? Object.fromEntries(Array.from(value as Tree, memberOf)) : value;
+  const text = JSON.stringify(tree, replacer, 2);
+  return `${text.replace(/"(-?[\da-f]+)\\ud800"/g, (_, id: string) => `"${markedJsonName(id)}"`)}\n`;
 }
 
 async function yamlText(items: readonly ExportItem[]): Promise<string> {
@@ -129,7 +148,7 @@ function envLine(item: ExportItem): string {
   return `${name}="${escaped}"\n`;
 }
 
-function treeOf(items: readonly ExportItem[], leafOf: (item: ExportItem) => string | Uint8Array): Tree {
+function treeOf(items: readonly ExportItem[], leafOf: (item: ExportItem) => Leaf): Tree {
   const root: Tree = new Map();
   for (const item of items) {
     const names = nameOf(item).split("/");

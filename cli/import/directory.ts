@@ -1,7 +1,8 @@
 /** Reads a directory tree: each file is a key, named by its relative path, with exactly the file's bytes. */
 import type { Source } from "./formats.ts";
+import { LeaseMarks, marksFileName } from "./lease_marks.ts";
 import type { Pair } from "./pair.ts";
-import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
 import { fileBytes } from "../input/file_bytes.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -21,11 +22,14 @@ export function directorySource(directory: string): Source {
   const root = realpathSync(directory);
   const keys: string[] = [];
   const notes: string[] = [];
+  const marks = new LeaseMarks();
   const walk = (prefix: string, parents: readonly string[]): void => {
     for (const name of readdirSync(join(root, prefix)).sort()) {
       const key = prefix + name;
       if (isSkippedName(name)) {
-        notes.push(`skipped ${key}`);
+        if (name === marksFileName && lstatSync(join(root, key)).isFile())
+          marks.readComments(readFileSync(join(root, key), "utf8"), prefix);
+        else notes.push(`skipped ${key}`);
         continue;
       }
       if (!existsSync(join(root, key))) {
@@ -52,7 +56,7 @@ export function directorySource(directory: string): Source {
     for (const key of keys) {
       const value = fileBytes(join(root, key), { what: "a value", bytesMax: valueBytesMax });
       if (value === null) throw tooLarge(key);
-      batch.push({ line: 0, command: { key: Buffer.from(key), value, ifRevision: null }, dropped: null });
+      batch.push(marks.apply({ line: 0, command: { key: Buffer.from(key), value, ifRevision: null }, dropped: null }));
       if ((bytes += value.length) < batchBytesMax && batch.length < batchFiles) continue;
       yield batch.splice(0);
       bytes = 0;

@@ -1,5 +1,6 @@
 /** Reads the formats that are parsed as a whole: YAML, TOML, INI, Java properties and nested JSON. */
 import { parseKeepingDigits, parseStrict, parseWithComments } from "./json_text.ts";
+import { LeaseMarks } from "./lease_marks.ts";
 import { badDocument, flatten, type FlatDocument } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
@@ -41,8 +42,10 @@ export async function readDocument(
 
 async function readText(text: string, form: DocumentFormat, options: DocumentOptions): Promise<FlatDocument> {
   switch (form) {
-    case "yaml":
-      return (await import("./yaml_pairs.ts")).readYaml(text, options.flatten !== true, options.document);
+    case "yaml": {
+      const document = (await import("./yaml_pairs.ts")).readYaml(text, options.flatten !== true, options.document);
+      return { ...document, pairs: document.pairs.map(new LeaseMarks().readComments(text).apply) };
+    }
     case "toml":
       return (await import("./toml_pairs.ts")).readToml(text);
     case "ini":
@@ -77,5 +80,9 @@ async function readNestedJson(content: string): Promise<FlatDocument> {
     });
     return found;
   };
-  return flatten(parseKeepingDigits(text), { first: text.slice(0, text.search(/\S/)).split("\n").length, lineOf });
+  const document = flatten(parseKeepingDigits(text), {
+    first: text.slice(0, text.search(/\S/)).split("\n").length,
+    lineOf,
+  });
+  return { ...document, pairs: document.pairs.map(new LeaseMarks().readJson(text).apply) };
 }

@@ -5,6 +5,7 @@
 import { ExportFrame } from "./export_frame.ts";
 import { parseStrict, parseWithComments, readTextOfJson } from "./json_text.ts";
 import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
+import { LeaseMarks } from "./lease_marks.ts";
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, leasedPair, pairOf, type Gap, type Pair } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
@@ -303,7 +304,7 @@ function memberPairs(value: Fields, text: string, firstLine: number): readonly P
     const [key = ""] = path;
     if (path.length === 1 && members[key] !== null) pairs.push(pairOf({ key, value: members[key] }, line));
   });
-  return pairs;
+  return pairs.map(new LeaseMarks().readJson(text).apply);
 }
 
 /** A response that announced more keys. */

@@ -1,7 +1,7 @@
 /** One key to import, the common result of all formats: a put of `kv batch`, and its position in the input. */
 import { escapeControls } from "../output/escape.ts";
 import { putCommandOf } from "../../src/client/keys/batch_operations.ts";
-import { lockApiOf } from "../../src/client/leases/lock_entries.ts";
+import { isNamedByLease, lockApiOf } from "../../src/client/leases/lock_entries.ts";
 import { type Hint, proa, ProaError } from "../../src/lib/errors.ts";
 import type { PutCommand } from "../../src/wire/mod.ts";
 import { warn } from "../output/output.ts";
@@ -56,8 +56,13 @@ export function pairOf(fields: Fields, line: number): Pair {
 
 /** The pair for a key that has `lease` in its source; 0 is none. */
 export function leasedPair(command: PutCommand, { line, lease }: Readonly<Record<"line" | "lease", number>>): Pair {
-  const isLock = lockApiOf({ key: command.key, lease }) !== null;
+  const isLock = isNeverImported({ key: command.key, lease });
   return { line, command, dropped: isLock ? "lock" : lease === 0 ? null : "lease" };
+}
+
+/** Without its lease, such a key would hold its lock, lead its election or announce its service forever. */
+export function isNeverImported(item: { readonly key: Uint8Array; readonly lease: number }): boolean {
+  return lockApiOf(item) === "proa" || isNamedByLease(item);
 }
 
 function commandOf(put: Fields, line: number): PutCommand {

@@ -3,6 +3,7 @@ import type { JsonFormat, DocumentFormat, ImportFormat, Source } from "./formats
 import { formatOfFileName, isIniOrToml, isJson } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import { JsonSource } from "./json_pairs.ts";
+import { LeaseMarks } from "./lease_marks.ts";
 import { badLine, type Gap, type Pair } from "./pair.ts";
 import {
   indexColumnCount,
@@ -169,6 +170,10 @@ async function peekHead(chunks: Chunks): Promise<{ readonly head: Uint8Array; re
 
 async function* pairsOfEnv(chunks: Chunks, isGuess: boolean): AsyncGenerator<readonly Pair[], void, void> {
   const reader = new EnvReader(isGuess);
-  for await (const lines of linesIn(chunks)) yield lines.flatMap((line) => reader.push(line) ?? []);
+  const marks = new LeaseMarks();
+  for await (const lines of linesIn(chunks)) {
+    for (const { bytes } of lines) if (bytes[0] === 0x23) marks.readComments(new TextDecoder().decode(bytes));
+    yield lines.flatMap((line) => reader.push(line) ?? []).map(marks.apply);
+  }
   reader.finish();
 }

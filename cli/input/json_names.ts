@@ -5,6 +5,8 @@ import { stringEnd } from "../../src/lib/json.ts";
 export interface MemberName {
   /** The names from the top-level object down to this member. Valid until the next name is read. */
   readonly path: readonly string[];
+  /** The last name with its escapes. */
+  readonly written: string;
   readonly line: number;
   /** Whether the same object has this name already. */
   readonly isRepeated: boolean;
@@ -38,7 +40,7 @@ export function visitNames(text: string, firstLine: number, visit: (name: Member
       const name = written.includes("\\") ? String(JSON.parse(`"${written}"`)) : written;
       if (path.length > objects.length) path.length = objects.length;
       path[objects.length - 1] = name;
-      visit({ path, line: stringLine, isRepeated: objects.at(-1)?.has(name) === true });
+      visit({ path, written, line: stringLine, isRepeated: objects.at(-1)?.has(name) === true });
       objects.at(-1)?.add(name);
     }
   }

@@ -33,9 +33,9 @@ export const keyLeasesMutants: readonly Mutant[] = [
     replace: "if (change.key.length === 0) {",
   }),
   lockEntryMutant("an import overwrites a live entry of an etcd lock", "an import neither", {
-    file: "cli/commands/kv/import.ts",
-    find: "lockApiOf({ key, lease }) !== null",
-    replace: "lockApiOf({ key, lease: 0 }) !== null",
+    file: "cli/commands/kv/import_leases.ts",
+    find: "isNeverImported({ key, lease })",
+    replace: "isNeverImported({ key, lease: 0 })",
   }),
   lockEntryMutant("a range delete misses the locks after the first page", "a large range", {
     file: "cli/commands/kv/del_range.ts",

@@ -43,6 +43,16 @@ export const exceptions: readonly Exception[] = [
     edits: compactBefore('await until("the garbage is reclaimed"'),
   },
   {
+    file: "test/long/generated/round_trips_test.ts",
+    title: "keys survive an export, an import and the undo of a delete",
+    corrects: "An import stored a key that is named by its lease without that lease, and such a key failed an export.",
+    runsOnlyCorrected: true,
+    edits: [
+      { find: String.raw` or \"$1\" != \"jsonl\"`, replace: "" },
+      { find: "count=$(listing |", replace: String.raw`count=$(listing "select(.lease == 0 or \"$1\" != \"env\")" |` },
+    ].map((edit) => ({ ...edit, path: "test/long/generated/steps/round_trips.sh" })),
+  },
+  {
     file: "test/long/disk_test.ts",
     title: "P11 mid-log corruption is rejected with exit 9, and a torn tail is recovered",
     corrects: newHost,

@@ -260,6 +260,57 @@ lockTest(
   },
 );
 
+test("no format imports a key that is named by its lease, even into a store that has never had it", () =>
+  onNode(async ({ client, proa, call }) => {
+    const ids = [0xabc_def0_1234n, longId, -5000n];
+    for (const id of ids) await putOnLease(call, `app/${id.toString(16)}`, "web1.example.org", id);
+    await putOnLease(call, "app/web 1%/0000000000abcdef", "10.0.0.1:80", 0xab_cdefn);
+    await client.put("app/audit/abcdef01234", "kept\n\n");
+    await proa("proa space create copy");
+    for (const file of ["a.jsonl", "a.json --flatten", "a.yaml", "a/"]) {
+      expect(await proa(`proa kv export --prefix app/ ${file.split(" ")[0]}`)).toContain("exported 5 keys");
+      expect(await proa(`proa kv import --prefix new/ --space copy ${file}`)).toContain("skipped 4 keys of locks");
+      expect(await proa("proa ls --space copy")).toBe("new/audit/abcdef01234\n");
+      expect(await proa("proa get new/audit/abcdef01234 --space copy")).toBe("kept\n\n");
+    }
+    for (const format of ["env", "json", "yaml"]) {
+      const text = await proa(`proa kv export --prefix app/ab --format ${format} -q`);
+      expect(text).toContain("web1.example.org");
+      expect(await proa("proa kv import --prefix new/ --space copy", text)).toContain("imported 0 keys");
+      if (format === "json") expect(JSON.parse(text)).toEqual({ cdef01234: "web1.example.org" });
+    }
+  }));
+
+test("a key that is named by its lease never fails an export", () =>
+  onNode(async ({ client, proa, call }) => {
+    const cases = [
+      { other: "port", value: "web1.example.org", formats: ["env"] },
+      { other: "port", value: "\xff", formats: ["json"] },
+      { other: "leader", value: "10.0.0.1:80", formats: ["json", "yaml", "dir"] },
+      { other: "leader/ID/zone", value: "10.0.0.1:80", formats: ["json", "yaml", "dir"] },
+    ];
+    for (const [at, { other, value, formats }] of cases.entries()) {
+      const id = longId + BigInt(at);
+      await putOnLease(call, `${at}/leader/${id.toString(16)}`, value, id);
+      await client.put(`${at}/${other.replace("ID", id.toString(16))}`, "1");
+      for (const format of formats) {
+        const said = await proa(`proa kv export --prefix ${at}/ --format ${format} ${at}.${format} --json`);
+        expect(JSON.parse(said)).toMatchObject({ exported: 1, locks: 1 });
+      }
+    }
+  }));
+
+test("an import finds the lease of an unmarked entry in the history, and otherwise warns", () =>
+  onNode(async ({ proa, call }) => {
+    await putOnLease(call, `app/leader/${longId.toString(16)}`, "web1.example.org", longId);
+    await call("lease/revoke", { ID: String(longId) });
+    const released = `leader:\n  ${longId.toString(16)}: web1.example.org\nport: 80\n`;
+    expect(await proa("proa kv import --prefix app/ --dry-run", released)).toContain("1 added");
+    for (const options of ["--delete", ""]) await proa(`proa kv import --prefix app/ ${options}`, released);
+    expect(await proa("proa ls")).toBe("app/port\n");
+    expect(await proa("proa kv import --prefix new/", released)).toContain("looks like the entry of an etcd lock");
+  }));
+
 lockTest("a repeated range delete is applied once, although the locks in the range change", async (scene) => {
   const { client, proa, call } = scene;
   for (const [at, isLockedFirst] of [true, false].entries()) {

@@ -6,6 +6,7 @@ import { documentTooLarge, exportDirectory, exportText, type ExportItem } from "
 import { documentBytesMax } from "../../import/documents.ts";
 import { formatOfFileName } from "../../import/detection.ts";
 import { AtomicFile } from "../../../src/lib/atomic_file.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { exportFormat } from "../../import/export_frame.ts";
 import { parseBound } from "../../input/key_encoding.ts";
@@ -17,7 +18,7 @@ import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import type { RequestOf } from "../index.ts";
 import { keyOrPrefix } from "../../parser/key_prefix.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
-import { isLockEntry } from "../../../src/client/leases/lock_entries.ts";
+import { isLockEntry, isNamedByLease } from "../../../src/client/leases/lock_entries.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { versionJson } from "../../../src/client/watch/event_json.ts";
 
@@ -40,25 +41,29 @@ export async function exportKeys(typed: RequestOf<"kv export">, context: Context
   const write = (text: string): void => (file === null ? print(text, format, context) : file.append(Buffer.from(text)));
   using client = libraryClient(context);
   const revision = request.rev ?? (await client.revision());
-  let [locks, unleased] = [0, 0];
+  let [locks, leased, marked] = [0, 0, 0];
   async function* withoutLocks(): AsyncGenerator<KeyValue> {
     for await (const item of client.scan({ prefix }, { revision })) {
       const isLock = isLockEntry(item); // an import of an entry would block its lock forever
       if (isLock) locks++;
-      else if (item.lease !== 0 && format !== "jsonl") unleased++;
+      else if (format !== "jsonl" && isNamedByLease(item)) marked++;
+      else if (format !== "jsonl" && item.lease !== 0) leased++;
       if (!isLock) yield item;
     }
   }
   const scan = { items: withoutLocks(), prefix, revision };
-  const keys = await (format === "jsonl"
+  const { keys, omitted } = await (format === "jsonl"
     ? writeLines(scan, write)
     : writeDocument(scan, { format, path }, write, context));
   if (file instanceof AtomicFile) file.commit();
   else file?.close();
-  const result = { exported: keys, locks: locks || undefined, unleased: unleased || undefined, format, revision };
+  const counts = { locks: locks + omitted || undefined, unleased: leased + marked - omitted || undefined };
+  const result = { exported: keys, ...counts, format, revision };
   if (path !== "-") context.output.confirmation(result, `exported ${keys} keys rev=${revision}`);
   if (locks > 0) context.output.note(`omitted ${locks} keys of locks`);
-  if (unleased > 0) context.output.note(`${unleased} keys have a lease, which an import drops`);
+  if (omitted > 0) context.output.note(`omitted ${omitted} keys that are named by their lease; jsonl can hold them`);
+  else if (marked > 0) context.output.note(`${marked} keys are named by their lease, and an import skips them`);
+  if (leased > 0) context.output.note(`${leased} keys have a lease, which an import drops`);
   if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");
 }
 
@@ -77,6 +82,12 @@ interface Scan {
   readonly revision: number;
 }
 
+interface Written {
+  readonly keys: number;
+  /** The keys that are named by their lease, if the format cannot hold them. */
+  readonly omitted: number;
+}
+
 function formatOfPath(path: string): Format {
   if (path === "-") return "jsonl";
   if (/[/\\]$/.test(path) || statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) return "dir";
@@ -90,22 +101,35 @@ async function writeDocument(
   { format, path }: { readonly format: Exclude<Format, "jsonl">; readonly path: string },
   write: (text: string) => void,
   { runtime }: Context,
-): Promise<number> {
+): Promise<Written> {
   const all: ExportItem[] = [];
   using spool = format === "dir" ? new (await import("./value_spool.ts")).ValueSpool(runtime, dirname(path)) : null;
-  let bytes = 0;
-  for await (const { key, value } of items) {
-    const item = { key, name: new Uint8Array(key.subarray(prefix.length)), value };
-    all.push(spool?.keep(item) ?? item);
-    bytes += value.length;
-    if (format !== "dir" && bytes > documentBytesMax) throw documentTooLarge();
+  const bytesMax = format === "dir" ? Infinity : documentBytesMax;
+  const bytes = { marked: 0, unmarked: 0 };
+  let count = 0;
+  for await (const { key, value, lease } of items) {
+    const isMarked = isNamedByLease({ key, lease });
+    const item = { key, name: new Uint8Array(key.subarray(prefix.length)), value, isMarked };
+    count++;
+    if ((bytes[isMarked ? "marked" : "unmarked"] += value.length) <= bytesMax) all.push(spool?.keep(item) ?? item);
+    else if (!isMarked) throw documentTooLarge();
   }
-  if (format === "dir") exportDirectory(all, path);
-  else write(await exportText(all, format));
-  return all.length;
+  const writeOnly = async (selected: readonly ExportItem[]): Promise<Written> => {
+    if (format === "dir") exportDirectory(selected, path);
+    else write(await exportText(selected, format));
+    return { keys: selected.length, omitted: count - selected.length };
+  };
+  // An import skips the marked keys anyway, so they must not prevent the export of the other keys.
+  const unmarked = all.filter(({ isMarked }) => isMarked !== true);
+  if (unmarked.length === count || bytes.marked + bytes.unmarked > bytesMax) return await writeOnly(unmarked);
+  return await writeOnly(all).catch((error: unknown) => {
+    if (error instanceof ProaError && (error.code === "USAGE" || error.code === "TOO_LARGE"))
+      return writeOnly(unmarked);
+    throw error;
+  });
 }
 
-async function writeLines({ items, prefix, revision }: Scan, write: (text: string) => void): Promise<number> {
+async function writeLines({ items, prefix, revision }: Scan, write: (text: string) => void): Promise<Written> {
   let text = exportLine({ ...exportFormat, revision, ...jsonBytes("prefix", prefix) });
   let keys = 0;
   for await (const item of items) {
@@ -116,7 +140,7 @@ async function writeLines({ items, prefix, revision }: Scan, write: (text: strin
     text = "";
   }
   write(text + exportLine({ end: true, keys }));
-  return keys;
+  return { keys, omitted: 0 };
 }
 
 /** Unlike a result, an export keeps its control characters unless it goes to a terminal. */

@@ -23,6 +23,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { emptyPrefix, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { type CommandResult, keyText } from "../../../src/wire/mod.ts";
 import { revert } from "../../../src/client/keys/revert.ts";
+import { dropFormerEntries, leasedVersions, mayBeLockEntry, overStored } from "./import_leases.ts";
 import type { ValueSpool } from "./value_spool.ts";
 import type { Change } from "./changes.ts";
 import type { RequestOf } from "../index.ts";
@@ -168,7 +169,7 @@ async function showDryRun(
   const fields = { dry_run: true, from: form, keys: pairs.length, first: first.map((key) => jsonBytes("key", key)) };
   const title = `would import ${pairs.length} keys from ${form}`;
   using client = libraryClient(context);
-  const plan = await planImport(client, { pairs, spool }, deletePrefix).catch((error: unknown) => {
+  const plan = await planImport(client, { pairs, form, spool }, deletePrefix).catch((error: unknown) => {
     if (error instanceof ProaError && deletePrefix === null) return error; // a file can be checked without a cluster
     throw error;
   });
@@ -241,7 +242,8 @@ async function run(source: Source, request: ImportRequest, context: Context): Pr
     for await (const pairs of source.pairs()) {
       repeated.add(pairs);
       for (const part of splitAtDuplicates(pairs)) {
-        for (const items of runsOf(part.map((pair) => itemOf(pair, request)))) await write(client, items, progress);
+        for (const items of runsOf(part.map((pair) => itemOf(pair, request))))
+          await write(client, items, source.form, progress);
       }
     }
   } catch (error) {
@@ -264,7 +266,8 @@ function report(
     { imported, skipped, deleted, unleased: dropped.lease || undefined, locks: dropped.lock || undefined, ...at },
     revision === null ? text : `${text} rev=${revision}`,
   );
-  if (suspect) warn(`${escapeBytes(suspect)} looks like the entry of an etcd lock; without a lease it never expires`);
+  if (suspect)
+    warn(`${escapeBytes(suspect)} looks like the entry of an etcd lock or election; without a lease it never expires`);
   if (dropped.lock > 0) context.output.note(`skipped ${dropped.lock} keys of locks`);
   if (dropped.lease > 0) context.output.note(`${dropped.lease} keys had a lease, and were imported without it`);
   if (dropped.flags > 0) context.output.note(`${dropped.flags} keys had flags, which proa does not keep`);
@@ -279,47 +282,20 @@ function itemOf(pair: Pair, request: ImportRequest): Item {
   return { ...pair, operation: putOperation(commandOf(pair, request), { large: true, action }) };
 }
 
-async function write(client: Client, run: readonly Item[], progress: Progress): Promise<void> {
+async function write(client: Client, run: readonly Item[], form: ImportFormat, progress: Progress): Promise<void> {
   const keys = run.map(({ command }) => command.key);
   const stored = await leasedVersions(client, keys);
-  const changes = run.flatMap((item, at) => overStored(item, stored[at]) ?? []);
+  const known = await dropFormerEntries(client, run, form);
+  const changes = known.flatMap((item, at) => overStored(item, stored[at]) ?? []);
   const items = changes.filter(({ dropped }) => dropped !== "lock");
   progress.dropped.lock += changes.length - items.length;
   const results = await Promise.all(items.map(({ operation }) => runWithRetries(client, operation)));
   for (const { revision } of results) progress.revision = Math.max(progress.revision ?? 0, revision);
   const written = items.filter((_, at) => results[at]?.status === "ok");
   for (const { dropped } of written) if (dropped !== null) progress.dropped[dropped]++;
-  progress.suspect ??= written.find(mayBeLockEntry)?.command.key;
+  progress.suspect ??= written.find((item) => mayBeLockEntry(item, form))?.command.key;
   progress.imported += written.length;
   progress.skipped += run.length - written.length;
-}
-
-/** Compatibility (0.3.0): exports include the entries of locks, and only JSON lines show their leases. */
-function mayBeLockEntry({ command: { key, value, ttlMs }, dropped }: Pair): boolean {
-  return value.length === 0 && !dropped && ttlMs === undefined && /\/(?!\d+$)[\da-f]{11,16}$/.test(keyText(key));
-}
-
-/** The stored versions of the keys that have a lease, otherwise null. An import needs no read permission. */
-export async function leasedVersions(
-  client: Client,
-  keys: readonly Uint8Array[],
-): Promise<readonly (KeyValue | null)[]> {
-  try {
-    if (keys.length > 1 && (await client.lease.list({ limit: 1 })).count === 0) return []; // saves a read for each key
-    return await Promise.all(keys.map((key) => client.get(key).then((stored) => (stored?.lease ? stored : null))));
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    if (error.code === "FORBIDDEN") return [];
-    throw error.action === undefined ? error : error.with({ message: { action: "import", problem: error.problem } });
-  }
-}
-
-/** Adds to `dropped` what a write over `stored` would harm. Null if the write would only remove the key's lease. */
-export function overStored<P extends Pair>(pair: P, stored: KeyValue | null = null): P | null {
-  const [{ key, value, ttlMs }, lease] = [pair.command, stored?.lease ?? 0];
-  if (pair.dropped === "lock" || lockApiOf({ key, lease }) !== null) return { ...pair, dropped: "lock" };
-  if (stored === null || lease === 0 || ttlMs !== undefined) return pair;
-  return Buffer.compare(stored.value, value) === 0 ? null : { ...pair, dropped: "lease" };
 }
 
 /** The maximum number of attempts for a put whose outcome is unknown. A retry writes the same value, so it is safe. */
@@ -359,7 +335,7 @@ const concurrentGetsMax = 500;
 /** `deletePrefix`: the prefix whose other keys are to be deleted; null for none. */
 async function planImport(
   client: Client,
-  { pairs, spool }: Omit<ImportInput, "form">,
+  { pairs, form, spool }: ImportInput,
   deletePrefix: string | null,
 ): Promise<Plan> {
   const revision = await client.revision();
@@ -379,11 +355,14 @@ async function planImport(
     if (ifRevision === null || (!winners.has(name) && ifRevision === (stored.get(name)?.modRevision ?? 0)))
       winners.set(name, pair);
   }
-  const writes = [...winners.values()].flatMap((pair) => {
+  const differing = [...winners.values()].flatMap((pair) => {
     const [{ value, ttlMs }, item] = [pair.command, stored.get(keyText(pair.command.key))];
     const isSame = item?.lease === 0 && ttlMs === undefined && Buffer.compare(item.value, value) === 0;
     return isSame ? [] : (overStored(pair, item) ?? []);
   });
+  const writes: Pair[] = [];
+  for (const batch of batchesOf(differing, concurrentGetsMax))
+    for (const pair of await dropFormerEntries(client, batch, form)) writes.push(pair);
   const listed = new Set(pairs.map(({ command }) => keyText(command.key)));
   const extra = [...stored.values()].filter((item) => !listed.has(keyText(item.key)) && lockApiOf(item) === null);
   const written = writes.filter(({ dropped }) => dropped !== "lock").map(({ command }) => command);

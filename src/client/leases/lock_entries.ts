@@ -56,12 +56,21 @@ const utf8 = new TextDecoder();
  */
 export function lockApiOf({ key, lease }: Pick<KeyValue, "key" | "lease">): "proa" | "etcd" | null {
   if (key[0] === 0x2f && utf8.decode(key.subarray(0, lockPrefix.length)) === lockPrefix) return "proa";
-  if (lease === 0) return null;
+  return isNamedByLease({ key, lease }) && key[key.lastIndexOf(0x2f) + 1] !== 0x30 ? "etcd" : null;
+}
+
+/** Whether the key is `NAME/ID` for its own lease, as in a lock, an election or a registration of an etcd client. */
+export function isNamedByLease({ key, lease }: Pick<KeyValue, "key" | "lease">): boolean {
+  const id = lease === 0 ? null : leaseIdIn(key);
+  return id !== null && (Number(id) === lease || storedLeaseId(id).id === lease);
+}
+
+/** The etcd lease ID that the end of `key` can stand for. etcdctl pads an ID to 16 digits. */
+export function leaseIdIn(key: Uint8Array): bigint | null {
+  const end = utf8.decode(key.subarray(-18)).replace(/\/(?=[\da-f]{16}$)0+/, "/");
   // A key such as worker/1 or item/16 can match a small lease ID by chance. The IDs that a server chooses are long.
-  const [, sign, digits] = /\/(?!\d{1,8}$)(-?)([1-9a-f][\da-f]{1,15})$/.exec(utf8.decode(key.subarray(-18))) ?? [];
-  if (digits === undefined) return null;
-  const id = BigInt(`0x${digits}`) * (sign === "-" ? -1n : 1n);
-  return Number(id) === lease || storedLeaseId(id).id === lease ? "etcd" : null;
+  const [, sign, digits] = /\/(?!\d{1,8}$)(-?)([1-9a-f][\da-f]{1,15})$/.exec(end) ?? [];
+  return digits === undefined ? null : BigInt(`0x${digits}`) * (sign === "-" ? -1n : 1n);
 }
 
 /**

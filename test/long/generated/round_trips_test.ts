@@ -93,13 +93,12 @@ for (const format of ["jsonl", "json", "yaml", "env", "dir"]) {
     const said = await proa(`proa kv export --prefix app/ --format ${format} ${path}`);
     // Only jsonl must be able to hold every key.
     if (format !== "jsonl" && /app\/.*exit \d+$/s.test(said)) return expect(existsSync(join(cwd, path))).toBe(false);
-    expect(said).toContain(`exported ${before.length} keys`);
+    const kept = before.filter(([, , lease]) => lease === 0); // an import skips registrations
+    expect(said).toContain(`exported ${(format === "env" ? kept : before).length} keys`);
     await client.deleteRange({});
     const options = format === "json" ? "--flatten" : "";
     expect(await proa(`proa kv import --prefix app/ ${path} ${options}`)).toMatch(/imported \d+ keys.*\n$/);
-    // An import skips registrations. The other formats have no leases by which it could recognize them.
-    const kept = before.filter(([, , lease]) => lease === 0 || format !== "jsonl");
-    expect(await listing(client)).toEqual(kept.map(([name, value]) => [name, value, 0]));
+    expect(await listing(client)).toEqual(kept);
   });
 }
 
