@@ -50,6 +50,37 @@ test("the unit of proa node install differs from the file in deploy only where i
   );
 });
 
+test.skipIf(systemdReason !== null)(
+  `the boot does not wait for a node, but the node waits for the basic system${leftOut(systemdReason)}`,
+  () =>
+    inTempDirectory(async (directory) => {
+      const shipped = readFileSync(join(deploy, "systemd", "proa.service"), "utf8");
+      const paths = ["boot.target", "proa.service"].map((name) => join(directory, name));
+      writeFileSync(paths[0], "[Unit]\nWants=proa.service\n");
+      for (const unit of [shipped, unitText(plan)]) {
+        writeFileSync(paths[1], unit);
+        // At this level, systemd prints the units with their implicit dependencies.
+        const { stdout } = await run("env", [
+          "SYSTEMD_LOG_LEVEL=debug",
+          "systemd-analyze",
+          "verify",
+          "--man=no",
+          ...paths,
+        ]);
+        const [, service] = stdout.split("-> Unit proa.service:");
+        expect(service).not.toContain("Before: boot.target");
+        for (const line of [
+          "WantedBy: boot",
+          "After: basic",
+          "Requires: sysinit",
+          "Conflicts: shutdown",
+          "Before: shutdown",
+        ])
+          expect(service).toContain(`${line}.target`);
+      }
+    }),
+);
+
 test("a written unit restarts only an existing node, and opens its sandbox only as far as the plan needs", () => {
   const base = unitText(plan).split("\n");
   for (const line of [

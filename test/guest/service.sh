@@ -28,7 +28,7 @@ install_as_root() {
 
 check_root() {
   local pid
-  [ "$(systemctl is-active proa)" = active ]
+  has_state running
   show proa get greeting "${slow[@]}"
   fails_with 8 env HOME=/tmp proa get greeting -e guest:5001 --ca ~/.local/state/proa/node/pki/ca.crt "${slow[@]}"
   pid=$(systemctl show -P MainPID proa)
@@ -158,7 +158,7 @@ install_as_user() {
 }
 
 check_user() {
-  [ "$(systemctl is-active proa)" = active ]
+  has_state running
   ada_proa -q user add grace:password "${slow[@]}"
   ada_proa -q cluster set backup_interval=1s "${slow[@]}"
   timeout 300 sh -c 'until ls ~ada/backups | grep -v partial | grep -q "snapshot$"; do sleep 1; done'
@@ -184,7 +184,7 @@ fails_with() {
   [ "$status" = "$1" ]
 }
 
-has_state() { timeout 60 sh -c "until [ \"\$(systemctl show -P SubState proa)\" = $1 ]; do sleep 1; done"; }
+has_state() { timeout 300 sh -c "until [ \"\$(systemctl show -P SubState proa)\" = $1 ]; do sleep 1; done"; }
 ada_proa() { sudo -Hu ada ~ada/.local/bin/proa "$@"; }
 show() { echo "# $*" && "$@"; }
 passed() { echo "ok service: $1 (${SECONDS} s)"; }

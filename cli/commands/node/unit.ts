@@ -61,6 +61,12 @@ export function unitText(plan: ServicePlan): string {
 Description=proa, a replicated key-value store
 Wants=network-online.target
 After=network-online.target time-sync.target
+# By default, multi-user.target would wait until the node has a quorum. The other default dependencies follow.
+DefaultDependencies=no
+Requires=sysinit.target
+After=sysinit.target basic.target
+Conflicts=shutdown.target
+Before=shutdown.target
 RequiresMountsFor=${[data, ...required].map(quote).join(" ")}
 StartLimitIntervalSec=0
 
