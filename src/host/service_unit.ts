@@ -1,5 +1,5 @@
-/** Tells whether this host runs a node as the systemd service `proa`. It only reads the unit file. */
-import { readFileSync } from "node:fs";
+/** Tells whether this host runs a node as the systemd service `proa`. It only reads the unit's files. */
+import { readdirSync, readFileSync } from "node:fs";
 import { canonicalPath } from "../lib/same_file.ts";
 import { orNull } from "../lib/system_errors.ts";
 
@@ -18,6 +18,15 @@ export function isService(data: string): boolean {
 /** The comment that marks a unit as written for `data`, which is a real path. */
 export function firstUnitLine(data: string): string {
   return `# Written by proa node install for ${JSON.stringify(data)}.\n`;
+}
+
+/** The last value that the installed unit or one of its drop-ins gives to a directive; null if there is none. */
+export function unitSetting(name: string): string | null {
+  const unit = hasService() ? unitPath : unitPath.replace(".service", "@.service");
+  const dropIns = (orNull(() => readdirSync(`${unit}.d`)) ?? []).filter((file) => file.endsWith(".conf")).sort();
+  const paths = [unit, ...dropIns.map((file) => `${unit}.d/${file}`)];
+  const text = paths.map((path) => orNull(() => readFileSync(path, "utf8")) ?? "").join("\n");
+  return [...text.matchAll(new RegExp(`^ *${name} *= *(\\S*)`, "gm"))].at(-1)?.[1] ?? null;
 }
 
 function installedUnit(): string | null {

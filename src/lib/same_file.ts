@@ -22,3 +22,8 @@ export function canonicalPath(path: string): string {
   const absolute = resolve(path);
   return dirname(absolute) === absolute ? absolute : join(canonicalPath(dirname(absolute)), basename(absolute));
 }
+
+/** Whether `path` is `directory` or below it. Compares the texts of two absolute paths. */
+export function isWithin(path: string, directory: string): boolean {
+  return directory === "/" || `${path}/`.startsWith(`${directory}/`);
+}

@@ -31,7 +31,7 @@ test.skipIf(systemdReason !== null)(
 );
 
 const plan: ServicePlan = {
-  ...{ program: ["/bin/sh"], data: "/var/lib/proa", user: "proa", group: null },
+  ...{ program: ["/bin/sh"], data: "/var/lib/proa", user: "proa", group: null, exposed: [] },
   ...{ required: [], usesRootHome: false, readable: [], writable: [], hasPrivilegedPort: false, notifies: true },
 };
 
@@ -106,6 +106,9 @@ test("a written unit restarts only an existing node, and opens its sandbox only 
     [{ writable: ["/home"] }, "ProtectHome=no", bound("/home")],
     [{ writable: ["/var/tmp"] }, bound("/var/tmp"), "PrivateTmp=no"],
     [{ writable: ["/"] }, "ProtectSystem=full"],
+    [{ writable: ["/"], exposed: ["/tmp"] }, "ProtectSystem=full", "PrivateTmp=no"],
+    [{ writable: ["/"], exposed: ["/home"] }, "ProtectHome=no", "ProtectSystem=full"],
+    [{ writable: ["/"], exposed: ["/usr"] }, "ProtectSystem=no"],
     [{ usesRootHome: true }, "TemporaryFileSystem=/root:ro"],
     [{ usesRootHome: true, writable: ["/root"] }, "ProtectHome=no", bound("/root")],
     [{ notifies: false }, "Type=exec"],

@@ -1,6 +1,6 @@
 /** Implements `proa node install`. Every step can be repeated, and none moves or deletes data. */
 import { spawnSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { accessSync, constants, existsSync } from "node:fs";
 import { dataDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
@@ -17,8 +17,9 @@ import { waitUntil } from "../../../src/host/wait.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { canonicalPath } from "../../../src/lib/same_file.ts";
+import { canonicalPath, isSameFile } from "../../../src/lib/same_file.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
+import { succeeds } from "../../../src/lib/system_errors.ts";
 import { directoryInUse, hasIdentity, readStateFile } from "../../../src/storage/mod.ts";
 
 const timeoutMsDefault = 60_000;
@@ -41,7 +42,10 @@ export async function installService(request: RequestOf<"node install">, context
 
   const node = findNode(runtime, data);
   const running = node === null ? null : verifiedProcess(data, node);
-  const isCurrent = readStateFile(unitPath) === unit && property("MainPID") === String(running?.pid);
+  const isCurrent =
+    readStateFile(unitPath) === unit &&
+    property("MainPID") === String(running?.pid) &&
+    first.writable.every((path) => isMountedFor(running?.pid, path));
   if (first.user === "proa") run(createUserCommand);
   writeUnit(unit); // before the node stops, so that a failure here leaves it running
   if (!isCurrent) {
@@ -91,6 +95,13 @@ function checkHost(data: string, context: Context): void {
       "proa.service exists, and was not written for this node",
       `install the output of --print under another name, or remove that service: ${undoCommand}`,
     );
+}
+
+/** A directory that was created after the start of the service is not in its sandbox, even if the unit names it. */
+function isMountedFor(pid: number | undefined, path: string): boolean {
+  const isWritable = (file: string): boolean => succeeds(() => accessSync(file, constants.W_OK));
+  const inSandbox = `/proc/${pid}/root${canonicalPath(path)}`;
+  return !isWritable(path) || (isWritable(inSandbox) && isSameFile(inSandbox, path));
 }
 
 function writeUnit(text: string): void {

@@ -3,10 +3,9 @@ import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { warn } from "../../output/output.ts";
-import { isWithin } from "./service_paths.ts";
 import { isHidden, type ServicePlan } from "./unit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { canonicalPath } from "../../../src/lib/same_file.ts";
+import { canonicalPath, isWithin } from "../../../src/lib/same_file.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { orNull, succeeds } from "../../../src/lib/system_errors.ts";
 

@@ -3,21 +3,20 @@ import { spawn } from "node:child_process";
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Context } from "../../context.ts";
-import { canonicalPath, isSameFile } from "../../../src/lib/same_file.ts";
+import { linksMax, unescapeMountPoint } from "../../../src/host/sandbox.ts";
+import { canonicalPath, isSameFile, isWithin } from "../../../src/lib/same_file.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 
 /** The part of a path that systemd can always reach. */
 export interface LocalPart {
   /** A real path. */
   readonly directory: string;
-  /** False if the path continues with a mount point, or with a name that does not exist. */
-  readonly isComplete: boolean;
+  /** The whole path. It is below `directory` if it continues with a mount point, or with a name that does not exist. */
+  readonly target: string;
   /** The directories that hold the symbolic links on the way. */
   readonly linkDirectories: readonly string[];
 }
 
-/** The limit of Linux for one path. */
-const linksMax = 40;
 /** A share that takes longer to respond counts as down. Milliseconds. */
 const shareTimeoutMs = 5000;
 
@@ -46,7 +45,8 @@ export function localPartOf(path: string, data: string): LocalPart {
   for (let name = names.shift(); name !== undefined; name = names.shift()) {
     const next = join(directory, name);
     const status = otherMounts.includes(next) ? null : orNull(() => lstatSync(next));
-    if (status === null || linkDirectories.length > linksMax) return { directory, isComplete: false, linkDirectories };
+    if (status === null || linkDirectories.length > linksMax)
+      return { directory, target: join(next, ...names), linkDirectories };
     if (status.isSymbolicLink()) {
       const target = readlinkSync(next);
       linkDirectories.push(directory);
@@ -54,7 +54,7 @@ export function localPartOf(path: string, data: string): LocalPart {
       if (target.startsWith("/")) directory = "/";
     } else directory = next;
   }
-  return { directory, isComplete: true, linkDirectories };
+  return { directory, target: directory, linkDirectories };
 }
 
 /** Whether `path` exists and its file system responds. Another process asks, because even SIGKILL may not end the call. */
@@ -70,20 +70,13 @@ export async function responds(path: string): Promise<boolean> {
   return await promise.finally(() => clearTimeout(timer));
 }
 
-/** Whether `path` is `directory` or below it. Compares the texts of two absolute paths. */
-export function isWithin(path: string, directory: string): boolean {
-  return directory === "/" || `${path}/`.startsWith(`${directory}/`);
-}
-
 /** Where file systems are mounted now, and where fstab and the administrator's mount units would mount them. */
 function mountPoints(): readonly string[] {
   const find = (path: string, pattern: RegExp): readonly string[] =>
     [...(orNull(() => readFileSync(path, "utf8")) ?? "").matchAll(pattern)].map(([, point = ""]) => point);
   const inTables = ["/proc/self/mounts", "/etc/fstab"]
     .flatMap((table) => find(table, /^[ \t]*[^#\s]\S*[ \t]+(\/\S*)/gm))
-    .map((point) =>
-      point.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCodePoint(Number.parseInt(octal, 8))),
-    );
+    .map(unescapeMountPoint);
   const units = "/etc/systemd/system";
   const inUnits = (orNull(() => readdirSync(units)) ?? [])
     .filter((name) => name.endsWith(".mount"))

@@ -8,12 +8,12 @@ import { withRecordedSecurity } from "../../config/start_settings.ts";
 import type { Context } from "../../context.ts";
 import { warn } from "../../output/output.ts";
 import { type Account, accountFor } from "./service_account.ts";
-import { invokedProgram, isWithin, localPartOf, responds } from "./service_paths.ts";
-import { isHidden, type ServicePlan } from "./unit.ts";
+import { invokedProgram, localPartOf, responds } from "./service_paths.ts";
+import { isHidden, protectedDirectories, type ServicePlan } from "./unit.ts";
 import { linkChain } from "../../../src/lib/atomic_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isPipe } from "../../../src/lib/pipes.ts";
-import { canonicalPath } from "../../../src/lib/same_file.ts";
+import { canonicalPath, isWithin } from "../../../src/lib/same_file.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { completePaths } from "../../../src/net/tls/files.ts";
 import { readStartRecord, type StartRecord } from "../../../src/server/start_record.ts";
@@ -58,6 +58,7 @@ export async function planService(data: string, context: Context): Promise<Servi
     required: outside([executable, ...directories, ...logDirectories]),
     readable,
     writable,
+    exposed: backups.exposed,
     usesRootHome: [data, ...programPaths, ...mounted].some((path) => isWithin(path, "/root")),
     hasPrivilegedPort: hasPrivilegedPort(start),
     notifies: context.runtime.name !== "node",
@@ -116,17 +117,28 @@ function directoriesOf(file: string): readonly string[] {
 async function backupPaths(
   address: string | undefined,
   data: string,
-): Promise<Readonly<Record<"writable" | "readable" | "available", readonly string[]>>> {
+): Promise<Readonly<Record<"writable" | "readable" | "exposed" | "available", readonly string[]>>> {
   if (address?.startsWith("s3:") === true)
     warn("the service does not inherit variables; add those for S3 backups with: systemctl edit proa");
-  if (address?.startsWith("/") !== true) return { writable: [], readable: [], available: [] };
+  if (address?.startsWith("/") !== true) return { writable: [], readable: [], exposed: [], available: [] };
   const path = resolve(address);
-  const { directory, isComplete, linkDirectories } = localPartOf(path, data);
-  if (isComplete) return { writable: [isWithin(path, data) ? directory : path], readable: [], available: [path] };
-  const isAvailable = await responds(path);
+  const local = localPartOf(path, data);
+  const isComplete = local.target === local.directory;
+  // systemd follows a link at each start, but cannot mount onto a target that the sandbox hides.
+  if (isComplete && !isWithin(path, data) && !isHidden(local.target))
+    return { writable: [path], readable: [], exposed: [], available: [path] };
+  const isAvailable = isComplete || (await responds(path));
   if (!isAvailable)
     warn(`${path} is missing or does not respond; backups fail until the user of the service can write there`);
-  return { writable: [directory], readable: linkDirectories, available: isAvailable ? [path] : [] };
+  const parts = isAvailable ? [local, localPartOf(canonicalPath(path), data)] : [local]; // a link may lead off the mount
+  return {
+    writable: parts.map(({ directory }) => directory),
+    readable: local.linkDirectories,
+    exposed: protectedDirectories.filter((each) =>
+      parts.some(({ directory, target }) => isWithin(target, each) && isWithin(each, directory)),
+    ),
+    available: isAvailable ? [path] : [],
+  };
 }
 
 /** The configuration file may have changed since the node recorded its ports. */

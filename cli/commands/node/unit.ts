@@ -1,6 +1,8 @@
 /** The systemd unit that `proa node install` writes. A test keeps deploy/systemd/proa.service equal to its common part. */
+import { replacedBy } from "../../../src/host/sandbox.ts";
 import { firstUnitLine } from "../../../src/host/service_unit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { isWithin } from "../../../src/lib/same_file.ts";
 
 export interface ServicePlan {
   /** The program and its arguments, without those of `node start`. All paths are absolute. */
@@ -14,11 +16,19 @@ export interface ServicePlan {
   /** What the sandbox must show outside the data directory. */
   readonly readable: readonly string[];
   readonly writable: readonly string[];
+  /** The {@link protectedDirectories} that lie between a writable directory and the backups below it. */
+  readonly exposed: readonly string[];
   readonly usesRootHome: boolean;
   readonly hasPrivilegedPort: boolean;
   /** False on Node.js, which cannot notify systemd. */
   readonly notifies: boolean;
 }
+
+const hiddenDirectories = [...replacedBy.ProtectHome, ...replacedBy.PrivateTmp];
+/** These stay read-only with ProtectSystem=full. */
+const systemDirectories = ["/usr", "/boot", "/efi", "/etc"];
+/** The sandbox protects these directories even if their parent is writable. */
+export const protectedDirectories: readonly string[] = [...hiddenDirectories, ...systemDirectories];
 
 /** Throws USAGE for a path that a unit cannot express. */
 export function unitText(plan: ServicePlan): string {
@@ -34,7 +44,7 @@ export function unitText(plan: ServicePlan): string {
   ];
   // A protection would conflict with a mount of the very directory that it protects.
   const writesTo = (...directories: readonly string[]): boolean =>
-    directories.some((path) => [data, ...writable].includes(path));
+    directories.some((path) => [data, ...writable, ...plan.exposed].includes(path));
   const bound = writable.filter((path) => path !== "/");
   // A missing directory of the node's settings is left to the node, which explains it.
   const nodeLines = [
@@ -47,7 +57,7 @@ export function unitText(plan: ServicePlan): string {
     "# An invalid configuration is final, and so is proa node stop.",
     "RestartPreventExitStatus=2 143",
     "# The node sees only these parts of the home directories, and can write only to those in BindPaths.",
-    `ProtectHome=${writesTo("/home", "/root", "/run/user") ? "no" : "tmpfs"}`,
+    `ProtectHome=${writesTo(...replacedBy.ProtectHome) ? "no" : "tmpfs"}`,
     // The /root of ProtectHome has mode 0700, so another user could not reach the mounts in it.
     ...(usesRootHome && !writesTo("/root") ? ["TemporaryFileSystem=/root:ro"] : []),
     `BindPaths=${[data, ...bound.map((path) => `-${path}`)].map(quote).join(" ")}`,
@@ -84,8 +94,8 @@ SuccessExitStatus=143
 LimitNOFILE=65536
 
 NoNewPrivileges=yes
-ProtectSystem=${writesTo("/") ? "full" : "strict"}
-PrivateTmp=${writesTo("/tmp", "/var/tmp") ? "no" : "yes"}
+ProtectSystem=${!writesTo("/") ? "strict" : writesTo(...systemDirectories) ? "no" : "full"}
+PrivateTmp=${writesTo(...replacedBy.PrivateTmp) ? "no" : "yes"}
 PrivateDevices=yes
 ProtectClock=yes
 ProtectHostname=yes
@@ -110,7 +120,7 @@ WantedBy=multi-user.target
 
 /** Whether the sandbox hides `path` unless the unit mounts it. */
 export function isHidden(path: string): boolean {
-  return /^\/(?:home|root|run\/user|tmp|var\/tmp)(?:\/|$)/.test(path);
+  return hiddenDirectories.some((directory) => isWithin(path, directory));
 }
 
 /** One word of a unit file, as in systemd.syntax(7), in which `%` starts no specifier. */

@@ -3,6 +3,7 @@ import { createReadStream } from "node:fs";
 import { mkdir, readdir, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupTarget, TargetOptions, StoredFile } from "./target.ts";
+import { sandboxObstacle } from "../../host/sandbox.ts";
 import { streamToFile, temporarySuffix } from "../../lib/atomic_file.ts";
 import { hasCode, isError } from "../../lib/system_errors.ts";
 import { ProaError } from "../../lib/errors.ts";
@@ -38,14 +39,19 @@ export class DirectoryTarget implements BackupTarget {
     chunks: AsyncIterable<Uint8Array>,
     onConsumed?: (chunk: Uint8Array) => void,
   ): Promise<void> {
+    const data = this.options.dataDisk?.directory;
+    const obstacle = data === undefined ? null : await sandboxObstacle(this.directory, data);
+    const blocked = obstacle && new ProaError("LOCAL_RESOURCE", `Cannot use ${this.directory}: ${obstacle.text}`);
     try {
+      if (obstacle?.isVolatile === true) this.fail(blocked);
+      // A read-only mount is tried, because the write may make systemd mount a share there.
       if ((await mkdir(this.directory, { recursive: true, mode: 0o700 })) !== undefined) this.options.onCreated?.();
       await streamToFile(this.addressOf(name), this.whileRoomIsLeft(chunks, onConsumed), {
         isInternal: true,
         isSecret: true,
       });
     } catch (error) {
-      this.fail(error);
+      this.fail(blocked ?? error);
     }
   }
 
