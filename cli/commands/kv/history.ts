@@ -1,5 +1,5 @@
 /** Implements `proa kv history`: selects the revisions, and prints the versions of a key, newest first. */
-import { clientOf } from "../../client/client.ts";
+import { adminOf, clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { parseBound, parseKey } from "../../input/key_encoding.ts";
@@ -15,9 +15,10 @@ import { chosenRevision } from "./revision_at.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyHistory } from "../../../src/client/http/kv_requests.ts";
-import { type Hint, proa, ProaError } from "../../../src/lib/errors.ts";
+import { type Hint, nullIfFailed, proa, ProaError } from "../../../src/lib/errors.ts";
 import { momentText } from "../../../src/lib/moment.ts";
 import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
+import { featureLevels } from "../../../src/wire/mod.ts";
 
 type Version = Json<"history">["versions"][number];
 
@@ -33,7 +34,7 @@ export async function history(typed: RequestOf<"kv history">, context: Context):
   const filters = await filtersOf(request, context);
   if (keyBytes !== null && !request.diff) return printVersions(keyBytes, request, filters, context);
   const { count, compactedRevision } = await printRevisions(request, filters, context);
-  if (count === 0) throw emptyError(request, compactedRevision);
+  if (count === 0) throw await emptyError(request, compactedRevision, context);
 }
 
 async function filtersOf(request: HistoryRequest, context: Context): Promise<HistoryFilters> {
@@ -70,7 +71,7 @@ async function printVersions(
     return { ...page, items: page.versions, next: page.below ?? null };
   });
   const { items: versions, revision, compacted_revision, more, below } = await joinPages(pages);
-  if (versions.length === 0) throw emptyError(request, compacted_revision);
+  if (versions.length === 0) throw await emptyError(request, compacted_revision, context);
   if (context.output.mode === "jsonl") return out(versions.map((version) => jsonLine(version)).join(""));
   context.output.result({ ...jsonBytes("key", key), revision, compacted_revision, versions, more, below }, () =>
     stdoutIsTerminal() ? historyTable(versions) : versions.map(historyLine).join(""),
@@ -82,7 +83,7 @@ async function printVersions(
 }
 
 /** An empty listing must not suggest that nothing was changed, if the changes are only compacted. */
-function emptyError(request: HistoryRequest, compactedRevision: number): ProaError {
+async function emptyError(request: HistoryRequest, compactedRevision: number, context: Context): Promise<ProaError> {
   const { key, prefix = "", keyEncoding: encoding, author, since, until, diff } = request;
   const isFiltered = (author ?? since ?? until) !== undefined;
   const isVersions = key !== undefined && !diff;
@@ -93,8 +94,17 @@ function emptyError(request: HistoryRequest, compactedRevision: number): ProaErr
     `${subject} has no retained ${isVersions ? "versions" : "changes"}${isFiltered ? " that match" : ""}` +
     (isCompacted ? `; the changes up to revision ${compactedRevision} are compacted` : "");
   return new ProaError("NOT_FOUND", `Cannot show the history: ${reason}`, {
-    hint: emptyHint(request, { compactedRevision, isCompacted, isFiltered }),
+    hint: (await levelHint(request, context)) ?? emptyHint(request, { compactedRevision, isCompacted, isFiltered }),
   });
+}
+
+/** Null unless the request selects an author, and the feature level records none. */
+async function levelHint({ author }: HistoryRequest, context: Context): Promise<Hint | null> {
+  const status = author === undefined ? null : await adminOf(context).status().catch(nullIfFailed);
+  const level = status?.level?.agreed ?? featureLevels.authors;
+  if (level >= featureLevels.authors) return null;
+  const cause = `authors are recorded from feature level ${featureLevels.authors} on, and the level is ${level}`;
+  return [`${cause}; to see what raising it does: `, proa`cluster upgrade --dry-run`];
 }
 
 function emptyHint(
@@ -110,7 +120,10 @@ function emptyHint(
       kvCommand("history", { key: key ?? "KEY", keyEncoding }),
     ];
   if (facts.isFiltered) {
-    const note = author === undefined ? "" : "only writes by an authenticated user have an author; ";
+    const note =
+      author === undefined
+        ? ""
+        : `only writes by an authenticated user since feature level ${featureLevels.authors} have an author; `;
     return [`${note}to see the latest changes: `, kvCommand("history", request, ["--limit", 20])];
   }
   const start = `the history starts at revision ${facts.compactedRevision}`;
