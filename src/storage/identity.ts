@@ -100,7 +100,8 @@ export function decodeIdentity(directory: string, text: string): Identity {
   if (isKnown && isOwner(owner) && isCount(directoryNumber)) return { ...owner, directoryNumber };
   throw new ProaError("DATA_CORRUPT", `Cannot open ${directory}: ${identityFile} is corrupt`, {
     hint:
-      "restore the original file. If it is lost, keep the directory. With a quorum of other voters, replace the node " +
+      `restore the original file, or its copy in raft.db with proa node repair --data ${quoteWord(directory)}. ` +
+      "If both are lost, keep the directory. With a quorum of other voters, replace the node " +
       `by one with a new id and an empty directory. Otherwise, save what can be read: proa backup save rescued.snapshot --data ${quoteWord(directory)}`,
   });
 }

@@ -2,6 +2,7 @@
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { GroupId, Index, Term } from "../../../src/raft/mod.ts";
 import { inspectDirectory, readIdentity, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
@@ -196,8 +197,8 @@ function hintFor(
   const other = sides[right === 0 ? 1 : 0];
   if (entries[right === 0 ? 1 : 0].entry === null)
     return (
-      "keep both directories. With a quorum of other voters, replace the corrupt node by one with a new id and an " +
-      "empty directory. Otherwise, save the data of the correct node: proa backup save FILE --data DIR"
+      `keep both directories. With a quorum of other voters, run proa node repair --data ${quoteWord(other.directory)} ` +
+      "-e OTHER_NODE. Otherwise, save the data of the correct node: proa backup save FILE --data DIR"
     );
   const truncationText = `node ${other.nodeId ?? "?"} drops its entries from ${index} on when the leader sends replacements`;
   return certain
