@@ -26,7 +26,8 @@ export function findCorruptValues({ versions: { rows, large }, table, history }:
     const value = segments.read(reference);
     if (value === null || crc32(value) !== reference.checksum) {
       const location = `offset ${reference.offset} of ${segments.nameOf(reference.segment)}`;
-      problems.set(large.rowOf(extent), `${value === null ? "missing" : "checksum mismatch"} at ${location}`);
+      const problem = value === null ? segments.readFailureOf(reference.segment) : "checksum mismatch";
+      problems.set(large.rowOf(extent), `${problem} at ${location}`);
     } else release(value);
   }
   const replacedAt = new Map<Row, number>();
