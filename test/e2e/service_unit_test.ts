@@ -4,6 +4,7 @@ import { chmodSync } from "node:fs";
 import { dirname } from "node:path";
 import { updateStartRecord } from "../../src/server/start_record.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
+import { until } from "../helpers/until.ts";
 import { withHosts } from "./host.ts";
 
 const print = "proa node install --print --data n";
@@ -70,5 +71,26 @@ test.skipIf(rootReason !== null)(
     await a.ok(`head -c 200000 /dev/zero | proa put large - -e ${a.service} && proa node stop --data n`);
     expect(await a.ok("find n ! -user 65534")).toBe("");
     await a.fails(`chown 65534 key && chown 0 n/raft.db && ${print}`, 0, "stop the node and run: chown -hR");
+  }),
+);
+
+const mountReason = missing(["unshare", "mount"], { root: true });
+
+test.skipIf(mountReason !== null)(
+  `a backup in a private directory fails, and the next unit opens that directory${leftOut(mountReason)}`,
+  withHosts(async (a) => {
+    await a.ok("mkdir -p backups systemd-private-1/tmp");
+    const sandbox = `unshare --mount sh -c 'mount --bind systemd-private-1/tmp backups && exec "$@"' -`;
+    await a.start(`INVOCATION_ID=1 ${sandbox} proa node start --data n --advertise ${a.at}`);
+    await a.ok(`ln -s backups/daily link && proa cluster set backup_to=${a.home}/link -e ${a.service}`);
+    const status = (): Promise<string> => a.ok(`proa backup status -e ${a.service}`);
+    await until("the backup has run", async () => !(await status()).includes("pending"));
+    expect(await status()).toMatch(/failing.*not written.*sandbox.*PrivateTmp=no/s);
+    expect(await a.ok("proa node stop --data n -q && ls systemd-private-1/tmp")).toBe("");
+
+    updateStartRecord(`${a.home}/n`, { backup_to: "/var/tmp/backups" });
+    expect(await a.ok(`unshare --mount sh -c 'mount --rbind /var/tmp /var/tmp && ${print}'`)).toContain(
+      "\nPrivateTmp=no\n",
+    );
   }),
 );
