@@ -33,9 +33,16 @@ export async function main(runtime: Runtime): Promise<never> {
   const wantsJson = (): boolean => asksForJson(argv) ?? ["json", "jsonl"].includes(env["PROA_OUTPUT"] ?? "");
   warnings.asJson = wantsJson;
   onLostAccess(warn);
-  onAmbiguousUnit(warn);
+  // Warnings of the parser wait until the command is known, which decides whether output may block.
+  const parserWarnings: string[] = [];
+  onAmbiguousUnit((warning) => void parserWarnings.push(warning));
+  const releaseWarnings = (): void => {
+    for (const warning of parserWarnings.splice(0)) warn(warning);
+    onAmbiguousUnit(warn);
+  };
   let invocation: Invocation | undefined;
   const fail = (error: unknown): never => {
+    releaseWarnings();
     const secrets = invocation?.kind === "run" ? misplacedSecrets(invocation, env) : [];
     const report = errorReport(errorWithout(error, secrets), wantsJson());
     err(report.text);
@@ -46,6 +53,9 @@ export async function main(runtime: Runtime): Promise<never> {
     const exactArgv = isLossy ? (await runtime.launcher()).exactArguments(argv) : argv;
     invocation = parseCommandLine(argv, commands, exactArgv);
     if (invocation.kind === "run" && invocation.command.programIn !== undefined) await runtime.launcher();
+    if (invocation.kind === "run" && traitsOf(invocation.command, invocation.input).queuesOutput)
+      (await import("./output/queued_output.ts")).queueOutput();
+    releaseWarnings();
     // A node may re-execute itself, which would discard a signal that is caught but not yet handled.
     if (invocation.kind !== "run" || invocation.command.runsNode !== true) exitOnStopSignals();
     for (const event of ["uncaughtException", "unhandledRejection"]) handleByDefault(event, fail);

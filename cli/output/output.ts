@@ -1,6 +1,6 @@
 /**
- * All output to stdout and stderr goes through this file. Writes are synchronous, so an immediate exit never truncates
- * a pipe. `process.stdout` is avoided, because initializing it costs more than a whole `kv get`.
+ * All output to stdout and stderr goes through this file. Writes are synchronous unless the command queues them, so an
+ * exit never truncates a pipe. `process.stdout` is avoided, because initializing it costs more than a `kv get`.
  */
 import { fstatSync, statSync } from "node:fs";
 import { escapeControls } from "./escape.ts";
@@ -8,6 +8,7 @@ import { escapeJsonControls } from "../../src/lib/json_controls.ts";
 import { writeFully } from "../process/descriptors.ts";
 import { errorCode, orNull } from "../../src/lib/system_errors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import type { LineQueue } from "../../src/runtime/line_queue.ts";
 
 export type OutputMode = "table" | "json" | "jsonl";
 
@@ -15,9 +16,16 @@ const utf8 = new TextEncoder();
 const stdout = 1;
 const stderr = 2;
 
+/** Null unless the command must not wait for its readers; see queued_output.ts. */
+export const outputQueues: Record<"stdout" | "stderr", Pick<LineQueue, "write"> | null> = {
+  stdout: null,
+  stderr: null,
+};
+
 /** Writes data to stdout, all of it. Ends the process with 0 when the reader has closed the pipe; throws LOCAL_RESOURCE. */
 export function out(data: string | Uint8Array): void {
-  if (!writeOut(bytesOf(data))) process.exit(0);
+  if (outputQueues.stdout !== null && typeof data === "string") outputQueues.stdout.write(data);
+  else if (!writeOut(bytesOf(data))) process.exit(0);
 }
 
 /** False when the reader has closed the pipe. */
@@ -25,11 +33,16 @@ function writeOut(bytes: Uint8Array): boolean {
   try {
     return writeFully(stdout, bytes);
   } catch (error) {
-    const code = errorCode(error);
-    if (code === null) throw error;
-    const hint = "the command itself completed; check where its output is redirected";
-    throw new ProaError("LOCAL_RESOURCE", `Cannot write the output: ${code}`, { hint, applied: "yes", cause: error });
+    throw outputError(error);
   }
+}
+
+/** Converts the system error of a write to stdout. */
+export function outputError(error: unknown): unknown {
+  const code = errorCode(error);
+  if (code === null) return error;
+  const hint = "the command itself completed; check where its output is redirected";
+  return new ProaError("LOCAL_RESOURCE", `Cannot write the output: ${code}`, { hint, applied: "yes", cause: error });
 }
 
 /**
@@ -37,7 +50,9 @@ function writeOut(bytes: Uint8Array): boolean {
  * must not end a job.
  */
 export function err(text: string, controls = ""): void {
-  orNull(() => writeFully(stderr, bytesOf(controls + printable(text))));
+  const line = controls + printable(text);
+  if (outputQueues.stderr === null) orNull(() => writeFully(stderr, bytesOf(line)));
+  else outputQueues.stderr.write(line);
 }
 
 /** Escapes the control characters that names from users and certificates may contain. Keeps the codes of `paint`. */

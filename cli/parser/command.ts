@@ -51,6 +51,8 @@ export interface Command<
   readonly runsNode?: true;
   /** Whether a node may move to another address while the command runs. The time limit `step` implies this. */
   readonly runsLong?: Trait;
+  /** Whether the command serves requests or renews a lease, and so must not wait for the readers of its output. */
+  readonly queuesOutput?: Trait;
   /** Whether a missing context is no error, because the node for which the command waits may still save it. */
   readonly waitsForContext?: true;
   /** The errors that answer a question or a condition with no. `--quiet` reports them only by the exit status. */
@@ -144,6 +146,7 @@ export function traitsOf(declared: Command, input?: Input<ArgumentSpecs, OptionS
   return {
     connects,
     asksPassword: holds(declared.asksPassword ?? connects),
+    queuesOutput: holds(declared.queuesOutput ?? false),
     runsLong: holds(declared.runsLong ?? declared.timeLimit === "step"),
   };
 }

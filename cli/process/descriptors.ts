@@ -1,7 +1,8 @@
 /** Complete reads and writes on a file descriptor, without a stream. They wait while a pipe is full or empty. */
 import { sleepSync } from "../../src/lib/sleep.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
-import { constants, fstatSync, openSync, readSync, writeSync } from "node:fs";
+import { constants, readSync, writeSync } from "node:fs";
+import { reopenNonBlocking } from "../../src/runtime/non_blocking.ts";
 
 /** The deadline for blocking, on the clock of `performance.now()`, and the error to throw when it passes. */
 let limit: { readonly deadline: number; readonly error: Error } | null = null;
@@ -22,15 +23,7 @@ function nonBlocking(descriptor: number, access: number): number {
   if (limit === null) return descriptor;
   const cached = nonBlockingDescriptors.get(descriptor);
   if (cached !== undefined) return cached;
-  let opened = descriptor;
-  const status = fstatSync(descriptor);
-  if (status.isFIFO() || status.isCharacterDevice()) {
-    try {
-      opened = openSync(`/proc/self/fd/${descriptor}`, access | constants.O_NONBLOCK | constants.O_NOCTTY);
-    } catch {
-      // Unsupported on this system, or the other end is closed, which the read or write will report.
-    }
-  }
+  const opened = reopenNonBlocking(descriptor, access) ?? descriptor;
   nonBlockingDescriptors.set(descriptor, opened);
   return opened;
 }

@@ -2,11 +2,13 @@
  * The audit log: one JSON line for each change or denial. It never blocks the node: lines are buffered during a write.
  * Lines that cannot be written are counted, and reported in the node's log and, once writes succeed again, in the file.
  */
-import { closeSync, fstatSync, fsyncSync, openSync, statSync, write } from "node:fs";
+import { fsyncSync, write } from "node:fs";
 import type { Logger } from "../lib/logger.ts";
 import { errorCode, isError } from "../lib/system_errors.ts";
 import { windows } from "../lib/windows.ts";
 import { escapeJsonInvisible } from "../lib/json_controls.ts";
+import { LineQueue, lostLineCounts } from "../runtime/line_queue.ts";
+import { LogTarget } from "../runtime/log_target.ts";
 
 export type AuditFields = Readonly<Record<string, unknown>>;
 
@@ -21,7 +23,7 @@ export interface AuditLogOptions {
   readonly now?: () => number;
 }
 
-/** The buffer limit, beyond which lines are dropped. Only a disk that stalls for seconds reaches it. Bytes. */
+/** The buffer limit, beyond which lines are dropped. Only a disk or a reader that stalls for seconds reaches it. Bytes. */
 const waitingBytesMax = 16 * 1024 * 1024;
 /** The minimum interval between warnings about lost lines. Milliseconds. */
 const warningIntervalMs = 60_000;
@@ -36,7 +38,18 @@ const utf8 = new TextEncoder();
 export class AuditLog {
   readonly writes: boolean;
   private readonly now: () => number;
-  private file: number;
+  private target: LogTarget;
+  /** The lines for a pipe, a socket or a terminal. */
+  private readonly queue = new LineQueue({
+    tryWrite: (bytes) => this.target.tryWrite(bytes),
+    lengthMax: waitingBytesMax,
+    onLost: (count, error) => this.dropLines(count, errorCode(error) ?? "its reader is too slow"),
+    onResumed: () => {
+      if (this.lost > 0) this.queue.write(this.lineOf("lost", { count: this.lost }));
+      this.lost = 0;
+    },
+  });
+  /** The lines that have arrived during a write to a file. */
   private waiting: string[] = [];
   private waitingBytes = 0;
   private isWriting = false;
@@ -56,13 +69,13 @@ export class AuditLog {
   constructor(private readonly options: AuditLogOptions) {
     this.writes = options.writes;
     this.now = options.now ?? Date.now;
-    this.file = openLog(options.path);
+    this.target = openLog(options.path);
     this.rotationCheckedAt = this.now();
   }
 
   /** Appends a line. `fields` must contain no stored value and no secret. */
   record(event: string, fields: AuditFields): void {
-    const line = `${escapeJsonInvisible(JSON.stringify({ time: new Date(this.now()).toISOString(), node: this.options.node, event, ...fields }))}\n`;
+    const line = this.lineOf(event, fields);
     if (this.waitingBytes + line.length > waitingBytesMax) return this.dropLines(1, "the disk is too slow");
     this.waiting.push(line);
     this.waitingBytes += line.length;
@@ -88,13 +101,16 @@ export class AuditLog {
   async close(): Promise<void> {
     this.logUnauthenticated();
     if (this.isWriting) await new Promise<void>((resolve) => (this.onIdle = resolve));
+    this.warnedAt = -Infinity; // only the node's log can still report a loss
+    await this.queue.close();
+    const file = this.target.blockingDescriptor;
     try {
-      fsyncSync(this.file);
+      if (file !== null) fsyncSync(file);
     } catch (error) {
       const code = errorCode(error) ?? String(error);
       if (code !== "EINVAL") this.dropLines(0, code); // a pipe or a device has nothing to sync
     }
-    closeLog(this.file);
+    this.target.close();
   }
 
   /** Switches to a new file if the current file was rotated. A write in progress finishes first. */
@@ -118,40 +134,46 @@ export class AuditLog {
     if (this.waiting.length === 0) return this.onIdle();
     this.followRotation();
     const lines = this.waiting;
-    const gap = this.lost === 0 ? "" : this.gapLine();
-    const bytes = utf8.encode((this.isTruncated ? "\n" : "") + gap + lines.join(""));
     this.waiting = [];
     this.waitingBytes = 0;
+    const file = this.target.blockingDescriptor;
+    if (file !== null && this.queue.isEmpty) return this.append(file, lines);
+    for (const line of lines) this.queue.write(line);
+    this.onIdle();
+  }
+
+  /** A disk has no non-blocking mode, so a thread of the runtime writes to it. */
+  private append(file: number, lines: readonly string[]): void {
+    const { lost } = this;
+    const gap = lost === 0 ? "" : this.lineOf("lost", { count: lost });
+    const bytes = utf8.encode((this.isTruncated ? "\n" : "") + gap + lines.join(""));
     this.isWriting = true;
-    write(this.file, bytes, (error, written) => {
+    write(file, bytes, (error, written) => {
       this.isWriting = false;
       if (isError(error) || written < bytes.length) {
         this.isTruncated = !isError(error) || this.isTruncated;
         this.dropLines(lines.length, isError(error) ? (errorCode(error) ?? error.message) : "the disk is full");
       } else {
         this.isTruncated = false;
-        if (gap !== "") this.lost = 0;
+        this.lost -= lost;
       }
       this.flush();
     });
   }
 
-  private gapLine(): string {
-    const fields = {
-      time: new Date(this.now()).toISOString(),
-      node: this.options.node,
-      event: "lost",
-      count: this.lost,
-    };
-    return `${JSON.stringify(fields)}\n`;
+  private lineOf(event: string, fields: AuditFields): string {
+    const json = JSON.stringify({ time: new Date(this.now()).toISOString(), node: this.options.node, event, ...fields });
+    return `${escapeJsonInvisible(json)}\n`;
   }
 
   private dropLines(count: number, reason: string): void {
     this.lost += count;
+    lostLineCounts.audit += count;
     if (this.now() - this.warnedAt < warningIntervalMs) return;
     this.warnedAt = this.now();
     const { path, logger } = this.options;
-    const hint = "free disk space; the node keeps serving, and the audit log will record how many lines were lost";
+    const remedy = this.target.blockingDescriptor === null ? "check the program that reads it" : "free disk space";
+    const hint = `${remedy}; the node keeps serving, and the audit log will record how many lines were lost`;
     logger.log("error", "audit log incomplete", { path, lost: this.lost, reason, hint });
   }
 
@@ -162,31 +184,19 @@ export class AuditLog {
     this.rotationCheckedAt = now;
     const { path } = this.options;
     try {
-      const current = statSync(path, { throwIfNoEntry: false });
-      if (current !== undefined && current.ino === fstatSync(this.file).ino) return;
+      if (!this.target.isRotated()) return;
       const next = openLog(path);
-      closeLog(this.file);
-      this.file = next;
+      this.target.close();
+      this.target = next;
+      this.queue.restartLine();
     } catch (error) {
       this.dropLines(0, errorCode(error) ?? String(error)); // the old file stays in use until the new file can be created
     }
   }
 }
 
-const standardStreams = new Map([
-  ["/dev/stdout", 1],
-  ["/dev/stderr", 2],
-]);
-
 /** Only the owner may read the file. */
-function openLog(path: string): number {
-  // Under systemd, the standard streams are sockets, which cannot be opened by a path.
-  const stream = standardStreams.get(path);
-  if (stream !== undefined && fstatSync(stream).isSocket()) return stream;
+function openLog(path: string): LogTarget {
   windows?.createPrivateFile(path);
-  return openSync(path, "a", 0o600);
-}
-
-function closeLog(file: number): void {
-  if (![...standardStreams.values()].includes(file)) closeSync(file);
+  return new LogTarget(path, 0o600);
 }

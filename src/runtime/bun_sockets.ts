@@ -8,11 +8,13 @@ export function openSocketFunctions(): SocketFunctions {
   const { symbols } = dlopen(libraryName, {
     socket: { args: ["i32", "i32", "i32"], returns: "i32" },
     sendto: { args: ["i32", "ptr", "u64", "i32", "ptr", "u32"], returns: "i64" },
+    poll: { args: ["ptr", "u64", "i32"], returns: "i32" },
     close: { args: ["i32"], returns: "i32" },
   });
   return {
     socket: symbols.socket,
     sendto: (...args) => Number(symbols.sendto(...args)),
+    poll: symbols.poll,
     close: symbols.close,
   };
 }

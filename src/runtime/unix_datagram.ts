@@ -10,9 +10,10 @@ export interface SocketFunctions {
     bytes: Uint8Array,
     length: number,
     flags: number,
-    address: Uint8Array,
+    address: Uint8Array | null,
     addressLength: number,
   ): number;
+  poll(requests: Uint8Array, count: number, timeoutMs: number): number;
   close(descriptor: number): number;
 }
 
@@ -23,7 +24,7 @@ const unixDomain = 1;
 const datagram = 2;
 const closeOnExec = 0o2000000;
 /** MSG_DONTWAIT | MSG_NOSIGNAL: do not block on a slow reader, and raise no signal if there is no reader. */
-const flags = 0x40 | 0x4000;
+export const sendFlags = 0x40 | 0x4000;
 /** The longest path, including the terminating zero. Bytes. */
 const pathBytesMax = 108;
 
@@ -34,7 +35,7 @@ export function sendDatagram(system: SocketFunctions, path: string, text: string
   const descriptor = system.socket(unixDomain, datagram | closeOnExec, 0);
   if (descriptor < 0) return false;
   const bytes = new TextEncoder().encode(text);
-  const sent = system.sendto(descriptor, bytes, bytes.length, flags, address, address.length);
+  const sent = system.sendto(descriptor, bytes, bytes.length, sendFlags, address, address.length);
   system.close(descriptor);
   return sent === bytes.length;
 }

@@ -5,6 +5,10 @@ import { join } from "node:path";
 import { expect, test } from "bun:test";
 import { AuditLog } from "../../src/auth/audit_log.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
+import { lostLineCounts } from "../../src/runtime/line_queue.ts";
+import { execFileSync } from "../helpers/child_process.ts";
+import { openPipe } from "../helpers/named_pipe.ts";
+import { until } from "../helpers/until.ts";
 
 const linesOf = (path: string): readonly Record<string, unknown>[] =>
   readFileSync(path, "utf8")
@@ -78,3 +82,38 @@ test("a write failure on a full disk is logged as an error", async () => {
   expect(told).toEqual(["error audit log incomplete"]);
   await log.close();
 });
+
+const linuxTest = test.skipIf(process.platform !== "linux");
+
+linuxTest("a named pipe may get its reader later, also after it was replaced", () =>
+  inDirectory(async (path) => {
+    execFileSync("mkfifo", [path, `${path}.new`]);
+    const log = new AuditLog({ path, node: 1, writes: false, logger: silentLogger });
+    log.record("users", {});
+    using first = openPipe(path);
+    await until(() => first.read().includes("users"));
+    first.fill();
+    log.record("leader", {});
+    renameSync(`${path}.new`, path);
+    log.reopen();
+    using second = openPipe(path);
+    await log.close();
+    expect(JSON.parse(second.read()).event).toBe("leader");
+  }),
+);
+
+linuxTest("the lines that a stalled reader has missed are counted", () =>
+  inDirectory(async (path) => {
+    using pipe = openPipe(path);
+    const log = new AuditLog({ path, node: 1, writes: false, logger: silentLogger });
+    const before = lostLineCounts.audit;
+    pipe.fill();
+    for (const mebibytes of [0, 9, 9]) log.record("write", { key: "k".repeat(mebibytes * 2 ** 20) });
+    expect(lostLineCounts.audit - before).toBe(1);
+    await until(() => pipe.read().includes('"event":"lost","count":1}'));
+    rmSync(path);
+    log.reopen();
+    await log.close();
+    expect(linesOf(path).map(({ event }) => event)).toEqual(["write"]);
+  }),
+);

@@ -13,7 +13,7 @@ import process from "node:process";
 import { choices } from "../../cli/client/client.ts";
 import { splitLine } from "../../cli/input/shell_words.ts";
 import { main } from "../../cli/main.ts";
-import { warnings } from "../../cli/output/output.ts";
+import { outputQueues, warnings } from "../../cli/output/output.ts";
 import { setProcessAuthorization } from "../../src/client/credentials.ts";
 import { plainHttp, setProcessSecurity } from "../../src/client/security.ts";
 import { onLostAccess, warnOfLostAccess } from "../../src/lib/acl.ts";
@@ -104,6 +104,7 @@ async function statusOf(args: readonly string[], { env, cwd = process.cwd() }: R
     for (const [at, event] of events.entries())
       for (const added of process.listeners(event)) if (!listeners[at].includes(added)) process.off(event, added);
     Object.assign(warnings, { printed: new Set(), asJson: () => false });
+    Object.assign(outputQueues, { stdout: null, stderr: null });
     choices.clear(); // a later cluster may get the same ports
     setProcessAuthorization(null);
     setProcessSecurity(plainHttp);

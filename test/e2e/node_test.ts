@@ -7,6 +7,7 @@ import { spawn } from "../helpers/child_process.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { type EmbeddedHost, staticFlags, withEmbeddedHosts } from "./embedded_host.ts";
+import { openPipe } from "../helpers/named_pipe.ts";
 
 /** Runs `body` once the node serves. `ended` resolves to its exit status, or to null after a signal. */
 async function withProcess(host: EmbeddedHost, flags: string, body): Promise<void> {
@@ -156,5 +157,32 @@ test(
     const list = `proa kv ls --json --values -e ${host.service}`;
     expect(await host.run(`${list} | head -c 10 | wc -c`)).toEqual({ status: 0, stdout: "10\n", stderr: "" });
     expect(Number(await host.ok(`${list} | wc -c`))).toBeGreaterThan(800_000);
+  }),
+);
+
+test.skipIf(process.platform !== "linux")(
+  "a node, a lock and a lease renewal work and stop while their output is not read",
+  withEmbeddedHosts(async (host) => {
+    using pipe = openPipe(join(host.home, "log"));
+    using children = new DisposableStack();
+    pipe.fill();
+    const start = (line: string) => {
+      const child = spawn("sh", ["-c", `exec proa ${line} >log 2>&1`], host.options);
+      children.defer(() => void child.kill("SIGKILL"));
+      return { child, ended: once(child, "exit").then(([status]) => status) };
+    };
+    const node = start(`node start ${staticFlags(host)} --audit-log log --audit-writes`);
+    await host.ok(`proa wait ready -e ${host.service} --timeout 1m`);
+    const client = host.connect();
+    const { id } = await client.lease.grant({ ttlMs: 60_000 });
+    const renewal = start(`lease keepalive ${id} -e ${host.service}`);
+    expect(await start(`lock a -e ${host.service} --verbose -- sh -c 'exit 42'`).ended).toBe(42);
+    renewal.child.kill("SIGTERM");
+    await renewal.ended;
+    await until(() => pipe.read().includes(" serving ") && pipe.read().includes('"event":"write"'));
+    pipe.fill();
+    await client.put("a", "1");
+    node.child.kill("SIGTERM");
+    expect(await node.ended).toBe(143);
   }),
 );

@@ -86,6 +86,11 @@ const layers = Object.keys(reaches);
 /** Single files that may do what their folder may not. No exception permits an import from a higher layer. */
 const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonly because: string }[] = [
   { from: /^src\/auth\/passwords\.ts$/, to: /^src\/runtime\/bcrypt\.ts$/, because: "only Bun has a native bcrypt" },
+  {
+    from: /^src\/(auth\/audit_log|service\/metrics\/node_metrics)\.ts$/,
+    to: /^src\/runtime\/(line_queue|log_target)\.ts$/,
+    because: "each runtime avoids a blocking write differently",
+  },
   { from: /^src\/auth\/hash_queue\.ts$/, to: /^node:(os|process)$/, because: "the size of the thread pool" },
   {
     from: /^src\/lib\/(pipes|same_file|atomic_file|file_access)\.ts$/,

@@ -6,6 +6,7 @@ const etcd = command({
   path: ["etcd"],
   connects: false,
   runsNode: true,
+  queuesOutput: true,
   asksPassword: ({ flags }) => /initial-cluster-state[=,]existing/.test(String(flags)),
   summary: "Run a node with etcd's flags, variables and configuration file",
   description: [

@@ -1,5 +1,4 @@
 /** Translates etcd's limits, timeouts, compaction and logging flags. Absent flags take etcd's defaults. */
-import { openSync, writeSync } from "node:fs";
 import { errorCode } from "../../../src/lib/system_errors.ts";
 import type { Retention } from "../../../src/store/groups/mod.ts";
 import { commandHardLimits } from "../../../src/wire/limits.ts";
@@ -9,6 +8,8 @@ import { InvalidValueError, type Parse } from "../../parser/command.ts";
 import { choice, integer, signedInteger } from "../../parser/values.ts";
 import { type EtcdFlags, etcdDuration, etcdUsageError } from "./flags.ts";
 import { sizeBytes } from "../../../src/lib/size.ts";
+import { queueFor } from "../../output/queued_output.ts";
+import { LogTarget } from "../../../src/runtime/log_target.ts";
 
 /** Keeps one request well below the memory budget for all incoming requests. */
 const receivedBytesMax = 64 * 1024 * 1024;
@@ -86,22 +87,24 @@ export function logWriterOf(flags: EtcdFlags): ((line: string) => void) | null {
 function writerTo(target: string): (line: string) => void {
   if (["default", "stderr", "systemd/journal"].includes(target)) return err;
   if (target === "stdout") return out;
-  let file: number;
+  let log: LogTarget;
   try {
-    file = openSync(target, "a", 0o640);
+    log = new LogTarget(target, 0o640);
   } catch (error) {
     throw etcdUsageError(
       `Cannot open the log file ${target}: ${errorCode(error) ?? String(error)}`,
       "check --log-outputs",
     );
   }
-  return (line) => {
+  const queue = queueFor(target, (bytes) => {
     try {
-      writeSync(file, line);
+      return log.tryWrite(bytes);
     } catch {
-      err(line); // A full log disk must not stop the node.
+      err(Buffer.from(bytes).toString()); // A full log disk must not stop the node.
+      return bytes.length;
     }
-  };
+  });
+  return (line) => queue.write(line);
 }
 
 /** A number as etcd parses it, or a size with a unit. */

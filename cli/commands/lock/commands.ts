@@ -56,6 +56,7 @@ const lock = command({
   },
   timeLimit: "step",
   programIn: "cmd",
+  queuesOutput: true,
   examples: [
     { command: "proa lock nightly -- ./backup.sh", description: "one at a time across all machines" },
     { command: "proa lock sync --no-wait -E 0 -- ./sync.sh", description: "skip this run if another is in progress" },

@@ -21,6 +21,7 @@ const start = command({
   path: ["node", "start"],
   connects: false,
   runsNode: true,
+  queuesOutput: ({ detach }) => detach !== true,
   asksPassword: ({ join, token, tokenFile }) => join !== undefined && (token ?? tokenFile) === undefined,
   summary: "Run a node, in the foreground or in the background",
   description:

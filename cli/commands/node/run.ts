@@ -33,6 +33,7 @@ import { updateStartRecord } from "../../../src/server/start_record.ts";
 import { scheduleIn } from "../../../src/service/backup/schedule.ts";
 import { drainMs } from "../../../src/server/drain.ts";
 import type { EtcdOptions } from "../../../src/protocols/etcd/mod.ts";
+import { onLostLines } from "../../output/queued_output.ts";
 
 /** How long a node may take to close its connections and its log. Milliseconds. */
 const closeTimeoutMs = 10_000;
@@ -94,6 +95,7 @@ export async function runNode(
       tellParent?.({ warning: line.replace(/^\S+ +(?:warn|error) +/i, "").trim() });
   };
   const logger = new NodeLog({ ...values, id, etcd }, etcd?.writeLog ?? writeLog);
+  onLostLines((lost, destination) => logger.log("error", "log incomplete", { destination, lost }));
   process.on("SIGHUP", () => void reloadConfiguration(configuration, logger));
   const manager = await serviceManager(runtime, env, logger);
   let hasContext = false;

@@ -39,6 +39,7 @@ const run = command({
   },
   timeLimit: "step",
   programIn: "cmd",
+  queuesOutput: true,
   examples: [
     { command: "proa run --prefix app/ -- ./server", description: "app/port becomes PORT" },
     {

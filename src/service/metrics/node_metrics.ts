@@ -2,6 +2,7 @@
 import { internalErrorCounts } from "../../net/http/failure_boundary.ts";
 import type { DataStats, ProcessStats } from "../../runtime/host_statistics.ts";
 import type { Metric, ReplicaReadings } from "./metric.ts";
+import { lostLineCounts } from "../../runtime/line_queue.ts";
 
 const transport: readonly Metric[] = [
   {
@@ -45,6 +46,13 @@ const transport: readonly Metric[] = [
     help: "Unexpected exceptions that failed one connection, request or certificate reload. Each is a bug",
     labels: ["scope"],
     read: () => Object.entries(internalErrorCounts).map(([scope, value]) => ({ labels: { scope }, value })),
+  },
+  {
+    name: "proa_log_lines_lost_total",
+    type: "counter",
+    help: "Lines of the node's log or the audit log that were dropped because their reader stalled or a write failed",
+    labels: ["log"],
+    read: () => Object.entries(lostLineCounts).map(([log, value]) => ({ labels: { log }, value })),
   },
 ];
 

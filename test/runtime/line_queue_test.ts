@@ -1,0 +1,90 @@
+/** Output for readers that stall: the queue, and the writes that do not wait. */
+import { expect, test } from "bun:test";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { LineQueue } from "../../src/runtime/line_queue.ts";
+import { spawn } from "../helpers/child_process.ts";
+import { runFile } from "../helpers/runtime.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+
+/** A reader that accepts `room` more bytes, or fails with `error`. */
+function newReader(lengthMax: number) {
+  const reader = { text: "", room: 0, lost: 0, error: null };
+  const queue = new LineQueue({
+    lengthMax,
+    tryWrite(bytes) {
+      if (reader.error !== null) throw reader.error;
+      const accepted = Buffer.from(bytes.subarray(0, reader.room));
+      reader.text += accepted.toString();
+      reader.room -= accepted.length;
+      return accepted.length;
+    },
+    onLost: (count) => (reader.lost += count),
+    onResumed: (count) => queue.write(`lost ${count}\n`),
+  });
+  return { reader, queue };
+}
+
+test("a full queue finishes its partial line, and reports the dropped lines in their place", async () => {
+  const { reader, queue } = newReader(14);
+  reader.room = 10;
+  for (let number = 1; number <= 9; number++) queue.write(`line ${number}\n`);
+  expect([reader.text, reader.lost]).toEqual(["line 1\nlin", 5]);
+  reader.room = Infinity;
+  await queue.close();
+  expect(reader.text).toBe("line 1\nline 2\nlost 5\nline 8\nline 9\n");
+});
+
+test("the lines of failed writes are reported once a write succeeds", () => {
+  const { reader, queue } = newReader(100);
+  reader.error = new Error("EPIPE");
+  queue.write("a\nb\n");
+  Object.assign(reader, { error: null, room: Infinity });
+  queue.write("c\n");
+  expect([reader.text, reader.lost]).toEqual(["c\nlost 2\n", 2]);
+});
+
+const source = (name: string) => JSON.stringify(fileURLToPath(new URL(`../../src/runtime/${name}`, import.meta.url)));
+const program = `
+  import { writeSync } from "node:fs";
+  import process from "node:process";
+  import { LineQueue } from ${source("line_queue.ts")};
+  import { nonBlockingWriter } from ${source("non_blocking.ts")};
+  const queue = new LineQueue({ tryWrite: nonBlockingWriter(1), lengthMax: Infinity });
+  let count = 0;
+  while (queue.isEmpty || count % 5000 !== 0) queue.write(String(count++).padStart(99) + "\\n");
+  writeSync(2, count + " " + process.pid);
+  process.stdin.on("data", () => process.exit(7));`;
+
+for (const [kind, line] of [
+  ["socket", 'exec "$@"'],
+  ["pipe", 'set -o pipefail; "$@" | cat'],
+]) {
+  test.skipIf(process.platform !== "linux")(
+    `a full ${kind} stays blocking, and its reader gets all lines at the exit`,
+    () =>
+      inTempDirectory(async (directory) => {
+        const path = join(directory, "program.ts");
+        writeFileSync(path, program);
+        const child = spawn("bash", ["-c", line, "bash", ...runFile, path], {});
+        const closed = once(child, "close");
+        const [count, pid] = String(await once(child.stderr, "data"))
+          .split(" ")
+          .map(Number);
+        const flags = /flags:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/fdinfo/1`, "utf8"))[1];
+        child.stdin.end("exit");
+        let text = "";
+        for await (const chunk of child.stdout) text += chunk;
+        expect([parseInt(flags, 8) & 0o4000, (await closed)[0], text.length]).toEqual([0, 7, 100 * count]);
+        expect(
+          text
+            .trimEnd()
+            .split("\n")
+            .every((each, at) => Number(each) === at),
+        ).toBe(true);
+      }),
+  );
+}
