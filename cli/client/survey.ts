@@ -1,7 +1,7 @@
 /** Queries the status of every node of a cluster concurrently. */
 import { clusterView, contactMsMax, recoveryFailureOf, type Survey } from "../../src/api/cluster_view.ts";
 import { sleep } from "../../src/lib/sleep.ts";
-import { type EndpointFailure, failureOfError } from "../../src/api/endpoints.ts";
+import { attemptOf, type EndpointFailure, failureOfError } from "../../src/api/endpoints.ts";
 import type { HttpClient } from "../../src/client/http/client.ts";
 import { isNodeReport, parseNodeReport, type NodeReport } from "../../src/api/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
@@ -80,8 +80,16 @@ export async function surveyDirectly(client: HttpClient, endpoints: readonly str
     const { report } = [...configured, ...learned].find((reply) => reply.endpoint === endpoint) ?? {};
     return report && known[0] ? recoveryFailureOf(report, known[0]) : null;
   };
-  const silent = all.filter(({ report }) => report === null).map((each) => ({ ...each, ...recoveryAt(each.endpoint) }));
+  const silent = all
+    .filter(({ report }) => report === null)
+    .map((each) => underOwnName({ ...each, ...recoveryAt(each.endpoint) }));
   return { reports: [...reports.values()].sort((a, b) => a.node_id - b.node_id), silent, endpointOf };
+}
+
+/** The failure of a member is looked up by the endpoint that the cluster lists, which is never pinned. */
+function underOwnName(reply: Reply): Reply {
+  const { endpoint, message: reason } = attemptOf(reply.endpoint, reply);
+  return { ...reply, endpoint, reason };
 }
 
 /** Reports the nodes of other clusters as silent, so that they cannot pass for members. */

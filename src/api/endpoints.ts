@@ -1,6 +1,7 @@
 /** Parses service endpoints: `host:port`, with brackets around an IPv6 address. Does not resolve names. */
 import type { Attempt, AttemptCause, ProaError } from "../lib/errors.ts";
 import { withoutSecrets, secretsIn } from "../lib/secrets.ts";
+import { unpin } from "../lib/pinned_endpoint.ts";
 
 /** The endpoints of a local cluster on the default ports. */
 export const defaultEndpoints: readonly string[] = ["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"];
@@ -120,6 +121,8 @@ export function failureOfError(error: ProaError): EndpointFailure {
 }
 
 /** The failure as a fact of an error. */
-export function attemptOf(endpoint: string, { cause = "connection_failed", reason }: EndpointFailure): Attempt {
-  return withoutSecrets({ endpoint, cause, message: reason }, secretsIn(endpoint));
+export function attemptOf(pinned: string, { cause = "connection_failed", reason }: EndpointFailure): Attempt {
+  const { endpoint, address } = unpin(pinned);
+  const message = address === undefined ? reason : `${reason} at ${address}`;
+  return withoutSecrets({ endpoint, cause, message }, secretsIn(endpoint));
 }

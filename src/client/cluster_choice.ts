@@ -5,6 +5,7 @@
 import { proa, ProaError } from "../lib/errors.ts";
 import type { EndpointFailure } from "../api/endpoints.ts";
 import type { NodeReport } from "../api/node_status.ts";
+import { nodeCountOf, unpin } from "../lib/pinned_endpoint.ts";
 
 /** Identifies the cluster in every HTTP response. Compatibility (0.2.0): nodes omit it. */
 export const clusterHeader = "x-proa-cluster";
@@ -23,6 +24,8 @@ export interface ChoiceListener {
   onRecovery(endpoint: string): void;
 }
 
+type Group = readonly (readonly [endpoint: string, clusterId: string])[];
+
 /** A cluster that serves no request for a shorter time may only be electing a leader. Milliseconds. */
 const lostAfterMs = 3000;
 
@@ -31,7 +34,8 @@ export class ClusterChoice {
   hasSurveyed = false;
   /** The cluster id that each configured endpoint reported last. */
   private readonly reported = new Map<string, string>();
-  private readonly endpoints: ReadonlySet<string>;
+  /** For each configured endpoint, itself or the pinned endpoints of its addresses. */
+  private readonly endpoints: Map<string, readonly string[]>;
   private readonly memberCounts = new Map<string, number>();
   private readonly lineages = new Map<string, string>();
   /** For each recovered cluster, the ids of the clusters that it continues. */
@@ -49,12 +53,24 @@ export class ClusterChoice {
     endpoints: readonly string[],
     private readonly listener: ChoiceListener | null = null,
   ) {
-    this.endpoints = new Set(endpoints);
+    this.endpoints = new Map(endpoints.map((endpoint) => [endpoint, [endpoint]]));
+  }
+
+  /** Each address of a configured name counts as an endpoint, for as long as the name has it. */
+  onResolved(endpoint: string, pinned: readonly string[]): void {
+    const previous = this.endpoints.get(endpoint);
+    if (previous === undefined) return;
+    for (const each of previous) if (!pinned.includes(each)) this.reported.delete(each);
+    this.endpoints.set(endpoint, pinned);
+  }
+
+  hasResponded(endpoint: string): boolean {
+    return this.reported.has(endpoint);
   }
 
   /** Only a configured endpoint counts towards a majority. A recovery is also followed to an address that a node listed. */
   record(endpoint: string, { cluster_id: id, lineage, recovered_from: origins }: ClusterReport): void {
-    if (this.endpoints.has(endpoint)) this.reported.set(endpoint, id);
+    if (this.endpoints.has(unpin(endpoint).endpoint)) this.reported.set(endpoint, id);
     if (lineage) this.lineages.set(id, lineage);
     if (origins !== undefined) this.origins.set(id, origins);
     if (this.origins.has(id)) this.recoveries.set(endpoint, id);
@@ -87,7 +103,7 @@ export class ClusterChoice {
 
   /** Whether no further response can change the choice. */
   get hasMajority(): boolean {
-    return 2 * (this.groups[0]?.length ?? 0) > this.endpoints.size;
+    return 2 * sizeOf(this.groups[0] ?? []) > nodeCountOf([...this.endpoints.values()].flat());
   }
 
   isChosen(clusterId: string): boolean {
@@ -112,7 +128,7 @@ export class ClusterChoice {
   choose(): void {
     const { groups } = this;
     const [first = [], second = []] = groups;
-    if (this.chosen === null && second.length > 0 && first.length === second.length) {
+    if (this.chosen === null && second.length > 0 && sizeOf(first) === sizeOf(second)) {
       const lists = groups.map((group) => group.map(([address]) => address).join()).join(" and ");
       this.reported.clear(); // a later call asks the endpoints again
       this.hasSurveyed = false;
@@ -158,12 +174,18 @@ export class ClusterChoice {
   private get isReplaced(): boolean {
     const [group = [], ...others] = this.groups;
     const members = this.memberCounts.get(this.chosen ?? "") ?? Infinity;
-    return others.length === 0 && this.memberCounts.has(group[0]?.[1] ?? "") && 2 * group.length > members;
+    return others.length === 0 && this.memberCounts.has(group[0]?.[1] ?? "") && 2 * sizeOf(group) > members;
   }
 
   /** The endpoints of each cluster that can be chosen, the largest group first. */
-  private get groups(): readonly (readonly (readonly [endpoint: string, clusterId: string])[])[] {
+  private get groups(): readonly Group[] {
     const ids = [...new Set(this.reported.values())].filter((id) => this.isEligible(id));
-    return ids.map((id) => [...this.reported].filter(([, other]) => other === id)).sort((a, b) => b.length - a.length);
+    return ids
+      .map((id) => [...this.reported].filter(([, other]) => other === id))
+      .sort((a, b) => sizeOf(b) - sizeOf(a));
   }
+}
+
+function sizeOf(group: Group): number {
+  return nodeCountOf(group.map(([endpoint]) => endpoint));
 }

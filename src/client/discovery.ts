@@ -22,10 +22,21 @@ export class Discovery {
   private latencyMs: number | null = null;
 
   constructor(
-    private readonly endpoints: readonly string[],
+    private endpoints: readonly string[],
     private readonly clock: Timers,
     private readonly closing?: AbortSignal,
   ) {}
+
+  /** The configured endpoints, as they were last resolved. */
+  get resolved(): readonly string[] {
+    return this.endpoints;
+  }
+
+  /** Forgets the failures of the addresses that a name no longer has. */
+  onResolved(endpoints: readonly string[]): void {
+    for (const endpoint of this.endpoints) if (!endpoints.includes(endpoint)) this.failures.delete(endpoint);
+    this.endpoints = endpoints;
+  }
 
   /** The result of the first successful round; null if the search ended without one. */
   async search<T>(search: Search<T>): Promise<T | null> {

@@ -31,6 +31,11 @@ export function isAddress(name: string): boolean {
   return name.includes(":") || /(?:^|\.)(?:\d+|0x[0-9a-f]*)$/.test(name);
 }
 
+/** Whether `name` is an IPv6 address in fe80::/10, which is valid only together with a network interface. */
+export function isLinkLocal(name: string): boolean {
+  return /^fe[89ab][0-9a-f]:/i.test(name);
+}
+
 /** Parses one entry of the host allowlist: a host as written in a URL, or a whole URL. Throws USAGE. */
 export function parseAllowedHost(text: string): Host {
   const host = parseHost(

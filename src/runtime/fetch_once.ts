@@ -7,6 +7,7 @@ import type { IncomingMessage } from "node:http";
 import { onNode } from "../lib/on_node.ts";
 import { connectionOptions } from "./secure_context.ts";
 import type { ClientMaterial } from "../net/tls/credentials.ts";
+import { pinnedOnBun, pinnedOnNode } from "./host_addresses.ts";
 
 export interface SingleRequest {
   readonly method: string;
@@ -16,6 +17,8 @@ export interface SingleRequest {
   readonly signal: AbortSignal;
   /** The client certificate and trusted CAs for TLS; null or omitted for plain HTTP. */
   readonly tls?: ClientMaterial | null;
+  /** The IP address to connect to. Default: any address of the host. */
+  readonly address?: string | undefined;
 }
 
 /** The options of an agent that connects directly. With `NODE_USE_ENV_PROXY`, Deno's agents read the proxy variables. */
@@ -28,20 +31,15 @@ export const withoutProxy: object = { proxyEnv: {} };
 export function fetchOnce(url: string, { tls = null, ...request }: SingleRequest): Promise<Response> {
   const headers = { ...request.headers, Connection: "close" }; // Bun would retry on a dead keep-alive connection
   if (onNode || "Deno" in globalThis) return fetchByNode(url, { ...request, headers }, tls);
+  const [target, connection] = pinnedOnBun({ url: tls === null ? url : withTls(url), headers, tls }, request.address);
   // Through a forward proxy, an unsent request would look like a lost one.
-  const options = {
-    ...request,
-    headers,
-    redirect: "manual",
-    proxy: false,
-    ...(tls !== null && { tls: { ...tls } }),
-  } as const;
-  return fetch(tls === null ? url : withTls(url), options);
+  const options = { ...request, ...connection, redirect: "manual", proxy: false } as const;
+  return fetch(target, options);
 }
 
 async function fetchByNode(
   url: string,
-  { method, headers, body, signal }: SingleRequest,
+  { method, headers, body, signal, address }: SingleRequest,
   tls: ClientMaterial | null,
 ): Promise<Response> {
   const { request, Agent } = tls === null ? await import("node:http") : await import("node:https");
@@ -50,7 +48,7 @@ async function fetchByNode(
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const secure = tls === null ? {} : connectionOptions(tls);
     const agent = new Agent(withoutProxy);
-    const outgoing = request(target, { ...secure, method, headers, signal, agent }, resolve);
+    const outgoing = request(target, { ...secure, ...pinnedOnNode(address), method, headers, signal, agent }, resolve);
     outgoing.on("error", reject);
     outgoing.end(body);
   });

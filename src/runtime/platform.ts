@@ -3,6 +3,7 @@ import { fetchOnce, type SingleRequest } from "./fetch_once.ts";
 import { type ProcessIdentity, processIdentity } from "./process_identity.ts";
 import { systemClock } from "./system_clock.ts";
 import { openWebSocket, type WebSocketOptions } from "./web_socket.ts";
+import { lookupAddresses } from "./host_addresses.ts";
 
 export interface Platform {
   readonly clock: typeof systemClock;
@@ -14,6 +15,8 @@ export interface Platform {
   openWebSocket(endpoint: string, path: string, options: WebSocketOptions): ClientSocket;
   /** See {@link fetchOnce}. */
   fetch(url: string, request: SingleRequest): Promise<FetchResponse>;
+  /** See {@link lookupAddresses}. Without it, each name counts as one address. */
+  readonly lookup?: typeof lookupAddresses | undefined;
   /** A simulated process has none. */
   identity?(): ProcessIdentity;
 }
@@ -39,6 +42,7 @@ export const systemPlatform: Platform = {
   randomBytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
   openWebSocket: (endpoint, path, options) => openWebSocket(endpoint, path, options) as unknown as ClientSocket,
   fetch: fetchOnce,
+  lookup: lookupAddresses,
   identity: processIdentity,
 };
 

@@ -7,6 +7,7 @@ import type { ClientMaterial } from "../net/tls/credentials.ts";
 import { NodeWebSocket } from "./node_web_socket.ts";
 import { onNode } from "../lib/on_node.ts";
 import { connectionOptions } from "./secure_context.ts";
+import { pinnedOnBun, pinnedOnNode } from "./host_addresses.ts";
 
 /** The part of Deno that is used here; Deno's own types are not installed. */
 interface DenoClients {
@@ -24,6 +25,8 @@ type WebSocketConstructor = new (url: string, options: object) => WebSocket;
 export interface WebSocketOptions {
   /** The certificates for TLS; null for a plain connection. */
   readonly tls?: ClientMaterial | null;
+  /** The IP address to connect to. Default: any address of the host. */
+  readonly address?: string | undefined;
   /** Additional headers for the handshake. */
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -32,25 +35,29 @@ export interface WebSocketOptions {
 export function openWebSocket(
   endpoint: string,
   path: string,
-  { tls = null, headers = {} }: WebSocketOptions = {},
+  { tls = null, headers = {}, address }: WebSocketOptions = {},
 ): WebSocket {
   const url = `${tls === null ? "ws" : "wss"}://${endpoint}${path}`;
   const { Deno: deno } = globalThis as { readonly Deno?: DenoClients };
   // The adapter implements what a client uses. Its package reads environment variables when it is loaded.
   if (onNode || (tls !== null && deno?.permissions.querySync({ name: "env" }).state === "granted"))
-    return new NodeWebSocket(url, { ...(tls !== null && connectionOptions(tls)), headers }) as unknown as WebSocket;
+    return new NodeWebSocket(url, {
+      ...(tls !== null && connectionOptions(tls)),
+      ...pinnedOnNode(address),
+      headers,
+    }) as unknown as WebSocket;
   const Socket = WebSocket as unknown as WebSocketConstructor;
   // The node declines the compression that Bun offers.
-  if (deno === undefined) return new Socket(url, { headers, ...(tls !== null && { tls: { ...tls } }) });
-  const client = deno.createHttpClient(tls === null ? directClientOptions(url) : tlsClientOptions(tls));
+  if (deno === undefined) return new Socket(...pinnedOnBun({ url, headers, tls }, address));
+  const client = deno.createHttpClient(tls === null ? directClientOptions(url, address) : tlsClientOptions(tls));
   const socket = new Socket(url, { client, headers });
   socket.addEventListener("close", () => client.close());
   return socket;
 }
 
-function directClientOptions(url: string): DenoClientOptions {
+function directClientOptions(url: string, address: string | undefined): DenoClientOptions {
   const { hostname, port } = new URL(url);
-  const host = hostname.replace(/^\[|\]$/g, "");
+  const host = address ?? hostname.replace(/^\[|\]$/g, "");
   return { proxy: { transport: "tcp", hostname: host, port: Number(port || 80) } };
 }
 

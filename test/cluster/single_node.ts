@@ -32,7 +32,7 @@ export interface TestNode {
   readonly url: string;
 }
 
-export interface SingleNodeOptions extends Pick<ServiceOptions, "audit" | "tls"> {
+export interface SingleNodeOptions extends Pick<ServiceOptions, "allowedHosts" | "audit" | "tls"> {
   readonly limits?: Partial<ServiceLimits>;
   /** Receives the log of the client port. */
   readonly logger?: ServiceOptions["logger"];

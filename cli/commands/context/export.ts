@@ -131,7 +131,9 @@ async function certificateFor(user: string | undefined, tls: TlsPaths, context: 
   const security = new ClientFiles({ ca: tls.ca, cert: null, key: null });
   const [endpoints, deadline] = [endpointsOf(context), performance.now() + timeoutMsDefault];
   const client = new HttpClient({ endpoints, deadline, security });
-  const probes = endpoints.map((endpoint) => client.tryCall(endpoint, "GET /v1/auth", {}, nodeTimeoutMsMax));
+  const probes = (await client.resolve()).map((endpoint) =>
+    client.tryCall(endpoint, "GET /v1/auth", {}, nodeTimeoutMsMax),
+  );
   if ((await Promise.all(probes)).some((response) => response !== null)) return {};
   warn(
     `the nodes require a client certificate, so the export holds the private key of ${owner}; ` +

@@ -14,13 +14,16 @@ import type { NodeReport } from "../../../src/api/node_status.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { isShortTimeout, withShortTimeout } from "../../../src/client/call_errors.ts";
 import { requestOf } from "../../../src/api/build_request.ts";
+import { connectedHost } from "../../../src/lib/pinned_endpoint.ts";
 
 /** Prints the leader if it is the tested node. Throws CHECK_FAILED if not, and UNREACHABLE if that node is down. */
 export async function checkLeader(node: number | undefined, context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await survey(client, endpointsOf(context));
   const { leader, nodes } = clusterView(found);
-  const candidates = [...new Set([...endpointsOf(context), ...nodes.map(({ service }) => service)])];
+  const candidates = await client.resolve([
+    ...new Set([...endpointsOf(context), ...nodes.map(({ service }) => service)]),
+  ]);
   const replies = await queryAll(client, node === undefined ? await localEndpoints(candidates) : candidates);
   const matching = replies.filter(({ report }) => report !== null && (node === undefined || report.node_id === node));
   const subject = node === undefined ? "this machine" : `node ${node}`;
@@ -83,7 +86,7 @@ export async function localEndpoints(endpoints: readonly string[]): Promise<read
     localAddresses.addAddress(address.replace(/%.*/, ""), familyOf(address));
   const areLocal = await Promise.all(
     endpoints.map(async (endpoint) => {
-      const host = endpoint.slice(0, endpoint.lastIndexOf(":")).replace(/^\[(.*)\]$/, "$1");
+      const host = connectedHost(endpoint);
       const addresses = await lookup(host, { all: true }).catch(() => []); // a name that does not resolve is not local
       return addresses.some(({ address }) => localAddresses.check(address, familyOf(address)));
     }),

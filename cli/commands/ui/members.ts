@@ -1,6 +1,7 @@
 /** The addresses at which the members of one cluster have responded. The gateway forwards to no other address. */
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import type { Reply } from "../../client/survey.ts";
+import { unpin } from "../../../src/lib/pinned_endpoint.ts";
 
 /** Requests the status of the node at each endpoint. */
 export type QueryStatus = (endpoints: readonly string[]) => Promise<readonly Reply[]>;
@@ -53,7 +54,8 @@ export class Members {
     }
     if (newest === undefined) return;
     const isCurrent = ([endpoint, id]: readonly [string, number]): boolean =>
-      newest.servers.some((server) => server.id === id) && [...this.configured, ...this.listed].includes(endpoint);
+      newest.servers.some((server) => server.id === id) &&
+      [...this.configured, ...this.listed].includes(unpin(endpoint).endpoint);
     this.ids = new Map([...this.ids].filter(isCurrent));
   }
 

@@ -17,6 +17,9 @@ import { type Attempt, ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
+import { unpin } from "../../../src/lib/pinned_endpoint.ts";
+import { resolveEndpoints } from "../../../src/client/host_names.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
 
 export async function openDashboard({ print, port, dir }: RequestOf<"ui">, context: Context): Promise<void> {
   const demo = dir === undefined && demoDirectory(context.env) === null ? null : clusterIn(dir, context);
@@ -69,13 +72,14 @@ async function firstResponding(
   timeoutMs: number,
 ): Promise<{ readonly service: string | null; readonly attempts: readonly Attempt[] }> {
   const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
+  const resolved = await resolveEndpoints(endpoints, { platform: systemPlatform });
   const failures = await Promise.all(
-    endpoints.map(async (endpoint) => {
+    resolved.map(async (endpoint) => {
       const result = await exchange(endpoint, requestOf("GET /livez", {}), limits, { security });
       return result.kind === "failed" ? attemptOf(endpoint, result) : null;
     }),
   );
-  const service = endpoints.find((_, at) => failures[at] === null) ?? null;
+  const service = resolved.map(unpin).find((_, at) => failures[at] === null)?.endpoint ?? null;
   return { service, attempts: failures.filter((failure) => failure !== null) };
 }
 

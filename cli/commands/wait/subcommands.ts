@@ -21,6 +21,7 @@ import { setProcessAuthorization } from "../../../src/client/credentials.ts";
 import { plainHttp, setProcessSecurity } from "../../../src/client/security.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { describeCondition } from "../../../src/client/watch/wait_for.ts";
+import { unpin } from "../../../src/lib/pinned_endpoint.ts";
 
 export async function waitForLeader(_request: unknown, context: Context): Promise<void> {
   const found = await poll(context, "a leader", async (client, context) => {
@@ -37,7 +38,7 @@ export async function waitUntilReady(_request: unknown, context: Context): Promi
   const found = await poll(context, "a node that is ready", async (client, context) => {
     const results = await client.queryEach(endpointsOf(context), requestOf("GET /readyz", {}), readyTimeoutMs);
     const ready = results.find((result) => result.kind === "answered" && result.response.status === 200);
-    if (ready !== undefined) return { done: { ready: true, endpoint: ready.endpoint } };
+    if (ready !== undefined) return { done: { ready: true, endpoint: unpin(ready.endpoint).endpoint } };
     const attempts = results.map(({ endpoint, ...result }) =>
       attemptOf(
         endpoint,

@@ -22,6 +22,7 @@ import { type Platform, systemPlatform, randomHex } from "../../runtime/platform
 import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import { pause } from "../../lib/sleep.ts";
 import { withoutCredentials } from "../../lib/secrets.ts";
+import { resolveEndpoints } from "../host_names.ts";
 
 const noTimeLeft: EndpointFailure = { cause: "timeout", reason: "no time left to send the request" };
 
@@ -141,7 +142,13 @@ export class HttpClient {
     return isRecord(json) ? (json as ResponseBody<R>) : null;
   }
 
-  /** Queries all endpoints in parallel. If none responds within `attemptMs`, retries with a longer timeout. */
+  /** `endpoints`, with one pinned endpoint for each address of a name that has several. */
+  resolve(endpoints = this.options.endpoints): Promise<readonly string[]> {
+    const waitMs = Math.min(this.remainingMs() / 3, nodeTimeoutMsMax);
+    return resolveEndpoints(endpoints, { ...this.options, platform: this.platform }, waitMs);
+  }
+
+  /** Queries all resolved endpoints in parallel. If none responds within `attemptMs`, retries with a longer timeout. */
   async queryEach(
     endpoints: readonly string[],
     request: HttpRequest,
@@ -151,8 +158,9 @@ export class HttpClient {
     await this.network.search({
       attemptMs,
       round: async (limitMs) => {
+        const resolved = await this.resolve(endpoints);
         results = await Promise.all(
-          endpoints.map(async (endpoint) => ({ ...(await this.ask(endpoint, request, limitMs)), endpoint })),
+          resolved.map(async (endpoint) => ({ ...(await this.ask(endpoint, request, limitMs)), endpoint })),
         );
         const isSlow = results.some((result) => result.kind === "failed" && result.cause === "timeout");
         const hasResponse = this.network.travelMs > 0 || results.some(({ kind }) => kind === "answered");
@@ -236,8 +244,10 @@ export class HttpClient {
 
   /** Before the first request, asks all endpoints for their cluster. An endpoint that hangs delays this only briefly. */
   private async identifyClusters(): Promise<void> {
-    const { clusters, endpoints } = this.options;
-    if (clusters === undefined || clusters.hasSurveyed || endpoints.length === 1) return;
+    const { clusters } = this.options;
+    if (clusters === undefined || clusters.hasSurveyed) return;
+    const endpoints = await this.resolve();
+    if (endpoints.length === 1) return;
     const limitMs = Math.min(probeAttemptMs, this.remainingMs() / 4);
     let resolve = (): void => undefined;
     const isSettled = new Promise<void>((settle) => (resolve = settle));
@@ -252,6 +262,7 @@ export class HttpClient {
   private async round(state: RequestState, discovery: Discovery, attemptMs: number): Promise<HttpResponse | null> {
     const { clusters } = this.options;
     const startedAt = this.platform.clock.now();
+    discovery.onResolved(await this.resolve());
     const response = await this.tryEndpoints(state, discovery, attemptMs);
     if (response !== null) clusters?.onServed();
     else if (clusters?.onFailed({ startedAt, now: this.platform.clock.now() }) === true)
@@ -261,10 +272,9 @@ export class HttpClient {
 
   private async tryEndpoints(
     state: RequestState,
-    { failures }: Discovery,
+    { failures, resolved: endpoints }: Discovery,
     attemptMs: number,
   ): Promise<HttpResponse | null> {
-    const { endpoints } = this.options;
     const isRead = state.kind === "read";
     // If no endpoint responded in the last round, the network is slow: dividing the time again would fail them all.
     const isSlow = endpoints.every((endpoint) => failures.get(endpoint)?.isTimeout === true);

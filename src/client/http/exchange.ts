@@ -7,6 +7,9 @@ import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "../..
 import { type Platform, systemPlatform } from "../../runtime/platform.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { connectedHost, unpin } from "../../lib/pinned_endpoint.ts";
+import { isLinkLocal } from "../../lib/hosts.ts";
+import { hasCode } from "../../lib/system_errors.ts";
 
 export interface HttpRequest {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -58,9 +61,9 @@ const etcdPortReason = "this port serves the etcd API";
 /** The time allowed for diagnosing a TLS failure on a fast network. */
 const diagnosisMsMin = 1500;
 
-/** Sends `request` to `endpoint` once. Only the caller may decide to repeat a write. */
+/** Sends `request` once to `target`, an endpoint that may be pinned. Only the caller may decide to repeat a write. */
 export async function exchange(
-  endpoint: string,
+  target: string,
   request: HttpRequest,
   limits: ExchangeLimits,
   {
@@ -71,6 +74,7 @@ export async function exchange(
   }: Sender = {},
 ): Promise<Exchange> {
   const { clock } = platform;
+  const { endpoint, address } = unpin(target);
   const startedAt = clock.now();
   const controller = new AbortController();
   const abort = (): void => controller.abort();
@@ -78,10 +82,11 @@ export async function exchange(
   const cancelHeadersTimer = clock.at(startedAt + limits.headersTimeoutMs, abort);
   const stopListening = onAbort(closing, abort);
   try {
-    const material = security.materialFor(endpoint);
+    const material = security.materialFor(target);
     const tls = material instanceof Promise ? await material : material;
     const response = await platform.fetch(`http://${endpoint}${request.path}`, {
       tls,
+      address,
       method: request.method,
       headers: { ...authorizationHeaders(authorization), ...request.headers },
       ...(request.body === undefined ? {} : { body: request.body }),
@@ -91,11 +96,11 @@ export async function exchange(
     const consumeBody = response.ok && response.headers.has("X-Proa-Node") ? request.take : undefined;
     if (consumeBody !== undefined && response.body !== null) {
       cancelTotalTimer();
-      await consumeBody(response.body, endpoint, response.headers);
+      await consumeBody(response.body, target, response.headers);
     }
     const body = new Uint8Array(consumeBody === undefined ? await response.arrayBuffer() : []);
     if (!response.headers.get("X-Proa-Node")) {
-      const version = { tls, method: "GET", headers: {}, signal: controller.signal };
+      const version = { tls, address, method: "GET", headers: {}, signal: controller.signal };
       // The etcd API has no route that could have applied the request.
       if (await servesEtcd(body, () => platform.fetch(`http://${endpoint}/version`, version)))
         return {
@@ -118,10 +123,14 @@ export async function exchange(
     };
   } catch (error) {
     if (error instanceof ProaError) throw error;
+    if (hasCode(error, "EINVAL") && isLinkLocal(connectedHost(target))) return linkLocalFailure(endpoint);
+    // A name may have IPv6 addresses although this machine has no IPv6 route. They must not hide that all nodes are down.
+    if (hasCode(error, "ENETUNREACH") && address !== undefined && request.method === "GET")
+      return { kind: "failed", sent: "no", cause: "connection_failed", reason: "network unreachable" };
     const failure = classifyFetchFailure(error);
     // The diagnosis repeats the handshake, so it may take as long as the failed attempt.
     const diagnosisMs = diagnosisMsMin + 2 * (clock.now() - startedAt);
-    const rejection = mayBeCertificate(error) ? await security.explain(endpoint, diagnosisMs) : null;
+    const rejection = mayBeCertificate(error) ? await security.explain(target, diagnosisMs) : null;
     return { kind: "failed", ...failure, ...(rejection === null ? {} : { cause: "certificate", rejection }) };
   } finally {
     stopListening();
@@ -150,6 +159,15 @@ export function etcdPortError(endpoint: string): ProaError {
   return new ProaError("UNREACHABLE", `Cannot use ${endpoint}: ${etcdPortReason}`, {
     hint: `use the client port, by default --endpoints ${host}:5001; for proa etcd, use the peer port, usually 2380`,
   });
+}
+
+/** The system rejects such an address before it connects, so waiting does not help. */
+function linkLocalFailure(endpoint: string): Exchange {
+  const reason = "link-local address without a zone";
+  const message = `Cannot use ${endpoint}: a link-local address needs a zone, which a URL cannot hold`;
+  const hint = "use a host name or another address of the node";
+  const rejection = new ProaError("UNREACHABLE", message, { hint });
+  return { kind: "failed", sent: "no", cause: "connection_failed", reason, rejection };
 }
 
 /** Asks for the version only if `body` is the response of the etcd API to an unknown path or to a health check. */

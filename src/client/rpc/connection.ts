@@ -22,6 +22,7 @@ import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import type { Failure } from "../retry.ts";
 import { type Platform, type ClientSocket, systemPlatform } from "../../runtime/platform.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { unpin } from "../../lib/pinned_endpoint.ts";
 
 /** The `readyState` of a WebSocket that can send: Node.js 20 has no `WebSocket.OPEN`. */
 const openState = 1;
@@ -210,10 +211,12 @@ export class RpcConnection {
   }
 
   private open(tls: ClientMaterial | null): void {
-    const { endpoint, timers, connectTimeoutMs, space = null, authorization = processAuthorization() } = this.options;
+    const { endpoint, address } = unpin(this.options.endpoint);
+    const { timers, connectTimeoutMs, space = null, authorization = processAuthorization() } = this.options;
     const { platform = systemPlatform } = this.options;
     const socket = platform.openWebSocket(endpoint, pathInSpace(requestOf("GET /rpc", {}).path, space), {
       tls,
+      address,
       headers: { ...authorizationHeaders(authorization), ...this.options.headers?.() },
     });
     socket.binaryType = "arraybuffer";

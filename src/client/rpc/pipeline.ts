@@ -268,7 +268,7 @@ export class CallPipeline {
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
       this.failAll(frame, (operation) =>
-        corruptResponseError(operation, { endpoint, cause: "not_proa", message: error.message }),
+        corruptResponseError(operation, attemptOf(endpoint, { cause: "not_proa", reason: error.message })),
       );
     }
   }

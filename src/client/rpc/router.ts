@@ -17,6 +17,7 @@ import type { Platform } from "../../runtime/platform.ts";
 import { type History, historyOf } from "../history_pin.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
 import { pause } from "../../lib/sleep.ts";
+import { hasHostNames, resolveEndpoints } from "../host_names.ts";
 
 /** The timers that a client needs. */
 export type ClientClock = Platform["clock"];
@@ -253,6 +254,8 @@ export class EndpointRouter {
 
   /** One round. Returns the best node, or the error with which the cluster rejects this client. */
   private async survey(waitMs: number): Promise<Candidate | ProaError | null> {
+    const { endpoints, platform } = this.options;
+    if (hasHostNames(endpoints, platform)) this.discovery.onResolved(await resolveEndpoints(endpoints, this.options));
     const probed = this.knownEndpoints();
     if (this.candidates.length === 0) await this.probeAll(probed, waitMs);
     if (this.best()?.report.role !== "leader") {
@@ -272,7 +275,7 @@ export class EndpointRouter {
     const listed = [...this.learned].flatMap(([endpoint, { cluster_id, servers }]) =>
       endpoint.includes("/") || !clusters.isChosen(cluster_id) ? [] : servers.map(({ service }) => service),
     );
-    return [...new Set([...endpoints, ...listed])];
+    return [...new Set([...this.discovery.resolved, ...listed.filter((service) => !endpoints.includes(service))])];
   }
 
   /** The leader of the newest term, otherwise a node that knows that leader. Drops the nodes of other clusters. */
@@ -299,8 +302,8 @@ export class EndpointRouter {
 
   /** Uses a new connection: a late status must not end the requests in flight on another one. */
   private async probe(endpoint: string): Promise<void> {
-    const { clock, platform, security, authorization, space, endpoints } = this.options;
-    const { failures } = this.discovery;
+    const { clock, platform, security, authorization, space } = this.options;
+    const { failures, resolved } = this.discovery;
     const connection = new RpcConnection({
       endpoint,
       timers: clock,
@@ -328,7 +331,7 @@ export class EndpointRouter {
       return;
     }
     connection.close();
-    const isUnexplained = outcome.kind !== "done" && endpoints.includes(endpoint) && elapsedMs < nodeTimeoutMsMax;
+    const isUnexplained = outcome.kind !== "done" && resolved.includes(endpoint) && elapsedMs < nodeTimeoutMsMax;
     const failure = isUnexplained ? await diagnose(endpoint, this.options, roundTimeoutMs.first + 2 * elapsedMs) : null;
     const isBetter = failure !== null && (outcome.kind === "notSent" || failure.isPermanent === true);
     if (this.probes.delete(connection)) failures.set(endpoint, isBetter ? failure : report);

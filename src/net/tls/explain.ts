@@ -10,10 +10,11 @@ import { isMemberName } from "./member_certificate.ts";
 import { pemOf, tlsError } from "./pem.ts";
 import { withSystemTrust } from "./trust.ts";
 import { errorCode } from "../../lib/system_errors.ts";
+import { unpin } from "../../lib/pinned_endpoint.ts";
 
 /** Returns the cause as a TLS_FAILED error, or null if no problem was found within `timeoutMs`. */
 export async function explainFailure(
-  endpoint: string,
+  target: string,
   { material, paths }: { readonly material: ClientMaterial; readonly paths: TlsPaths },
   timeoutMs: number,
 ): Promise<ProaError | null> {
@@ -22,7 +23,8 @@ export async function explainFailure(
   } catch (error) {
     return asProaError(error);
   }
-  const presented = await probeServer(endpoint, withSystemTrust(material), timeoutMs);
+  const { endpoint } = unpin(target);
+  const presented = await probeServer(target, withSystemTrust(material), timeoutMs);
   if (presented === "plain") return plaintextServerError(endpoint);
   return presented === null
     ? null
@@ -83,16 +85,18 @@ interface PresentedCertificate {
 
 /** Returns `plain` if the server does not use TLS, and null if no server responds. */
 function probeServer(
-  endpoint: string,
+  target: string,
   material: ClientMaterial,
   timeoutMs: number,
 ): Promise<PresentedCertificate | "plain" | null> {
+  const { endpoint, address } = unpin(target);
   if (!URL.canParse(`https://${endpoint}`)) return Promise.resolve(null); // an IPv6 address with a zone
   const { hostname, port } = new URL(`https://${endpoint}`);
   const to = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 443) };
+  const pinned = address === undefined ? {} : { host: address, servername: to.host };
   let cleanup = (): void => undefined;
   const presented = new Promise<PresentedCertificate | "plain" | null>((resolve) => {
-    const socket: TLSSocket = connect({ ...to, ...material, rejectUnauthorized: false }, () => {
+    const socket: TLSSocket = connect({ ...to, ...pinned, ...material, rejectUnauthorized: false }, () => {
       const peer = socket.getPeerCertificate();
       const certificate = parseCertificate(peer.raw, to.host);
       resolve({

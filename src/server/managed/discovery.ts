@@ -18,6 +18,9 @@ import { fetchOnce } from "../../runtime/fetch_once.ts";
 import type { Json } from "../../api/types.ts";
 import { durationText } from "../../lib/duration.ts";
 import { requestOf } from "../../api/build_request.ts";
+import { unpin } from "../../lib/pinned_endpoint.ts";
+import { resolveEndpoints } from "../../client/host_names.ts";
+import { systemPlatform } from "../../runtime/platform.ts";
 
 export type Discovery =
   /** A member of a cluster whose CA the token confirms. */
@@ -34,8 +37,22 @@ const responseBytesMax = 64 * 1024;
 /** Nodes reject each other's forwarded requests beyond this difference. */
 const clockSkewMsMax = 5 * 60_000;
 
-/** Asks one host. Sends only the id of the token. */
+/** Asks all addresses of one endpoint, and returns the most definite result. Sends only the id of the token. */
 export async function discover(endpoint: string, token: JoinToken, timeoutMs: number): Promise<Discovery> {
+  const resolved = await resolveEndpoints([endpoint], { platform: systemPlatform }, timeoutMs);
+  const offered = Promise.withResolvers<Discovery[]>();
+  const asked = resolved.map(async (target) => {
+    const result = await discoverAt(target, token, timeoutMs);
+    if (result.kind === "cluster") offered.resolve([result]);
+    return result;
+  });
+  const results = await Promise.race([offered.promise, Promise.all(asked)]);
+  const rank = ({ kind }: Discovery): number => ["cluster", "rejected", "empty", "unavailable"].indexOf(kind);
+  return results.reduce((best, each) => (rank(each) < rank(best) ? each : best));
+}
+
+async function discoverAt(target: string, token: JoinToken, timeoutMs: number): Promise<Discovery> {
+  const { endpoint, address } = unpin(target);
   const nonce = randomBytes(16).toString("hex");
   const headers = { "x-proa-token-id": token.id, "x-proa-nonce": nonce, "x-proa-timeout-ms": String(leaderWaitMs) };
   const request = requestOf("GET /v1/join", { headers });
@@ -44,6 +61,7 @@ export async function discover(endpoint: string, token: JoinToken, timeoutMs: nu
     fetchOnce(`http://${endpoint}${request.path}`, {
       ...request,
       tls: material,
+      address,
       signal: AbortSignal.timeout(timeoutMs),
     });
   let status: number, body: Uint8Array;

@@ -18,6 +18,8 @@ import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { leftOut } from "../../helpers/tools.ts";
 import { asAuthority, forLoopback, issue, type Issued, lacksOpenssl, withChain } from "../../net/tls/openssl.ts";
 import { withSingleNode } from "../../cluster/single_node.ts";
+import { Client } from "../../../src/client/client.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
 
 /** A root with two intermediate CAs. `own` is signed by `mid`, and `stranger` by the other CA. */
 type Company = Readonly<Record<"root" | "mid" | "own" | "stranger", Issued>> & { readonly directory: string };
@@ -43,7 +45,7 @@ async function withNode(
   const { service } = secureNode({ ...files, mode: "required", clientCertificates }, silentLogger, {
     hasPeers: () => false,
   });
-  await withSingleNode({ tls: service }, ({ endpoint }) => body(endpoint));
+  await withSingleNode({ tls: service, allowedHosts: ["kv.test"] }, ({ endpoint }) => body(endpoint));
 }
 
 /** The outcome of one HTTP request: its status, or the reason for which the client rejected the server. */
@@ -158,3 +160,18 @@ if ("Deno" in globalThis)
         expect(await put({ ca: mid.cert }, ["--cert", root.cert])).toBe("TLS_FAILED");
       }),
   );
+
+companyTest("a connection to one address of a name verifies the name", async ({ directory, root }) => {
+  const platform = { ...systemPlatform, lookup: async () => ["127.0.0.1", "::ffff:127.0.0.1"] };
+  const files = issue(directory, "named", root, ["subjectAltName=DNS:kv.test,IP:127.0.0.1"]);
+  await withNode({ ...files, ca: root.cert }, "optional", async (endpoint) => {
+    const outcomesAt = async (host: string): Promise<string[]> => {
+      const endpoints = [endpoint.replace("127.0.0.1", host)];
+      const client = new Client({ endpoints, tls: { ca: root.cert }, timeoutMs: 20_000 }, platform);
+      const calls = [client.put("a", "1"), client.admin.status()];
+      return Promise.all(calls.map((call) => call.then(() => "ok", String))).finally(() => client.close());
+    };
+    expect(await outcomesAt("kv.test")).toEqual(["ok", "ok"]);
+    for (const outcome of await outcomesAt("other.test")) expect(outcome).toContain("Cannot trust other.test:");
+  });
+});

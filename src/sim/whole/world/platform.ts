@@ -15,6 +15,7 @@ export function simPlatform(sockets: Sockets, process: SimProcess, clock: Clock,
     clock,
     wallTime: () => wallEpochMs + Math.floor(sockets.timeline.now),
     randomBytes: (length) => Uint8Array.from({ length }, () => random.integer(0, 255)),
+    lookup: undefined, // a simulated name has one address
     openWebSocket: (endpoint, path, options) => new SimWebSocket(sockets, process, endpoint, path, options),
     fetch: (url, request) => simFetch(sockets, process, url, request),
   };
