@@ -162,7 +162,12 @@ export class AuditLog {
   }
 
   private lineOf(event: string, fields: AuditFields): string {
-    const json = JSON.stringify({ time: new Date(this.now()).toISOString(), node: this.options.node, event, ...fields });
+    const json = JSON.stringify({
+      time: new Date(this.now()).toISOString(),
+      node: this.options.node,
+      event,
+      ...fields,
+    });
     return `${escapeJsonInvisible(json)}\n`;
   }
 
