@@ -22,7 +22,7 @@ test("the remedy names the directive that hides or protects a directory", () => 
   for (const [path, text] of Object.entries({
     "/var/tmp": "PrivateTmp=no and ReadWritePaths=-/var/tmp ",
     "/tmp/covered/b": "PrivateTmp=no",
-    "/home/ada": "ProtectHome=no",
+    "/home": "ProtectHome=no",
     "/root": "ProtectHome=no",
     "/tmp2/100% b": 'add ReadWritePaths="-/tmp2/100%% b"',
     "/dev/b": "(PrivateDevices). Choose",
