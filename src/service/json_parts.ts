@@ -1,5 +1,5 @@
 /** Encodes JSON of any size in parts, without blocking the event loop. A long list need not exist as a whole. */
-import type { Reservation } from "../lib/memory/mod.ts";
+import { costOf, dataBytesOf, type Reservation } from "../lib/memory/mod.ts";
 import { concatInSlices, isHeavy, LazyList, slicesOf, spend, weightOf } from "./slices.ts";
 
 /** A longer string is encoded in pieces, because escapes can make it six times as long. Characters. */
@@ -25,20 +25,16 @@ export async function* jsonParts(value: unknown, end = ""): AsyncGenerator<Uint8
   yield Buffer.from(text + end);
 }
 
-export interface BodyOptions {
-  /** The reservation of the call. */
-  readonly memory: Reservation;
-  /** The size up to which the body is assembled, so that the response can state its length. */
-  readonly assembledBytesMax: number;
-  /** The memory that the source of the parts holds until the last part. */
-  readonly sourceBytes: number;
-}
-
-/** The whole body, or a stream that encodes the rest of a large body as fast as the client reads. */
+/**
+ * The whole body if it has at most `assembledBytesMax`, or else a stream that encodes the rest as fast as the client reads.
+ * `memory` is the reservation of the call, and holds the results from which the parts are encoded.
+ */
 export async function bodyOfParts(
   parts: AsyncIterator<Uint8Array>,
-  { memory, assembledBytesMax, sourceBytes }: BodyOptions,
+  memory: Reservation,
+  assembledBytesMax: number,
 ): Promise<Uint8Array | ReadableStream<Uint8Array>> {
+  const sourceBytes = dataBytesOf("result", memory.bytes);
   const first: Uint8Array[] = [];
   let bytes = 0;
   while (bytes <= assembledBytesMax) {
@@ -46,7 +42,7 @@ export async function bodyOfParts(
     if (next.done === true) return concatInSlices(first);
     first.push(next.value);
     bytes += next.value.length;
-    memory.add(2 * next.value.length);
+    memory.add(costOf("assembled", { bytes: next.value.length }));
   }
   const held = memory.budget.open(memory.work); // the reservation of the call ends when the response begins
   held.add(sourceBytes + bytes);

@@ -6,8 +6,8 @@ import { invalidRequest, ProaError } from "../lib/errors.ts";
 import { readJson, readJsonText } from "../lib/json.ts";
 import type { Clock } from "../store/groups/mod.ts";
 import type { ServiceLimits } from "./limits.ts";
-import type { Reservation } from "../lib/memory/mod.ts";
-import { smallUploadBytesMax, Upload, writeCopies } from "../net/http/upload.ts";
+import { costOf, type Reservation } from "../lib/memory/mod.ts";
+import { smallUploadBytesMax, Upload } from "../net/http/upload.ts";
 import { BodyDeadline } from "./body_deadline.ts";
 import { noMemoryError } from "./work.ts";
 
@@ -18,15 +18,13 @@ export interface BodyRequest {
   readonly bytesMax: number;
   /** The deadline for receiving the body, on the receiver's clock. */
   readonly deadline: number;
-  /** The reservation of the call, which takes memory for `copies` of a large body. */
+  /** The reservation of the call, which takes memory for a large body. */
   readonly memory?: Reservation | undefined;
-  readonly copies?: number;
+  /** Default: `write`. */
+  readonly cost?: "write" | "jsonWrite";
   /** By how much waiting for memory may postpone the deadline. Default: not at all. */
   readonly memoryWaitMs?: number;
 }
-
-/** How many copies of a body exist until its write is complete. JSON is also decoded into text and into objects. */
-export const bodyCopies = { bytes: writeCopies, json: writeCopies + 2 };
 
 export class BodyReceiver {
   /** For the input that has arrived over any protocol. A declared length costs the client nothing, so it does not count. */
@@ -49,7 +47,7 @@ export class BodyReceiver {
     const { body, client } = request;
     if (body === null) return new Uint8Array(0);
     const input = new InputBuffer();
-    const { memory, copies = bodyCopies.bytes } = bodyRequest;
+    const { memory, cost = "write" } = bodyRequest;
     let upload: Upload | null = null;
     let failure: ProaError | null = null;
     return new Promise((resolve, reject) => {
@@ -88,7 +86,7 @@ export class BodyReceiver {
           if (upload === null && memory !== undefined && input.length > smallUploadBytesMax) {
             const begun = (upload = new Upload(memory, () => input.length));
             const expectedBytes = declared || Math.min(bodyRequest.bytesMax, 2 ** 20);
-            await awaitMemory((until) => begun.begin(copies * expectedBytes, until));
+            await awaitMemory((until) => begun.begin(costOf(cost, { bytes: expectedBytes }), until));
             if (hasFailed()) return upload.cancel();
             request.allow?.(expectedBytes - input.length);
           }
@@ -96,7 +94,7 @@ export class BodyReceiver {
         }
         if (memory !== undefined && input.length > smallUploadBytesMax) {
           const whole = upload ?? new Upload(memory, () => input.length);
-          await awaitMemory((until) => whole.complete(copies * input.length, until));
+          await awaitMemory((until) => whole.complete(costOf(cost, { bytes: input.length }), until));
         }
         resolve(input.takeOwned());
         end();

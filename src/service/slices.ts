@@ -45,9 +45,6 @@ function resumeNext(): void {
   else waiting.shift()?.();
 }
 
-/** The memory of a decoded key or version, without its bytes. */
-export const objectBytes = 256;
-
 /** A list in a JSON value whose items are produced while it is encoded. It can be encoded once. */
 export class LazyList<T> {
   constructor(readonly items: Iterable<T>) {}

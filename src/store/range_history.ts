@@ -14,7 +14,6 @@ import {
   type ChangesPosition,
   changesResponseBytesMax,
   changesScanMax,
-  decodedChangeBytes,
   type EncodableState,
   noAuthor,
   noBytes,
@@ -25,6 +24,7 @@ import { changeOf } from "./changes.ts";
 import { lowerBound, noRow, type Row, upperBound, type Versions } from "./memory/mod.ts";
 import type { ReadableKeys } from "./readable_keys.ts";
 import type { WorkBudget } from "./work.ts";
+import { costOf } from "../lib/memory/mod.ts";
 
 /** A range is looked up by key after this many changes of other keys, if they are this many times its own. */
 const missesMin = 256;
@@ -146,7 +146,7 @@ class Page {
           author: versions.authorOf(row).name,
         };
     this.bytes += changeBytes(change);
-    const roomBytes = this.limits.decodedBytesMax - decodedChangeBytes * changes.length;
+    const roomBytes = this.limits.decodedBytesMax - costOf("changes", { items: changes.length });
     if (changes.length > 0 && this.bytes > Math.min(changesResponseBytesMax, roomBytes)) return false;
     changes.push(change);
     return true;

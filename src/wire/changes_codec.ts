@@ -69,8 +69,6 @@ export interface ChangesResponse<State = KeyState> {
 export const changesResponseBytesMax = 1024 * 1024;
 /** The maximum number of changes scanned per response. Bounds the cost of a query with few matches. */
 export const changesScanMax = 10_000;
-/** The memory of the objects of a decoded change, which is several times the bytes of a small one. */
-export const decodedChangeBytes = 512;
 
 const flagPrevious = 1;
 const flagPuts = 2;

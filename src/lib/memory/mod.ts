@@ -17,5 +17,6 @@
  *
  * Waiting calls take turns by owner, and within an owner by connection. The owner is the user, or else the IP address.
  */
+export { costOf, dataBytesOf } from "./costs.ts";
 export { MemoryBudget } from "./memory_budget.ts";
 export type { Reservation, Work } from "./reservation.ts";

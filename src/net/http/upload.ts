@@ -1,5 +1,5 @@
 /** Backpressure for a large request: its client sends the rest only once the memory budget has room for the whole. */
-import type { Reservation } from "../../lib/memory/mod.ts";
+import { dataBytesOf, type Reservation } from "../../lib/memory/mod.ts";
 
 /**
  * A client that sends less than `bytesPerCheck` on average gives its memory back, and waits again with the complete
@@ -9,12 +9,6 @@ const transfer = { checkMs: 50, freeChecks: 3, bytesPerCheck: 150 * 1024 };
 
 /** A request of at most this size never waits. Bytes. */
 export const smallUploadBytesMax = 16 * 1024;
-
-/**
- * How many copies of a large write exist in a cluster until it is applied. It is received, encoded as a command,
- * forwarded, batched, sent to each follower, and stored. Counting them where the write arrives also protects the leader.
- */
-export const writeCopies = 8;
 
 export class Upload {
   private heldBytes = 0;
@@ -38,7 +32,7 @@ export class Upload {
     if (this.tryComplete(bytes)) return true;
     if (this.hasBegun && this.heldBytes === 0) {
       // Work that holds memory goes first. Otherwise late requests would pile up while further ones begin.
-      this.heldBytes = Math.ceil(bytes / writeCopies);
+      this.heldBytes = dataBytesOf("write", bytes);
       this.memory.add(this.heldBytes);
     }
     if (!(await this.memory.take(bytes - this.heldBytes, deadline))) return false;

@@ -18,7 +18,8 @@ import type {
   WebSocketHandler,
   WebSocketReceiver,
 } from "./types.ts";
-import { smallUploadBytesMax, Upload, writeCopies } from "./upload.ts";
+import { smallUploadBytesMax, Upload } from "./upload.ts";
+import { costOf } from "../../lib/memory/mod.ts";
 
 /** Larger messages are written directly instead of being coalesced. */
 const coalescedBytesMax = 16 * 1024;
@@ -232,7 +233,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
       this.large = { claim, upload: new Upload(claim.memory, () => (this.fragments?.length ?? 0) + payload.length) };
     }
     const { claim, upload } = this.large;
-    const bytes = writeCopies * messageBytes;
+    const bytes = costOf("write", { bytes: messageBytes });
     const isComplete = frame.isLast && payload.length === frame.length;
     if (isComplete ? upload.tryComplete(bytes) : upload.tryBegin(bytes)) return true;
     // The client's timeout has been running since it sent the message, which may have been when the first wait began.

@@ -7,8 +7,8 @@ import { type MessageSource, sliceBytes, SliceSender } from "./sliced_message.ts
 import type { HeaderField } from "./static_table.ts";
 import { grpcCodes } from "./status.ts";
 import type { ResponseStream, RequestReceiver } from "./types.ts";
-import type { MemoryBudget, Reservation } from "../../lib/memory/mod.ts";
-import { smallUploadBytesMax, Upload, writeCopies } from "../http/upload.ts";
+import { costOf, type MemoryBudget, type Reservation } from "../../lib/memory/mod.ts";
+import { smallUploadBytesMax, Upload } from "../http/upload.ts";
 
 interface UnaryOptions {
   readonly method: GrpcMethod & { readonly kind: "unary" };
@@ -145,7 +145,7 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
     if (options.memory === undefined) return;
     this.memory ??= options.memory.open({ owner: options.memory.ownerOf(client), connection: client, kind: "call" });
     const upload = (this.upload ??= new Upload(this.memory, () => reader.length));
-    const bytes = writeCopies * reader.firstBytes;
+    const bytes = costOf("write", { bytes: reader.firstBytes });
     this.isWaitingForMemory = true;
     stream.pause();
     if (!this.isComplete) await upload.begin(bytes);

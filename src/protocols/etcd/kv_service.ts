@@ -38,7 +38,7 @@ import {
   TxnResponse,
   RangeStreamResponse,
 } from "./proto/kv_messages.ts";
-import { memoryOf, RangeReader, readRange } from "./ranges.ts";
+import { countAsResponse, RangeReader, readRange } from "./ranges.ts";
 import { checkRequestSize } from "./request_size.ts";
 import { type Rpc, type RpcCall, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
@@ -173,7 +173,7 @@ export async function deleteKeys(
   const found = responses[0] === undefined ? null : readRangeResponse(responses[0]);
   if (found?.more === false) {
     const previous = await mapInSlices(found.items, (item) => keyValueOf(item.key, item.state));
-    store.memory?.add(memoryOf(previous) / 2); // the write has kept the other half
+    countAsResponse(store, previous);
     return { revision, deleted, previous };
   }
   // The deleted keys did not fit into one response, so read them at the previous revision.

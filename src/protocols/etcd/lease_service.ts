@@ -33,9 +33,9 @@ import type { Id } from "./proto/schema.ts";
 import { type Rpc, streaming, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 import type { Platform } from "../../runtime/platform.ts";
-import { objectBytes } from "../../service/slices.ts";
 import { joinPages, pagesOf } from "../../lib/pages.ts";
 import { EmptyMessage, HeaderOnlyResponse } from "./proto/kv_messages.ts";
+import { costOf } from "../../lib/memory/mod.ts";
 
 /** As in etcd, shorter TTLs are raised to this value, because such a lease would expire during an election. Seconds. */
 const ttlMin = 2;
@@ -135,7 +135,7 @@ async function timeToLive(
   const pages = pagesOf({ start: noBytes }, async ({ start }) => {
     const query = { id: leaseOf(ID), limit: withKeys ? leasesPageMax : 0, start };
     const { lease, keys, more } = readLeaseResponse(await store.read((writer) => writeLeaseQuery(writer, query), 1));
-    store.memory?.add(objectBytes * keys.length);
+    store.memory?.add(costOf("result", { items: keys.length }));
     return { lease, items: keys, next: nextStart(more, keys.at(-1)) };
   });
   const { lease, items: keys } = await joinPages(pages);
@@ -160,7 +160,7 @@ async function storedLeases(store: StoreAccess): Promise<readonly LeaseView[]> {
   const pages = pagesOf({ start: 0 }, async ({ start: after }) => {
     const query = { after, limit: leasesPageMax };
     const { leases, more } = readLeasesResponse(await store.read((writer) => writeLeasesQuery(writer, query), 1));
-    store.memory?.add(objectBytes * leases.length);
+    store.memory?.add(costOf("result", { items: leases.length }));
     return { items: leases, next: more ? (leases.at(-1)?.granted ?? null) : null };
   });
   return (await joinPages(pages)).items;

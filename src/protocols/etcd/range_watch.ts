@@ -8,7 +8,6 @@ import {
   type ChangesResponse,
   type ChangesPosition,
   type ChangesQuery,
-  decodedChangeBytes,
   writeChanges,
 } from "../../wire/mod.ts";
 import type { EtcdContext } from "./context.ts";
@@ -21,7 +20,7 @@ import { encodeEvent, sharedEvent } from "./watch_events.ts";
 import { mapInSlices, sliceWeightMax, spend } from "../../service/slices.ts";
 import { pause } from "../../lib/sleep.ts";
 import { pageSize } from "../../lib/simulation.ts";
-import type { Reservation, Work } from "../../lib/memory/mod.ts";
+import { costOf, type Reservation, type Work } from "../../lib/memory/mod.ts";
 import { CompactedError, type LargeRevision, sendLargeRevision } from "./large_revision.ts";
 import type { StoreAccess } from "./store_access.ts";
 
@@ -44,11 +43,6 @@ const overloadPauseMs = 100;
 const sliceEventsMax = 128;
 
 const filters = { noPut: 0, noDelete: 1 } as const;
-
-/** The memory of an encoded event, without its bytes. */
-const eventOverheadBytes = 128;
-/** An event, the message that has it, and the copy that the socket keeps. JSON also has it as objects and as text. */
-const eventCopies = { grpc: 3, json: 7 };
 
 /** Why the server cancels a watch. */
 export type Cancellation = Partial<Pick<WatchResponse, "compact_revision" | "cancel_reason">>;
@@ -190,7 +184,7 @@ export class RangeWatch implements Subscriber, Recipient {
       memory.add(this.memoryOf(batch.events) - memory.bytes);
       if (position === null) return null;
       const isUnfinished = position.revision === batch.revision;
-      if (isUnfinished && batch.bytes + eventOverheadBytes * batch.events.length > revisionBytesMax) {
+      if (isUnfinished && batch.bytes + costOf("grpcEvents", { items: batch.events.length }) > revisionBytesMax) {
         if (batch.start > 0) return this.finish(batch.events.slice(0, batch.start), batch.revision);
         batch.events = [];
         return this.sendRevision(batch.revision, store, memory);
@@ -273,7 +267,7 @@ export class RangeWatch implements Subscriber, Recipient {
     for (const { outbox, context } = this.owner; !outbox.isClosed;) {
       const page = await this.readOnce(store, from);
       if (!(page instanceof ProaError)) {
-        store.memory?.add(decodedChangeBytes * page.changes.length);
+        store.memory?.add(costOf("changes", { items: page.changes.length }));
         return page;
       }
       if (page.code === "COMPACTED" && page.revision !== undefined)
@@ -310,8 +304,10 @@ export class RangeWatch implements Subscriber, Recipient {
   }
 
   private memoryOf(events: readonly Uint8Array[]): number {
-    const copies = this.owner.outbox.isJson ? eventCopies.json : eventCopies.grpc;
-    return copies * bytesOf(events) + eventOverheadBytes * events.length;
+    return costOf(this.owner.outbox.isJson ? "jsonEvents" : "grpcEvents", {
+      bytes: bytesOf(events),
+      items: events.length,
+    });
   }
 
   /** Whether there is memory for sending events in this turn. */

@@ -2,7 +2,7 @@
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { successor, nextStart } from "../../lib/key_order.ts";
-import { objectBytes, spend } from "../../service/slices.ts";
+import { spend } from "../../service/slices.ts";
 import type { KeyRange, RangeItem } from "../../wire/mod.ts";
 import {
   readCountResponse,
@@ -22,6 +22,7 @@ import { sizeText } from "../../lib/size.ts";
 import { pagesOf } from "../../lib/pages.ts";
 import { isPlain, Selection } from "./range_selection.ts";
 import { isResponseTooLarge } from "../../service/errors.ts";
+import { costOf } from "../../lib/memory/mod.ts";
 
 /** The revisions and framing of one key in a response, approximately. */
 export const keyOverheadBytes = 32;
@@ -137,7 +138,7 @@ export class RangeReader {
       const limit = Math.min(left ?? Infinity, pageSize(pageKeysMax));
       const bytesBefore = memory?.bytes ?? 0;
       const { items, more } = await this.page({ start, end: range.end }, { limit, keysOnly });
-      memory?.add(objectBytes * items.length);
+      memory?.add(costOf("result", { items: items.length }));
       const heldBytes = (memory?.bytes ?? 0) - bytesBefore;
       await spend(items.length + 1);
       return { items: [...items], next: nextStart(more, items.at(-1)?.key), heldBytes };
@@ -181,7 +182,7 @@ export class RangeReader {
         if (state !== null) found.push(keyValueOf(key, state));
       }
       budget.spend(found.slice(begin));
-      this.store.memory?.add(memoryOf(found.slice(begin)) / 2); // the read has kept the other half
+      countAsResponse(this.store, found.slice(begin));
       await spend(keys.length);
     }
     return found;
@@ -230,18 +231,16 @@ class KeptKeys {
   /** Throws if the list exceeds the limit. */
   set(kvs: readonly KeyValue[]): void {
     if (!this.fits(kvs)) throw tooLarge(this.store.responseBytesMax);
-    const bytes = responseCopies * this.bytes + objectBytes * kvs.length;
+    const bytes = costOf("local", { bytes: this.bytes, items: kvs.length });
     this.store.memory?.add(bytes - this.heldBytes);
     this.heldBytes = bytes;
   }
 }
 
-/** The keys and values, their encoded parts, the whole message, and the copy that is sent. */
-const responseCopies = 4;
-
-/** The memory that `kvs` take until their response is sent. */
-export function memoryOf(kvs: readonly KeyValue[]): number {
-  return kvs.reduce((bytes, { key, value }) => bytes + objectBytes + responseCopies * (key.length + value.length), 0);
+/** Counts the memory for sending `kvs`, which are decoded from a result that the call keeps. */
+export function countAsResponse({ memory }: StoreAccess, kvs: readonly KeyValue[]): void {
+  const bytes = kvs.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  memory?.add(costOf("assembled", { bytes, items: kvs.length }));
 }
 
 /** Applies the size limit of a response to all ranges of a transaction together. */

@@ -40,7 +40,6 @@ import { featureLevels } from "../../wire/mod.ts";
 import type { Listen } from "../../net/http/stream.ts";
 import { healthService } from "./health_service.ts";
 import { watchBackendQuota } from "./quota.ts";
-import { bodyCopies } from "../../service/request_bodies.ts";
 import { memoryWaitMs } from "./store_access.ts";
 
 const http2Limits = {
@@ -137,7 +136,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
       what: "the body",
       bytesMax: jsonBytesMax,
       memory,
-      copies: bodyCopies.json,
+      cost: "jsonWrite",
       memoryWaitMs,
       deadline: clock.now() + service.limits.timeoutMsDefault,
     });

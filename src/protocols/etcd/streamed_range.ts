@@ -11,7 +11,7 @@ import { itemBytes, writeItem } from "./proto/stored_key_value.ts";
 import { isPlain } from "./range_selection.ts";
 import { readRange, tooLarge } from "./ranges.ts";
 import { eventLoop, nextTurn } from "../../lib/event_loop.ts";
-import type { Reservation } from "../../lib/memory/mod.ts";
+import { costOf, type Reservation } from "../../lib/memory/mod.ts";
 import { noMemoryError } from "../../service/work.ts";
 import { memoryWaitMs, requestTimeoutMs } from "./store_access.ts";
 
@@ -21,8 +21,6 @@ const messageBytesMax = 2 ** 31 - 1;
 const turnKeysMax = 4096;
 /** How much of a response with values on disk is read before it begins. Bytes. */
 const checkedBytesMin = 256 * 1024;
-/** What the cursor holds for each key until the response has ended. Bytes. */
-const pinnedKeyBytes = 12;
 
 /** Returns null if the request must take the general path, which also reports a revision that was just compacted. */
 export async function streamRange(context: EtcdContext, request: RangeRequest): Promise<MessageSource | null> {
@@ -40,7 +38,7 @@ export async function streamRange(context: EtcdContext, request: RangeRequest): 
     const deadline = context.service.clock.now() + requestTimeoutMs + memoryWaitMs;
     if (!(await memory.take(bytes, deadline))) throw noMemoryError("read");
   };
-  const cursorBytes = pinnedKeyBytes * Math.min(count, limit);
+  const cursorBytes = costOf("streamedRange", { items: Math.min(count, limit) });
   await take(cursorBytes);
   const cursor = node.hosts(group) ? node.openRange(group, range) : null;
   if (cursor === null) return null;
@@ -104,7 +102,7 @@ async function measureRange(
     if (progress === "complete") break;
     await nextTurn(eventLoop);
   }
-  const partBytes = 3 * Math.min(bytes, checkedBytesMin + itemBytesMax);
+  const partBytes = costOf("streamedRange", { bytes: Math.min(bytes, checkedBytesMin + itemBytesMax) });
   await take(partBytes);
   const writeItems = (writer: ByteWriter, bytesMin: number): void => {
     const write: Parameters<RangeCursor["next"]>[0] = (key, state, alias) =>

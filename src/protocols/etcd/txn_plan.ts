@@ -21,7 +21,7 @@ import { etcdError } from "./errors.ts";
 import { keyValueOf, leaseOf, rangeOf, textOf } from "./key_values.ts";
 import type { KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp } from "./proto/kv_messages.ts";
 import { filterAndSort } from "./range_selection.ts";
-import { type FoundRange, memoryOf, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
+import { type FoundRange, countAsResponse, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
 import type { StoreAccess } from "./store_access.ts";
 import type { ObservedKey } from "./txn_compare.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
@@ -87,7 +87,7 @@ export class TxnPlan {
       const logged = queried === null ? [] : await completeKeys(results.next().value);
       let keys = logged ?? [];
       let past = range && this.historical.get(range);
-      store.memory?.add(memoryOf(keys) / 2); // the write has kept the other half
+      countAsResponse(store, keys);
       if (logged === null && queried !== null) {
         // The range was too large for the log, so it is read now.
         mark("etcd: range read after its transaction");

@@ -1,15 +1,9 @@
 /** What each request in the router takes from the memory budget, and how it waits for that. */
-import type { MemoryBudget, Reservation } from "../../lib/memory/mod.ts";
+import { costOf, type MemoryBudget, type Reservation } from "../../lib/memory/mod.ts";
 import type { NodeService, ReadRoom } from "../../store/groups/mod.ts";
 import { anonymousCaller } from "../access/caller.ts";
 import type { ServiceRequest } from "../request.ts";
 import { ClientWork } from "../work.ts";
-
-/**
- * How many copies of a request or a response exist at once. On this node, the store encodes into a buffer that doubles,
- * the protocol copies and encodes that, and the socket keeps what it cannot send. A caller keeps a result and its encoding.
- */
-export const copies = { local: 4, forwarded: 2, kept: 2 };
 
 export interface ClaimSource extends Pick<ServiceRequest, "caller" | "client" | "memory" | "pageBytesMax" | "hops"> {
   /** Set for the poll of a watch. */
@@ -46,7 +40,7 @@ export class Claim implements ReadRoom {
 
   fits(responseBytes: number): boolean {
     const isPossible = responseBytes <= this.responseBytesMax && !this.isEnded;
-    const fits = isPossible && this.tryGrowTo(copies.local * responseBytes);
+    const fits = isPossible && this.tryGrowTo(costOf("local", { bytes: responseBytes }));
     this.lackedBytes = fits || !isPossible ? 0 : responseBytes;
     return fits;
   }
@@ -57,7 +51,7 @@ export class Claim implements ReadRoom {
       this.responseBytesMax,
       Math.max(expectedBytes, Math.min(2 * this.lackedBytes, this.lackedBytes + 2 ** 21)),
     );
-    this.waitFor(copies.local * bytes, resume);
+    this.waitFor(costOf("local", { bytes }), resume);
   }
 
   tryGrowTo(bytes: number): boolean {
@@ -94,7 +88,7 @@ export class Claim implements ReadRoom {
     if (this.isEnded) return;
     this.isEnded = true;
     const isShared = this.source.memory?.isClosed === false;
-    const bytes = (isShared ? copies.kept : copies.local) * resultBytes;
+    const bytes = costOf(isShared ? "result" : "local", { bytes: resultBytes });
     if (this.reservation === null && !isShared && bytes <= this.budget.exemptBytesMax) return;
     const heldBytes = this.bytes;
     const reservation = this.open();
@@ -117,7 +111,7 @@ export class Claim implements ReadRoom {
 
 /** The bytes that a read claims before it is forwarded, because its response then arrives without a further check. */
 export function forwardedReadBytes(node: NodeService, { kind, isMerged, group, body }: ServiceRequest): number {
-  return kind === "read" && isMerged !== true ? copies.forwarded * node.responseBytesOf(group, body) : 0;
+  return kind === "read" && isMerged !== true ? costOf("forwarded", { bytes: node.responseBytesOf(group, body) }) : 0;
 }
 
 /** Holds back a write until there is memory for it and for its results. The later writes of its connection wait too. */
@@ -142,7 +136,7 @@ export class WriteClaims {
     if (isMerged === true) return true; // it has only small calls
     // A caller with a reservation has paid for its commands, and so has the node that forwarded them.
     const commandBytes = memory === undefined && isPaid !== true && hops === 0 ? body.length : 0;
-    const bytes = copies.local * (commandBytes + this.options.node.bytesReadBy(group, body));
+    const bytes = costOf("local", { bytes: commandBytes + this.options.node.bytesReadBy(group, body) });
     if (claim.tryGrowTo(bytes)) return true;
     this.waiting.set(connection, claim);
     claim.waitFor(bytes, () => this.resume(connection));

@@ -13,6 +13,7 @@ import { txnOfJson, txnResultJson } from "./txn_json.ts";
 import { runTransaction } from "../../../service/keys/keys.ts";
 import { idempotent } from "./idempotency.ts";
 import { routeHandlers } from "../request/handlers.ts";
+import { costOf } from "../../../lib/memory/mod.ts";
 
 const invalid = invalidRequestTo(
   "run the batch",
@@ -36,7 +37,7 @@ async function runBatch(exchange: Exchange, json: unknown): Promise<ServerRespon
   const isSmall = (): boolean => bytesOf(parts) <= pieceSizesOf(limits).assembled;
   while (results.hasWritesLeft || (!results.isComplete && isSmall())) await results.appendNext(exchange, parts);
   if (!isSmall()) return encodedJsonResponse(exchange, streamResults(exchange, results, parts, timeoutMs));
-  exchange.memory.add(2 * bytesOf(parts));
+  exchange.memory.add(costOf("assembled", { bytes: bytesOf(parts) }));
   return encodedJsonResponse(exchange, await concatInSlices(parts));
 }
 

@@ -6,13 +6,14 @@ import { jsonBytes } from "../../../lib/key_text.ts";
 import { timeText } from "../../../lib/moment.ts";
 import { listRevisions, listVersions, secondBefore } from "../../../service/keys/history.ts";
 import { timesOf } from "../../../service/keys/times.ts";
-import { LazyList, objectBytes } from "../../../service/slices.ts";
+import { LazyList } from "../../../service/slices.ts";
 import { type Change, type HistoryFilter, type KeyRange, type KeyState, noAuthor } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import { largeJsonResponse } from "../request/responses.ts";
 import { momentOfParameter, resolveAt } from "./at_parameter.ts";
 import { rangeOf } from "./kv_routes.ts";
+import { costOf } from "../../../lib/memory/mod.ts";
 
 type HistoryQuery = Query<"GET /v1/history">;
 
@@ -43,7 +44,7 @@ async function keyPage(
     ...listing,
     key,
   });
-  exchange.memory.add(objectBytes * versions.length);
+  exchange.memory.add(costOf("result", { items: versions.length }));
   const revisions = versions.map(({ modRevision }) => modRevision);
   const times = await timesOf(exchange, revisions, listing.consistency);
   const oldest = versions.at(-1);
@@ -72,7 +73,8 @@ async function rangePage(
   const from = { revision: below === null ? Number.MAX_SAFE_INTEGER : below - 1, skip };
   const page = await listRevisions(exchange, { ...listing, ...range, from, values });
   const { revisions, next } = page;
-  exchange.memory.add(objectBytes * revisions.reduce((count, { changes }) => count + changes.length, 0));
+  const items = revisions.reduce((count, { changes }) => count + changes.length, 0);
+  exchange.memory.add(costOf("result", { items }));
   const numbers = revisions.map(({ revision }) => revision);
   const times = await timesOf(exchange, numbers, listing.consistency);
   const eventOf = ({ key, state, previous }: Change) =>

@@ -8,7 +8,7 @@ import { ServerResponse } from "../../../net/http/response.ts";
 import type { Exchange, Handler } from "./exchange.ts";
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { jsonResponse } from "./responses.ts";
-import { bodyCopies, jsonOfBody } from "../../../service/request_bodies.ts";
+import { jsonOfBody } from "../../../service/request_bodies.ts";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { placeholders } from "../../../api/parameters.ts";
 import { release } from "../../../lib/release.ts";
@@ -77,7 +77,7 @@ const valuesMax = 65_536;
 async function receiveJson(name: AnyRouteName, { context, request, deadline, memory }: Received): Promise<unknown> {
   const { action = "", bodyBytesMax: max = "jsonBytesMax", parsesBody }: RouteDefinition = allRoutes[name];
   const bytesMax = typeof max === "number" ? max : context.limits[max];
-  const bodyRequest = { action, what: "the body", bytesMax, deadline, memory, copies: bodyCopies.json };
+  const bodyRequest = { action, what: "the body", bytesMax, deadline, memory, cost: "jsonWrite" } as const;
   const body = await context.bodies.receive(request, bodyRequest);
   if (parsesBody !== true) return parseBody(name, body);
   const decoded = body.length > valuesMax ? decodeText(body) : null;

@@ -67,10 +67,8 @@ export function jsonResponse(from: Responder, options: ResponseOptions, value: u
 /** A response with status 200 that can hold megabytes. `value` may have lazy lists. */
 export async function largeJsonResponse(exchange: Exchange, value: unknown): Promise<ServerResponse> {
   if (!isHeavy(value)) return jsonResponse(exchange.context, { status: 200 }, value);
-  // The reservation has room for each result of the store, and for as much again.
-  const { context, memory } = exchange;
-  const options = { memory, assembledBytesMax: pieceSizesOf(context.limits).assembled, sourceBytes: memory.bytes / 2 };
-  return encodedJsonResponse(exchange, await bodyOfParts(jsonParts(value, "\n"), options));
+  const { assembled } = pieceSizesOf(exchange.context.limits);
+  return encodedJsonResponse(exchange, await bodyOfParts(jsonParts(value, "\n"), exchange.memory, assembled));
 }
 
 export function encodedJsonResponse(

@@ -1,16 +1,11 @@
 /** The changes of one poll as server-sent events. Streams that receive the same large changes share their encoding. */
 import { eventJson } from "../../../client/watch/event_json.ts";
-import {
-  type Change,
-  type ChangesPosition,
-  decodedChangeBytes,
-  haveSameChanges,
-  readChangesResponse,
-} from "../../../wire/mod.ts";
+import { type Change, type ChangesPosition, haveSameChanges, readChangesResponse } from "../../../wire/mod.ts";
 import { release } from "../../../lib/release.ts";
 import { pageSize } from "../../../lib/simulation.ts";
 import { jsonParts } from "../../../service/json_parts.ts";
 import { concatInSlices, isHeavy, LazyList, slicesOf } from "../../../service/slices.ts";
+import { costOf } from "../../../lib/memory/mod.ts";
 
 /** A promise if the batch is large. */
 type Encoded = Uint8Array | Promise<Uint8Array>;
@@ -52,9 +47,8 @@ export class EventBatch {
     return batch;
   }
 
-  /** The memory for the changes, their text, its parts and the whole. */
   get encodingBytes(): number {
-    return 4 * this.response.length + decodedChangeBytes * this.changes.length;
+    return costOf("changes", { bytes: this.response.length, items: this.changes.length });
   }
 
   get isLarge(): boolean {

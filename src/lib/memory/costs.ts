@@ -1,0 +1,47 @@
+/** What each kind of work takes from the memory budget. No other file has a factor for copies. */
+
+/** How many copies of the data exist at once, and the bytes of the objects for each key, version or event in it. */
+const workCosts = {
+  /**
+   * A large write in the whole cluster: received, encoded as a command, forwarded, batched, sent to each follower, and
+   * stored. Counting all copies where the write arrives also protects the leader.
+   */
+  write: { copies: 8, itemBytes: 0 },
+  /** The same, and decoded into text and into objects. */
+  jsonWrite: { copies: 10, itemBytes: 0 },
+  /**
+   * A request or response on this node. The store encodes into a buffer that doubles, the protocol copies and encodes that,
+   * and the socket keeps what it cannot send.
+   */
+  local: { copies: 4, itemBytes: 256 },
+  /** A response from another node, and its copy for the client. */
+  forwarded: { copies: 2, itemBytes: 0 },
+  /** A result that a call keeps, and its encoding. */
+  result: { copies: 2, itemBytes: 256 },
+  /** What a kept result adds as a response: the encoded parts and the whole message. */
+  assembled: { copies: 2, itemBytes: 128 },
+  /** One part of a streamed range: read, encoded, and kept by the socket. The cursor pins each key until the end. */
+  streamedRange: { copies: 3, itemBytes: 12 },
+  /** Decoded changes, their text, its parts and the whole. */
+  changes: { copies: 4, itemBytes: 512 },
+  /** Events for etcd's clients, the message that has them, and the copy that the socket keeps. */
+  grpcEvents: { copies: 3, itemBytes: 128 },
+  /** The same, and as objects and as text. */
+  jsonEvents: { copies: 7, itemBytes: 128 },
+};
+
+type WorkKind = keyof typeof workCosts;
+
+/** The memory for data of `bytes` that consists of `items` keys, versions or events. Bytes. */
+export function costOf(
+  kind: WorkKind,
+  { bytes = 0, items = 0 }: { readonly bytes?: number; readonly items?: number },
+): number {
+  const { copies, itemBytes } = workCosts[kind];
+  return copies * bytes + itemBytes * items;
+}
+
+/** The size of the data for which {@link costOf} is `costBytes`. */
+export function dataBytesOf(kind: WorkKind, costBytes: number): number {
+  return Math.ceil(costBytes / workCosts[kind].copies);
+}
