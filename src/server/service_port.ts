@@ -50,7 +50,7 @@ import type { JwtTokens } from "../auth/jwt.ts";
 import { TokenSharing, type TokenStorage } from "../service/access/token_sharing.ts";
 import type { FaultInjection } from "./fault_injection.ts";
 import { withTimeoutOrNull } from "../lib/sleep.ts";
-import { MemoryBudget, type Reservation } from "../lib/memory/mod.ts";
+import { MemoryBudget } from "../lib/memory/mod.ts";
 import { ClientWork } from "../service/work.ts";
 
 export interface ServiceOptions {
@@ -290,7 +290,6 @@ async function handleRequest(
   request: ServerRequest,
   upgrade: Upgrade,
 ): Promise<ServerResponse> {
-  let memory: Reservation | undefined;
   try {
     originCheck.check(request.headers);
     const deadline = context.clock.now() + timeoutOf(request.headers, context.limits);
@@ -311,7 +310,7 @@ async function handleRequest(
     const caller = (matched.caller = context.access.callerOf(request));
     const label = `${request.method} ${matched.route ?? "other"}`;
     const forwardedTo = forwardTargetOf(request.headers);
-    memory = context.memory.open(new ClientWork(caller, request.client));
+    using memory = context.memory.open(new ClientWork(caller, request.client));
     const exchange = { context, routes, request, target, upgrade, deadline, caller, label, forwardedTo, memory };
     const rejection = route === undefined ? null : await awaitCaughtUp(exchange, route, inSpace?.name ?? defaultSpace);
     if (rejection !== null) return rejection;
@@ -329,7 +328,5 @@ async function handleRequest(
     if (matched.route === null)
       deny({ context, caller: context.access.callerOf(request), label: `${request.method} other` }, error);
     return errorResponse(context, error);
-  } finally {
-    memory?.closeAfterTurn();
   }
 }

@@ -1,6 +1,7 @@
 /** Encodes JSON of any size in parts, without blocking the event loop. A long list need not exist as a whole. */
 import { costOf, dataBytesOf, type Reservation } from "../lib/memory/mod.ts";
 import { concatInSlices, isHeavy, LazyList, slicesOf, spend, weightOf } from "./slices.ts";
+import { streamedResponse } from "./streamed_response.ts";
 
 /** A longer string is encoded in pieces, because escapes can make it six times as long. Characters. */
 const pieceLengthMax = 64 * 1024;
@@ -34,33 +35,26 @@ export async function bodyOfParts(
   memory: Reservation,
   assembledBytesMax: number,
 ): Promise<Uint8Array | ReadableStream<Uint8Array>> {
-  const sourceBytes = dataBytesOf("result", memory.bytes);
-  const first: Uint8Array[] = [];
+  const heldBytes = dataBytesOf("result", memory.bytes);
+  const encoded: Uint8Array[] = [];
   let bytes = 0;
   while (bytes <= assembledBytesMax) {
     const next = await parts.next();
-    if (next.done === true) return concatInSlices(first);
-    first.push(next.value);
+    if (next.done === true) return concatInSlices(encoded);
+    encoded.push(next.value);
     bytes += next.value.length;
     memory.add(costOf("assembled", { bytes: next.value.length }));
   }
-  const held = memory.budget.open(memory.work); // the reservation of the call ends when the response begins
-  held.add(sourceBytes + bytes);
-  held.handOver();
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        const early = first.shift();
-        held.give(early?.length ?? 0);
-        const next = early === undefined ? await parts.next() : { done: false, value: early };
-        if (next.done !== true) return controller.enqueue(next.value);
-        held.close();
-        controller.close();
-      },
-      cancel: () => held.close(),
+  return streamedResponse(memory, {
+    parts: encoded,
+    heldBytes,
+    async appendNext(held) {
+      const next = await parts.next();
+      if (next.done === true) return;
+      encoded.push(next.value);
+      held.add(next.value.length);
     },
-    { highWaterMark: 0 },
-  );
+  });
 }
 
 async function* piecesOf(value: unknown): AsyncGenerator<string, void, void> {

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { MemoryBudget, type Reservation, type Work } from "../../src/lib/memory/mod.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { VirtualClock } from "../helpers/virtual_clock.ts";
+import { bodyOfParts } from "../../src/service/json_parts.ts";
 
 function setUp(onTurnover?: () => number) {
   const clock = new VirtualClock();
@@ -160,6 +161,7 @@ test("calls that wait while they hold memory all finish, and only one exceeds th
       while (clock.runDeferred());
       clock.advanceToNextTimer();
     }
+    while (clock.runDeferred());
     expect([unfinished, budget.usedBytes, budget.waitingCount], `seed ${seed}`).toEqual([0, 0, 0]);
   }
 });
@@ -169,7 +171,7 @@ test("many calls that grow in small steps finish one after another, instead of a
   let unfinished = 200;
   const grow = (call: Reservation): void => {
     const next = (): void => {
-      call.give(40); // a page takes more than remains of it
+      call.add(-40); // a page takes more than remains of it
       clock.defer(() => grow(call));
     };
     if (call.bytes >= 300) {
@@ -203,4 +205,32 @@ test("a gauge leaves less to share, but work still runs alone", () => {
   expect([settle(), budget.usedBytes]).toEqual([["a"], 1100]);
   remove();
   expect([settle(), budget.usedBytes]).toEqual([["b"], 400]);
+});
+
+test("a reservation that leaves its scope counts until the end of the turn", () => {
+  const { budget, settle, open } = setUp();
+  {
+    using memory = open("ada");
+    memory.add(500);
+  }
+  expect(budget.usedBytes).toBe(500);
+  settle();
+  expect(budget.usedBytes).toBe(0);
+});
+
+test.each(["ends", "fails", "is cancelled"])("a streamed response that %s returns its memory", async (outcome) => {
+  const { budget, settle, open } = setUp();
+  async function* parts() {
+    yield new Uint8Array(100);
+    if (outcome === "fails") throw new Error("no further part");
+  }
+  const call = open("ada");
+  call.add(600);
+  const body = (await bodyOfParts(parts(), call, 10)) as ReadableStream;
+  call.close();
+  settle();
+  expect([budget.usedBytes, budget.outputBytes]).toEqual([400, 400]);
+  await Promise.allSettled([outcome === "is cancelled" ? body.cancel() : Array.fromAsync(body)]);
+  settle();
+  expect(budget.usedBytes).toBe(0);
 });

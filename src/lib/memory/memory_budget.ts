@@ -4,7 +4,7 @@ import type { Timers } from "../deadlines.ts";
 import { mark } from "../simulation.ts";
 import { Accounts, type RecentUse, type Use } from "./accounts.ts";
 import { FairQueue, type Queued, type Verdict } from "./fair_queue.ts";
-import { Reservation, type Work } from "./reservation.ts";
+import { CountedReservation, type Reservation, type Work } from "./reservation.ts";
 
 export interface BudgetPorts {
   /** Must contain the exceptions of its callbacks. */
@@ -17,7 +17,7 @@ export interface BudgetPorts {
 }
 
 interface Waiter extends Queued {
-  readonly reservation: Reservation;
+  readonly reservation: CountedReservation;
   readonly bytes: number;
   readonly since: number;
   readonly onGranted: () => void;
@@ -116,7 +116,7 @@ export class MemoryBudget {
 
   /** Costs nothing until the reservation exceeds {@link exemptBytesMax}. The caller closes it. */
   open(work: Work): Reservation {
-    return new Reservation(this, work);
+    return new CountedReservation(this, work);
   }
 
   /**
@@ -153,8 +153,8 @@ export class MemoryBudget {
     account.unsentBytes = bytes;
   }
 
-  /** For {@link Reservation}: whether it may take `bytes` more without passing work that waits. */
-  admitsNow(reservation: Reservation, bytes: number): boolean {
+  /** For {@link CountedReservation}: whether it may take `bytes` more without passing work that waits. */
+  admitsNow(reservation: CountedReservation, bytes: number): boolean {
     if (reservation.bytes + bytes <= this.exemptBytesMax) return true;
     const queue = this.queueOf(reservation, bytes);
     const { started, large, small } = this.queues;
@@ -163,8 +163,8 @@ export class MemoryBudget {
     return started.size + large.size + queue.size === 0 && this.fits(reservation, bytes);
   }
 
-  /** For {@link Reservation}. `onGranted` must take the bytes, and nothing else. Returns a function that leaves the queue. */
-  enqueue(reservation: Reservation, bytes: number, callbacks: Pick<Waiter, "onGranted" | "resume">): () => void {
+  /** For {@link CountedReservation}. `onGranted` must take the bytes, and nothing else. Returns a function that leaves the queue. */
+  enqueue(reservation: CountedReservation, bytes: number, callbacks: Pick<Waiter, "onGranted" | "resume">): () => void {
     mark("memory: work waits for the budget");
     const { owner, connection } = reservation.work;
     const waiter = { owner, connection, reservation, bytes, since: this.ports.clock.now(), ...callbacks };
@@ -184,8 +184,8 @@ export class MemoryBudget {
     };
   }
 
-  /** For {@link Reservation}: counts its current size and use. */
-  update(reservation: Reservation): void {
+  /** For {@link CountedReservation}: counts its current size and use. */
+  update(reservation: CountedReservation): void {
     const { bytes, use, work, charge: before } = reservation;
     const charge = bytes > this.exemptBytesMax ? { bytes, use, owner: work.owner } : null;
     reservation.charge = charge;
@@ -196,7 +196,7 @@ export class MemoryBudget {
     this.schedule();
   }
 
-  private count(work: Work, { bytes, use, owner }: NonNullable<Reservation["charge"]>, sign: 1 | -1): void {
+  private count(work: Work, { bytes, use, owner }: NonNullable<CountedReservation["charge"]>, sign: 1 | -1): void {
     this.accounts.add(this.accounts.ofConnection(work.connection, work.owner), owner, use, sign * bytes);
     if (use !== "running") return;
     this.running[work.kind] += sign * bytes;
@@ -205,7 +205,7 @@ export class MemoryBudget {
     assert(this.running.small >= 0, "small work returned more memory than it had taken");
   }
 
-  private queueOf(reservation: Reservation, bytes: number): FairQueue<Waiter> {
+  private queueOf(reservation: CountedReservation, bytes: number): FairQueue<Waiter> {
     const { bytes: held, work } = reservation;
     const smallBytesMax = shares.small * this.bytesMax;
     const isStarted = held > (this.isCongested(reservation) ? this.exemptBytesMax : smallBytesMax);
@@ -213,7 +213,7 @@ export class MemoryBudget {
     return held + bytes > smallBytesMax ? this.queues.large : this.queues.small;
   }
 
-  private fitsAsSmall(reservation: Reservation, bytes: number): boolean {
+  private fitsAsSmall(reservation: CountedReservation, bytes: number): boolean {
     const { bytesMax, accounts } = this;
     const ownBytes = bytesIn(reservation, "waiting");
     return (
@@ -226,7 +226,7 @@ export class MemoryBudget {
   }
 
   /** The rules `shared` and `alone`. */
-  private fits(reservation: Reservation, bytes: number): boolean {
+  private fits(reservation: CountedReservation, bytes: number): boolean {
     const { bytesMax, accounts, running } = this;
     const { owner, connection, kind } = reservation.work;
     const isStream = kind === "stream";
@@ -247,15 +247,15 @@ export class MemoryBudget {
   }
 
   /** Whether other work holds much while it waits. Taking turns would let all of it grow, so one call at a time must finish. */
-  private isCongested(reservation: Reservation): boolean {
+  private isCongested(reservation: CountedReservation): boolean {
     return this.accounts.total.waitingBytes - bytesIn(reservation, "waiting") > shares.waiting.all * this.bytesMax;
   }
 
-  private waitsForOutput(reservation: Reservation): boolean {
+  private waitsForOutput(reservation: CountedReservation): boolean {
     return this.outputBytes - bytesIn(reservation, "output") > shares.output[reservation.work.kind] * this.bytesMax;
   }
 
-  private isBacklogged(reservation: Reservation): boolean {
+  private isBacklogged(reservation: CountedReservation): boolean {
     const outputBytes = this.outputOf(reservation.work.connection) - bytesIn(reservation, "output");
     return outputBytes > shares.backlog * this.bytesMax;
   }
@@ -311,6 +311,6 @@ export class MemoryBudget {
   }
 }
 
-function bytesIn({ charge }: Reservation, use: Use): number {
+function bytesIn({ charge }: CountedReservation, use: Use): number {
   return charge?.use === use ? charge.bytes : 0;
 }

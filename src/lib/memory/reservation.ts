@@ -18,21 +18,58 @@ export interface Work {
   readonly kind: "call" | "stream" | "forwarded";
 }
 
-/** What a reservation and its holder use of `MemoryBudget`. */
+/** All sizes are in bytes, and come from `costOf`. Declare a reservation with `using` where a scope owns it. */
+export interface Reservation extends Disposable {
+  readonly bytes: number;
+  readonly isClosed: boolean;
+  /** Whether the client has gone. The work may finish with the memory that it gets at once, but waits for none. */
+  readonly isAbandoned: boolean;
+  /** The clock of the deadlines. */
+  readonly clock: Timers;
+  /** May be replaced once the caller is identified. */
+  work: Work;
+  /** Takes `bytes` more before they are allocated. Resolves with false at `deadline`, or if the reservation is closed. */
+  take(bytes: number, deadline?: number): Promise<boolean>;
+  /** The first half of {@link take}, for code without promises: takes `bytes` more if that needs no wait. */
+  tryTake(bytes: number): boolean;
+  /** The second half. `done` is called in a later turn, with false once closed or abandoned. Returns a cancel function. */
+  wait(bytes: number, done: (isGranted: boolean) => void): () => void;
+  /**
+   * Counts memory that was allocated already, or freed if `bytes` is negative. The next {@link take} waits if that was too
+   * much.
+   */
+  add(bytes: number): void;
+  /** Like {@link add}, with the new total. */
+  resize(bytes: number): void;
+  /**
+   * Declares that the memory now waits for the client, until more is taken. It then counts as output of the connection,
+   * which may be closed if the client reads too slowly. Work must never wait for a client without this call.
+   */
+  handOver(): void;
+  /** Moves `bytes` to a new reservation, for a response that outlasts its call. The caller closes it. */
+  split(bytes: number): Reservation;
+  /** Declares that the client has gone, which ends every wait. */
+  abandon(): void;
+  /**
+   * Ends every wait. The memory returns at the end of the turn, when a response has reached its connection, which counts it as
+   * output. Idempotent.
+   */
+  close(): void;
+}
+
+/** What a reservation uses of `MemoryBudget`. */
 interface Budget {
   readonly ports: { readonly clock: Timers & { defer(callback: () => void): void } };
   readonly exemptBytesMax: number;
-  readonly hasSpareRoom: boolean;
-  open(work: Work): Reservation;
-  admitsNow(reservation: Reservation, bytes: number): boolean;
-  enqueue(reservation: Reservation, bytes: number, callbacks: { onGranted(): void; resume(): void }): () => void;
-  update(reservation: Reservation): void;
+  admitsNow(reservation: CountedReservation, bytes: number): boolean;
+  enqueue(reservation: CountedReservation, bytes: number, callbacks: { onGranted(): void; resume(): void }): () => void;
+  update(reservation: CountedReservation): void;
 }
 
-export class Reservation {
+/** A reservation as the budget sees it. */
+export class CountedReservation implements Reservation {
   bytes = 0;
   isClosed = false;
-  /** Whether the client has gone. The work may finish with the memory that it gets at once, but waits for none. */
   isAbandoned = false;
   /** What the budget has counted for this reservation; null while it is exempt. Only the budget changes it. */
   charge: { readonly bytes: number; readonly use: Use; readonly owner: string } | null = null;
@@ -40,24 +77,25 @@ export class Reservation {
   /** Cancels each pending wait. */
   private waits: Set<() => void> | null = null;
 
-  /** `work` may be replaced once the caller is identified. */
   constructor(
-    readonly budget: Budget,
+    private readonly budget: Budget,
     public work: Work,
   ) {}
+
+  get clock(): Budget["ports"]["clock"] {
+    return this.budget.ports.clock;
+  }
 
   get use(): Use {
     return this.waits !== null && this.waits.size > 0 ? "waiting" : this.isHandedOver ? "output" : "running";
   }
 
-  /** Takes `bytes` more if that needs no wait. */
   tryTake(bytes: number): boolean {
     if (this.isClosed || !this.budget.admitsNow(this, bytes)) return false;
     this.add(bytes);
     return true;
   }
 
-  /** Queues for `bytes` more. `done` is called in a later turn, with false once closed or abandoned. Returns a cancel function. */
   wait(bytes: number, done: (isGranted: boolean) => void): () => void {
     let isPending = true;
     const waits = (this.waits ??= new Set());
@@ -71,7 +109,7 @@ export class Reservation {
     };
     const abort = (): void => {
       leave();
-      this.budget.ports.clock.defer(() => end(false));
+      this.clock.defer(() => end(false));
     };
     let grantedBytes = 0;
     const dequeue = this.budget.enqueue(this, bytes, {
@@ -90,12 +128,11 @@ export class Reservation {
     return () => {
       isPending = false;
       leave();
-      this.give(grantedBytes);
+      this.add(-grantedBytes);
       grantedBytes = 0;
     };
   }
 
-  /** Takes `bytes` more. Resolves with false at `deadline`, or if the reservation is closed. */
   async take(bytes: number, deadline = Infinity): Promise<boolean> {
     if (this.tryTake(bytes)) return true;
     return new Promise((resolve) => {
@@ -107,32 +144,32 @@ export class Reservation {
         cancel();
         resolve(false);
       };
-      const cancelTimer = deadline === Infinity ? null : this.budget.ports.clock.at(deadline, expire);
+      const cancelTimer = deadline === Infinity ? null : this.clock.at(deadline, expire);
     });
   }
 
-  /** Counts memory that is in use already. The next request of this reservation waits if that was too much. */
   add(bytes: number): void {
-    this.isHandedOver = false;
-    this.resize(this.bytes + bytes);
+    this.resize(Math.max(0, this.bytes + bytes));
   }
 
-  give(bytes: number): void {
-    if (bytes > 0) this.resize(Math.max(0, this.bytes - bytes));
+  resize(bytes: number): void {
+    if (this.isClosed || bytes === this.bytes) return;
+    assert(bytes >= 0, "a reservation has a negative size");
+    if (bytes > this.bytes) this.isHandedOver = false;
+    this.bytes = Math.ceil(bytes);
+    if (this.charge !== null || bytes > this.budget.exemptBytesMax) this.budget.update(this);
   }
 
-  /** Gives back everything beyond `bytes`. */
-  shrinkTo(bytes: number): void {
-    this.give(this.bytes - bytes);
-  }
-
-  /**
-   * Declares that the memory now waits for the client, until more is taken. It then counts as output of the connection,
-   * which may be closed if the client reads too slowly. Work must never wait for a client without this call.
-   */
   handOver(): void {
     this.isHandedOver = true;
     this.budget.update(this);
+  }
+
+  split(bytes: number): Reservation {
+    const part = new CountedReservation(this.budget, this.work);
+    this.add(-bytes);
+    part.add(bytes);
+    return part;
   }
 
   abandon(): void {
@@ -140,24 +177,18 @@ export class Reservation {
     if (this.waits !== null) for (const abort of this.waits) abort();
   }
 
-  /** Idempotent. */
   close(): void {
     if (this.isClosed) return;
-    this.resize(0);
     this.isClosed = true;
     if (this.waits !== null) for (const abort of this.waits) abort();
+    if (this.charge === null) return void (this.bytes = 0);
+    this.clock.defer(() => {
+      this.bytes = 0;
+      this.budget.update(this);
+    });
   }
 
-  /** Closes at the end of the turn. By then a response has reached its connection, which counts it as output. */
-  closeAfterTurn(): void {
-    if (this.charge === null) this.close();
-    else this.budget.ports.clock.defer(() => this.close());
-  }
-
-  private resize(bytes: number): void {
-    if (this.isClosed) return;
-    assert(bytes >= 0, "a reservation has a negative size");
-    this.bytes = Math.ceil(bytes);
-    if (this.charge !== null || bytes > this.budget.exemptBytesMax) this.budget.update(this);
+  [Symbol.dispose](): void {
+    this.close();
   }
 }

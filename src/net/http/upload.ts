@@ -49,7 +49,7 @@ export class Upload {
   /** Like {@link complete}, if that needs no wait. */
   tryComplete(bytes: number): boolean {
     this.cancel();
-    this.memory.give(this.heldBytes - bytes);
+    if (bytes < this.heldBytes) this.memory.add(bytes - this.heldBytes);
     if (bytes > this.heldBytes && !this.memory.tryTake(bytes - this.heldBytes)) return false;
     this.heldBytes = bytes;
     return true;
@@ -66,10 +66,10 @@ export class Upload {
   }
 
   private expect(bytesMin: number): void {
-    const { clock } = this.memory.budget.ports;
+    const { clock } = this.memory;
     this.cancelTimer = clock.at(clock.now() + transfer.checkMs, () => {
       if (this.receivedBytes() >= bytesMin) return this.expect(bytesMin + transfer.bytesPerCheck);
-      this.memory.give(this.heldBytes);
+      this.memory.add(-this.heldBytes);
       this.heldBytes = 0;
     });
   }

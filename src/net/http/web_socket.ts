@@ -237,7 +237,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     const isComplete = frame.isLast && payload.length === frame.length;
     if (isComplete ? upload.tryComplete(bytes) : upload.tryBegin(bytes)) return true;
     // The client's timeout has been running since it sent the message, which may have been when the first wait began.
-    const deadline = (this.behindSince ??= claim.memory.budget.ports.clock.now()) + claim.patienceMs;
+    const deadline = (this.behindSince ??= claim.memory.clock.now()) + claim.patienceMs;
     this.pause(upload);
     void (isComplete ? upload.complete(bytes, deadline) : upload.begin(bytes, deadline)).then((isGranted) => {
       if (!isGranted && !this.isClosed) this.stream.guard(() => this.discardMessage(claim));

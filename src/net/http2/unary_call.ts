@@ -68,7 +68,7 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
   closed(): void {
     this.sender?.close();
     this.upload?.cancel();
-    this.memory?.closeAfterTurn();
+    this.memory?.close();
     this.dropInput();
   }
 

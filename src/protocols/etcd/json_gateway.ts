@@ -74,18 +74,15 @@ export class JsonGateway {
     const { headers, client } = request;
     const metadata = (name: string): string | null => headers.get(name) ?? headers.get(metadataPrefix + name);
     let user: Caller | undefined;
-    let memory: Reservation | undefined;
     try {
       const context = this.contextOf({ client, metadata });
       ({ user } = context);
       if (rpc.kind === "stream")
         return await this.stream(rpc, request, { context: context.ofStream(), client, metadata });
-      memory = context.service.memory.open(new ClientWork(user, client));
+      using memory = context.service.memory.open(new ClientWork(user, client));
       return await this.call(rpc, request, { context: withMemory(context, memory), client, metadata }, memory);
     } catch (error) {
       return errorResponse(statusOf(error, user));
-    } finally {
-      memory?.closeAfterTurn();
     }
   }
 

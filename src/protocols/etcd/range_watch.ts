@@ -153,7 +153,7 @@ export class RangeWatch implements Subscriber, Recipient {
    */
   async catchUp(): Promise<Cancellation | null> {
     const { counts, context, work } = this.owner;
-    const memory = (this.memory = context.service.memory.open(work));
+    using memory = (this.memory = context.service.memory.open(work));
     counts.catchingUp++;
     try {
       return await this.readBatch(context.store.within(memory), memory);
@@ -164,7 +164,6 @@ export class RangeWatch implements Subscriber, Recipient {
     } finally {
       counts.catchingUp--;
       this.memory = null;
-      memory.closeAfterTurn();
     }
   }
 
@@ -181,7 +180,7 @@ export class RangeWatch implements Subscriber, Recipient {
     const batch: Gathered = { events: [], bytes: 0, revisions: 0, revision: 0, start: 0 };
     for (let position: ChangesPosition | null = { revision: this.from, skip: 0 }; ;) {
       position = await this.gatherPage(batch, position, store);
-      memory.add(this.memoryOf(batch.events) - memory.bytes);
+      memory.resize(this.memoryOf(batch.events));
       if (position === null) return null;
       const isUnfinished = position.revision === batch.revision;
       if (isUnfinished && batch.bytes + costOf("grpcEvents", { items: batch.events.length }) > revisionBytesMax) {
@@ -231,11 +230,11 @@ export class RangeWatch implements Subscriber, Recipient {
     const { outbox, context } = this.owner;
     // It continues after a cancellation by the client, because a response that has begun must be complete.
     const forEachPage: LargeRevision["forEachPage"] = async (use, pause) => {
-      memory.shrinkTo(0);
+      memory.resize(0);
       for (let position: ChangesPosition | null = { revision, skip: 0 }; ;) {
         position = await this.usePage(position, store, use);
         await nextTurn(context.service.clock); // the connection counts the output from then on
-        memory.shrinkTo(0);
+        memory.resize(0);
         if (position?.revision !== revision) return;
         await pause?.();
       }
@@ -314,10 +313,8 @@ export class RangeWatch implements Subscriber, Recipient {
   private takeForTurn(bytes: number): boolean {
     const { context, work } = this.owner;
     if (bytes <= context.service.memory.exemptBytesMax) return true;
-    const memory = context.service.memory.open(work);
-    const isTaken = memory.tryTake(bytes);
-    memory.closeAfterTurn();
-    return isTaken;
+    using memory = context.service.memory.open(work);
+    return memory.tryTake(bytes);
   }
 
   private wants({ state }: Change): boolean {

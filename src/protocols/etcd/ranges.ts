@@ -148,7 +148,7 @@ export class RangeReader {
         yield page;
       } finally {
         page.items.length = 0;
-        memory?.give(page.heldBytes);
+        memory?.add(-page.heldBytes);
       }
     }
   }

@@ -273,7 +273,7 @@ function runUnary(
         call.respond((writer) =>
           encoded === null ? writeMessage(writer, rpc.response, result) : writer.bytes(encoded),
         );
-        memory.closeAfterTurn();
+        memory.close();
       })
       .catch(fail);
   } catch (error) {

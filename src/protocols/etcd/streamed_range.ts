@@ -45,7 +45,8 @@ export async function streamRange(context: EtcdContext, request: RangeRequest): 
   let source: MeasuredSource | null = null;
   try {
     source = await measureRange(cursor, { head, tail, take }, request.keys_only);
-    return source && paced(source, memory, cursorBytes);
+    if (source === null || source.bytes <= context.service.memory.exemptBytesMax) return source;
+    return paced(source, memory, cursorBytes);
   } finally {
     if (source === null) cursor.close();
   }
@@ -58,14 +59,11 @@ interface MeasuredSource extends MessageSource {
 
 /** Each part takes its turn in the memory budget. `call` has the memory for the first part. */
 function paced(source: MeasuredSource, call: Reservation, cursorBytes: number): MessageSource {
-  if (source.bytes <= call.budget.exemptBytesMax) return source;
-  const memory = call.budget.open(call.work); // the reservation of the call ends when the response begins
-  memory.add(cursorBytes + source.partBytes);
-  call.close();
+  const memory = call.split(cursorBytes + source.partBytes);
   return {
     ...source,
     onPartSent() {
-      memory.shrinkTo(cursorBytes);
+      memory.resize(cursorBytes);
       memory.handOver();
     },
     hasRoom(resume) {

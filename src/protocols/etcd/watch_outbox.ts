@@ -78,7 +78,7 @@ export class WatchOutbox {
   }
 
   get isFull(): boolean {
-    const { budget } = this.memory;
+    const { memory: budget } = this.context.service;
     if (this.isClaimed) return true;
     return this.queuedBytes > (budget.hasSpareRoom ? pageSize(queuedBytesMax) : budget.exemptBytesMax);
   }
@@ -110,7 +110,7 @@ export class WatchOutbox {
       this.queuedBytes += referenceBytes + (this.counted.has(event) ? 0 : event.length);
       this.counted.add(event);
     }
-    this.memory.add(this.queuedBytes - this.memory.bytes);
+    this.memory.resize(this.queuedBytes);
     this.memory.handOver();
   }
 
@@ -128,7 +128,7 @@ export class WatchOutbox {
     }
     this.counted.clear();
     this.queuedBytes = 0;
-    this.memory.shrinkTo(0);
+    this.memory.resize(0);
   }
 
   /**

@@ -301,7 +301,7 @@ class RpcSession implements WebSocketReceiver {
       const label = labels[kind];
       const submitted = { ...request, kind, caller, label, isRaw: true, connection: this, client, memory };
       const done = (outcome: ServiceOutcome): void => {
-        memory?.closeAfterTurn();
+        memory?.close();
         this.end(request, outcome);
       };
       if (isLargeWrite(submitted)) detach(this.writeLarge(submitted, done));
@@ -317,7 +317,7 @@ class RpcSession implements WebSocketReceiver {
     try {
       done(await writeInParts(this.options.context, request));
     } finally {
-      request.memory?.closeAfterTurn();
+      request.memory?.close();
       this.socket.resume(request);
     }
   }

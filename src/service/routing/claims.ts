@@ -79,7 +79,7 @@ export class Claim implements ReadRoom {
   release(): void {
     this.cancelWait?.();
     this.cancelWait = null;
-    this.reservation?.give(this.bytes);
+    this.reservation?.add(-this.bytes);
     this.bytes = this.lackedBytes = 0;
   }
 
@@ -94,9 +94,8 @@ export class Claim implements ReadRoom {
     const reservation = this.open();
     this.bytes = 0;
     this.release();
-    if (bytes > heldBytes) reservation.add(bytes - heldBytes);
-    else reservation.give(heldBytes - bytes);
-    if (!isShared) reservation.closeAfterTurn();
+    reservation.add(bytes - heldBytes);
+    if (!isShared) reservation.close();
   }
 
   private open(): Reservation {

@@ -77,7 +77,7 @@ export class BatchResults {
       const error = isLate && timeoutCodes.has(cause.code) ? lateError(run) : cause;
       while (run.items.length > 0) add(JSON.stringify(resultJson({ ok: false, error })));
     }
-    call.memory?.shrinkTo(heldBytes);
+    call.memory?.resize(heldBytes);
     if (run.items.length === 0) this.runs.shift();
     if (this.isComplete) parts.push(Buffer.from("]}\n"));
   }

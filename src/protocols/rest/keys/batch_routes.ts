@@ -14,6 +14,7 @@ import { runTransaction } from "../../../service/keys/keys.ts";
 import { idempotent } from "./idempotency.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import { costOf } from "../../../lib/memory/mod.ts";
+import { streamedResponse } from "../../../service/streamed_response.ts";
 
 const invalid = invalidRequestTo(
   "run the batch",
@@ -48,34 +49,14 @@ function streamResults(
   parts: Uint8Array[],
   timeoutMs: number,
 ): ReadableStream<Uint8Array> {
-  const { clock, memory: budget } = exchange.context;
-  const memory = budget.open(exchange.memory.work); // the reservation of the call ends when the response begins
-  exchange.memory.give(bytesOf(parts));
-  memory.add(bytesOf(parts));
-  memory.handOver();
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        if (parts.length === 0 && !results.isComplete) {
-          try {
-            await results.appendNext({ ...exchange, memory, deadline: clock.now() + timeoutMs }, parts);
-          } catch (error) {
-            memory.close();
-            throw error;
-          }
-          if (memory.isClosed) return;
-          memory.handOver();
-        }
-        const part = parts.shift();
-        memory.give(part?.length ?? 0);
-        if (part !== undefined) return controller.enqueue(part);
-        memory.close();
-        controller.close();
-      },
-      cancel: () => memory.close(),
+  return streamedResponse(exchange.memory, {
+    parts,
+    heldBytes: 0,
+    async appendNext(memory) {
+      const deadline = exchange.context.clock.now() + timeoutMs;
+      if (!results.isComplete) await results.appendNext({ ...exchange, memory, deadline }, parts);
     },
-    { highWaterMark: 0 },
-  );
+  });
 }
 
 function bytesOf(parts: readonly Uint8Array[]): number {

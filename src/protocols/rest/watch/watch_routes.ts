@@ -143,13 +143,9 @@ class Watch {
   /** The memory of a poll is returned at the end of its turn, so the slices need a reservation that takes its place. */
   private async encodeLarge(batch: EventBatch, next: ChangesPosition): Promise<Uint8Array> {
     const { context, caller, request } = this.exchange;
-    const memory = context.memory.open(new ClientWork(caller, request.client, "stream"));
+    using memory = context.memory.open(new ClientWork(caller, request.client, "stream"));
     memory.add(batch.encodingBytes);
-    try {
-      return await batch.encode(next);
-    } finally {
-      memory.closeAfterTurn();
-    }
+    return await batch.encode(next);
   }
 
   private poll(timeoutMs: number): Promise<Polled> {

@@ -58,7 +58,7 @@ export async function readState(exchange: Exchange, range: KeyRange): Promise<Wa
       if (next === null) return;
       memory = budget.open(new ClientWork(exchange.caller, exchange.request.client, "stream"));
       const call = { ...exchange, memory, deadline: clock.now() + limits.timeoutMsMax };
-      const page = await read(call, next, revision).finally(() => memory.closeAfterTurn());
+      const page = await read(call, next, revision).finally(() => memory.close());
       ({ next } = page);
       texts.push(page.text);
     }
