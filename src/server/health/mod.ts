@@ -4,7 +4,7 @@
  * | topic | file |
  * |---|---|
  * | exchanging reports, raising and clearing alarms | `monitor.ts`, `report.ts` |
- * | disk and memory | `capacity.ts` |
+ * | disk and memory | `disk_capacity.ts`, `memory_capacity.ts` |
  * | comparing replicas | `hash_check.ts` |
  * | rolled-back and cloned data directories | `incarnations.ts` |
  * | cutting a faulty node off from Raft | `guarded_transport.ts` |

@@ -122,15 +122,15 @@ export class HealthMonitor implements NodeHealth {
   }
 
   get memoryLimitBytes(): number {
-    return this.capacity.memoryLimitBytes;
+    return this.capacity.memory.limitBytes;
   }
 
   get isAboveMemoryLimit(): boolean {
-    return this.capacity.isAboveLimit;
+    return this.capacity.memory.isAboveLimit;
   }
 
   get snapshotBytes(): number {
-    return this.capacity.snapshotBytes;
+    return this.capacity.memory.snapshotBytes;
   }
 
   blocking(group: GroupId, commands: Uint8Array): Alarm | null {
@@ -159,7 +159,7 @@ export class HealthMonitor implements NodeHealth {
   }
 
   storage(): ReturnType<NodeHealth["storage"]> {
-    return this.capacity.storage();
+    return this.capacity.memory.storage();
   }
 
   reportedPolicyRevision(): number {
@@ -181,11 +181,11 @@ export class HealthMonitor implements NodeHealth {
   }
 
   onReleased(memory: Parameters<NodeHealth["onReleased"]>[0]): void {
-    if (this.capacity.noteRelease(memory)) this.options.clock.defer(this.options.collectGarbage);
+    if (this.capacity.memory.noteRelease(memory)) this.options.clock.defer(this.options.collectGarbage);
   }
 
   onWork(work: Parameters<NodeHealth["onWork"]>[0]): number {
-    const roomBytes = this.capacity.makeRoomFor(work);
+    const roomBytes = this.capacity.memory.makeRoomFor(work);
     this.scheduleMemoryCheck();
     return roomBytes;
   }
@@ -218,17 +218,17 @@ export class HealthMonitor implements NodeHealth {
     const { historyBytesMax: bytesMax, responseBytesMax } = this.leastRoom((id) => this.isPeer(id));
     for (const group of new Set([0, ...node.ledGroups])) {
       const retention = group === 0 ? (this.options.retention ?? null) : null;
-      const alarmBytesMax = this.capacity.mustDropNames(group) ? 0 : this.roomOf(group).diskHistoryBytesMax;
+      const alarmBytesMax = this.capacity.memory.mustDropNames(group) ? 0 : this.roomOf(group).diskHistoryBytesMax;
       node.observePressure(group, { bytesMax, responseBytesMax, alarmBytesMax, retention });
     }
   }
 
   diskReserveBytes(): number {
-    return this.capacity.diskReserveBytes();
+    return this.capacity.disk.reserveBytes();
   }
 
   hasRoomForSnapshot(group: GroupId): boolean {
-    return this.capacity.hasRoomForSnapshot(group);
+    return this.capacity.disk.hasRoomForSnapshot(group);
   }
 
   private schedule(delayMs: number): void {
@@ -241,11 +241,11 @@ export class HealthMonitor implements NodeHealth {
 
   /** A response or a download that is being encoded leaves garbage, but takes nothing from the memory budget. */
   private scheduleMemoryCheck(): void {
-    if (this.cancelMemoryCheck !== null || this.dueAt === -Infinity || !this.capacity.isNearLimit) return;
+    if (this.cancelMemoryCheck !== null || this.dueAt === -Infinity || !this.capacity.memory.isNearLimit) return;
     const { clock } = this.options;
     this.cancelMemoryCheck = clock.at(clock.now() + memoryCheckMs, () => {
       this.cancelMemoryCheck = null;
-      this.capacity.collectIfAboveLimit();
+      this.capacity.memory.collectIfAboveLimit();
       this.scheduleMemoryCheck();
     });
   }
@@ -255,7 +255,7 @@ export class HealthMonitor implements NodeHealth {
     this.lastTick = { at: now, runningTime: this.runningTime };
     if (now - this.memoryLimitReadAt >= memoryLimitIntervalMs) {
       this.memoryLimitReadAt = now;
-      this.capacity.memoryLimitBytes = this.options.readMemoryLimit();
+      this.capacity.memory.limitBytes = this.options.readMemoryLimit();
     }
     this.rooms.clear();
     this.capacity.measure();
@@ -264,11 +264,11 @@ export class HealthMonitor implements NodeHealth {
     this.update();
     this.send();
     this.dueAt = Infinity;
-    this.schedule(this.capacity.isCacheShrinking ? changeDelayMs : reportIntervalMs);
+    this.schedule(this.capacity.memory.isCacheShrinking ? changeDelayMs : reportIntervalMs);
     if (this.quarantine !== null) return; // leave the evidence as it is
     transferSpacesIfStale(this.node, this.policies);
     transferGroupsIfStalled(this.node);
-    this.capacity.reclaimDisk();
+    this.capacity.disk.reclaim();
     this.reportPressure();
   }
 

@@ -9,7 +9,9 @@ import { membersOf, type Millis, type NodeId } from "../../raft/mod.ts";
 import type { Node } from "../../store/groups/mod.ts";
 import type { KeyValueStore } from "../../store/mod.ts";
 import { DiskHistoryLimit, type DiskShortage, sumOf } from "./alarm_history.ts";
-import { diskClearingShare, imageBytes, residentExcessBytes } from "./capacity.ts";
+import { diskClearingShare } from "./disk_capacity.ts";
+import { residentExcessBytes } from "./memory_capacity.ts";
+import { imageBytes } from "./store_sizes.ts";
 import type { Report } from "./report.ts";
 
 type Figures = NonNullable<ReturnType<typeof releasedShortage>>;

@@ -66,7 +66,7 @@ class Machine {
 
   /** Returns the causes of the alarms. */
   measure(): readonly string[] {
-    this.capacity.memoryLimitBytes = this.limit;
+    this.capacity.memory.limitBytes = this.limit;
     this.capacity.measure();
     return this.capacity.alarms.map(({ cause }) => cause);
   }
@@ -107,10 +107,10 @@ test("under large requests, garbage and then compiled code are freed before the 
     const machine = new Machine();
     const work = { usedBytes: 200_000, peakBytes: 200_000 };
     machine.otherBytes = 880_000;
-    machine.capacity.makeRoomFor(work);
+    machine.capacity.memory.makeRoomFor(work);
     machine.collections = 0;
     machine.otherBytes = otherBytes;
-    machine.capacity.makeRoomFor(work);
+    machine.capacity.memory.makeRoomFor(work);
     return [machine.collections, machine.discards];
   };
   expect([915_000, 930_000].map(freedAt)).toEqual([
@@ -123,10 +123,10 @@ test("near the limit, what a large request leaves is collected before the next o
   const machine = new Machine();
   const work = { usedBytes: 200_000, peakBytes: 200_000 };
   machine.otherBytes = 1_000_000;
-  machine.capacity.makeRoomFor(work);
+  machine.capacity.memory.makeRoomFor(work);
   const collections = [200_000, 0, 0, 200_000].map((usedBytes) => {
     work.usedBytes = usedBytes;
-    machine.capacity.makeRoomFor(work);
+    machine.capacity.memory.makeRoomFor(work);
     return machine.collections;
   });
   expect(collections).toEqual([1, 2, 2, 2]);
@@ -134,11 +134,11 @@ test("near the limit, what a large request leaves is collected before the next o
 
 test("a shrinking cache postpones a collection only while the process is within its limit", () => {
   const machine = new Machine();
-  Object.defineProperty(machine.capacity, "isCacheShrinking", { value: true });
+  Object.defineProperty(machine.capacity.memory, "isCacheShrinking", { value: true });
   const states = [950_000, 1_100_000].map((otherBytes) => {
     machine.otherBytes = otherBytes;
     machine.measure();
-    return [machine.collections, machine.capacity.isAboveLimit];
+    return [machine.collections, machine.capacity.memory.isAboveLimit];
   });
   expect(states).toEqual([
     [0, false],
@@ -150,7 +150,7 @@ test("what large requests leave behind raises the alarm only if it is too much, 
   const measurementsUntilAlarm = (otherBytes: number): number => {
     const machine = new Machine();
     const work = { usedBytes: 0, peakBytes: 20_000 };
-    machine.capacity.makeRoomFor(work);
+    machine.capacity.memory.makeRoomFor(work);
     machine.measure();
     work.peakBytes = 0;
     machine.otherBytes = otherBytes;
@@ -211,7 +211,7 @@ test("the disk keeps room for a snapshot from the leader, which raises no alarm 
   expect(machine.measure()).toEqual(["disk_low"]);
   machine.snapshotBytes = 0;
   machine.diskBytes = 5e6 + 2 * mebibyte;
-  expect(machine.capacity.hasRoomForSnapshot(0)).toBe(true);
+  expect(machine.capacity.disk.hasRoomForSnapshot(0)).toBe(true);
 });
 
 test("on a full disk, neither the reclaimer nor an eviction writes a value", () => {
@@ -227,7 +227,7 @@ test("on a full disk, neither the reclaimer nor an eviction writes a value", () 
   const reclaimed = (): number => {
     const before = subject.segments.bytes;
     machine.measure();
-    capacity.reclaimDisk();
+    capacity.disk.reclaim();
     subject.reclaim();
     return subject.segments.bytes - before;
   };
@@ -242,7 +242,7 @@ test("garbage that cannot be reclaimed starts one snapshot on a nearly full disk
   machine.diskBytes = 200 * mebibyte;
   for (let second = 0; second < 5; second++) {
     machine.measure();
-    machine.capacity.reclaimDisk();
+    machine.capacity.disk.reclaim();
   }
   expect(machine.compactions).toBe(1);
 });
@@ -289,7 +289,7 @@ test("recent work raises no alarm, and a small node discards its compiled code b
     discardCode: () => ++process.discards === 1,
   });
   const measure = (resident: number, peakBytes: number) => {
-    capacity.makeRoomFor({ usedBytes: 0, peakBytes });
+    capacity.memory.makeRoomFor({ usedBytes: 0, peakBytes });
     process.resident = resident;
     capacity.measure();
     process.resident = 0;
@@ -363,7 +363,7 @@ test("only the space whose deleted key names clear the alarm drops its history",
   const mustDrop = (deletedNames: number) => {
     const capacity = capacityOf((group) => ({ names: group * 1800 * mebibyte, deletedNames: group * deletedNames }));
     capacity.measure();
-    return [0, 1].map((group) => capacity.mustDropNames(group));
+    return [0, 1].map((group) => capacity.memory.mustDropNames(group));
   };
   expect([...mustDrop(90 * mebibyte), ...mustDrop(100 * mebibyte)]).toEqual([false, false, false, true]);
 });
@@ -374,7 +374,7 @@ test("a snapshot needs room in both folders, beside the snapshots in progress", 
       snapshots: { available: mebibyte + 2200 + row.snapshots, inodes: { available: row.inodes } },
       segments: { available: mebibyte + 200 + row.segments },
     });
-    expect([row, capacity.hasRoomForSnapshot(0)]).toEqual([
+    expect([row, capacity.disk.hasRoomForSnapshot(0)]).toEqual([
       row,
       row.snapshots > 0 && row.segments > 0 && row.inodes > 2,
     ]);
