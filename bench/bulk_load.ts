@@ -1,12 +1,13 @@
 /**
- * Checks that bulk calls cannot end a node. Three nodes run in memory cgroups with 1,024 descriptors each. Concurrent
- * callers take turns with large calls of every protocol, with fast, slow and stalled readers, during backups and joins. A quiet
- * client measures small requests meanwhile. Linux only; needs write access to its own memory cgroup.
+ * Checks that bulk calls and idle clients cannot end a node. Three nodes run in memory cgroups. Concurrent
+ * callers take turns with large calls of every protocol, with fast, slow and stalled readers, during backups and joins. Another
+ * client opens idle connections, streams and watches until it is refused. A quiet client measures small requests meanwhile.
+ * Linux only; needs write access to its own memory cgroup.
  *
  *     bun bench/bulk_load.ts [--proa dist/proa | --etcd PROGRAM] [--minutes 60] [--seed 1] [--data 1GB]
  *                            [--limit 256MiB] [--callers CORES] [--secure] [--only KIND...]
  *
- * `--only` takes kinds such as `grpc-range-sorted` or `join`, or groups such as `rest` or `rpc-watch`. `--secure` creates
+ * `--only` takes kinds such as `grpc-range-sorted` or `join`, or groups such as `rest`, `idle` or `rpc-watch`. `--secure` creates
  * the cluster with `--init`, and makes the quiet client a separate user. The seed fixes the draws, but not their timing.
  * A kind that has not succeeded after `--minutes` is repeated for up to five more minutes.
  * The ranges that calls delete, and a second space, add about 100 MB and 5% to `--data`.

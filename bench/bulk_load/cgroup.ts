@@ -3,7 +3,8 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-const descriptorsMax = 1024;
+/** Enough that the memory limits the connections. */
+const descriptorsMax = 16_384;
 
 export class Cgroup {
   private readonly directory: string;

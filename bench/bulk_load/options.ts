@@ -9,6 +9,7 @@ import { libraryKinds } from "./library_kinds.ts";
 import { backUp, joinAndLeave } from "./maintenance.ts";
 import { restKinds } from "./rest_kinds.ts";
 import { availableParallelism } from "node:os";
+import { idleTasks } from "./idle_load.ts";
 
 export interface Options extends ClusterOptions {
   readonly minutes: number;
@@ -16,10 +17,10 @@ export interface Options extends ClusterOptions {
   readonly dataBytes: number;
   readonly callers: number;
   readonly kinds: readonly Kind[];
-  readonly tasks: typeof allTasks;
+  readonly tasks: typeof maintenance;
 }
 
-const allTasks = [
+const maintenance = [
   { name: "backup", run: backUp },
   { name: "join", run: joinAndLeave },
 ];
@@ -43,6 +44,7 @@ export function parseOptions(): Options {
   const product = values.etcd === undefined ? "proa" : "etcd";
   const program = values.etcd ?? values.proa;
   const kinds = product === "proa" ? [...restKinds, ...libraryKinds, ...etcdKinds, rangeStreamKind] : etcdKinds;
+  const allTasks = product === "proa" ? [...maintenance, ...idleTasks] : maintenance;
   const names = [...kinds, ...allTasks].map(({ name }) => name);
   const only = [...values.only, ...positionals];
   const matches = (name: string, word: string): boolean =>
