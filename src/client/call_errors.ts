@@ -45,7 +45,7 @@ export function noEndpointError(action: string, attempts: readonly Attempt[]): P
 
 export function noAvailableNodeError(action: string, discovery: Discovery): ProaError {
   const { attempts, rejection } = discovery;
-  if (rejection !== null && discovery.noneIsWorking) return rejection;
+  if (rejection !== null && (discovery.noneIsWorking || rejection.reason === "memory_limit")) return rejection;
   if (attempts.some(({ cause }) => cause === "no_websocket")) {
     const hint = "a reverse proxy must forward the Upgrade and Connection headers";
     return new ProaError("UNREACHABLE", `Cannot ${action}: no WebSocket connection`, { hint, attempts });

@@ -34,6 +34,11 @@ export class ByteWriter {
     return this.end;
   }
 
+  /** The size of the buffer. Bytes. */
+  get capacity(): number {
+    return this.buffer.length;
+  }
+
   u8(value: number): void {
     this.reserve(1);
     this.buffer[this.end++] = value;
@@ -187,6 +192,11 @@ export class ByteWriter {
     if (this.buffer.length <= keptBytesMax) return;
     release(this.buffer);
     this.buffer = new Uint8Array(keptBytesMax / 64);
+  }
+
+  /** Keeps the written bytes, and gives up the rest of the buffer. */
+  trim(): void {
+    this.buffer = this.buffer.slice(0, this.end);
   }
 
   /** Discards everything after the first `length` bytes. */

@@ -116,6 +116,7 @@ export const errorReasons = [
   "backups_encrypted",
   "certificate_refused",
   "certificate_revoked",
+  "memory_limit",
   "corrupt_file",
   "duplicate_key",
   "future_time",

@@ -1,4 +1,4 @@
-/** Bounds the clients of a node by its file descriptors: closes idle connections, refuses new ones, and logs both. */
+/** Bounds the clients of a node by its file descriptors and memory: closes idle connections, refuses new ones, and logs both. */
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { InputBudget } from "../net/http/input_budget.ts";
@@ -62,6 +62,15 @@ export function newConnectionLimit(
       "the other file descriptors are kept for files and peers: raise the limit (ulimit -n) to serve more clients";
     logger.log("warn", "client connection limit reached", { connections: connectionsMax(), ...counts, reason });
   };
+  const { holdings } = options.memory;
+  const shortOfMemory = { closed: 0, loggedAt: -Infinity };
+  const logMemory = (holdings.onRefusal = (): void => {
+    if (clock.now() < shortOfMemory.loggedAt + warningIntervalMs) return;
+    shortOfMemory.loggedAt = clock.now();
+    const reason = "connections, streams and watches have used up their memory: raise the memory limit to serve more";
+    const { bytes, refusals: refused } = holdings;
+    logger.log("warn", "client memory limit reached", { bytes, closed: shortOfMemory.closed, refused, reason });
+  });
   const slow = { closed: 0, loggedAt: -Infinity };
   const output = new OutputBudget(
     () => {
@@ -76,10 +85,13 @@ export function newConnectionLimit(
   return {
     output,
     input: options.input,
+    holdings,
     connectionsMax,
     idleMsMin,
     reserve: { size: reserveSize, isPeer: (request) => isPeer(request, access) },
-    rejectionResponse() {
+    rejectionResponse(shortage) {
+      if (shortage === "memory")
+        return errorResponse({ node, group: groupZero }, holdings.refuse("accept the connection"));
       counts.refused++;
       log();
       return errorResponse(
@@ -94,15 +106,15 @@ export function newConnectionLimit(
         ),
       );
     },
-    onIdleClosed() {
-      counts.closed++;
-      log();
+    onClosed(shortage) {
+      (shortage === "memory" ? shortOfMemory : counts).closed++;
+      (shortage === "memory" ? logMemory : log)();
     },
   };
 }
 
 /** With authentication enabled, a peer must show a token that only nodes issue. Without it, the header is trusted. */
-function isPeer(request: ServerRequest, access: Access): boolean {
+export function isPeer(request: ServerRequest, access: Access): boolean {
   const { headers } = request;
   if (!headers.has(peerHeader) && forwardTargetOf(headers) === undefined) return false;
   if (!access.rules.enabled) return true;

@@ -40,7 +40,7 @@ import { Router } from "../service/routing/router.ts";
 import { type NamedSpace, ServedSpaces } from "../service/spaces/served_spaces.ts";
 import { Watches } from "../service/watch/watches.ts";
 import { defaultSpace } from "../wire/mod.ts";
-import { newConnectionLimit } from "./connection_limit.ts";
+import { isPeer, newConnectionLimit } from "./connection_limit.ts";
 import { containedClock } from "./node_boundary.ts";
 import type { Json } from "../api/types.ts";
 import { pathInSpaces } from "../api/space_path.ts";
@@ -52,6 +52,7 @@ import type { FaultInjection } from "./fault_injection.ts";
 import { withTimeoutOrNull } from "../lib/sleep.ts";
 import { MemoryBudget } from "../lib/memory/mod.ts";
 import { ClientWork } from "../service/work.ts";
+import { holdEventStream, holdWebSocket } from "./open_responses.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;
@@ -211,6 +212,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     hostname: options.hostname,
     port: options.port,
     listen: options.listen ?? tls?.listen,
+    hasTls: tls !== null,
     fetch: (request, upgrade) => serve({ context, routes: allRoutes, originCheck, tls, page }, request, upgrade),
     connectionLimit,
     revocations: access.revoked,
@@ -218,7 +220,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
       context,
       logger,
       spaceOf: ({ url }) => spaceTargetOf(parseTarget(url).path)?.name ?? null,
-      isPeer: (handshake) => connectionLimit.reserve?.isPeer(handshake) === true,
+      isPeer: (handshake) => isPeer(handshake, access),
     }),
   });
   await server.bound;
@@ -319,9 +321,14 @@ async function handleRequest(
     // A password check that used up the timeout would otherwise be reported as a slow leader.
     if (context.clock.now() - identifyingAt > Math.max(identifyMsMin, 0.8 * (deadline - identifyingAt)))
       throw authBusyError();
-    if (inSpace === null || route === undefined) return await serveRoute(exchange, route);
+    if (route?.path === "/rpc") holdWebSocket(exchange);
+    if (inSpace === null || route === undefined) return holdEventStream(exchange, await serveRoute(exchange, route));
     const spaceExchange = { ...exchange, target: { path: inSpace.path, query: target.query } };
-    return await serveInSpace(spaceExchange, { name: inSpace.name, route }, serveRoute);
+    return holdEventStream(
+      exchange,
+      await serveInSpace(spaceExchange, { name: inSpace.name, route }, serveRoute),
+      inSpace.name,
+    );
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     // The service audits its own denials. The checks of origin and certificate come before any route.

@@ -35,7 +35,7 @@ export interface ServiceLimits {
   readonly heldRequestsMax: number;
   /** The same in bytes of commands and queries. */
   readonly heldBytesMax: number;
-  /** Waiting polls per space, and watches per etcd port. An idle watch costs only memory. */
+  /** Waiting polls per space, and watches per etcd port. The memory limit may allow fewer. */
   readonly watchersMax: number;
   /** The limit on concurrent event streams. Every new event is written to each stream. */
   readonly eventStreamsMax: number;
@@ -84,7 +84,7 @@ export const defaultServiceLimits: ServiceLimits = {
 };
 
 /** What a busy node takes for the runtime and its code, which is much of a small limit. */
-const runtimeBytes = 128 * 1024 * 1024;
+export const runtimeBytes = 128 * 1024 * 1024;
 
 /** The default limits, lowered to fit a memory limit. Building a response takes several times its size. */
 export function serviceLimitsFor(memoryLimitBytes: number): ServiceLimits {

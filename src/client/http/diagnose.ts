@@ -27,6 +27,9 @@ export async function diagnose(
   });
   if (result.kind === "failed") return endpointFailureOf(result);
   const { status, headers, body } = result.response;
+  const probe = status === 200 ? await exchange(endpoint, requestOf("GET /rpc", {}), limits, sender) : result;
+  const refusal = probe.kind === "failed" ? null : parseServerError(probe.response.body, probe.response.status);
+  if (refusal?.reason === "memory_limit") return { ...failureOfError(refusal), rejection: refusal };
   const error = [401, 403, 404].includes(status) ? parseServerError(body, status) : null;
   if (error === null) return status === 200 ? upgradeFailed : { cause: "rejected", reason: `HTTP ${status}` };
   const rejection = withSpacesUpgradeError(error, { endpoint, path });

@@ -73,6 +73,8 @@ const pollMs = 5000;
 const firstPollMs = 100;
 /** Added to the measured network time before a poll counts as lost. Milliseconds. */
 const jitterMs = 500;
+/** A node may lack the memory for ever, so a new watch gives up after about two seconds. A running watch keeps trying. */
+const admissionAttemptsMax = 8;
 
 export async function* watchRange(
   request: WatchRequest,
@@ -89,7 +91,7 @@ export async function* watchRange(
       changes,
       next,
       revision: reached,
-    } = await fetchChanges(request, { selection, from: position, isShort }, dependencies);
+    } = await fetchChanges(request, { selection, from: position, isShort, isFirst }, dependencies);
     if (reached + 1 < position.revision) await rejectFutureRevision(request, position.revision);
     const budget = new TimeBudget(dependencies.clock);
     for (const change of changes) {
@@ -142,7 +144,13 @@ async function fetchChanges(
     selection,
     from,
     isShort,
-  }: { readonly selection: string; readonly from: ChangesPosition; readonly isShort: boolean },
+    isFirst,
+  }: {
+    readonly selection: string;
+    readonly from: ChangesPosition;
+    readonly isShort: boolean;
+    readonly isFirst: boolean;
+  },
   dependencies: WatchDependencies,
 ): Promise<ChangesResponse> {
   const { router, polls, clock } = dependencies;
@@ -164,7 +172,10 @@ async function fetchChanges(
     if (outcome.kind !== "refused" && clock.now() - startedAt >= travelMs) timeouts++;
     const decision = attempts.after("read", endpoint, failureOf(outcome));
     if (outcome.kind === "refused" && decision !== "retry") throw outcomeError(outcome.error);
-    router.onFailure(endpoint, endpointFailureIn(outcome));
+    // A node without memory keeps its route, because it may refuse the connection of a new search too.
+    if (outcome.kind !== "refused" || outcome.error.reason !== "memory_limit")
+      router.onFailure(endpoint, endpointFailureIn(outcome));
+    else if (isFirst && attempts.count >= admissionAttemptsMax) throw outcomeError(outcome.error);
     await pause(clock, backoffMs(attempts.count), request);
   }
 }

@@ -5,13 +5,14 @@ import { mark } from "../simulation.ts";
 import { Accounts, type RecentUse, type Use } from "./accounts.ts";
 import { FairQueue, type Queued, type Verdict } from "./fair_queue.ts";
 import { CountedReservation, type Reservation, type Work } from "./reservation.ts";
+import { Holdings } from "./holdings.ts";
 
 export interface BudgetPorts {
   /** Must contain the exceptions of its callbacks. */
   readonly clock: Timers & { defer(callback: () => void): void };
   /**
-   * Called whenever work has taken or returned an eighth of the budget, which is garbage until it is collected. Returns by
-   * how many bytes the process may still grow.
+   * Called whenever work has taken or returned an eighth of the budget, which is garbage until it is collected, and when the
+   * holdings have grown much. Returns by how many bytes the process may still grow.
    */
   readonly onTurnover?: () => number;
 }
@@ -49,6 +50,10 @@ const streamTurnBytesMax = 128 * 1024 * 1024;
 
 export class MemoryBudget {
   readonly exemptBytesMax: number;
+  readonly holdings = new Holdings(() => {
+    this.turnoverBytes = Infinity;
+    this.schedule();
+  });
   /** Since the start. `waitedMs` covers the waits that have ended, and `abandoned` counts those that ended without memory. */
   readonly counts = { waits: 0, waitedMs: 0, abandoned: 0 };
   /** While work waits for clients to read: the output that may remain, and the least output of a holder that is in its way. */

@@ -1,5 +1,5 @@
 /**
- * The memory budget for work in flight, which all protocols of a node share.
+ * The memory budget for work in flight and for open items, which all protocols of a node share.
  *
  * A call opens a {@link Reservation}, and takes bytes before it allocates them. Input, output, open snapshots and backups
  * count too, but do not wait here. With a budget of B, a reservation may grow by the first rule that applies:
@@ -16,7 +16,10 @@
  * they hold memory. At most one call and one forwarded request exceed the budget at a time.
  *
  * Waiting calls take turns by owner, and within an owner by connection. The owner is the user, or else the IP address.
+ *
+ * What a client keeps open has a {@link Holding} instead, by the rules in `holdings.ts`. `costs.ts` has the sizes of both.
  */
-export { costOf, dataBytesOf } from "./costs.ts";
+export { costOf, dataBytesOf, openCostOf } from "./costs.ts";
+export { type Holding, Holdings, type Purpose } from "./holdings.ts";
 export { MemoryBudget } from "./memory_budget.ts";
 export type { Reservation, Work } from "./reservation.ts";

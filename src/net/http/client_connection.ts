@@ -42,3 +42,8 @@ export class PlainClient implements ClientConnection {
     return this.addressOf() ?? "";
   }
 }
+
+/** Tells clients apart where no request has named a user. */
+export function sourceOf({ address, certificate }: ClientConnection): string {
+  return certificate === null ? address : `${address} ${certificate.commonName}`;
+}

@@ -5,18 +5,19 @@ import { BadRequest, headText, parseHead, type RequestHead } from "./head.ts";
 import type { InputHolder } from "./input_budget.ts";
 import { InputBuffer } from "./input_buffer.ts";
 import { type ConnectionTimeouts, headBytesMax } from "./limits.ts";
-import { internalErrorResponse, ServerResponse } from "./response.ts";
+import { bodyBytesOf, internalErrorResponse, ServerResponse } from "./response.ts";
 import { ResponseWriter } from "./response_writer.ts";
 import type { StreamReceiver } from "./stream.ts";
 import type { SupervisedStream } from "./supervised_stream.ts";
 import { TimeSlice } from "./time_slice.ts";
 import type { ServeOptions, ServerRequest, SwitchedProtocol } from "./types.ts";
 import { handshakeResponse, WebSocketStream } from "./web_socket.ts";
+import { openCostOf } from "../../lib/memory/mod.ts";
 
 /** Pipelined input above which the connection is paused. */
 const pipelinedBytesMax = 256 * 1024;
-/** Input up to this size is not charged to the input budget. The connection limit bounds its sum. */
-const unchargedBytesMax = 16 * 1024;
+/** The cost of a connection covers this much of its input, and of the head of its request. */
+const unchargedBytesMax = 4 * 1024;
 
 /** The first byte of a TLS handshake, and the fatal alert that a plaintext port replies with. */
 const tlsRecord = 0x16;
@@ -27,10 +28,12 @@ const http2PrefaceLine = "PRI * HTTP/2.0";
 type PauseReason = "body" | "pipeline" | "turn";
 
 export interface ConnectionEvents {
-  /** Returns the rejection if the node has no room for this connection. `request` is null for HTTP/2. */
-  admit(connection: HttpConnection, request: ServerRequest | null): ServerResponse | null;
+  /** Returns the rejection if the node has no room for this connection and `bytes` more. `request` is null for HTTP/2. */
+  admit(connection: HttpConnection, request: ServerRequest | null, bytes: number): ServerResponse | null;
   /** The connection waits for its next request. */
   idle(connection: HttpConnection): void;
+  /** The client has closed its side during a response. */
+  halfClosed(connection: HttpConnection): void;
   closed(connection: HttpConnection): void;
 }
 
@@ -46,6 +49,8 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   private isClosed = false;
   private hasPeerEnded = false;
   private endListener: (() => void) | null = null;
+  /** What the handler holds until its response has ended. */
+  private kept: Disposable | null = null;
   /** Since when the next head, or the rest of an answered request before it, is incomplete. */
   private headSince: number | null = null;
   private activeAt = performance.now();
@@ -62,6 +67,11 @@ export class HttpConnection implements StreamReceiver, InputHolder {
 
   get client(): ClientConnection {
     return this.stream.client;
+  }
+
+  /** Whether no request has been admitted yet. */
+  get isNew(): boolean {
+    return this.requests === 0;
   }
 
   get isOpen(): boolean {
@@ -94,6 +104,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
     this.endListener?.();
     if (this.upgradedProtocol === null) this.advance();
     else this.upgradedProtocol.ended();
+    if (this.isResponding) this.events.halfClosed(this);
   }
 
   closed(): void {
@@ -101,6 +112,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
     this.endListener?.();
     this.input.skip();
     this.charge();
+    this.keep(null);
     this.events.closed(this);
     this.body?.fail(new BadRequest(400, "the connection was closed"));
     this.output.close();
@@ -145,6 +157,12 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   private readonly onEnd = (listener: () => void): void => {
     if (this.hasPeerEnded || this.isClosed) listener();
     else this.endListener = listener;
+  };
+
+  private readonly keep = (resource: Disposable | null): void => {
+    this.kept?.[Symbol.dispose]();
+    this.kept = resource;
+    if (this.isClosed && resource !== null) this.keep(null);
   };
 
   private advance(): void {
@@ -212,15 +230,20 @@ export class HttpConnection implements StreamReceiver, InputHolder {
       if (bytes.length === headBytesMax) throw new BadRequest(431, `the head has more than ${headBytesMax} bytes`);
       this.scannedBytes = Math.max(0, bytes.length - 2);
       this.headSince ??= performance.now();
+      input.trim();
       return null;
     }
     this.headSince = null;
     this.scannedBytes = 0;
     const text = bytes.toString("latin1", 0, bytes[end - 1] === 13 ? end - 1 : end);
     const { http2 } = this.options;
-    if (http2 !== undefined && this.requests === 0 && text === http2PrefaceLine) {
-      if (this.events.admit(this, null) === null) this.switchTo(http2(this.stream));
-      else this.end();
+    if (http2 !== undefined && this.isNew && text === http2PrefaceLine) {
+      const rejection = this.events.admit(this, null, openCostOf("http2"));
+      if (rejection === null) this.switchTo(http2(this.stream));
+      else {
+        http2(this.stream).refuse?.(bodyBytesOf(rejection));
+        this.end();
+      }
       return null;
     }
     input.skip(end + (bytes[end + 1] === 13 ? 3 : 2));
@@ -241,9 +264,11 @@ export class HttpConnection implements StreamReceiver, InputHolder {
             pause: () => this.setPause("body", true),
             resume: () => this.setPause("body", false),
           });
-    const request = { ...head, url: `http://proa${head.target}`, body, client: this.stream.client, onEnd: this.onEnd };
-    const rejection = this.requests++ === 0 ? this.events.admit(this, request) : null;
+    const { client, onEnd, keep } = this;
+    const request = { ...head, url: `http://proa${head.target}`, body, client, onEnd, keep };
+    const rejection = this.events.admit(this, request, Math.max(0, openCostOf("head", head.size) - unchargedBytesMax));
     if (rejection !== null) return this.finish(rejection);
+    this.requests++;
     this.body = body;
     this.isResponding = true;
     this.respond(request, head).catch(this.fail);
@@ -268,6 +293,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
     const isDelimited = !head.isOld || !("transfer-encoding" in response.headers);
     const keepsAlive = head.keepsAlive && isRead && isDelimited && !(this.hasPeerEnded && this.input.length === 0);
     await this.output.send(head, response, keepsAlive);
+    this.keep(null);
     if (this.input.length > 0 && TimeSlice.of(this.client).isSpent()) await TimeSlice.of(this.client).next();
     this.isResponding = false;
     body?.abandon();

@@ -36,6 +36,8 @@ export interface RequestHead {
   readonly keepsAlive: boolean;
   /** The length of the body in bytes, or `chunked` for chunked encoding. */
   readonly body: number | "chunked";
+  /** The length of the head, and the number of its headers. */
+  readonly size: { readonly bytes: number; readonly items: number };
 }
 
 /** A malformed request. The connection closes after a response with `status`. */
@@ -72,6 +74,7 @@ export function parseHead(text: string): RequestHead {
     isOld: isHttp10,
     keepsAlive,
     body: bodyOf(headers, isHttp10),
+    size: { bytes: text.length, items: lines.length },
   };
 }
 

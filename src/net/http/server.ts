@@ -12,6 +12,7 @@ import { OutputBudget } from "./output_budget.ts";
 import type { Listen, StreamListener } from "./stream.ts";
 import { SupervisedStream } from "./supervised_stream.ts";
 import type { HttpServer, ServeOptions } from "./types.ts";
+import { openCostOf } from "../../lib/memory/mod.ts";
 
 /** How long {@link HttpServer.stop} waits for responses in flight before it closes their connections. */
 const stopGraceMs = 250;
@@ -22,9 +23,11 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
   const budget = connectionLimit === undefined ? null : ConnectionBudget.of(connectionLimit);
   const output = connectionLimit?.output ?? new OutputBudget();
   const input = connectionLimit?.input ?? new InputBudget(receivingBytesMaxFor(Infinity));
+  const connectionBytes = openCostOf("connection") + (options.hasTls === true ? openCostOf("tls") : 0);
   const events: ConnectionEvents = {
-    admit: (connection, request) => budget?.admit(connection, request) ?? null,
+    admit: (connection, request, bytes) => budget?.admit(connection, request, connectionBytes + bytes) ?? null,
     idle: (connection) => budget?.touch(connection),
+    halfClosed: (connection) => budget?.onHalfClosed(connection),
     closed(connection) {
       connections.delete(connection);
       budget?.delete(connection);
@@ -35,7 +38,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
     const connection = new HttpConnection(stream, options, events);
     stream.receiver = connection;
     connections.add(connection);
-    stream.guard(() => budget?.add(connection));
+    stream.guard(() => budget?.add(connection, connectionBytes));
     return stream;
   });
   const sweep = catchInternalErrors((connection: HttpConnection, now: number) => connection.sweep(now, timeouts));

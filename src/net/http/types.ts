@@ -6,7 +6,7 @@ import type { InputBudget } from "./input_budget.ts";
 import type { ConnectionTimeouts } from "./limits.ts";
 import type { OutputBudget } from "./output_budget.ts";
 import type { ByteStream, Listen, StreamReceiver } from "./stream.ts";
-import type { Reservation } from "../../lib/memory/mod.ts";
+import type { Holdings, Reservation } from "../../lib/memory/mod.ts";
 
 export interface ServeOptions {
   readonly hostname: string;
@@ -25,6 +25,8 @@ export interface ServeOptions {
   readonly connectionLimit?: ConnectionLimit;
   /** The listener that accepts connections, such as `listenWithTls`. Default: the runtime's TCP listener. */
   readonly listen?: Listen | undefined;
+  /** Whether `listen` terminates TLS, which takes most of the memory of a connection. */
+  readonly hasTls?: boolean;
   readonly revocations?: Revocations;
 }
 
@@ -52,7 +54,12 @@ export interface ServerRequest {
   readonly allow?: (bytes: number) => void;
   /** Sets the one listener that is called if the client stops sending or cancels before the response. It may be gone. */
   readonly onEnd?: (listener: () => void) => void;
+  /** Disposes of `resource` when the response, or the WebSocket that it opens, has ended. Only HTTP/1.1 has this. */
+  readonly keep?: (resource: Disposable) => void;
 }
+
+/** What a node lacks for another connection. */
+export type Shortage = "descriptors" | "memory";
 
 export interface ConnectionLimit {
   /** Called whenever a client connects. */
@@ -60,9 +67,11 @@ export interface ConnectionLimit {
   /** How long a connection may wait for its first request before another client can take its place. Milliseconds. */
   readonly idleMsMin: number;
   /** The response to a client beyond the limit. */
-  rejectionResponse(): ServerResponse;
-  /** Called when an idle connection was closed to make room for another. */
-  onIdleClosed(): void;
+  rejectionResponse(shortage: Shortage): ServerResponse;
+  /** Called when a connection was closed to make room. */
+  onClosed(shortage: Shortage): void;
+  /** Counts the memory of these connections. Default: no limit. */
+  readonly holdings?: Holdings;
   /** The budget for the unsent output of these connections. Default: each server has its own. */
   readonly output?: OutputBudget;
   /** The same for their unprocessed HTTP/1.1 and WebSocket input. */
@@ -77,6 +86,8 @@ export interface SwitchedProtocol extends StreamReceiver {
   readonly isIdle: boolean;
   /** Starts an orderly shutdown. */
   shutDown(): void;
+  /** Closes a connection that has received nothing yet, and gives the client the reason. */
+  refuse?(reason: Uint8Array): void;
   /** Pings the client. Returns false if the client has shown no activity since the previous call. */
   probe(): boolean;
   /** Enforces the protocol's own timeouts. */

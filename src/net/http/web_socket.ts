@@ -20,6 +20,7 @@ import type {
 } from "./types.ts";
 import { smallUploadBytesMax, Upload } from "./upload.ts";
 import { costOf } from "../../lib/memory/mod.ts";
+import { resetOutput } from "./output_buffers.ts";
 
 /** Larger messages are written directly instead of being coalesced. */
 const coalescedBytesMax = 16 * 1024;
@@ -289,7 +290,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   private readonly flush = (): void => {
     if (this.coalesced.length === 0) return;
     this.stream.write(this.coalesced.peek());
-    this.coalesced.reset();
+    resetOutput(this.coalesced);
   };
 
   private onFrame({ opcode, isLast }: Frame, payload: Uint8Array): void {

@@ -23,7 +23,7 @@ import {
   writeFrameHeader,
 } from "./frames.ts";
 import { checkPriority, HeaderBlocks } from "./header_blocks.ts";
-import { openBytesOf, OpenStreams } from "./open_streams.ts";
+import { fieldBytesOf, OpenStreams } from "./open_streams.ts";
 import { PingAcks } from "./ping_acks.ts";
 import { checkRequestFields, isRegularField } from "./request_fields.ts";
 import { ResponsePacer } from "./response_pacer.ts";
@@ -31,6 +31,8 @@ import type { HeaderField } from "./static_table.ts";
 import { Http2Stream, type StreamConnection } from "./stream.ts";
 import type { Http2Handler } from "./types.ts";
 import { BoundedMap } from "../../lib/bounded_map.ts";
+import { Holdings, openCostOf } from "../../lib/memory/mod.ts";
+import { resetOutput } from "../http/output_buffers.ts";
 
 export interface Http2Limits {
   /** The limit on concurrent requests of a connection, including cancelled requests that still run. */
@@ -77,8 +79,7 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
   /** The highest stream id that the client has skipped. */
   private lastSkipped = 0;
   /** The decoder returns the same list for equal blocks, so the result of the last check can often be reused. */
-  private checkedFields: readonly HeaderField[] = [];
-  private checkResult = checkRequestFields([]);
+  private checked = { fields: [] as readonly HeaderField[], result: checkRequestFields([]), bytes: 0 };
   private receivedBytes = 0;
   private peerWindowBytes = windowBytesDefault;
   /** The initial window that the open streams were last adjusted to. */
@@ -98,9 +99,9 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
     private readonly socket: ByteStream,
     private readonly handler: Http2Handler,
     readonly limits: Http2Limits,
-    streamBudget = { bytesLeft: Infinity },
+    holdings = new Holdings(),
   ) {
-    this.open = new OpenStreams(streamBudget);
+    this.open = new OpenStreams(holdings, socket.client);
     this.recentlyReset = new BoundedMap(this.limits.streamsMax);
     this.slice = TimeSlice.of(socket.client);
     this.headers = new HeaderBlocks(limits.headerBytesMax);
@@ -143,6 +144,13 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
     for (const stream of [...this.streams.values()]) stream.abandon();
     this.streams.clear();
     this.waiting.clear();
+    this.open.setStateBytes(0);
+  }
+
+  refuse(reason: Uint8Array): void {
+    this.sendControlFrame({ type: frameTypes.settings, flags: 0, stream: 0, payload: emptyBytes });
+    this.goAway(errorCodes.calm, reason);
+    this.ended();
   }
 
   /** Stops accepting requests, and closes once all requests in flight are complete. */
@@ -238,6 +246,8 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
       this.goAway(error.code);
       return this.ended();
     }
+    const bytes = frames.partialBytes + this.headers.partialBytes + this.checked.bytes;
+    if (this.isOpen()) this.open.setStateBytes(openCostOf("http2State", { bytes, items: this.recentlyReset.size }));
     if (!this.hasYielded) return;
     this.socket.pause();
     this.slice.defer(this.continueReading);
@@ -272,7 +282,7 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
       reportInternalError("connection", error); // a microtask or a timer may be the caller
       this.socket.destroy();
     }
-    this.output.reset();
+    resetOutput(this.output);
     this.lastData.stream = 0;
   };
 
@@ -354,18 +364,18 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
     this.lastStream = id;
     if (this.state !== "open" || this.streams.size + this.abandoned.size >= this.limits.streamsMax)
       return this.reset(id, errorCodes.refused);
-    if (fields !== this.checkedFields) this.checkResult = checkRequestFields(fields);
-    this.checkedFields = fields;
-    if (this.checkResult === "malformed") return this.reset(id, errorCodes.protocol);
-    const openBytes = openBytesOf(fields);
-    if (!this.open.add(openBytes)) return this.reset(id, errorCodes.refused);
+    if (fields !== this.checked.fields)
+      this.checked = { fields, result: checkRequestFields(fields), bytes: fieldBytesOf(fields) };
+    if (this.checked.result === "malformed") return this.reset(id, errorCodes.protocol);
+    const openBytes = openCostOf("http2Stream") + this.checked.bytes;
+    const refusal = this.open.add(openBytes);
     const stream = new Http2Stream(id, this, this.appliedWindowBytes);
-    stream.openBytes = openBytes;
+    stream.openBytes = refusal === null ? openBytes : 0;
     this.streams.set(id, stream);
-    stream.remainingBytes = this.checkResult;
+    stream.remainingBytes = this.checked.result;
     stream.hasRequest = this.headers.endsStream;
     try {
-      stream.receiver = this.handler.request(stream, fields);
+      stream.receiver = this.handler.request(stream, fields, refusal);
     } catch (error) {
       stream.fail(error);
     }
@@ -456,8 +466,9 @@ export class Http2Connection implements SwitchedProtocol, StreamConnection {
     }
   }
 
-  private goAway(code: number): void {
-    const payload = new Uint8Array(8);
+  private goAway(code: number, reason: Uint8Array = emptyBytes): void {
+    const payload = new Uint8Array(8 + reason.length);
+    payload.set(reason, 8);
     const view = new DataView(payload.buffer);
     view.setUint32(0, this.lastStream);
     view.setUint32(4, code);

@@ -90,6 +90,11 @@ export class FrameReader {
     return this.input.length > this.at;
   }
 
+  /** What has arrived of an incomplete frame. */
+  get partialBytes(): number {
+    return this.partial.length;
+  }
+
   /** Takes ownership of `bytes`. */
   push(bytes: Uint8Array): void {
     this.input.skip(this.at);
@@ -122,6 +127,7 @@ export class FrameReader {
       partial.push(input.take(Math.min(input.length, expectedBytes - partial.length)), expectedBytes);
       if (partial.length === frameEnd(partial.bytes, 0)) return frameAt(partial.take(), 0);
     }
+    partial.trim();
     return null;
   }
 }

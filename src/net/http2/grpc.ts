@@ -43,7 +43,8 @@ export class GrpcHandler implements Http2Handler {
     this.budget = options.shared?.input ?? new InputBudget(options.receivingBytesMax);
   }
 
-  request(stream: ResponseStream, headers: readonly HeaderField[]): RequestReceiver {
+  request(stream: ResponseStream, headers: readonly HeaderField[], refusal: string | null = null): RequestReceiver {
+    if (refusal !== null) return refuse(stream, headers, refusal);
     const { messageBytesMax } = this.options;
     const cached = stream.client.isEncrypted ? undefined : this.admitted.get(headers);
     if (cached === undefined && !isGrpc(headers)) {
@@ -82,6 +83,19 @@ export class GrpcHandler implements Http2Handler {
 }
 
 const discardingReceiver: RequestReceiver = { data: () => undefined, drained: () => undefined, cancelled: () => false };
+
+/** The response has no body, which the client could leave unread to keep the stream open. */
+function refuse(stream: ResponseStream, headers: readonly HeaderField[], message: string): RequestReceiver {
+  if (isGrpc(headers)) new Call(stream, headers).end({ code: grpcCodes.resourceExhausted, message });
+  else
+    stream.finish(
+      encodeHeaders([
+        { name: ":status", value: "503" },
+        { name: "grpc-message", value: message },
+      ]),
+    );
+  return discardingReceiver;
+}
 
 function isGrpc(headers: readonly HeaderField[]): boolean {
   return (

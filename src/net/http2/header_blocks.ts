@@ -21,6 +21,11 @@ export class HeaderBlocks {
     this.decoder = new HpackDecoder({ tableBytes: 4096, listBytesMax: bytesMax, ignoredField: "grpc-timeout" });
   }
 
+  /** The memory that an incomplete block keeps alive. */
+  get partialBytes(): number {
+    return this.block.length === 0 ? 0 : this.block.bytes.buffer.byteLength;
+  }
+
   /** Throws {@link Http2Error} if `frame` interrupts a block or continues none (RFC 9113 §4.3). */
   checkOrder({ type, stream }: Frame): void {
     if (this.stream !== (type === frameTypes.continuation ? stream : 0))

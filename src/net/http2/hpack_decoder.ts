@@ -18,6 +18,7 @@ interface Entry extends HeaderField {
   readonly bytes: number;
 }
 
+const noBlock: Uint8Array = new Uint8Array(0);
 const staticEntries: readonly Entry[] = staticTable.map((field) => ({ ...field, bytes: sizeOf(field) }));
 
 export interface HpackLimits {
@@ -35,7 +36,7 @@ export class HpackDecoder {
   private first = 0;
   private tableBytes = 0;
   private tableBytesMax: number;
-  private block: Uint8Array = new Uint8Array(0);
+  private block = noBlock;
   private at = 0;
   /** The cached field lists, and the next slot to replace. */
   private readonly cachedLists: (readonly HeaderField[])[] = [];
@@ -62,6 +63,8 @@ export class HpackDecoder {
       if (listBytes > listBytesMax) throw new CorruptError("a request with too many headers");
       if (field.name !== ignoredField) fields.push(field);
     }
+    this.block = noBlock; // it is a view of a whole chunk of input
+    if (listBytes > this.limits.tableBytes) return fields;
     return this.findCachedList(fields) ?? this.cacheList(fields);
   }
 
@@ -113,7 +116,7 @@ export class HpackDecoder {
 
   private evict(): void {
     while (this.tableBytes > this.tableBytesMax) this.tableBytes -= this.entries[this.first++]?.bytes ?? 0;
-    if (this.first < 256) return;
+    if (2 * this.first < this.entries.length) return;
     this.entries = this.entries.slice(this.first);
     this.first = 0;
   }

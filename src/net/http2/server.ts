@@ -16,6 +16,5 @@ export function serveHttp2(options: Http2Options): NonNullable<ServeOptions["htt
     ...options,
     other: (stream, fields) => new PlainRequest(stream, fields, { ...options, budget: handler.budget }),
   });
-  const streamBudget = { bytesLeft: 2 * options.receivingBytesMax };
-  return (stream) => new Http2Connection(stream, handler, options.limits, streamBudget);
+  return (stream) => new Http2Connection(stream, handler, options.limits, options.shared?.memory.holdings);
 }

@@ -5,8 +5,8 @@ import type { HeaderField } from "./static_table.ts";
 
 /** Receives requests. */
 export interface Http2Handler {
-  /** Called once the request headers are complete. Returns the receiver of the body. */
-  request(stream: ResponseStream, headers: readonly HeaderField[]): RequestReceiver;
+  /** Called once the request headers are complete. Returns the receiver of the body. With a `refusal`, it must end the response at once. */
+  request(stream: ResponseStream, headers: readonly HeaderField[], refusal?: string | null): RequestReceiver;
 }
 
 export interface RequestReceiver {

@@ -24,6 +24,7 @@ import { listWaiters, enqueue, toUnknownError, ClientLiveness, queueCall, queueO
 import { type Rpc, type Sink, streaming } from "./rpc.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
+import { holdWaiter } from "./open_calls.ts";
 
 export function electionService(): readonly Rpc[] {
   return [
@@ -31,7 +32,9 @@ export function electionService(): readonly Rpc[] {
       ["/v3electionpb.Election/Campaign", "/v3/election/campaign"],
       CampaignRequest,
       CampaignResponse,
-      async ({ name, lease, value }, { context, onGone }) => {
+      async ({ name, lease, value }, call) => {
+        const { context, onGone } = call;
+        using _memory = holdWaiter(call, name.length + value.length);
         const liveness = new ClientLiveness();
         onGone(liveness.disconnect);
         const waiter = await enqueue(context, name, { lease, value });
@@ -124,17 +127,19 @@ async function observe(
     await resolveLeaseIds(context, [kv]);
     sink.send({ header: headerOf(context, revision), kv });
   };
+  // A separate function, because a suspended function would keep the whole queue with its values.
+  const sendLeader = async (): Promise<{ readonly key: Uint8Array | null; readonly revision: number }> => {
+    const { queue, revision } = await listWaiters(context.store, name);
+    keepAuthenticated(context);
+    const [leader] = queue;
+    if (leader !== undefined) await send(leader, revision);
+    return { key: leader === undefined ? null : new Uint8Array(leader.key), revision };
+  };
   try {
     while (!liveness.isDisconnected) {
-      const { queue, revision } = await listWaiters(context.store, name);
-      keepAuthenticated(context);
-      const [leader] = queue;
-      if (leader === undefined) {
-        await liveness.changes(context, queueOf(name), revision);
-        continue;
-      }
-      await send(leader, revision);
-      await follow(context, leader.key, { from: revision, liveness, send });
+      const { key, revision } = await sendLeader();
+      if (key === null) await liveness.changes(context, queueOf(name), revision);
+      else await follow(context, key, { from: revision, liveness, send });
     }
   } catch (error) {
     sink.end(statusOfFailure(toUnknownError(error, context), context.user));

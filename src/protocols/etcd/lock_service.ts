@@ -9,21 +9,19 @@ import type { Rpc } from "./rpc.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { mark } from "../../lib/simulation.ts";
 import { HeaderOnlyResponse } from "./proto/kv_messages.ts";
+import { holdWaiter } from "./open_calls.ts";
 
 export function lockService(): readonly Rpc[] {
   return [
-    queueCall(
-      ["/v3lockpb.Lock/Lock", "/v3/lock/lock"],
-      LockRequest,
-      LockResponse,
-      async ({ name, lease }, { context, onGone }) => {
-        const liveness = new ClientLiveness();
-        onGone(liveness.disconnect);
-        const waiter = await enqueue(context, name, { lease, value: noBytes });
-        if (!(await waitForTurn(context, name, { waiter, liveness }))) throw sessionExpired();
-        return { header: headerOf(context), key: waiter.key };
-      },
-    ),
+    queueCall(["/v3lockpb.Lock/Lock", "/v3/lock/lock"], LockRequest, LockResponse, async ({ name, lease }, call) => {
+      const { context, onGone } = call;
+      using _memory = holdWaiter(call, name.length);
+      const liveness = new ClientLiveness();
+      onGone(liveness.disconnect);
+      const waiter = await enqueue(context, name, { lease, value: noBytes });
+      if (!(await waitForTurn(context, name, { waiter, liveness }))) throw sessionExpired();
+      return { header: headerOf(context), key: waiter.key };
+    }),
     queueCall(
       ["/v3lockpb.Lock/Unlock", "/v3/lock/unlock"],
       UnlockRequest,

@@ -151,15 +151,26 @@ export async function waitForTurn(
   { waiter, liveness }: { readonly waiter: Waiter; readonly liveness: ClientLiveness },
 ): Promise<boolean> {
   for (;;) {
-    const { queue, revision } = await listWaiters(context.store, name);
-    if (!queue.some(({ create_revision }) => create_revision === waiter.revision)) return false;
-    const before = queue.filter(({ create_revision }) => create_revision < waiter.revision).at(-1);
-    if (before === undefined && !liveness.isDisconnected) return true;
-    if (before !== undefined) await changesOf(context, before.key, { revision, liveness });
+    const { isQueued, keyBefore, revision } = await positionOf(context.store, name, waiter);
+    if (!isQueued) return false;
+    if (keyBefore === null && !liveness.isDisconnected) return true;
+    if (keyBefore !== null) await changesOf(context, keyBefore, { revision, liveness });
     if (!liveness.isDisconnected) continue;
     await context.store.run((writer) => writeDelete(writer, { key: waiter.key, ifRevision: null }));
     return false;
   }
+}
+
+/** Returns no part of the queue, which each of its waiters would otherwise keep in memory. */
+async function positionOf(
+  store: StoreAccess,
+  name: Uint8Array,
+  waiter: Waiter,
+): Promise<{ readonly isQueued: boolean; readonly keyBefore: Uint8Array | null; readonly revision: number }> {
+  const { queue, revision } = await listWaiters(store, name);
+  const isQueued = queue.some(({ create_revision }) => create_revision === waiter.revision);
+  const before = queue.findLast(({ create_revision }) => create_revision < waiter.revision);
+  return { isQueued, keyBefore: before === undefined ? null : new Uint8Array(before.key), revision };
 }
 
 async function changesOf(

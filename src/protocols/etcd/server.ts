@@ -1,6 +1,6 @@
 /** The etcd port: gRPC over HTTP/2, and the JSON gateway and plain paths over HTTP/1.1 or HTTP/2, and WebSockets. */
 import { ProaError } from "../../lib/errors.ts";
-import type { ClientConnection } from "../../net/http/client_connection.ts";
+import { type ClientConnection, sourceOf } from "../../net/http/client_connection.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ConnectionLimit, HttpServer, ServerRequest, Upgrade } from "../../net/http/types.ts";
 import { grpcCodes, type GrpcMethod, type GrpcStatus, serveHttp2 } from "../../net/http2/mod.ts";
@@ -41,6 +41,8 @@ import type { Listen } from "../../net/http/stream.ts";
 import { healthService } from "./health_service.ts";
 import { watchBackendQuota } from "./quota.ts";
 import { memoryWaitMs } from "./store_access.ts";
+import { refuse, withHolding } from "./open_calls.ts";
+import { openCostOf } from "../../lib/memory/mod.ts";
 
 const http2Limits = {
   streamsMax: 10_000,
@@ -129,6 +131,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const compactions = new Compactions(service.node);
   const rpcs = rpcsOf(members, traffic, compactions)
     .map((rpc) => withInterceptors(rpc, members, patience))
+    .map(withHolding)
     .map((rpc) => withMetrics(rpc, service.requests, traffic));
   const receive: ReceiveBody = (request, memory) =>
     service.bodies.receive(request, {
@@ -222,7 +225,7 @@ function serve(
     });
     const mayUpgrade = rejection === null && request.method === "GET" && rpcOf(request) !== undefined;
     const switched = mayUpgrade ? upgrade?.(subprotocolHeaders(request)) : null;
-    if (switched) return switched;
+    if (switched) return holdWebSocket(service, request) ?? switched;
     const { status, headers, body } =
       rejection === null ? await handleHttp(request, { ...api, gateway }) : errorResponse(rejection);
     return new ServerResponse(body, { status, headers: { ...headers, ...originCheck.headersFor(request.headers) } });
@@ -232,6 +235,7 @@ function serve(
     hostname,
     port,
     listen: serves === "all" ? traffic.metered(listen) : listen,
+    hasTls: tls !== null,
     fetch,
     http2,
     revocations: service.access.revoked,
@@ -243,6 +247,22 @@ function serve(
         new JsonWebSocket(socket, handshake, rpcOf(handshake)?.kind === "unary", (request) => handleHttp(request, api)),
     },
   });
+}
+
+/** Returns the rejection if the node has no room for another WebSocket. */
+function holdWebSocket(
+  { memory: { holdings } }: ServiceContext,
+  { client, keep }: ServerRequest,
+): ServerResponse | null {
+  if (keep === undefined) return null;
+  const holding = holdings.tryHold(
+    "watches",
+    { owner: sourceOf(client), connection: client },
+    openCostOf("etcdStream"),
+  );
+  if (holding === null) return errorResponse(refuse(holdings, "open the WebSocket"));
+  keep(holding);
+  return null;
 }
 
 /** Every call of the API. */

@@ -15,6 +15,8 @@ import { WatchOutbox } from "./watch_outbox.ts";
 import { deny } from "../../service/call.ts";
 import { mark } from "../../lib/simulation.ts";
 import { ClientWork } from "../../service/work.ts";
+import { type Holding, openCostOf } from "../../lib/memory/mod.ts";
+import { refuse } from "./open_calls.ts";
 
 /** The ID in a progress response for the whole stream, and in the refusal of a watch. */
 const noWatch = -1;
@@ -45,6 +47,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   readonly counts: WatchCounts;
   readonly work: ClientWork;
   private readonly watches = new Map<Id, RangeWatch>();
+  private readonly holding: Holding;
   /** These watches take turns to read the history. */
   private readonly unsynced = new Set<RangeWatch>();
   private isCatchingUp = false;
@@ -64,6 +67,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   ) {
     this.counts = counts;
     this.work = new ClientWork(context.user, client, "stream");
+    this.holding = context.service.memory.holdings.open("watches", this.work);
     this.outbox = new WatchOutbox(context, sink, this.work);
     this.stopListening = context.service.node.onChange(() => this.checkPermissions());
   }
@@ -147,7 +151,10 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     if (this.counts.watches >= this.context.service.limits.watchersMax)
       return this.reject(etcdError("tooManyRequests").message);
     while (wanted === 0 && this.watches.has(this.nextId)) this.nextId++;
-    const watch = new RangeWatch(this, wanted === 0 ? this.nextId++ : wanted, request);
+    const watch = new RangeWatch(this, wanted === 0 ? this.nextId : wanted, request);
+    if (!this.holding.tryResize(this.holding.bytes + costOfWatch(watch)))
+      return this.reject(refuse(this.context.service.memory.holdings, "watch").message);
+    if (wanted === 0) this.nextId++;
     const { revision } = headerOf(this.context);
     this.watches.set(watch.id, watch);
     this.counts.watches++;
@@ -172,6 +179,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     this.watches.delete(watch.id);
     this.unsynced.delete(watch);
     this.counts.watches--;
+    this.holding.resize(this.holding.bytes - costOfWatch(watch));
   }
 
   private fail(error: unknown): void {
@@ -232,6 +240,10 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
       }
     });
   }
+}
+
+function costOfWatch({ range: { start, end } }: RangeWatch): number {
+  return openCostOf("etcdWatch", { bytes: start.length + (end?.length ?? 0) });
 }
 
 function isEmptyRange({ key, range_end: end }: WatchCreateRequest): boolean {

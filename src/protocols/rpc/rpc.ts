@@ -43,6 +43,7 @@ import { BoundedMap } from "../../lib/bounded_map.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Reservation } from "../../lib/memory/mod.ts";
 import { ClientWork, noMemoryError } from "../../service/work.ts";
+import { OpenPolls } from "./open_polls.ts";
 
 const utf8 = new TextEncoder();
 
@@ -109,8 +110,7 @@ class RpcSession implements WebSocketReceiver {
   /** The clients whose requests a node forwards, by delegation token. */
   private readonly forwarded = new BoundedMap<string, Caller>(forwardedMax);
   private readonly anonymous: Caller;
-  /** The pending polls of this connection. */
-  private readonly polls = new Set<{ cancel: () => void }>();
+  private readonly polls: OpenPolls;
   private readonly postponed: PostponedReads;
   /** The group of the space in the path, when this connection first found it. */
   private firstGroup: GroupId | undefined;
@@ -131,6 +131,8 @@ class RpcSession implements WebSocketReceiver {
     },
     private readonly writer: ByteWriter,
   ) {
+    const { memory, clock } = options.context;
+    this.polls = new OpenPolls(memory.holdings.open("watches", new ClientWork(options.caller, options.client)), clock);
     this.anonymous = options.context.access.callerOfDelegationToken(null, options.caller);
     this.postponed = new PostponedReads(socket, options.context.limits.unreadBytesMax / 4, (request) => {
       if (!this.closed) this.take(request);
@@ -294,7 +296,7 @@ class RpcSession implements WebSocketReceiver {
     const caller = this.callerOf(request);
     const { kind } = request;
     if (kind === "status") this.sendStatus(request, caller);
-    else if (kind === "watch") this.poll(request, caller);
+    else if (kind === "watch") this.poll({ ...request, body: new Uint8Array(request.body) }, caller); // a view keeps its chunk alive
     else {
       const { client } = this.options;
       const memory = kind === "write" ? this.takeFrameMemory() : undefined;
@@ -324,8 +326,7 @@ class RpcSession implements WebSocketReceiver {
 
   close(): void {
     this.closed = true;
-    for (const { cancel } of this.polls) cancel();
-    this.polls.clear();
+    this.polls.close();
     this.onClosed();
   }
 
@@ -368,10 +369,10 @@ class RpcSession implements WebSocketReceiver {
       this.end(request, { kind: "failed", error });
       return;
     }
-
-    const poll = { cancel: (): void => undefined };
-    this.polls.add(poll);
+    if (this.closed) return;
     const { context, client } = this.options;
+    const poll = this.polls.add(body.length + (request.proof?.length ?? 0));
+    if (poll === null) return this.end(request, failed(context.memory.holdings.refuse("watch")));
     const inSpace =
       group === groupZero ? context : { ...context, group, space: spaceOf({ node: context.node, group }) };
     poll.cancel = watchChanges(inSpace, { query, timeoutMs, caller, client, hops, label: labels.watch }, (outcome) => {

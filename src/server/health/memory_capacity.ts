@@ -13,6 +13,7 @@ import {
   residentShares,
 } from "./resident_memory.ts";
 import { mebibyte, pinnedBytes, snapshotBytes, totalOf } from "./store_sizes.ts";
+import { runtimeBytes } from "../../service/limits.ts";
 
 export interface MemoryResources {
   readonly cache: ValueCache;
@@ -47,6 +48,11 @@ const notableResponsesShare = 1 / 16;
 const residue = { workShare: 0.01, share: 0.125, bytesMax: 32 * mebibyte, measurements: 120 };
 /** A store addresses its key names with 31 bits. The rest is a margin for writes in flight. */
 const namesBytesMax = 1792 * mebibyte;
+/**
+ * Shares of the limit for connections, streams and watches. They are admitted until the process reaches `admitted`, and are
+ * closed if the data then takes it beyond `kept`. They always get `min` and their reserves, so up to `tolerated` raises no alarm.
+ */
+const holdingShares = { admitted: 0.72, kept: 0.82, min: 1 / 32, tolerated: 1 / 16 };
 
 export class MemoryCapacity {
   alarm: Alarm | null = null;
@@ -57,6 +63,8 @@ export class MemoryCapacity {
   /** The least resident memory besides the cache since the last forced collection, and the same without work in flight. */
   private collectedBytes = 0;
   private uncachedBytesMin = 0;
+  /** The connections, streams and watches at that collection. */
+  private collectedHeldBytes = 0;
   /** The most that the keys, the history and the stored responses took since the last forced collection. */
   private storedBytesMax = 0;
   /** What groups have released since the last collection for that reason. */
@@ -73,6 +81,7 @@ export class MemoryCapacity {
 
   measure({ isDiskLow }: { readonly isDiskLow: boolean }): void {
     this.alarm = this.check(isDiskLow);
+    this.limitHoldings();
   }
 
   /** Whether the cache exceeds its limit. Each measurement evicts only a part of the excess. */
@@ -100,6 +109,7 @@ export class MemoryCapacity {
       resources.cache.trim();
       this.measureResident();
     }
+    this.limitHoldings();
     return residentShares.critical * limit - resources.residentBytes();
   }
 
@@ -170,9 +180,11 @@ export class MemoryCapacity {
   /** The resident memory, without the recent work, above which the alarm is raised or stays. */
   private get alarmBytes(): number {
     const limit = this.limitBytes;
-    if (this.alarm !== null) return clearingShare * residentShares.alarm * limit;
+    const heldBytes = Math.min(this.heldBytes, holdingShares.tolerated * limit);
+    if (this.alarm !== null) return clearingShare * residentShares.alarm * limit + heldBytes;
     const hasResidue = this.measurementsSinceWork < residue.measurements;
-    return residentShares.alarm * limit + (hasResidue ? Math.min(residue.bytesMax, residue.share * limit) : 0);
+    const residueBytes = hasResidue ? Math.min(residue.bytesMax, residue.share * limit) : 0;
+    return residentShares.alarm * limit + Math.max(heldBytes, residueBytes);
   }
 
   private check(isDiskLow: boolean): Alarm | null {
@@ -218,6 +230,23 @@ export class MemoryCapacity {
     return this.alarmOf("process_too_large", `${low}: ${usage}`, suffices);
   }
 
+  private get heldBytes(): number {
+    return this.work.holdings?.bytes ?? 0;
+  }
+
+  /** The process is measured only near its limit. Below that, its size is estimated from the stores. */
+  private limitHoldings(): void {
+    const { limitBytes: limit } = this;
+    const estimatedBytes = runtimeBytes + residentFactor * totalOf(this.node, storedBytesOf);
+    const otherBytes = Math.max(estimatedBytes, this.uncachedBytesMin - this.collectedHeldBytes);
+    const roomBelow = (share: number): number => Math.max(holdingShares.min * limit, share * limit - otherBytes);
+    this.work.holdings?.setLimits({
+      memoryLimitBytes: limit,
+      sharedBytesMax: roomBelow(holdingShares.admitted),
+      keptBytesMax: Math.max(roomBelow(holdingShares.kept), holdingShares.tolerated * limit),
+    });
+  }
+
   /** The cache leaves room for as much work in flight as there was recently. */
   private sizeCache(usedBytes: number): void {
     const { limitBytes: limit, storeBytesMax: budget } = this;
@@ -236,6 +265,7 @@ export class MemoryCapacity {
     this.storedBytesMax -= before.droppedBytes;
     this.collectedBytes = after.residentBytes - after.cachedBytes;
     this.uncachedBytesMin = Math.max(0, this.collectedBytes - after.work.usedBytes);
+    this.collectedHeldBytes = this.heldBytes;
     const awaitsDiscard = mustDiscardCode(after) && resources.discardCode?.() === true && this.alarm === null;
     return awaitsDiscard ? 0 : bytesWithoutWork(after);
   }
@@ -246,7 +276,7 @@ export class MemoryCapacity {
     const { usedBytes, peakBytes } = this.work;
     const residentBytes = this.resources.residentBytes();
     const cachedBytes = totalOf(node, ({ cached }) => cached);
-    const storedBytes = totalOf(node, (memory) => pinnedBytes(memory) + memory.responses);
+    const storedBytes = totalOf(node, storedBytesOf);
     this.uncachedBytesMin = Math.min(this.uncachedBytesMin, residentBytes - cachedBytes);
     this.collectedBytes = Math.min(this.collectedBytes, residentBytes - cachedBytes);
     this.storedBytesMax = Math.max(this.storedBytesMax, storedBytes);
@@ -269,6 +299,10 @@ export class MemoryCapacity {
     const { id: node } = this.node;
     return { kind: "NOMEMORY", node, message: `node ${node} ${text}`, cause, history_suffices: suffices };
   }
+}
+
+function storedBytesOf(memory: StoreMemory): number {
+  return pinnedBytes(memory) + memory.responses;
 }
 
 /** The history whose removal lets a process of `residentBytes` clear its memory alarm. Bytes. */

@@ -14,7 +14,7 @@ export interface Readings {
   readonly status: NodeStatus;
   readonly node: NodeMetrics;
   readonly storage?: Json<"status">["storage"];
-  readonly work?: Pick<MemoryBudget, "bytesMax" | "usedBytes" | "outputBytes" | "waitingCount" | "counts">;
+  readonly work?: Pick<MemoryBudget, "holdings" | "bytesMax" | "usedBytes" | "outputBytes" | "waitingCount" | "counts">;
   readonly requests: RequestCounts;
   readonly watchers: number;
   readonly backup?: BackupStatus;

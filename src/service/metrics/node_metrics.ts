@@ -121,6 +121,27 @@ const storage = (
 
 const work: readonly Metric[] = [
   {
+    name: "proa_open_memory_bytes",
+    type: "gauge",
+    help: "The memory that is counted for open connections, streams and watches",
+    read: ({ work }) => work?.holdings.bytes ?? null,
+  },
+  {
+    name: "proa_open_memory_limit_bytes",
+    type: "gauge",
+    help: "The memory that the data leaves for connections, streams and watches, without the reserves",
+    read({ work }) {
+      const bytes = work?.holdings.limits.sharedBytesMax ?? Infinity;
+      return bytes === Infinity ? null : Math.floor(bytes);
+    },
+  },
+  {
+    name: "proa_open_refusals_total",
+    type: "counter",
+    help: "Connections, streams and watches that were refused for lack of memory",
+    read: ({ work }) => work?.holdings.refusals ?? null,
+  },
+  {
     name: "proa_work_memory_bytes",
     type: "gauge",
     help: "The part of the memory budget that requests, responses and watch events hold",

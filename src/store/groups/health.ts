@@ -5,8 +5,8 @@ import type { Entry, GroupId, Millis, NodeId } from "../../raft/mod.ts";
 import type { MemoryBudget } from "../../lib/memory/mod.ts";
 import type { StoreMemory } from "../mod.ts";
 
-/** The memory that the budget for work in flight counts: now, and at most in the last seconds. */
-export type WorkInFlight = Pick<MemoryBudget, "usedBytes" | "peakBytes">;
+/** The memory that the budget for work in flight counts: now, and at most in the last seconds. The monitor limits the holdings. */
+export type WorkInFlight = Pick<MemoryBudget, "usedBytes" | "peakBytes"> & Partial<Pick<MemoryBudget, "holdings">>;
 
 /** The most pinned history, and the most stored responses, that any one group may hold. */
 export interface Room {

@@ -106,7 +106,7 @@ async function withServer(
       connectionsMax: () => 10,
       idleMsMin: 0,
       rejectionResponse: () => new ServerResponse(null),
-      onIdleClosed: ignore,
+      onClosed: ignore,
       input,
     },
     ...more,

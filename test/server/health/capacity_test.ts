@@ -7,6 +7,7 @@ import { compact, del, put } from "../../store/driver.ts";
 import { TestCluster } from "../../store/groups/cluster.ts";
 import { combinations } from "../../storage/combinations.ts";
 import { MemoryDisk } from "../../storage/memory_disk.ts";
+import { Holdings } from "../../../src/lib/memory/mod.ts";
 
 const mebibyte = 2 ** 20;
 
@@ -379,4 +380,22 @@ test("a snapshot needs room in both folders, beside the snapshots in progress", 
       row.snapshots > 0 && row.segments > 0 && row.inodes > 2,
     ]);
   }
+});
+
+test("connections and watches get the room that the process leaves, and their minimum raises no alarm", () => {
+  const [machine, holdings] = [new Machine(), new Holdings()];
+  machine.limit = 1600 * mebibyte;
+  machine.capacity.memory.makeRoomFor({ usedBytes: 0, peakBytes: 0, holdings });
+  const holding = holdings.open("watches", { owner: "", connection: {} });
+  const measure = (other: number, held: number) => {
+    holding.resize(held * mebibyte);
+    machine.otherBytes = (other + held) * mebibyte;
+    const alarms = machine.measure();
+    const { sharedBytesMax, keptBytesMax } = holdings.limits;
+    return [Math.round(sharedBytesMax / mebibyte), Math.round(keptBytesMax / mebibyte), ...alarms];
+  };
+  expect(measure(100, 0)).toEqual([1024, 1184]);
+  expect(measure(700, 650)).toEqual([452, 612]);
+  expect(measure(1350, 100)).toEqual([50, 100]);
+  expect(measure(1370, 100)).toEqual([50, 100, "process_too_large"]);
 });

@@ -1,0 +1,17 @@
+/** The executable derives the room for idle clients from its memory limit. */
+import { expect, test } from "bun:test";
+import { IdleClient, idleKinds, openMany } from "../../bench/bulk_load/idle_kinds.ts";
+import { withEmbedded } from "../cluster/embedded_cluster.ts";
+import { proaBinary } from "../helpers/binary.ts";
+
+test("a node with 256 MiB refuses further watches, and still takes writes and the lock of a new client", () =>
+  withEmbedded({ nodes: 1, flags: ["--memory-limit", "256MiB"], programs: { 1: [proaBinary()] } }, async (cluster) => {
+    const { url } = await cluster.fetch(1, "/livez");
+    using client = new IdleClient({ service: Number(new URL(url).port), etcd: 0 }, null);
+    const { count, refusal } = await openMany(await idleKinds["rpc-watches"](client), 20_000);
+    expect(refusal?.message).toContain("memory limit of 256 MiB");
+    expect(count).toBeGreaterThan(10_000);
+    await cluster.exits(0, "put a 1");
+    await (await cluster.client().lock("job")).release();
+    expect(await (await cluster.fetch(1, "/metrics")).text()).toMatch(/^proa_open_refusals_total [1-9]/m);
+  }));
