@@ -32,6 +32,7 @@ import { valueMutants } from "./values.ts";
 import { waitMutants } from "./waits.ts";
 import { wholeNodeMutants } from "./whole_nodes.ts";
 import { routingMutants } from "./routing.ts";
+import { memoryMutants } from "./memory.ts";
 
 export const mutants: readonly Mutant[] = [
   ...electionsMutants,
@@ -66,4 +67,5 @@ export const mutants: readonly Mutant[] = [
   ...waitMutants,
   ...restartMutants,
   ...episodeMutants,
+  ...memoryMutants,
 ];
