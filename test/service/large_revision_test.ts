@@ -1,5 +1,7 @@
 /** A watcher that is up to date receives a delete that exceeds the history, the memory budget and any page. */
 import { expect, test } from "bun:test";
+import { on } from "node:events";
+import { connect } from "node:net";
 import { serviceLimitsFor } from "../../src/service/limits.ts";
 import { until } from "../helpers/until.ts";
 import { bytes, text } from "../protocols/etcd/etcd_cluster.ts";
@@ -143,18 +145,44 @@ test("large events of another watch do not stall a revision that is being sent i
     expect(counts).toEqual([240, 20]);
   }));
 
-test("a JSON watch without fragments gets a revision beyond the size of a response in one line, and continues", () =>
+/** Each sends a watch request to the gateway, and yields the units in which its responses arrive. */
+const gatewayUnits = {
+  async *"HTTP chunk"(url: URL, body: string) {
+    const socket = connect(Number(url.port), url.hostname).setEncoding("latin1");
+    socket.write(`POST /v3/watch HTTP/1.1\r\nhost: ${url.host}\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
+    let input = "";
+    for await (const received of socket) {
+      input = (input + received).replace(/^HTTP.*?\r\n\r\n/s, "");
+      for (let size; (size = /^(\w+)\r\n/.exec(input)) !== null;) {
+        const end = size[0].length + Number.parseInt(size[1], 16);
+        if (input.length < end + 2) break;
+        expect(input.slice(end - 1, end + 2)).toBe("\n\r\n");
+        yield input.slice(size[0].length, end);
+        input = input.slice(end + 2);
+      }
+    }
+  },
+  async *"WebSocket message"(url: URL, body: string) {
+    const socket = new WebSocket(`ws://${url.host}/v3/watch`);
+    socket.onopen = () => socket.send(body);
+    for await (const [{ data }] of on(socket, "message")) yield data;
+  },
+};
+
+test.each(Object.keys(gatewayUnits))("a JSON watch gets a large revision in one %s, and continues", (unit) =>
   withSmallNode(async (node) => {
-    const lines = linesOf(await gatewayWatch(node, false));
-    const next = async () => JSON.parse((await lines.next()).value).result;
+    const create_request = { key: btoa("k"), range_end: btoa("l"), prev_kv: true };
+    const units = gatewayUnits[unit](new URL(node.etcd.url), JSON.stringify({ create_request }));
+    const next = async () => JSON.parse((await units.next()).value).result;
     await next();
     await deleteAndCompact(node, 1);
     const { events } = await next();
     expect(events.map(({ kv, prev_kv }) => `${atob(kv.key)} ${atob(prev_kv.value).length}`)).toEqual(expected);
     await node.client.put("k", "new");
     expect((await next()).events).toMatchObject([{ kv: { value: btoa("new") } }]);
-    await lines.return(null);
-  }));
+    await units.return(null);
+  }),
+);
 
 test("a delete whose previous values do not fit into a response says that it was applied", () =>
   withSmallNode(async ({ etcd, client }) => {

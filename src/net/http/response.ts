@@ -17,6 +17,19 @@ export class ServerResponse {
   }
 }
 
+/**
+ * A piece of a streamed body that forms one HTTP chunk, or one WebSocket message, with the next `restBytes`. Those bytes must be
+ * parts too; anything else aborts the response.
+ */
+export class ChunkPart extends Uint8Array {
+  restBytes = 0;
+}
+
+/** A view of `bytes`. */
+export function chunkPart(bytes: Uint8Array<ArrayBuffer>, restBytes: number): ChunkPart {
+  return Object.assign(new ChunkPart(bytes.buffer, bytes.byteOffset, bytes.length), { restBytes });
+}
+
 const emptyBytes = new Uint8Array(0);
 
 /** The body of a response that is not streamed. */

@@ -1,7 +1,7 @@
 /** Writes the HTTP/1.1 responses of one connection, no faster than the client reads them. */
 import { headText, type RequestHead } from "./head.ts";
 import { unsentBytesMax } from "./limits.ts";
-import { bodyBytesOf, reportBodyError, type ServerResponse } from "./response.ts";
+import { bodyBytesOf, ChunkPart, reportBodyError, type ServerResponse } from "./response.ts";
 import type { ByteStream } from "./stream.ts";
 
 const emptyBytes: Uint8Array = new Uint8Array(0);
@@ -10,6 +10,8 @@ export class ResponseWriter {
   /** Since when a streaming response has had nothing to send. Null otherwise. */
   idleSince: number | null = null;
   private isClosed = false;
+  /** Whether the length of a chunk was sent, but not all of its parts. */
+  private isInChunk = false;
   private wake: (() => void) | null = null;
   private cancelBody: (() => void) | null = null;
 
@@ -86,11 +88,17 @@ export class ResponseWriter {
     this.idleSince = performance.now();
     const next = await reader.read().catch(() => null); // reported by the caller
     this.idleSince = null;
-    if (next === null) return "failed";
+    const part = next?.value instanceof ChunkPart ? next.value : null;
+    if (next === null || (this.isInChunk && part === null)) return "failed";
     if (next.done) return "ended";
     const { length } = next.value;
     if (!isChunked) await this.writeSlices("", next.value, "");
-    else if (length > 0) await this.writeSlices(`${length.toString(16)}\r\n`, next.value, "\r\n");
+    else if (length > 0) {
+      const restBytes = part?.restBytes ?? 0;
+      const start = this.isInChunk ? "" : `${(length + restBytes).toString(16)}\r\n`;
+      this.isInChunk = restBytes > 0;
+      await this.writeSlices(start, next.value, this.isInChunk ? "" : "\r\n");
+    }
     return "sent";
   }
 

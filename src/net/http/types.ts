@@ -131,8 +131,8 @@ export interface WebSocketReceiver {
 
 /** One WebSocket as the server sees it. */
 export interface ServerWebSocket {
-  /** Copies `data`; does nothing once the connection is closed. */
-  send(data: Uint8Array<ArrayBuffer>): void;
+  /** Copies `data`; does nothing once the connection is closed. With `hasMore`, the next call continues the message. */
+  send(data: Uint8Array<ArrayBuffer>, hasMore?: boolean): void;
   /** Bytes passed to `send` that the peer has not read yet. */
   readonly bufferedBytes: number;
   /** Stops the delivery of messages until every `owner` has resumed it. A backlog of output also stops delivery. */

@@ -82,6 +82,8 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   private behindSince: number | null = null;
   /** While a message is discarded: how much of the current frame is gone. */
   private discardedBytes: number | null = null;
+  /** Whether a message was sent only in part. */
+  private isInMessage = false;
   private isClosed = false;
   private hasPeerEnded = false;
   private readonly pausedBy = new Set<object>();
@@ -120,11 +122,13 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     queueMicrotask(() => this.stream.guard(() => this.readFrames())); // the caller may be handling a message
   }
 
-  send(data: Uint8Array<ArrayBuffer>): void {
+  send(data: Uint8Array<ArrayBuffer>, hasMore = false): void {
     if (this.isClosed) return;
-    const opcode = this.handler.isText === true ? opcodes.text : opcodes.binary;
-    if (data.length > coalescedBytesMax) {
-      writeFrameHeader(this.coalesced, opcode, data.length);
+    const type = this.handler.isText === true ? opcodes.text : opcodes.binary;
+    const opcode = this.isInMessage ? opcodes.continuation : type;
+    this.isInMessage = hasMore;
+    if (hasMore || data.length > coalescedBytesMax) {
+      writeFrameHeader(this.coalesced, opcode, data.length, hasMore);
       this.flush();
       this.stream.write(data);
       return;
@@ -361,9 +365,9 @@ function closeCodeFor(payload: Uint8Array): number {
   return isUtf8(payload.subarray(2)) ? code : 1007;
 }
 
-/** Writes the header of an unfragmented frame. A server does not mask frames. */
-function writeFrameHeader(writer: ByteWriter, opcode: number, length: number): void {
-  writer.u8(0x80 | opcode);
+/** Writes the header of a frame. A server does not mask frames. */
+function writeFrameHeader(writer: ByteWriter, opcode: number, length: number, hasMore = false): void {
+  writer.u8(hasMore ? opcode : 0x80 | opcode);
   if (length < 126) writer.u8(length);
   else if (length < 65_536) {
     writer.u8(126);

@@ -14,10 +14,12 @@ import { JsonRequests } from "./json_requests.ts";
 import { jsonOfMessage, parseMessage } from "./proto/json.ts";
 import { fieldsMaxOf } from "./request_size.ts";
 import type { Sink, StreamReceiver, StreamRpc } from "./rpc.ts";
+import { chunkPart } from "../../net/http/response.ts";
 
 /** The memory that a queued line takes in addition to its content. */
 const lineOverheadBytes = 128;
 const lineFeed = 0x0a;
+const [lineStart, lineEnd] = ['{"result":', "}\n"];
 
 type Message = Record<string, unknown>;
 type StreamCall = Parameters<StreamRpc["open"]>[0];
@@ -31,7 +33,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
   unreadBytes = 0;
   /** Each line is a chunk of the response, because some clients parse one chunk at a time. */
   private readonly lines = new RingQueue<Uint8Array>();
-  /** Whether a line was too large for one chunk, and its rest is still to come. */
+  /** Whether a large line is sent in parts, and its rest is still to come. */
   private isInMessage = false;
   /** Whether the client has read only a part of a line. */
   private isLinePartlyRead = false;
@@ -114,10 +116,13 @@ export class JsonStream implements Sink<Message>, InputHolder {
     this.sendJson([JSON.stringify(jsonOfMessage(this.rpc.response, message))]);
   }
 
-  readonly sendJson = (parts: readonly string[], hasMore = false): void => {
+  readonly sendJson = (parts: readonly string[], restBytes = 0): void => {
     if (this.isEnded) return;
     this.begin();
-    this.write([this.isInMessage ? "" : '{"result":', ...parts, hasMore ? "" : "}\n"]);
+    const hasMore = restBytes > 0;
+    const bytes = bytesOfTexts([this.isInMessage ? "" : lineStart, ...parts, hasMore ? "" : lineEnd]);
+    if (this.isInMessage || hasMore) this.write(chunkPart(bytes, hasMore ? restBytes + lineEnd.length : 0));
+    else this.write(bytes);
     this.isInMessage = hasMore;
     this.charge();
   };
@@ -135,7 +140,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
         message: status.message,
         http_status: reasonPhrases[code],
       };
-      this.write([this.isInMessage ? "\n" : "", JSON.stringify({ error }), "\n"]);
+      this.write(bytesOfTexts([this.isInMessage ? "\n" : "", JSON.stringify({ error }), "\n"]));
     }
     this.isEnded = true;
     this.wakeSender?.();
@@ -168,11 +173,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
     return this.pauses > 0 || this.unreadBytes > backlogBytesMax;
   }
 
-  /** Joining the parts first would copy a large message once more. */
-  private write(parts: readonly string[]): void {
-    const line = Buffer.allocUnsafe(parts.reduce((bytes, part) => bytes + Buffer.byteLength(part), 0));
-    let at = 0;
-    for (const part of parts) at += line.write(part, at);
+  private write(line: Uint8Array): void {
     this.lines.push(line);
     this.unreadBytes += line.length;
     this.wakeSender?.();
@@ -201,4 +202,12 @@ export class JsonStream implements Sink<Message>, InputHolder {
     this.unreadBytes = 0;
     this.budget.release(this);
   }
+}
+
+/** Joining the texts first would copy a large message once more. */
+function bytesOfTexts(texts: readonly string[]): Uint8Array<ArrayBuffer> {
+  const bytes = Buffer.allocUnsafe(texts.reduce((length, text) => length + Buffer.byteLength(text), 0));
+  let at = 0;
+  for (const text of texts) at += bytes.write(text, at);
+  return bytes;
 }

@@ -5,7 +5,7 @@
 import { detach } from "../../net/http/failure_boundary.ts";
 import { BadRequest } from "../../net/http/head.ts";
 import { unsentBytesMax } from "../../net/http/limits.ts";
-import { bodyBytesOf, reportBodyError, type ServerResponse } from "../../net/http/response.ts";
+import { bodyBytesOf, ChunkPart, reportBodyError, type ServerResponse } from "../../net/http/response.ts";
 import type { ServerRequest, ServerWebSocket, WebSocketReceiver } from "../../net/http/types.ts";
 
 /** A browser cannot set headers, so it offers the subprotocols `Bearer` and its token. */
@@ -20,6 +20,8 @@ export function subprotocolHeaders(handshake: ServerRequest): Readonly<Record<st
 
 export class JsonWebSocket implements WebSocketReceiver {
   private isClosed = false;
+  /** Whether a line was sent only in part. */
+  private isInMessage = false;
   /** Null unless the call is waiting for a message. */
   private deliver: ((message: Uint8Array | null) => void) | null = null;
   private wakeSender: (() => void) | null = null;
@@ -87,6 +89,7 @@ export class JsonWebSocket implements WebSocketReceiver {
       this.whenClosed(() => void reader.cancel().catch(reportBodyError));
       try {
         for (let next = await reader.read(); !next.done; next = await reader.read()) {
+          if (this.isInMessage && !(next.value instanceof ChunkPart)) return;
           this.send(next.value);
           while (socket.bufferedBytes > unsentBytesMax && !this.isClosed)
             await new Promise<void>((wake) => (this.wakeSender = wake));
@@ -101,6 +104,7 @@ export class JsonWebSocket implements WebSocketReceiver {
   /** Omits the end of a line, and the white space that keeps a long poll open. */
   private send(chunk: Uint8Array): void {
     const length = chunk.findLastIndex((byte) => byte > 0x20) + 1;
-    if (length > 0) this.socket.send(chunk.subarray(0, length) as Uint8Array<ArrayBuffer>);
+    this.isInMessage = chunk instanceof ChunkPart && chunk.restBytes > 0;
+    if (length > 0) this.socket.send(chunk.subarray(0, length) as Uint8Array<ArrayBuffer>, this.isInMessage);
   }
 }

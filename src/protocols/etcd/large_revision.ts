@@ -7,7 +7,7 @@ import { mark } from "../../lib/simulation.ts";
 import { sizeText } from "../../lib/size.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { EtcdError } from "./errors.ts";
-import { bytesOf, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
+import type { Recipient, WatchOutbox } from "./watch_outbox.ts";
 
 /** The largest message that gRPC clients accept, less room for the header. Bytes. */
 const messageBytesMax = 2 ** 31 - 1024;
@@ -30,10 +30,10 @@ export async function sendLargeRevision(large: LargeRevision): Promise<string | 
   const { outbox, recipient } = large;
   let bytes = 0;
   await large.forEachPage((events) => {
-    bytes += bytesOf(events);
+    bytes += outbox.sizeOf(events);
     return !recipient.isStopped;
   });
-  if (bytes > messageBytesMax && !recipient.takesFragments) return tooLargeReason(messageBytesMax);
+  if (bytes > messageBytesMax && !recipient.takesFragments && !outbox.isJson) return tooLargeReason(messageBytesMax);
   if (bytes === 0 || recipient.isStopped) return null;
   await outbox.exclusively(async () => {
     if (!recipient.isStopped) await (recipient.takesFragments ? sendFragments : sendParts)(large, bytes);
@@ -73,7 +73,7 @@ async function sendPages(
 ): Promise<void> {
   let restBytes = bytes;
   const sendPage = (events: Uint8Array[]): boolean => {
-    restBytes -= bytesOf(events);
+    restBytes -= outbox.sizeOf(events);
     if (restBytes < 0) throw interrupted();
     if (events.length > 0) send(events, restBytes);
     return restBytes > 0;

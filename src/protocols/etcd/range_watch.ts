@@ -16,7 +16,7 @@ import { confirmCredentials } from "./permission.ts";
 import type { WatchCreateRequest, WatchResponse } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { bytesOf, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
-import { encodeEvent, sharedEvent } from "./watch_events.ts";
+import { sharedEvent } from "./watch_events.ts";
 import { mapInSlices, sliceWeightMax, spend } from "../../service/slices.ts";
 import { pause } from "../../lib/sleep.ts";
 import { pageSize } from "../../lib/simulation.ts";
@@ -30,9 +30,6 @@ const batchRevisionsMax = 1000;
 const replayBytesMax = 16 * 1024 * 1024;
 /** The same for a watch that fell behind. Its client expects small responses, and may accept only 4 MiB. Bytes. */
 const lagBytesMax = 1024 * 1024;
-
-/** A response is measured only after each page, which may have an event with two values of the largest size. Bytes. */
-const overshootBytes = 6 * 1024 * 1024;
 
 /** While more streams than this catch up, each gathers only as much as a watch that fell behind. */
 const replaysMax = 4;
@@ -169,21 +166,18 @@ export class RangeWatch implements Subscriber, Recipient {
 
   /** Each page is handled in a call of its own, because a suspended function keeps even the variables that it no longer uses. */
   private async readBatch(store: StoreAccess, memory: Reservation): Promise<Cancellation | null> {
-    const { context, outbox } = this.owner;
-    const { node, group, limits } = context.service;
+    const { context } = this.owner;
+    const { node, group } = context.service;
     // Compacted changes remain only for the watchers that were up to date.
     const { compactedRevision = 0 } = this.isNew && node.hosts(group) ? node.view(group) : {};
     if (this.from < compactedRevision) throw new CompactedError(compactedRevision);
-    // Some clients of the gateway expect a whole response in each HTTP chunk, so it is split only if it cannot fit.
-    const chunkBytesMax = outbox.isJson && !this.takesFragments ? limits.rangeResponseBytesMax - overshootBytes : 0;
-    const revisionBytesMax = Math.max(chunkBytesMax, this.gatheredBytesMax);
     const batch: Gathered = { events: [], bytes: 0, revisions: 0, revision: 0, start: 0 };
     for (let position: ChangesPosition | null = { revision: this.from, skip: 0 }; ;) {
       position = await this.gatherPage(batch, position, store);
       memory.resize(this.memoryOf(batch.events));
       if (position === null) return null;
       const isUnfinished = position.revision === batch.revision;
-      if (isUnfinished && batch.bytes + costOf("grpcEvents", { items: batch.events.length }) > revisionBytesMax) {
+      if (isUnfinished && batch.bytes + costOf("grpcEvents", { items: batch.events.length }) > this.gatheredBytesMax) {
         if (batch.start > 0) return this.finish(batch.events.slice(0, batch.start), batch.revision);
         batch.events = [];
         return this.sendRevision(batch.revision, store, memory);
@@ -256,7 +250,7 @@ export class RangeWatch implements Subscriber, Recipient {
     const page = await this.read(store, from);
     if (page === null) return null;
     const changes = page.changes.filter((change) => change.state.modRevision === from.revision && this.wants(change));
-    const events = await mapInSlices(changes, (change) => encodeEvent(change, this.range.previous));
+    const events = await mapInSlices(changes, (change) => this.owner.outbox.encode(change, this.range.previous));
     store.memory?.add(this.memoryOf(events));
     return use(events) ? page.next : null;
   }

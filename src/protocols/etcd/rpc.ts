@@ -65,8 +65,8 @@ export interface Sink<S> {
   readonly sendEncoded?: GrpcCall["send"];
   /** Sends a message in protobuf form in parts. Only gRPC streams have this. */
   readonly sendPart?: StreamGrpcCall["sendPart"];
-  /** Sends the JSON text of a message, which with `hasMore` continues in the next call. Only the gateway has this. */
-  readonly sendJson?: (parts: readonly string[], hasMore?: boolean) => void;
+  /** Sends the JSON text of a message, of which `restBytes` more follow in later calls. Only the gateway has this. */
+  readonly sendJson?: (parts: readonly string[], restBytes?: number) => void;
   end(status?: GrpcStatus): void;
   /** The output that the client has not read yet. Bytes. */
   readonly unreadBytes: number;

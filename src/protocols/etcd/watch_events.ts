@@ -55,3 +55,13 @@ export function jsonOfHead(head: Partial<WatchResponse>): string {
 export function jsonOfEvents(events: readonly Uint8Array[], hasMore: boolean): readonly string[] {
   return events.flatMap((event, at) => [jsonOfEvent(event), hasMore || at < events.length - 1 ? "," : "]}"]);
 }
+
+/** The length of {@link jsonOfEvents} with `hasMore`. The text is ASCII, because keys and values are in Base64. */
+export function jsonBytesOf(events: readonly Uint8Array[]): number {
+  return events.reduce((bytes, event) => bytes + jsonOfEvent(event).length + ",".length, 0);
+}
+
+/** The length of the text that ends a response, for events whose {@link jsonBytesOf} is `eventBytes`. */
+export function jsonRestBytes(eventBytes: number): number {
+  return eventBytes === 0 ? 0 : eventBytes - ",".length + "]}".length;
+}

@@ -2,7 +2,7 @@
 import { type ByteWriter, written } from "../../lib/byte_writer.ts";
 import type { Change } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
-import { encodeEvent, jsonOfEvent, jsonOfEvents, jsonOfHead } from "./watch_events.ts";
+import { encodeEvent, jsonBytesOf, jsonOfEvent, jsonOfEvents, jsonOfHead, jsonRestBytes } from "./watch_events.ts";
 import { writeMessage, writeVarint } from "./proto/binary.ts";
 import { WatchResponse } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
@@ -90,6 +90,11 @@ export class WatchOutbox {
     return event;
   }
 
+  /** The bytes that `events` take in a response of this stream. */
+  sizeOf(events: readonly Uint8Array[]): number {
+    return this.isJson ? jsonBytesOf(events) : bytesOf(events);
+  }
+
   /** Sends a response without events. */
   notify(response: Partial<WatchResponse>, revision?: number): void {
     const header = headerOf(this.context, revision);
@@ -167,13 +172,16 @@ export class WatchOutbox {
   beginMessage({ id }: Recipient, revision: number, eventBytes: number): void {
     this.sentRevision = Math.max(this.sentRevision, revision);
     this.restBytes = eventBytes;
-    this.sink.sendJson?.([jsonOfHead({ header: headerOf(this.context, revision), watch_id: id })], true);
+    this.sink.sendJson?.(
+      [jsonOfHead({ header: headerOf(this.context, revision), watch_id: id })],
+      jsonRestBytes(eventBytes),
+    );
     this.sink.sendPart?.(written(writeHead, this.headerAt(revision), id), eventBytes);
   }
 
   continueMessage(events: readonly Uint8Array[], restBytes: number): void {
     this.restBytes = restBytes;
-    this.sink.sendJson?.(jsonOfEvents(events, restBytes > 0), restBytes > 0);
+    this.sink.sendJson?.(jsonOfEvents(events, restBytes > 0), jsonRestBytes(restBytes));
     this.sink.sendPart?.(Buffer.concat(events), restBytes);
   }
 
