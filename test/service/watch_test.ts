@@ -235,7 +235,7 @@ test("an HTTP watch streams server-sent events from any node and resumes after L
     const withEvents = (count: number) => (events: readonly ServerEvent[]) =>
       events.filter(({ data }) => data !== undefined).length >= count;
     const response = await fetch(`${url}/v1/watch?key=a&from=2&previous=true`);
-    expect(response.headers.get("content-type")).toBe("text/event-stream");
+    expect(response.headers.get("content-type")).toBe("text/event-stream; charset=utf-8");
     const first = { value: "1", create_revision: 2, mod_revision: 2, version: 1, lease: 0 };
     const second = { ...first, value: "3", mod_revision: 4, version: 2, previous: first };
     expect((await read(response, withEvents(2))).filter(({ data }) => data !== undefined)).toEqual([
@@ -257,7 +257,7 @@ test("an HTTP watch streams server-sent events from any node and resumes after L
     const events = await read(now, withEvents(1));
     expect(events.find(({ data }) => data !== undefined)).toMatchObject({ id: "5" });
     const head = await fetch(`${url}/v1/watch`, { method: "HEAD" });
-    expect([head.status, head.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
+    expect([head.status, head.headers.get("content-type")]).toEqual([200, "text/event-stream; charset=utf-8"]);
     for (const [query, message] of [
       ["key=a&prefix=b", "Cannot watch: key, prefix, and start with end are mutually exclusive"],
       ["from=x", 'Cannot watch: the query parameter from is "x", not a revision'],

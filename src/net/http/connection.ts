@@ -321,7 +321,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
 
   /** After a malformed request the start of the next one is unknown, so the connection closes. */
   private reject({ status, message }: BadRequest): void {
-    const headers = { "content-type": "text/plain" };
+    const headers = { "content-type": "text/plain; charset=utf-8" };
     this.finish(new ServerResponse(`Cannot read the request: ${message}\n`, { status, headers }));
   }
 

@@ -19,7 +19,7 @@ async function read(
 ): Promise<ServerEvent[]> {
   const controller = new AbortController();
   const response = await fetch(url, { headers, signal: controller.signal });
-  expect([response.status, response.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
+  expect([response.status, response.headers.get("content-type")]).toEqual([200, "text/event-stream; charset=utf-8"]);
   const seen: ServerEvent[] = [];
   const reading = readServerEvents(response.body ?? new ReadableStream(), (event) => {
     seen.push(event);

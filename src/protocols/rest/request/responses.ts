@@ -99,7 +99,7 @@ export function eventStreamResponse(
 ): ServerResponse {
   const headers = {
     ...viewHeaders(context),
-    "content-type": "text/event-stream",
+    "content-type": "text/event-stream; charset=utf-8", // many HTTP clients otherwise assume ISO-8859-1
     "x-accel-buffering": "no",
     "cache-control": "no-store",
     ...chunkedHeaders,
