@@ -32,7 +32,7 @@ export const memoryMutants: readonly Mutant[] = [
   bug(
     "one owner takes a whole reserve",
     [holdings, "an owner gets half"],
-    ["lib/memory/holdings.ts", "owner: 1 / 2", "owner: 1"],
+    ["lib/memory/holdings.ts", "late: 1 / 2", "late: 1"],
   ),
   bug(
     "a reserve is not refilled",

@@ -30,6 +30,14 @@ test("an owner gets half of a reserve, and leaves the reserves of the other purp
   expect(["calls", "sessions", "connections"].map((purpose) => fill(purpose, "ada"))).toEqual([16, 16, 32]);
 });
 
+test("a connection from before the shortage is served after new connections of its owner are refused", () => {
+  const { holdings, fill } = setUp();
+  const earlier = {};
+  holdings.open("calls", { owner: "ada", connection: earlier });
+  fill("sessions", "ada");
+  expect(fill("sessions", "ada", earlier)).toBe(4);
+});
+
 test("small items keep only a few connections of the reserve open", () => {
   const { fill } = setUp();
   expect(fill("sessions", "ada", undefined, kibibyte)).toBe(1024 + 21);

@@ -4,7 +4,8 @@
  *
  * All items share the room that the data leaves. Once that is used up, each purpose still has a small reserve, so that too many
  * watches keep no client from connecting, calling or renewing a lease. A reserve serves only connections that hold little, and
- * gives one owner at most half.
+ * no owner gets all of it. The last part that an owner gets is for its connections from before the shortage, because all clients
+ * of a host or a user are one owner.
  */
 import { assert } from "../assert.ts";
 import { ProaError } from "../errors.ts";
@@ -38,6 +39,8 @@ interface HoldingLimits {
 /** What one connection holds for one purpose. */
 interface Account {
   readonly purpose: Purpose;
+  /** Whether the connection came when the shared room was used up. */
+  readonly isLate: boolean;
   bytes: number;
   /** The part of `bytes` that is in the reserve, and the owner who is charged for that. */
   reservedBytes: number;
@@ -51,9 +54,9 @@ class Reserve {
 
 /** Shares of the memory limit: each reserve, and the growth after which the process is measured again. */
 const limitShares = { reserve: 1 / 64, growth: 1 / 64 };
-const reserveShares = { connection: 1 / 8, owner: 1 / 2 };
+const reserveShares = { connection: 1 / 8, owner: { late: 1 / 2, early: 3 / 4 } };
 /**
- * A connection with an open item cannot make way for another. It therefore counts as at least this much in the item's
+ * A late connection with an open item cannot make way for another. It therefore counts as at least this much in the item's
  * reserve, which is then full before the reserve for connections.
  */
 const pinnedBytesMin = 96 * 1024;
@@ -68,7 +71,10 @@ export class Holdings {
   onExceeded: (() => void) | null = null;
   private sharedBytes = 0;
   private bytesAtMeasurement = 0;
-  private readonly accounts = new WeakMap<object, Partial<Record<Purpose, Account>>>();
+  private readonly connections = new WeakMap<
+    object,
+    { readonly isLate: boolean; readonly accounts: Partial<Record<Purpose, Account>> }
+  >();
   private readonly reserves = {
     connections: new Reserve(),
     calls: new Reserve(),
@@ -92,9 +98,15 @@ export class Holdings {
 
   /** An empty holding. The caller disposes of it. */
   open(purpose: Purpose, holder: Holder): Holding {
-    const accounts = this.accounts.get(holder.connection) ?? {};
-    this.accounts.set(holder.connection, accounts);
-    return new CountedHolding(this, (accounts[purpose] ??= { purpose, bytes: 0, reservedBytes: 0, owner: "" }), holder);
+    const isFull = this.sharedBytes + pinnedBytesMin > this.limits.sharedBytesMax;
+    const entry = this.connections.get(holder.connection) ?? { isLate: isFull, accounts: {} };
+    this.connections.set(holder.connection, entry);
+    const { isLate, accounts } = entry;
+    return new CountedHolding(
+      this,
+      (accounts[purpose] ??= { purpose, isLate, bytes: 0, reservedBytes: 0, owner: "" }),
+      holder,
+    );
   }
 
   /** Like {@link open}, for an item of a fixed size. Null if there is no room. */
@@ -104,7 +116,7 @@ export class Holdings {
   }
 
   bytesOf(connection: object): number {
-    return Object.values(this.accounts.get(connection) ?? {}).reduce((sum, { bytes }) => sum + bytes, 0);
+    return Object.values(this.connections.get(connection)?.accounts ?? {}).reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
   /** Counts a refusal, and returns its error. */
@@ -148,7 +160,8 @@ export class Holdings {
     if (reserve.bytes + charge > bytesMax) return false;
     if (account.purpose === "connections") return true; // the user is not known yet, and an idle connection can be replaced
     const ownerBytes = (reserve.owners.get(account.owner) ?? 0) + charge;
-    return account.bytes + bytes <= reserveShares.connection * bytesMax && ownerBytes <= reserveShares.owner * bytesMax;
+    const ownerShare = reserveShares.owner[account.isLate ? "late" : "early"];
+    return account.bytes + bytes <= reserveShares.connection * bytesMax && ownerBytes <= ownerShare * bytesMax;
   }
 
   private setReserved(account: Account, reservedBytes: number): void {
@@ -165,7 +178,7 @@ export class Holdings {
 /** By how much the use of a reserve changes if the account's part becomes `reservedBytes`. */
 function chargeFor(account: Account, reservedBytes: number): number {
   const counted = (bytes: number): number =>
-    bytes === 0 || account.purpose === "connections" ? bytes : Math.max(bytes, pinnedBytesMin);
+    bytes === 0 || !account.isLate || account.purpose === "connections" ? bytes : Math.max(bytes, pinnedBytesMin);
   return counted(reservedBytes) - counted(account.reservedBytes);
 }
 
