@@ -39,7 +39,7 @@ async function measure(kind: string): Promise<readonly (string | number)[]> {
   await using node = await startNode();
   using client = new IdleClient(node.ports, node.identity);
   const openOne = await prepare(client);
-  const fifth = /connections|http|gateway/.test(kind) ? 1600 : kind.endsWith("watches") ? 16_000 : 4000;
+  const fifth = /connections|http|gateway/.test(kind) ? 2000 : kind.endsWith("watches") ? 16_000 : 4000;
   const first = await openMany(openOne, fifth);
   const before = await node.sample();
   const { count, refusal } = await openMany(openOne, 4 * fifth);

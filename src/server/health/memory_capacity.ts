@@ -52,7 +52,7 @@ const namesBytesMax = 1792 * mebibyte;
  * Shares of the limit for connections, streams and watches. They are admitted until the process reaches `admitted`, and are
  * closed if the data then takes it beyond `kept`. They always get `min` and their reserves, so up to `tolerated` raises no alarm.
  */
-const holdingShares = { admitted: 0.72, kept: 0.82, min: 1 / 32, tolerated: 1 / 16 };
+const holdingShares = { admitted: residentShares.pressure, kept: 0.84, min: 1 / 32, tolerated: 1 / 16 };
 
 export class MemoryCapacity {
   alarm: Alarm | null = null;
