@@ -167,7 +167,7 @@ async function requireHelpPage(path: readonly string[], env: Environment): Promi
   parseCommandLine(path, commands); // throws with the unknown word and a suggestion
   throw new ProaError("USAGE", `Cannot show help for proa ${path.join(" ")}: there is no such command`, {
     hint: "see proa help",
-    secret: secretsIn(path),
+    secrets: secretsIn(path),
   });
 }
 

@@ -93,7 +93,7 @@ export function parseOrThrow<T>(text: string, parse: Parse<T>, errorOf: (reason:
   } catch (error) {
     if (!(error instanceof InvalidValueError)) throw error;
     const failure = errorOf(error.message);
-    throw failure instanceof ProaError ? failure.with({ secret: secretsInRejected(text) }) : failure;
+    throw failure instanceof ProaError ? failure.with({ secrets: secretsInRejected(text) }) : failure;
   }
 }
 

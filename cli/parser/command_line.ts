@@ -379,7 +379,7 @@ function readValue<T>(
     const values = shown.map((text) => JSON.stringify(text)).join(", ");
     throw new ProaError("USAGE", `Cannot use ${source.label} ${values}: ${error.message}`, {
       hint: `see ${helpCommand(source.path)}`,
-      secret: source.typed.flatMap(secretsInRejected),
+      secrets: source.typed.flatMap(secretsInRejected),
     });
   }
 }

@@ -99,7 +99,7 @@ export function readVariable<T>(variable: string, value: string, read: (text: st
     if (value !== value.trim()) return readVariable(variable, value.trim(), read);
     throw new ProaError("USAGE", `Cannot use ${variable}=${value}: ${error.message}`, {
       hint: `correct it, or run: ${unsetCommand(variable)}`,
-      secret: secretsInRejected(value),
+      secrets: secretsInRejected(value),
     });
   }
 }

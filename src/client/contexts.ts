@@ -86,7 +86,7 @@ export function contextNamed({ contexts }: Contexts, name: string): SavedContext
   if (saved !== undefined) return saved;
   throw new ProaError("USAGE", `The context ${JSON.stringify(name)} does not exist`, {
     hint: "proa context ls",
-    secret: secretsIn(name),
+    secrets: secretsIn(name),
   });
 }
 

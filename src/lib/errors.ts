@@ -221,8 +221,9 @@ export interface ErrorDetail {
   /** Marks a permanent failure whose code normally has exit status 3. The exit status becomes 2. */
   readonly final?: boolean;
   readonly cause?: unknown;
-  /** Texts that the error must not repeat. Nothing else is hidden. */
-  readonly secret?: string | readonly string[] | undefined;
+  /** One text, or several texts, that the error must not repeat. Nothing else is hidden. */
+  readonly secret?: string | undefined;
+  readonly secrets?: readonly string[] | undefined;
 }
 
 /** The two parts of the message "Cannot <action>: <problem>", for callers that replace one of them. */
@@ -253,7 +254,7 @@ export class ProaError extends Error {
   readonly passing: boolean;
 
   constructor(code: ErrorCode, text: string | Cannot, given: ErrorDetail = {}) {
-    const secrets = typeof given.secret === "string" ? [given.secret] : (given.secret ?? []);
+    const secrets = (given.secrets ?? []).concat(given.secret ?? []);
     const message = withoutSecrets(text, secrets);
     const detail = withoutSecrets(given, secrets);
     const { action, problem } = typeof message === "string" ? { action: undefined, problem: message } : message;
@@ -350,7 +351,7 @@ export function invalidRequestTo(action: string, hint: Hint): (reason: string) =
 /** Any thrown value without `secrets`. A value that repeats none of them is returned itself. */
 export function errorWithout(thrown: unknown, secrets: readonly string[]): unknown {
   const hidden = withoutSecrets(thrown, secrets);
-  return hidden !== thrown && thrown instanceof ProaError ? thrown.with({ secret: secrets }) : hidden;
+  return hidden !== thrown && thrown instanceof ProaError ? thrown.with({ secrets }) : hidden;
 }
 
 /** A rejection handler that returns a {@link ProaError} as a value. Any other exception is a bug, and is rethrown. */

@@ -157,6 +157,6 @@ async function findSpaces(
 function notFound(kind: "user" | "role", name: string): ProaError {
   return new ProaError("NOT_FOUND", `Cannot show ${kind} ${JSON.stringify(name)}: it does not exist`, {
     hint: `proa ${kind} ls`,
-    secret: secretsIn(name),
+    secrets: secretsIn(name),
   });
 }

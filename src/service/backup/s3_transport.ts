@@ -180,7 +180,7 @@ export class S3Transport {
     } catch (cause) {
       throw new ProaError("USAGE", `Cannot read AWS_CA_BUNDLE, ${bundle ?? ""}: ${readFailure(cause)}`, {
         cause,
-        secret: secretsIn(bundle),
+        secrets: secretsIn(bundle),
       });
     }
   }
