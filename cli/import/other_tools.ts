@@ -4,6 +4,7 @@
 import { proa } from "../../src/lib/errors.ts";
 import { badLine, type Gap } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
+import { quotedValue } from "../../src/lib/secrets.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -25,7 +26,7 @@ export function wrappedRecords(value: Fields, line: number): readonly Fields[] |
     errorResponses.includes(Object.keys(value).sort().join()) &&
     typeof (value["code"] ?? value["errorCode"]) === "number"
   )
-    throw badLine(line, `it is an error response: ${JSON.stringify(value["message"])}`, fromJsonHint);
+    throw badLine(line, `it is an error response: ${quotedValue(value["message"])}`, fromJsonHint);
   return null;
 }
 

@@ -5,6 +5,7 @@ import { isNamedByLease, lockApiOf } from "../../src/client/leases/lock_entries.
 import { type Hint, proa, ProaError } from "../../src/lib/errors.ts";
 import type { PutCommand } from "../../src/wire/mod.ts";
 import { warn } from "../output/output.ts";
+import { quotedValue } from "../../src/lib/secrets.ts";
 
 export interface Pair {
   /** The line on which it begins, from 1; 0 if the format has no line for it. */
@@ -37,7 +38,7 @@ export function isKnownField(name: string): boolean {
 export function pairOf(fields: Fields, line: number): Pair {
   const { op = "put", lease, ...put } = fields;
   if (op !== "put")
-    throw badLine(line, `its op is ${JSON.stringify(op)}, and only puts are imported`, [proa`kv batch`, " runs it"]);
+    throw badLine(line, `its op is ${quotedValue(op)}, and only puts are imported`, [proa`kv batch`, " runs it"]);
   const unknown = Object.keys(put).find((name) => !isKnownField(name));
   if (unknown !== undefined) {
     throw badLine(

@@ -91,7 +91,7 @@ function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): 
   return {
     form: layout.separator === "\t" ? "tsv" : "csv",
     titleLines: layout.headerLine - 1,
-    notes: ignored.length === 0 ? [] : [`ignored columns: ${ignored.join(", ")}`],
+    notes: ignored.length === 0 ? [] : [`ignored columns: ${ignored.map(withoutCredentials).join(", ")}`],
     get partial() {
       return partial;
     },
@@ -134,7 +134,7 @@ function noKeyColumnError(
   from: ImportFormat | null,
   { keyColumn = "key" }: ColumnNames,
 ): ProaError {
-  const shown = quotable(first.slice(0, 200));
+  const shown = quotable(withoutCredentials(first).slice(0, 200));
   const [key = "", value] = likelyCells(shown, separatorsOf(from));
   const suggestion =
     value === undefined
@@ -145,7 +145,7 @@ function noKeyColumnError(
 }
 
 function unknownFormatError({ first, line }: FirstLine): ProaError {
-  const shown = JSON.stringify(first.slice(0, 40));
+  const shown = JSON.stringify(withoutCredentials(first).slice(0, 40));
   const hint = formatHints.find(([form]) => form.test(first))?.[1] ?? [
     "specify the format with --from, or the columns of a table with --key-column and --value-column; ",
     ...addHeaderHint,

@@ -3,6 +3,7 @@ import { pipeline, Readable } from "node:stream";
 import { CsvError, Parser, type Options } from "csv-parse";
 import { badLine, isKnownField, knownFields, pairOf, type Gap, type Pair } from "./pair.ts";
 import { indexColumnCount, nameOf, type TableLayout } from "./table_layout.ts";
+import { quotedValue } from "../../src/lib/secrets.ts";
 
 /** The maximum size of a row: a key and a 1 MiB value that consists of doubled quotes. Bytes. */
 const rowBytesMax = 4 * 1024 * 1024;
@@ -100,7 +101,7 @@ function checkColumns(columns: readonly string[], line: number): void {
   const hint = `proa reads the columns ${knownFields}; --key-column and --value-column select others`;
   // Ignoring an operation, or a misspelt condition or expiry, would change what the import does.
   const unknown = ignoredColumns(columns).find((name) => /^(?:if_|ifabs|ifrev|ttl|op$)/.test(name));
-  if (unknown !== undefined) throw badLine(line, `there is no column ${JSON.stringify(unknown)}`, hint);
+  if (unknown !== undefined) throw badLine(line, `there is no column ${quotedValue(unknown)}`, hint);
   const repeated = columns.find((name, at) => isKnownField(name) && columns.indexOf(name) !== at);
   if (repeated !== undefined) throw badLine(line, `the column ${repeated} appears twice`, hint);
   if (columns.some((name) => name === "value" || name === "value_b64")) return;
@@ -124,7 +125,7 @@ function pairOfRow(record: readonly string[], columns: readonly string[], line: 
     if (column === "" && cell !== "" && at >= indexColumns) {
       throw badLine(
         line,
-        `${JSON.stringify(cell)} has no column in the header`,
+        `${quotedValue(cell)} has no column in the header`,
         "put quotes around a field with separators in it",
       );
     }

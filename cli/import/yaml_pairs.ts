@@ -3,6 +3,7 @@ import { isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit, 
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, shortList } from "./pair.ts";
 import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
+import { withoutCredentials } from "../../src/lib/secrets.ts";
 
 /** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. `wanted` is the value of --document. Throws USAGE. */
 export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatDocument {
@@ -13,7 +14,7 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   const document = selectDocument(all.filter(hasContent), wanted, lineAt);
   if (document === undefined) return { pairs: [], nulls: [] };
   const [issue] = [...document.errors, ...document.warnings];
-  if (issue !== undefined) throw badLine(lineAt(issue.pos[0]), `invalid YAML: ${issue.message}`);
+  if (issue !== undefined) throw badLine(lineAt(issue.pos[0]), `invalid YAML: ${withoutCredentials(issue.message)}`);
   const first = lineAt(document.contents?.range[0]);
   checkReferences(document, lineAt);
   keepLiterals(document, lineAt);
@@ -74,7 +75,7 @@ function checkReferences(document: Document, lineAt: (offset?: number) => number
       const target = anchors.get(alias.source);
       if (target === undefined || ancestors.includes(target)) {
         const reason = target === undefined ? "has no anchor above it" : "is inside its own anchor";
-        throw badLine(lineAt(alias.range?.[0]), `the alias *${alias.source} ${reason}`);
+        throw badLine(lineAt(alias.range?.[0]), `the alias *${withoutCredentials(alias.source)} ${reason}`);
       }
       targets.set(alias, target);
     },

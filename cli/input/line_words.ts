@@ -1,6 +1,7 @@
 /** Splits a line into words: at whitespace, with quotes around words that contain it, or exactly at tabs. */
 import { curlyQuoteError } from "./curly_quotes.ts";
 import { FieldError } from "./escaped_field.ts";
+import { quotedValue, withoutCredentials } from "../../src/lib/secrets.ts";
 
 /** Words are returned escaped, as input for {@link escapedField}. Every function throws {@link FieldError}. */
 export interface LineWords {
@@ -38,7 +39,7 @@ class TabSeparatedFields implements LineWords {
   last(): string {
     const value = this.next();
     if (this.isAtEnd) return value;
-    throw new FieldError(`${JSON.stringify(this.fields[0])} follows its last field: write a tab in a value as \\t`);
+    throw new FieldError(`${quotedValue(this.fields[0])} follows its last field: write a tab in a value as \\t`);
   }
 }
 
@@ -57,7 +58,7 @@ class SpaceSeparatedWords implements LineWords {
     this.rejectCurlyQuote();
     const word = this.take(/^([^ \t]*)[ \t]*/);
     if (!/\s/.test(word)) return word;
-    throw new FieldError(`${JSON.stringify(word)} contains a non-ASCII space: type it again`);
+    throw new FieldError(`${quotedValue(word)} contains a non-ASCII space: type it again`);
   }
 
   last(): string {
@@ -65,7 +66,7 @@ class SpaceSeparatedWords implements LineWords {
     if (!/^["']/.test(this.rest)) return this.take(/^(.*)$/s);
     const value = this.quoted();
     if (this.isAtEnd) return value;
-    throw new FieldError(`${JSON.stringify(this.rest)} follows the quoted value: put quotes around all of it`);
+    throw new FieldError(`${quotedValue(this.rest)} follows the quoted value: put quotes around all of it`);
   }
 
   private rejectCurlyQuote(): void {
@@ -78,7 +79,7 @@ class SpaceSeparatedWords implements LineWords {
       return this.take(doubleQuoted).replace(/\\(.)/gs, (escape, character) => (character === '"' ? '"' : escape));
     if (singleQuoted.test(this.rest)) return this.take(singleQuoted).replaceAll("\\", "\\\\");
     throw new FieldError(
-      `the quote before ${JSON.stringify(this.rest.slice(1, 20))} is not closed, or closed inside of a word`,
+      `the quote before ${JSON.stringify(withoutCredentials(this.rest).slice(1, 20))} is not closed, or closed inside of a word`,
     );
   }
 

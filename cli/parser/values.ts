@@ -15,6 +15,7 @@ export {
   switchText,
   text,
 } from "../../src/lib/value_parsers.ts";
+import { withoutCredentials } from "../../src/lib/secrets.ts";
 
 /** Whole milliseconds of a time to live, whose bounds are the server's. */
 export const timeToLive: Parse<number> = (value) => {
@@ -56,7 +57,10 @@ export const member: Parse<number | string> = (value) => {
 
 /** Distinct members in any order, such as `1,2,4` or `host-a,host-b`. */
 export const memberList: Parse<readonly (number | string)[]> = (value) => {
-  const members = value.split(/[,;]/).map((text) => member(text));
+  // No member has a password, and the parts of a split password could not be hidden.
+  const members = withoutCredentials(value)
+    .split(/[,;]/)
+    .map((text) => member(text));
   return members.every((each) => typeof each === "number") ? idList(value) : members;
 };
 

@@ -6,7 +6,7 @@ import { ambiguityOf, durationMs, durationText, type Warn } from "./duration.ts"
 import { invalidRequest, invalidRequestTo } from "./errors.ts";
 import { sizeBytes, sizeText } from "./size.ts";
 import { isRecord } from "./json.ts";
-import { secretsIn, withoutSecrets } from "./secrets.ts";
+import { quotedValue } from "./secrets.ts";
 
 export interface ClusterSetting {
   /** The number in log entries and snapshots of each space; it never changes. Settings of the whole cluster are cluster records instead. */
@@ -236,7 +236,7 @@ export function settingProblem(
         : `from ${least} to ${most}${hasNone(row) ? ", or none" : ""}`;
   const expected = `${isDuration ? "a duration" : type === "size" ? "a size" : "an integer"} ${range}`;
   const ambiguity = isDuration && value === null ? ambiguityOf(String(given)) : null;
-  return ambiguity ?? `${JSON.stringify(withoutSecrets(given, secretsIn(given)))} is not ${expected}`;
+  return ambiguity ?? `${quotedValue(given)} is not ${expected}`;
 }
 
 /** The stored values for the body of `PATCH /v1/settings`. Throws INVALID_REQUEST. */
@@ -244,7 +244,7 @@ export function parseSettings(body: unknown, warn: Warn): SettingValues {
   const invalid = invalidRequestTo("change settings", `the settings are ${[...settingRows.keys()].join(", ")}`);
   if (!isRecord(body)) throw invalid("the body is not a JSON object");
   const unknown = Object.keys(body).find((name) => !settingRows.has(name));
-  if (unknown !== undefined) throw invalid(`there is no setting ${JSON.stringify(unknown)}`);
+  if (unknown !== undefined) throw invalid(`there is no setting ${quotedValue(unknown)}`);
   return mapSettings(body, (given, row, name) => {
     const value = readSetting(given, row, warn);
     const problem = settingProblem(value, row, given);

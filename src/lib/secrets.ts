@@ -1,5 +1,5 @@
 /**
- * Finds secrets in a value that is parsed as a credential, a path or an address, or that a parser rejects. The error
+ * Finds secrets in a value that is parsed as a credential, a path or an address, or that an error quotes. The error
  * about that value then omits them. Messages are never searched, because a key of the store may look like any secret.
  */
 
@@ -20,9 +20,10 @@ const patterns: readonly RegExp[] = [
   // A field of a connection file.
   /("(?:password|token)":\s?")(?:[^"\\\n]|\\.)+/g,
   // The password of a URL, which may hold any delimiter. Digits before a path or another URL are a port.
+  // A quote ends the search only where it can end a JSON string.
   // A password includes its @, so that a short one matches nowhere else in a message.
-  /(:\/\/[^\s/:@"[]{0,256}:)(?!\d+[/,;?])[^\s"]{1,256}@/g,
-  /((?<![^\s"'=,;])[\w.-]{1,64}:)(?!\/\/|\d+[,;])[^\s"]{1,256}@(?=[\w.-]{1,255}:\d)/g,
+  /(:\/\/[^\s/:@"[]{0,256}:)(?!\d+[/,;?])(?:[^\s"]|"(?![,:}\]])){1,256}@/g,
+  /((?<![^\s"'=,;])[\w.-]{1,64}:)(?!\/\/|\d+[,;])(?:[^\s"]|"(?![,:}\]])){1,256}@(?=[\w.-]{1,255}:\d)/g,
   // A command line that was passed as one word.
   /(--user[= ](?!\d+:)[\w.@-]{1,256}:)[^\s'"\\]+/gi,
 ];
@@ -60,18 +61,35 @@ export function quotable(value: string): string {
   return hideSecrets(value, secretsInRejected(value));
 }
 
-/** An accepted address or program name as a message may quote it. */
-export function withoutCredentials(address: string): string {
-  return hideSecrets(address, secretsIn(address));
+/** An address, a program name or the value of a key as a message may quote it. Truncate the result, not the argument. */
+export function withoutCredentials(text: string): string {
+  const head = text.length > searchedLengthMax ? `${text.slice(0, searchedLengthMax)}…` : text;
+  const hide = (match: string, before: string): string => before + markFor(match);
+  return patterns.reduce((rest, pattern) => rest.replace(pattern, hide), head);
+}
+
+/** {@link withoutCredentials} for bytes. A value without secrets is returned itself. */
+export function bytesWithoutCredentials(value: Uint8Array): Uint8Array {
+  const text = new TextDecoder().decode(value.subarray(0, searchedLengthMax));
+  const hidden = withoutCredentials(text);
+  return hidden === text ? value : new TextEncoder().encode(hidden);
+}
+
+/** {@link withoutCredentials} for any value, as JSON. */
+export function quotedValue(value: unknown): string {
+  return value === undefined ? "undefined" : withoutCredentials(JSON.stringify(mapStrings(value, withoutCredentials)));
+}
+
+function markFor(secret: string): string {
+  return secret.endsWith("@") ? `${secretMark}@` : secretMark;
 }
 
 /** `text` with a mark in place of each of `secrets`, also where it quotes a secret as JSON, or in part. */
 export function hideSecrets(text: string, secrets: readonly string[]): string {
   const escaped = (secret: string): string => JSON.stringify(secret).slice(1, -1);
   const hidden = secrets.reduce((result, secret) => {
-    const mark = secret.endsWith("@") ? `${secretMark}@` : secretMark;
     const forms = new Set([escaped(escaped(secret)), escaped(secret), secret]);
-    return [...forms].reduce((rest, form) => rest.replaceAll(form, mark), result);
+    return [...forms].reduce((rest, form) => rest.replaceAll(form, markFor(secret)), result);
   }, text);
   return secrets.length === 0 ? text : hideFragments(hidden, secrets.join(" ").toLowerCase());
 }

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { inspect } from "node:util";
+import { jsonCodec } from "../../src/client/views/codec.ts";
 import { connect, startNode } from "../../src/mod.ts";
 import { newPrivateKey } from "../../src/net/tls/keys.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
@@ -127,4 +128,48 @@ test("an error of the library has no misplaced secret in its message, stack, cau
     ]);
     expect(results.filter(({ status }) => status !== "rejected")).toEqual([]);
     expect(results.map((result) => inspect(result, { depth: 10, showHidden: true })).filter(leaks)).toEqual([]);
+  }));
+
+test("an error that quotes a value hides its password, and keeps the key", () =>
+  withSingleNode(async ({ client, endpoint }) => {
+    const name = "db://a:b@c/";
+    const url = `db://ada:${password}${"x".repeat(70)}@host/`; // the @ is beyond the quoted part
+    await client.put(name, url);
+    const schema = { "~standard": { validate: (value) => ({ issues: [{ message: `received ${value}` }] }) } };
+    const texts = [
+      await client.waitFor({ key: name, value: `${url}2` }, { timeoutMs: 200 }).catch(inspect),
+      await jsonCodec(schema).encode(Buffer.from(name), url).catch(inspect),
+      (await proa(["kv", "incr", name, "-e", endpoint, "--timeout", "30s"])).stderr,
+    ];
+    expect(texts.filter((text) => leaks(text) || !text.includes(name) || !text.includes("[secret]"))).toEqual([]);
+  }));
+
+test("the error of a parser hides the password in its input", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const url = `db://ada:${password}${"x".repeat(40)}@host/`;
+    const wrong: string[] = [];
+    for (const [line, stdin] of [
+      [`man ${url}`],
+      [`cluster set ${url.replace("x", "=")}`],
+      [`space add a --voters ${url.replace("x", ",")}`],
+      [`backup info ${url.replace("x", '"')}`],
+      ["kv import --from yaml", `a: *${url}`],
+      ["kv import --from yaml", `a: |${url}`],
+      ["kv import", url],
+      ["kv import", `key,value\na,b,${url}`],
+      ["kv import", `key,value,${url}\na,b,c`],
+      ["kv import", `A="C:\\new ${url}"`],
+      ["kv import", `{"key":"a","value":"b","ttl":"${url}"}`],
+      ["kv batch", `put a "${url}`],
+      ["kv batch", `{"op":"put","key":"a","value":{"password":"${password}"},"lease":"${url}"}`],
+      ["kv txn", `then put a "b" ${url}`],
+      ["kv txn", `then\tput\ta\tb\t${url}`],
+      ["kv txn", `if value a ${url}`],
+      ["kv txn", `value("a") = "${url}"`],
+    ]) {
+      const env = { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" };
+      const { stdout, stderr } = await proa(line.split(" "), { env, stdin });
+      if (!(stdout + stderr).includes("[secret]") || leaks(stdout + stderr)) wrong.push(`${line}: ${stdout}${stderr}`);
+    }
+    expect(wrong).toEqual([]);
   }));

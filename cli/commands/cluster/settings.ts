@@ -20,6 +20,7 @@ import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { stdoutIsTerminal, warn } from "../../output/output.ts";
 import type { RequestOf } from "../index.ts";
 import { noteInactiveSettings } from "./status.ts";
+import { withoutCredentials } from "../../../src/lib/secrets.ts";
 
 type JsonSettings = Readonly<Record<string, unknown>>;
 
@@ -79,7 +80,7 @@ function parseAssignment(text: string): readonly [string, number | string] {
     new ProaError("USAGE", `Cannot set ${JSON.stringify(text)}: ${reason}`, { hint });
   if (typed === undefined) throw invalid("expected NAME=VALUE, such as history_bytes=64MiB");
   const row = settingRows.get(name);
-  const unknown = `there is no setting ${JSON.stringify(name)}`;
+  const unknown = `there is no setting ${JSON.stringify(withoutCredentials(text).split("=")[0])}`;
   const intended = nearest(name.toLowerCase().replaceAll("-", "_"), [...settingRows.keys()]);
   if (row === undefined && intended !== null) throw invalid(unknown, proa`cluster set ${`${intended}=${typed}`}`);
   const value = row === undefined ? sizeBytes(typed) : readSetting(typed, row, warn);

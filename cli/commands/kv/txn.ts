@@ -14,7 +14,7 @@ import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { linesOf } from "../../../src/lib/text_encoding.ts";
 import type { Json } from "../../../src/api/types.ts";
-import { quotable } from "../../../src/lib/secrets.ts";
+import { quotable, quotedValue, withoutCredentials } from "../../../src/lib/secrets.ts";
 
 /** The largest request body that a node accepts. */
 const bodyBytesMax = 6 * 1024 * 1024;
@@ -89,7 +89,7 @@ function etcdSyntaxHint(line: string): string {
   const [, name = "", key = "", relation = "", operand = ""] =
     /^\s*(\w+)\("(.*)"\)\s*([=<>!]+)\s*"?(.*?)"?\s*$/.exec(line) ?? [];
   const target = targets.find((known) => name !== "" && known.startsWith(name));
-  return target === undefined ? "" : `: write if ${target} ${key} ${relation} ${operand}`;
+  return target === undefined ? "" : `: write if ${target} ${key} ${relation} ${withoutCredentials(operand)}`;
 }
 
 function comparisonOf(words: LineWords): Fields {
@@ -112,14 +112,14 @@ function comparisonOf(words: LineWords): Fields {
     return { ...bytesField("key", key), exists: target === "exists" };
   }
   if (!targets.includes(target))
-    throw new FieldError(`${JSON.stringify(target)} is not exists, missing, ${targets.join(", ")}, every, any, none`);
+    throw new FieldError(`${quotedValue(target)} is not exists, missing, ${targets.join(", ")}, every, any, none`);
   return { ...bytesField("key", key), ...relationOf(target, words) };
 }
 
 function relationOf(target: string, words: LineWords): Fields {
   const relation = words.next();
   const is = relation === "==" ? "=" : relation;
-  if (!relations.includes(is)) throw new FieldError(`${JSON.stringify(relation)} is not ${relations.join(" or ")}`);
+  if (!relations.includes(is)) throw new FieldError(`${quotedValue(relation)} is not ${relations.join(" or ")}`);
   const operand = words.last();
   if (target === "value") return { target, is, ...bytesField("value", operand) };
   return { target, is, number: numberOf(operand, `${target} must be compared with an integer`) };

@@ -10,6 +10,7 @@ import { replaceFiles } from "../../../src/lib/atomic_file.ts";
 import { wrapWriteErrors } from "../../../src/lib/system_errors.ts";
 import { manualPages, pageName } from "./pages.ts";
 import type { RequestOf } from "../index.ts";
+import { withoutCredentials } from "../../../src/lib/secrets.ts";
 
 export function man({ command, dir }: RequestOf<"man">, context: Context): void {
   if (dir === undefined) printPage(command, context);
@@ -19,7 +20,7 @@ export function man({ command, dir }: RequestOf<"man">, context: Context): void 
 function printPage(words: readonly string[], { commands }: Context): void {
   const name = pageName(fullPath(words, commands));
   const page = manualPages(commands, productVersion).get(name);
-  if (page === undefined) throw usageError("man", `there is no command proa ${words.join(" ")}`);
+  if (page === undefined) throw usageError("man", `there is no command proa ${withoutCredentials(words.join(" "))}`);
   out(page);
 }
 

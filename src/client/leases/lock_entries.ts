@@ -1,6 +1,7 @@
 /** Interprets the keys under the lock prefix as locks with holders and waiters. Pure, so the dashboard uses it too. */
 import { storedLeaseId } from "../../lib/etcd_lease_id.ts";
 import type { KeyValue } from "../keys/key_value.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 /** The prefix of the keys of all locks, semaphores and elections. */
 export const lockPrefix = "/proa/lock/";
@@ -131,7 +132,7 @@ export function describeEntry({ host, pid, user, command, value, lease }: LockEn
   const details = [pid === null ? null : `pid ${pid}`, command].filter((part) => part !== null).join(", ");
   if (place !== "" && details !== "") return printable(`${place} (${details})`);
   if (details !== "") return printable(details);
-  return value === null ? `lease ${lease}` : `"${printable(value)}" (lease ${lease})`;
+  return value === null ? `lease ${lease}` : `"${printable(withoutCredentials(value))}" (lease ${lease})`;
 }
 
 /** The most holders of a semaphore that a message names. */

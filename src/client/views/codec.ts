@@ -4,6 +4,7 @@ import { displayKey } from "../../lib/key_text.ts";
 import { isError } from "../../lib/system_errors.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError } from "../outcomes.ts";
+import { withoutCredentials } from "../../lib/secrets.ts";
 
 /** The part of the Standard Schema interface that proa uses. Schemas of zod, Valibot and ArkType implement it. */
 export interface Schema<Input = unknown, Output = Input> {
@@ -28,7 +29,7 @@ export class ValidationError extends NotAppliedError {
     readonly key: Uint8Array,
     reason: string,
   ) {
-    super("INVALID_REQUEST", `Invalid value of ${displayKey(key)}: ${reason}`);
+    super("INVALID_REQUEST", `Invalid value of ${displayKey(key)}: ${withoutCredentials(reason)}`);
   }
 }
 

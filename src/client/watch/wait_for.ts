@@ -14,6 +14,7 @@ import type { ConnectionState } from "../rpc/router.ts";
 import { mirrorEvents, type MirrorDependencies } from "./mirror.ts";
 import { isTransient } from "./watch.ts";
 import { type WatchStart, type WatchStarts, withStart } from "./watch_starts.ts";
+import { bytesWithoutCredentials } from "../../lib/secrets.ts";
 
 /** Names either a key or a prefix. Without further fields, the condition is that a key exists there. */
 export interface WaitCondition {
@@ -75,7 +76,10 @@ export async function waitFor(
           }
           if (step.initial === true) continue;
           if (holds(condition, count, item)) return { revision: step.revision, count, item };
-          const value = item === null ? "the key did not exist" : `the value was "${displayKey(item.value)}"`;
+          const value =
+            item === null
+              ? "the key did not exist"
+              : `the value was "${displayKey(bytesWithoutCredentials(item.value))}"`;
           seen = `at revision ${step.revision}, ${key === undefined ? `the count was ${count}` : value}`;
         }
       } catch (error) {
@@ -107,7 +111,7 @@ export function describeCondition(condition: WaitCondition): string {
   const name = `"${displayKey(bytesOf(key ?? prefix ?? ""))}"`;
   if (key === undefined) return `the prefix ${name} to ${gone ? "be empty" : `reach a count of ${count ?? 1}`}`;
   if (value === undefined) return `the key ${name} to ${gone ? "be gone" : "exist"}`;
-  return `the key ${name} to have the value "${displayKey(bytesOf(value, "value"))}"`;
+  return `the key ${name} to have the value "${displayKey(bytesWithoutCredentials(bytesOf(value, "value")))}"`;
 }
 
 function holds({ value, gone, count: countMin = 1 }: WaitCondition, count: number, item: KeyValue | null): boolean {

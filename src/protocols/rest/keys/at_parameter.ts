@@ -5,6 +5,7 @@ import { utcZone } from "../../../lib/time_zone.ts";
 import { resolveMoment } from "../../../service/keys/times.ts";
 import type { Exchange } from "../request/exchange.ts";
 import type { Query } from "../../../api/types.ts";
+import { quotedValue } from "../../../lib/secrets.ts";
 
 /** The revision and the instant for a query that has `at`. `replaces` names the parameter that must then be absent. */
 export async function resolveAt(
@@ -24,9 +25,6 @@ export function momentOfParameter(exchange: Exchange, name: string, text: string
   const spaced = text.replace(/(?<!:\d\d(?:[.,]\d+)?\+?)\+|\+(?!\d\d(?::?\d\d)?$)/g, " ");
   const moment = parseMoment(spaced, options);
   if (moment === null || moment.kind === "invalid")
-    throw invalidRequest(
-      "read the request",
-      `the query parameter ${name} is ${JSON.stringify(text)}, not ${momentForms}`,
-    );
+    throw invalidRequest("read the request", `the query parameter ${name} is ${quotedValue(text)}, not ${momentForms}`);
   return moment;
 }

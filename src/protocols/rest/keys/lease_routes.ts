@@ -19,6 +19,7 @@ import { warnAbout } from "../request/responses.ts";
 import { idempotent } from "./idempotency.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import type { Json } from "../../../api/types.ts";
+import { quotedValue } from "../../../lib/secrets.ts";
 
 const invalid = invalidRequestTo(
   "grant a lease",
@@ -49,7 +50,7 @@ export const leaseHandlers = routeHandlers({
 export function ttlOfText(action: string, text: string, warn: Warn): number {
   const ttlMs = durationMs(text, warn);
   if (ttlMs !== null && Number.isSafeInteger(ttlMs)) return ttlMs;
-  throw invalidRequest(action, `ttl is ${JSON.stringify(text)}, not a duration`, "for example 30s, 5m, 12h or 7d");
+  throw invalidRequest(action, `ttl is ${quotedValue(text)}, not a duration`, "for example 30s, 5m, 12h or 7d");
 }
 
 function grantOf(body: unknown, warn: Warn): LeaseCommand {
@@ -59,7 +60,7 @@ function grantOf(body: unknown, warn: Warn): LeaseCommand {
   const { ttl, id = 0 } = body;
   if (typeof ttl !== "string") throw invalid("ttl is not a string such as 30s");
   const isId = typeof id === "number" && Number.isSafeInteger(id) && (id > 0 || body["id"] === undefined);
-  if (!isId) throw invalid(`id is ${JSON.stringify(id)}, not a positive integer`);
+  if (!isId) throw invalid(`id is ${quotedValue(id)}, not a positive integer`);
   return { kind: "grant", id, ttlMs: ttlOfText("grant a lease", ttl, warn) };
 }
 

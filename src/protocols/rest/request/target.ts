@@ -5,6 +5,7 @@
 import { ProaError, invalidRequest } from "../../../lib/errors.ts";
 import { nearest } from "../../../lib/suggestion.ts";
 import type { Parameter } from "../../../api/parameters.ts";
+import { quotedValue } from "../../../lib/secrets.ts";
 
 export interface Target {
   /** Undecoded, beginning with `/`. */
@@ -50,7 +51,7 @@ export function parseQuery(
     values[name] = parameter.parse(encoded, label);
     if (values[name] !== undefined) continue;
     if (isReplica) throw replicaParameterError(name, parameter);
-    throw invalidRequest("read the request", `${label} is ${JSON.stringify(encoded)}, not ${parameter.expected}`);
+    throw invalidRequest("read the request", `${label} is ${quotedValue(encoded)}, not ${parameter.expected}`);
   }
   return values;
 }
