@@ -91,12 +91,12 @@ export class JsonSource implements Source {
 
   private async parse(pieces: readonly JsonPiece[]): Promise<readonly Pair[]> {
     const pairs: Pair[] = [];
-    for (const { bytes, line, position } of pieces) {
+    for (const { bytes, line, ...place } of pieces) {
       const text = utf8Text(bytes);
       if (text === null) throw badLine(line + firstInvalidLine(bytes) - 1, `it ${notUtf8}`);
       const parsed = parseStrict(text, line) ?? (text.startsWith("{") ? await parseWithComments(text, line) : null);
       if (parsed === null || !isRecord(parsed.value)) throw badLine(line, "it is not a JSON object");
-      for (const pair of this.push({ value: parsed.value, text: parsed.text, line, position })) pairs.push(pair);
+      for (const pair of this.push({ value: parsed.value, text: parsed.text, line, ...place })) pairs.push(pair);
     }
     this.keys += pairs.length;
     return pairs;
@@ -117,7 +117,8 @@ export class JsonSource implements Source {
     return [...latest.pairs, ...pairs];
   }
 
-  private read({ value, text, line, position }: ParsedPiece): readonly Pair[] {
+  private read(piece: ParsedPiece): readonly Pair[] {
+    const { value, text, line, position } = piece;
     if (this.from !== "json" && position === "alone") {
       if (this.frame.consume(value, line)) return [];
       if (isResponseEnvelope(value)) {
@@ -137,7 +138,7 @@ export class JsonSource implements Source {
       this.otherGap ??= wrappedGap(value, line);
       return wrapped.map((record) => pairOf(record, line));
     }
-    this.form = this.from ?? this.detectFormat(value, line, position);
+    this.form = this.from ?? this.detectFormat(piece);
     if (this.form === "etcd") return this.withValues(etcdPair(value, line), "value" in value);
     if (this.form === "consul") return [consulPair(value, line)];
     if (this.from === null && Object.keys(value).sort().join() === "Key,Value") {
@@ -159,11 +160,12 @@ export class JsonSource implements Source {
     return [pairOf(withText(value, text), line)];
   }
 
-  private detectFormat(value: Fields, line: number, position: JsonPiece["position"]): JsonFormat {
+  private detectFormat({ value, line, position, followsHeader }: ParsedPiece): JsonFormat {
     const isKey = "key" in value || "key_b64" in value;
     if ((isKey && "flags" in value) || ("Key" in value && "Flags" in value)) return "consul";
     if (!isKey) return "json";
     if (this.frame.isExport || !("create_revision" in value)) return "proa";
+    if (followsHeader === true && canonicalBase64(value["key"]) !== null) return "etcd";
     return detectEtcdOrProa(value, line, this.form === "etcd" || position === "kvs");
   }
 

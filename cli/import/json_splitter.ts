@@ -18,6 +18,8 @@ export interface JsonPiece {
    * empty.
    */
   readonly position: "alone" | "element" | "kvs";
+  /** Whether it is an element of `kvs` that follows a `header`, which only etcd writes. */
+  readonly followsHeader?: boolean;
 }
 
 /** One more than the length of `kvs`, so that longer names do not match. Characters. */
@@ -43,6 +45,7 @@ export class JsonSplitter {
   private start: number | null = null;
   /** The object that contains `kvs`, up to the start of that list. */
   private enclosing: { readonly bytes: Uint8Array; readonly line: number } | null = null;
+  private hasHeader = false;
 
   /** If `findsKvs` is false, a member named `kvs` gets no special treatment. */
   constructor(private readonly findsKvs: boolean) {}
@@ -144,6 +147,7 @@ export class JsonSplitter {
     if (isList && this.level === 0 && this.depth === 0) this.level = 1;
     else if (isList && this.findsKvs && this.level === 0 && this.depth === 1 && this.name === "kvs") {
       this.enclosing = { bytes: this.take(chunk, at + 1), line: this.pendingLine };
+      this.hasHeader = /"header"\s*:/.test(new TextDecoder().decode(this.enclosing.bytes));
       this.level = 2;
     } else this.begin(at, null);
     this.depth++;
@@ -171,7 +175,8 @@ export class JsonSplitter {
   private end(chunk: Uint8Array, end: number, pieces: JsonPiece[]): void {
     this.inside = null;
     const bytes = this.take(chunk, end);
-    pieces.push({ line: this.pendingLine, bytes, position: positions[this.level] });
+    const followsHeader = this.level === 2 && this.hasHeader;
+    pieces.push({ line: this.pendingLine, bytes, position: positions[this.level], followsHeader });
   }
 
   /** The bytes of the current value, up to `end` in the current chunk. */

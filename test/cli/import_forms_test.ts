@@ -117,3 +117,9 @@ test("a proa export is recognized regardless of field order", async () => {
   }
   expect(await importedFrom(`{"revision":2,"kvs":[${line}],"more":false}`)).toEqual(["proa", "test=abcd"]);
 });
+
+test("the header of a response identifies etcd, even if its keys have small leases", async () => {
+  const leased = etcd.map((record) => record.replace("}", ',"lease":7}'));
+  const content = `${header}"kvs":[${leased.join(",")}],"count":2}`;
+  expect(await importedFrom(content, null, { chunkBytes: 7 })).toEqual(await importedFrom(content, "etcd"));
+});
