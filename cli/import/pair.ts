@@ -3,7 +3,7 @@ import { escapeControls } from "../output/escape.ts";
 import { putCommandOf } from "../../src/client/keys/batch_operations.ts";
 import { isNamedByLease, lockApiOf } from "../../src/client/leases/lock_entries.ts";
 import { type Hint, proa, ProaError } from "../../src/lib/errors.ts";
-import type { PutCommand } from "../../src/wire/mod.ts";
+import { keyText, type PutCommand } from "../../src/wire/mod.ts";
 import { warn } from "../output/output.ts";
 import { quotedValue } from "../../src/lib/secrets.ts";
 
@@ -13,6 +13,8 @@ export interface Pair {
   readonly command: PutCommand;
   /** An attribute of the key in the file that cannot be carried over. The key of a lock is dropped as a whole. */
   readonly dropped: "lease" | "flags" | "lock" | null;
+  /** Set if the dropped lease satisfies {@link endsInLeaseId}. */
+  readonly endsInLease?: boolean;
 }
 
 /** Evidence in the input that it lacks keys or values of the store that it comes from. */
@@ -58,7 +60,13 @@ export function pairOf(fields: Fields, line: number): Pair {
 /** The pair for a key that has `lease` in its source; 0 is none. */
 export function leasedPair(command: PutCommand, { line, lease }: Readonly<Record<"line" | "lease", number>>): Pair {
   const isLock = isNeverImported({ key: command.key, lease });
-  return { line, command, dropped: isLock ? "lock" : lease === 0 ? null : "lease" };
+  if (isLock || lease === 0) return { line, command, dropped: isLock ? "lock" : null };
+  return { line, command, dropped: "lease", endsInLease: endsInLeaseId(command.key, lease) };
+}
+
+/** Unlike {@link isNamedByLease}, it accepts an ID that is short enough to match by chance. */
+export function endsInLeaseId(key: Uint8Array, lease: number): boolean {
+  return /\/0*(-?[\da-f]+)$/.exec(keyText(key.subarray(-18)))?.[1] === lease.toString(16);
 }
 
 /** Without its lease, such a key would hold its lock, lead its election or announce its service forever. */

@@ -371,3 +371,23 @@ lockTest("a user without read permission can still import and delete", async (sc
   expect(await scene.proa(`${user} proa kv import --prefix app/`, "plain: 2\n")).toStartWith("imported 1 keys");
   expect(await scene.proa(`${user} proa del --prefix app/p`)).toMatch(/may not read it\nok .* deleted=1\n$/);
 });
+
+test("a key that ends in its short lease ID is imported with a warning", () =>
+  onNode(async ({ proa }) => {
+    const input = Object.entries({ "l/1": 1, "l/a": 10, "l/10": 16, "l/0000000000000002": 2, "l/7": 8, "l/0": 0 })
+      .map(([key, lease]) => JSON.stringify({ key, value: "web1", lease }))
+      .join("\n");
+    for (const options of ["--dry-run", ""]) {
+      const said = await proa(`proa kv import ${options}`, input);
+      expect(said).toMatch(/warning: .*election.*: l\/1, l\/a, l\/10, l\/0+2\n/);
+      expect(said).toMatch(/import(ed)? 6 keys/);
+    }
+  }));
+
+test("a dry run counts the keys that the import skips", () =>
+  onNode(async ({ proa }) => {
+    const input = '{"key":"l/abc","value":"web1","lease":2748}\n{"key":"port","value":"80"}';
+    const said = await proa("proa kv import --dry-run", input);
+    expect(said).toContain("would import 1 keys");
+    expect(said).toContain("would skip 1 keys of locks");
+  }));

@@ -23,7 +23,14 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { emptyPrefix, quoteWord } from "../../../src/lib/shell_quote.ts";
 import { type CommandResult, keyText } from "../../../src/wire/mod.ts";
 import { revert } from "../../../src/client/keys/revert.ts";
-import { dropFormerEntries, leasedVersions, mayBeLockEntry, overStored } from "./import_leases.ts";
+import {
+  dropFormerEntries,
+  leasedVersions,
+  mayBeLockEntry,
+  overStored,
+  keysEndingInLease,
+  warnOfLeaseIds,
+} from "./import_leases.ts";
 import type { ValueSpool } from "./value_spool.ts";
 import type { Change } from "./changes.ts";
 import type { RequestOf } from "../index.ts";
@@ -44,6 +51,7 @@ interface Progress {
   /** Keys that were written without their lease or flags, and keys of locks, which were skipped. */
   readonly dropped: Record<NonNullable<Pair["dropped"]>, number>;
   revision: number | null;
+  readonly endingInLease: string[];
   /** The first written key that may be the entry of a lock. */
   suspect?: Uint8Array | undefined;
 }
@@ -166,13 +174,23 @@ async function showDryRun(
 ): Promise<void> {
   const { output } = context;
   const first = pairs.slice(0, shownMax).map(({ command }) => command.key);
-  const fields = { dry_run: true, from: form, keys: pairs.length, first: first.map((key) => jsonBytes("key", key)) };
-  const title = `would import ${pairs.length} keys from ${form}`;
   using client = libraryClient(context);
   const plan = await planImport(client, { pairs, form, spool }, deletePrefix).catch((error: unknown) => {
     if (error instanceof ProaError && deletePrefix === null) return error; // a file can be checked without a cluster
     throw error;
   });
+  const writes = plan instanceof ProaError ? pairs : plan.writes;
+  const locks = writes.filter(({ dropped }) => dropped === "lock").length;
+  const fields = {
+    dry_run: true,
+    from: form,
+    keys: pairs.length,
+    locks: locks || undefined,
+    first: first.map((key) => jsonBytes("key", key)),
+  };
+  const title = `would import ${pairs.length - locks} keys from ${form}`;
+  if (locks > 0) output.note(`would skip ${locks} keys of locks`);
+  warnOfLeaseIds(keysEndingInLease(writes), context);
   if (plan instanceof ProaError) {
     const lines = [title, ...first.map(escapeBytes), ...(pairs.length > shownMax ? ["…"] : [])];
     output.result({ ...fields, compared: false }, () => `${lines.join("\n")}\n`);
@@ -235,7 +253,13 @@ function* batchesOf(pairs: readonly Pair[], pairsMax = Infinity): Iterable<reado
 
 async function run(source: Source, request: ImportRequest, context: Context): Promise<Progress> {
   noteSkippedLines(source, context);
-  const progress: Progress = { imported: 0, skipped: 0, dropped: { lease: 0, flags: 0, lock: 0 }, revision: null };
+  const progress: Progress = {
+    imported: 0,
+    skipped: 0,
+    dropped: { lease: 0, flags: 0, lock: 0 },
+    revision: null,
+    endingInLease: [],
+  };
   const repeated = new RepeatedKeys();
   using client = libraryClient(context);
   try {
@@ -254,7 +278,7 @@ async function run(source: Source, request: ImportRequest, context: Context): Pr
 }
 
 function report(
-  { imported, skipped, deleted, dropped, revision, suspect }: Progress & { readonly deleted?: number },
+  { imported, skipped, deleted, dropped, revision, suspect, endingInLease }: Progress & { readonly deleted?: number },
   context: Context,
 ): void {
   const text =
@@ -268,6 +292,7 @@ function report(
   );
   if (suspect)
     warn(`${escapeBytes(suspect)} looks like the entry of an etcd lock or election; without a lease it never expires`);
+  warnOfLeaseIds(endingInLease, context);
   if (dropped.lock > 0) context.output.note(`skipped ${dropped.lock} keys of locks`);
   if (dropped.lease > 0) context.output.note(`${dropped.lease} keys had a lease, and were imported without it`);
   if (dropped.flags > 0) context.output.note(`${dropped.flags} keys had flags, which proa does not keep`);
@@ -293,6 +318,7 @@ async function write(client: Client, run: readonly Item[], form: ImportFormat, p
   for (const { revision } of results) progress.revision = Math.max(progress.revision ?? 0, revision);
   const written = items.filter((_, at) => results[at]?.status === "ok");
   for (const { dropped } of written) if (dropped !== null) progress.dropped[dropped]++;
+  for (const key of keysEndingInLease(written)) progress.endingInLease.push(key);
   progress.suspect ??= written.find((item) => mayBeLockEntry(item, form))?.command.key;
   progress.imported += written.length;
   progress.skipped += run.length - written.length;

@@ -4,7 +4,7 @@ import { type EtcdChange, EtcdSource } from "../../import/etcd_server.ts";
 import { warn } from "../../output/output.ts";
 import { libraryClient } from "../../client/library.ts";
 import { importSource, type ImportRequest, runWithRetries } from "./import.ts";
-import { leasedVersions, overStored } from "./import_leases.ts";
+import { leasedVersions, overStored, keysEndingInLease, warnOfLeaseIds } from "./import_leases.ts";
 import { printUndo } from "./undo.ts";
 import { deleteOperation, putOperation, rangeOperation } from "../../../src/client/keys/operations.ts";
 import type { Client } from "../../../src/client/client.ts";
@@ -97,7 +97,7 @@ async function followChanges(source: EtcdSource, context: Context): Promise<void
   for await (const changes of source.changes(onUnavailable)) {
     // Only the last change of each key is written, so the writes can run concurrently.
     const last = new Map(changes.map((change) => [keyText(change.key), change]));
-    await Promise.all([...last.values()].map((change) => retryUntilApplied(client, change, onUnavailable)));
+    await Promise.all([...last.values()].map((change) => retryUntilApplied(client, change, context, onUnavailable)));
     isReported = false;
   }
 }
@@ -106,11 +106,12 @@ async function followChanges(source: EtcdSource, context: Context): Promise<void
 async function retryUntilApplied(
   client: Client,
   change: EtcdChange,
+  context: Context,
   onUnavailable: (reason: ProaError) => void,
 ): Promise<void> {
   for (let attempts = 1; ; attempts++) {
     try {
-      return await apply(client, change);
+      return await apply(client, change, context);
     } catch (error) {
       if (!(error instanceof ProaError) || !(isTransient(error) || error instanceof UnknownOutcomeError)) throw error;
       if (attempts === 1) onUnavailable(error);
@@ -119,7 +120,7 @@ async function retryUntilApplied(
   }
 }
 
-async function apply(client: Client, { key, put }: EtcdChange): Promise<void> {
+async function apply(client: Client, { key, put }: EtcdChange, context: Context): Promise<void> {
   const [stored] = await leasedVersions(client, [key]);
   if (put === null && lockApiOf(stored ?? { key, lease: 0 }) === null)
     await runWithRetries(client, deleteOperation({ key, ifRevision: null }));
@@ -127,5 +128,6 @@ async function apply(client: Client, { key, put }: EtcdChange): Promise<void> {
   if (pair === null) return;
   if (pair.dropped === "lock") return warn("the keys of locks are not imported");
   if (pair.dropped === "lease") warn("a key that has a lease is imported without its lease");
+  warnOfLeaseIds(keysEndingInLease([pair]), context);
   await runWithRetries(client, putOperation(pair.command, { large: true }));
 }

@@ -1,11 +1,13 @@
 /** Finds out from the store which keys of an import have, or have had, a lease. */
 import type { ImportFormat } from "../../import/formats.ts";
-import { isNeverImported, type Pair } from "../../import/pair.ts";
+import { isNeverImported, type Pair, endsInLeaseId, shortList } from "../../import/pair.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { isNamedByLease, leaseIdIn } from "../../../src/client/leases/lock_entries.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { keyText } from "../../../src/wire/mod.ts";
+import type { Context } from "../../context.ts";
+import { escapeBytes } from "../../output/escape.ts";
 
 /** Compatibility (0.5.0): exports in these formats do not mark the keys that are named by their lease. */
 const formatsWithoutLeases: ReadonlySet<ImportFormat> = new Set(["json", "yaml", "env", "directory"]);
@@ -30,7 +32,23 @@ export function overStored<P extends Pair>(pair: P, stored: KeyValue | null = nu
   const [{ key, value, ttlMs }, lease] = [pair.command, stored?.lease ?? 0];
   if (pair.dropped === "lock" || isNeverImported({ key, lease })) return { ...pair, dropped: "lock" };
   if (stored === null || lease === 0 || ttlMs !== undefined) return pair;
-  return Buffer.compare(stored.value, value) === 0 ? null : { ...pair, dropped: "lease" };
+  if (Buffer.compare(stored.value, value) === 0) return null;
+  return { ...pair, dropped: "lease", endsInLease: pair.endsInLease === true || endsInLeaseId(key, lease) };
+}
+
+/** The keys that end in the ID of the lease that their import drops. */
+export function keysEndingInLease(pairs: readonly Pair[]): readonly string[] {
+  return pairs.flatMap(({ command, dropped, endsInLease }) =>
+    dropped === "lease" && endsInLease === true ? escapeBytes(command.key) : [],
+  );
+}
+
+/** Compatibility (0.5.0): `--quiet` imports such keys without any output, so the warning is a note. */
+export function warnOfLeaseIds(keys: readonly string[], { output }: Context): void {
+  if (keys.length === 0) return;
+  output.note(
+    `warning: these keys end in the ID of their lease, and never expire once imported; delete any that belongs to an etcd lock or election: ${shortList(keys)}`,
+  );
 }
 
 /** Drops the pairs whose key was named by its lease, according to the history. */
