@@ -55,6 +55,7 @@ export function secureNode(
       ...serviceRulesOf(settings, credentials, policy),
       listen: tls.listener(),
       certificates: () => tls.certificates(),
+      trustedCas: () => credentials.current().ca,
       async probeCertificate(endpoint, timeoutMs) {
         const material = credentials.current();
         const pem = endpoint === null ? material.cert : await verifiedCertificateOf(endpoint, material, timeoutMs);

@@ -200,6 +200,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     start,
     followMember: options.followMember ?? (() => Promise.resolve(false)),
     certificates: tls?.certificates ?? (() => []),
+    trustedCas: tls?.trustedCas ?? (() => ""),
     requiresCertificate: tls !== null && tls.needsCertificate && !tls.acceptsPlain,
   };
   const tokens = new TokenSharing(context, options.tokenStorage ?? null);

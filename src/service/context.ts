@@ -47,6 +47,8 @@ export interface ServiceContext {
   readonly start: Json<"machine">["start"];
   /** The certificates in use; empty without TLS. */
   readonly certificates: () => readonly UsedCertificate[];
+  /** In PEM; empty without TLS. */
+  readonly trustedCas: () => string;
   /** Whether the client port rejects every client without a certificate. */
   readonly requiresCertificate: boolean;
   readonly clock: Clock;

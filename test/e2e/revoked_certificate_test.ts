@@ -34,10 +34,12 @@ test(
     const watch = c.run(`proa watch k --from 1 --context lost -e ${b.service} >watch.out`);
     await written(c, "watch.out", "v");
 
+    await a.ok(`cp ${pki}/root.key root.key`);
     await b.fails("proa cert revoke ada", 2, "neither a file nor a serial number");
     await c.fails("proa cert revoke lost.json --context lost", 2, "this request uses it");
     await a.fails(`proa cert revoke ${pki}/node.crt`, 2, "it is valid for a node");
     await c.fails("cat lost.json kept.json >both && proa cert revoke both", 2, "2 certificates were given");
+    await c.fails(`proa cert revoke ${a.home}/root.key`, 8, "specify the certificate, and not its key");
     await a.admin.changeUser("ada", { password: "set by the holder" });
     const revoked = await b.run(`proa cert revoke ${c.home}/lost.json -e ${b.service}`);
     expect(revoked).toMatchObject({ status: 0, stdout: `ok revoked the certificate ${lost?.serial} of ada\n` });
@@ -89,6 +91,7 @@ test(
     await c.kill();
     await a.connect({ tls }).put("k", "before");
     for (const name of ["0", "1"]) await a.fails(revoke(name), 2, "it is valid for a node");
+    await a.fails(revoke("ca"), 2, "is a CA");
     for (const name of ["2", "unused"]) await a.ok(revoke(name));
 
     await start(c, 2);

@@ -233,3 +233,14 @@ test("a certificate is reported from 30 days before its expiry to 7 days after i
     time.now += 2 * dayMs;
     expect(await expiring()).toEqual([]);
   }));
+
+test("the serial number of the CA and a fingerprint revoke nothing", () =>
+  withCa(async ({ cryptography, call, ca, list }) => {
+    const reasonOf = async (serial: string) => (await rejection(revokeCertificate(call, { serial }))).message;
+    const { serial } = cryptography.identityOf(ca.cert);
+    for (const text of [serial, `serial=${serial}`, String(BigInt(`0x${serial}`))])
+      expect(await reasonOf(text)).toContain("test is a CA");
+    for (const bytes of [20, 32]) expect(await reasonOf("B1".repeat(bytes))).toContain("fingerprint");
+    expect(await list()).toEqual([]);
+    await revokeCertificate(call, { serial: `serial=${"B1".repeat(20)}` });
+  }));

@@ -12,24 +12,29 @@ import { table } from "../../output/table.ts";
 import type { RequestOf } from "../index.ts";
 import { remainingAccessHints } from "../../../src/api/remaining_access.ts";
 import type { Json } from "../../../src/api/types.ts";
-import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError, asProaError, nullIfFailed } from "../../../src/lib/errors.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
 import { formatInstant } from "../../../src/lib/moment.ts";
 import { readOnce } from "../../../src/lib/pipes.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
 import { certificateDetails, parseCertificate } from "../../../src/net/tls/inspect.ts";
 import { readPemFile, splitPem, tlsError } from "../../../src/net/tls/pem.ts";
-import { normalSerial, parseSerial } from "../../../src/net/tls/serial_number.ts";
+import { normalSerial, parseSerial, type TypedSerial } from "../../../src/net/tls/serial_number.ts";
 import {
   certificateCount,
   findBySerial,
   findLeaf,
   readingsOf,
+  identitiesIn,
+  rejectMistake,
 } from "../../../src/service/access/certificate_lookup.ts";
 import { x509Cryptography } from "../../../src/service/join/cryptography.ts";
 import { failOnOldNode } from "./old_node.ts";
 
-type Revocation = Json<"certificateRevocation">;
+interface Target {
+  readonly request: Json<"certificateRevocation">;
+  readonly description: string;
+}
 
 const revoking = "revoke the certificate";
 /** How long the command waits for the node on this host to replace the certificate that it uses. */
@@ -53,22 +58,27 @@ export async function listCertificates(_request: unknown, context: Context): Pro
 
 export async function revoke({ certificate, yes }: RequestOf<"cert revoke">, context: Context): Promise<void> {
   const { output } = context;
-  const request = revocationOf(certificate);
-  await confirmAtTerminal({ yes }, output, async () => `Revoke ${await describe(request, context)} permanently?`);
+  const { request, description } = await targetOf(certificate, context);
+  await confirmAtTerminal({ yes }, output, () => Promise.resolve(`Revoke ${description} permanently?`));
   const revoked = await adminOf(context).revokeCertificate(request).catch(failOnOldNode(revoking));
   const { serial, name, node } = revoked;
   output.confirmation(revoked, `ok revoked ${label(serial, name)}`);
-  if (name === null) warn(unlistedWarning(certificate));
+  if (name === null) warn(unlistedWarning(certificate, revoked));
   for (const hint of remainingAccessHints(revoked)) warn(connectedText(hint, context));
   if (node === null) return;
   output.note(`node ${node} replaces the certificate and key of root on its host; exported copies stay revoked`);
   await awaitReplacement(serial, context);
 }
 
-/** A file takes precedence, as in `proa cert show`. Only the certificate is sent, even if the file has its key. */
-function revocationOf(argument: string): Revocation {
-  if (existsSync(argument)) return { certificate: certificateIn(argument) };
-  if (parseSerial(argument) !== null) return { serial: argument };
+/** A file takes precedence, as in `proa cert show`. */
+async function targetOf(argument: string, context: Context): Promise<Target> {
+  if (existsSync(argument)) return targetOfFile(argument);
+  const typed = parseSerial(argument);
+  if (typed !== null) {
+    const match = await findListed(typed, context);
+    const request = { serial: match === null ? argument : `0x${match.serial}` };
+    return { request, description: label((match ?? typed.hexadecimal).serial, match?.name ?? null) };
+  }
   throw new ProaError("USAGE", `Cannot revoke ${JSON.stringify(argument)}: it is neither a file nor a serial number`, {
     hint: ["find the serial number with: ", proa`cert ls`],
   });
@@ -91,23 +101,43 @@ function certificateIn(path: string): string {
   return findLeaf(revoking, certificates.join(""), x509Cryptography).pem;
 }
 
-async function describe(request: Revocation, context: Context): Promise<string> {
-  if ("certificate" in request) {
-    const { serialNumber, name } = certificateDetails(parseCertificate(request.certificate, "the file"));
-    return label(normalSerial(serialNumber), name);
+/** Only the certificate is sent, even if the file has its key. */
+function targetOfFile(path: string): Target {
+  try {
+    const certificate = certificateIn(path);
+    const { serialNumber, name } = certificateDetails(parseCertificate(certificate, "the file"));
+    return { request: { certificate }, description: label(normalSerial(serialNumber), name) };
+  } catch (error) {
+    throw asProaError(error).with({ subject: path }); // the credentials of the connection are not at fault
   }
-  const typed = parseSerial(request.serial);
-  const { certificates } = await adminOf(context).certificates().catch(failOnOldNode(revoking));
-  const known = certificates.flatMap(({ serial, name }) => (name === null ? [] : { serial, name }));
-  const match = typed && findBySerial(revoking, { typed, known });
-  return label((match ?? typed?.hexadecimal)?.serial ?? "", match?.name ?? null);
 }
 
-function unlistedWarning(argument: string): string {
+/** Compatibility (0.5.0): nodes read every number as hexadecimal and accept it, so the command rejects mistakes too. */
+async function findListed(typed: TypedSerial, context: Context): Promise<ReturnType<typeof findBySerial>> {
+  const admin = adminOf(context);
+  const list = await admin.certificates().catch((error: unknown) =>
+    // The node denies the revocation too, and audits that attempt.
+    asProaError(error).code === "FORBIDDEN" ? null : failOnOldNode(revoking)(error),
+  );
+  if (list === null) return null;
+  const known = list.certificates.map(({ serial, name, revoked_at }) => ({
+    serial,
+    ...(name !== null && { name }),
+    ...(revoked_at !== null && { revokedAt: Date.parse(revoked_at) }),
+  }));
+  const match = findBySerial(revoking, { typed, known });
+  if (match !== null) return match;
+  const own = await admin.ca().catch(nullIfFailed);
+  rejectMistake(revoking, { typed, known, hasOwnCa: own !== null, cas: identitiesIn(own?.ca ?? "", x509Cryptography) });
+  return null;
+}
+
+function unlistedWarning(argument: string, revoked: Json<"revokedCertificate">): string {
   const warning =
     "the cluster knows no certificate with this serial number, so check it for typing errors, and check its user for a password and other certificates";
   const typed = parseSerial(argument);
-  if (typed?.notation !== "ambiguous" || readingsOf(typed).length > 1) return warning;
+  const readsDecimal = revoked.remaining_access !== undefined; // Compatibility (0.5.0): nodes omit the field.
+  if (typed?.notation !== "ambiguous" || (readsDecimal && readingsOf(typed).length > 1)) return warning;
   return `${warning}; the number was read as hexadecimal, so if it is decimal, the certificate 0x${typed.decimal?.serial} is still valid`;
 }
 

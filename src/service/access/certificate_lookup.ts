@@ -14,6 +14,10 @@ import { certificateId, type StoredCertificate } from "./certificate_records.ts"
 const unambiguousDigitsMin = 10;
 /** The lengths of the random serial numbers of proa, OpenSSL and Go, in hexadecimal digits. */
 const randomDigits = { min: 30, max: 40 };
+/** The numbers that proa issues have 16 bytes. */
+const ownDigits = 32;
+/** SHA-1 and SHA-256. */
+const fingerprintDigits = new Set([40, 64]);
 /** A CA may count up from a random number, as OpenSSL does. Its certificates are then within this distance. */
 const counterSpan = 0x100000n;
 /** A shorter number may be a part of a random number by chance. */
@@ -24,6 +28,8 @@ export interface SerialLookup {
   readonly known: readonly StoredCertificate[];
   /** Whether the cluster was created with `--init`. */
   readonly hasOwnCa: boolean;
+  /** The CAs that the cluster trusts. */
+  readonly cas?: readonly StoredCertificate[];
 }
 
 /** The known certificate with the typed serial number, or null. The hexadecimal reading takes precedence. */
@@ -43,7 +49,10 @@ export function findBySerial(
  * was signed offline.
  */
 export function rejectMistake(action: string, lookup: SerialLookup): void {
-  const { typed, known, hasOwnCa } = lookup;
+  const { typed, known, hasOwnCa, cas = [] } = lookup;
+  // A CA that counts from 1 may share its short number with a client.
+  const [ca] = isLong(typed) ? readingsOf(typed).flatMap((number) => withSerial(cas, number)) : [];
+  if (ca !== undefined) throw invalidRequest(action, `${ca.name} is a CA`, "specify the certificate of a client");
   const { serial } = typed.hexadecimal;
   if (typed.notation === "ambiguous") {
     const meant = withSerial(known, typed.decimal).find(({ revokedAt }) => revokedAt === undefined);
@@ -62,12 +71,14 @@ export function rejectMistake(action: string, lookup: SerialLookup): void {
       proa`cert ls`,
       ", or specify the certificate's file",
     ]);
-  const isPossible = !hasOwnCa || typed.notation === "openssl" || readingsOf(typed).some((one) => isRandom(one.serial));
+  const isPossible =
+    !hasOwnCa || typed.notation === "openssl" || readingsOf(typed).some((one) => one.serial.length === ownDigits);
+  const remark = fingerprintDigits.has(serial.length) ? "; it has the length of a fingerprint" : "";
   if (!isPossible && !known.some((one) => one.serial === serial))
-    throw invalidRequest(action, `${problem}, and issues no such numbers`, [
+    throw invalidRequest(action, `${problem}, and issues no such numbers${remark}`, [
       "find the number with ",
       proa`cert ls`,
-      `; if another tool has signed the certificate, specify its file, or serial=${serial}`,
+      "; if another tool has signed the certificate, specify its file, or the output of openssl x509 -noout -serial",
     ]);
 }
 
@@ -83,10 +94,7 @@ export function findLeaf(
   text: string,
   cryptography: Cryptography,
 ): CertificateIdentity & { readonly pem: string } {
-  const all = splitPem(text).flatMap((pem) => {
-    const identity = cryptography.identityOf(pem);
-    return identity === null ? [] : { ...identity, pem };
-  });
+  const all = identitiesIn(text, cryptography);
   const [first] = all;
   if (first === undefined) throw invalidRequest(action, "certificate is not a certificate in PEM format");
   if (all.length < certificateCount(text))
@@ -109,6 +117,14 @@ export function findLeaf(
       "nothing was changed; specify one certificate at a time",
     );
   return leaf;
+}
+
+/** The readable certificates of a PEM text. */
+export function identitiesIn(text: string, cryptography: Cryptography): readonly ReturnType<typeof findLeaf>[] {
+  return splitPem(text).flatMap((pem) => {
+    const identity = cryptography.identityOf(pem);
+    return identity === null ? [] : { ...identity, pem };
+  });
 }
 
 /** How many certificates begin in a PEM text, whether or not they are complete. */

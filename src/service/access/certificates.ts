@@ -13,7 +13,7 @@ import type { ServiceContext } from "../context.ts";
 import type { Records } from "../join/join_records.ts";
 import { operation } from "../operation.ts";
 import { withoutSuccessor } from "./certificate_expiry.ts";
-import { findBySerial, findLeaf, readingsOf, rejectMistake } from "./certificate_lookup.ts";
+import { findBySerial, findLeaf, readingsOf, rejectMistake, identitiesIn } from "./certificate_lookup.ts";
 import {
   certificateId,
   certificatesMax,
@@ -52,7 +52,8 @@ export const listCertificates = operation({
     const certificates = knownIn(records).filter((certificate) => !hasEnded(certificate));
     const warnedUntil = context.platform.wallTime() + expiryWarningMs;
     const expiring = withoutSuccessor(context).filter(({ expiresAt }) => expiresAt < warnedUntil);
-    return { certificates: certificates.map(jsonOf), ...(expiring.length > 0 && { expiring: expiring.map(jsonOf) }) };
+    const isEmpty = certificates.length + expiring.length === 0;
+    return { certificates: certificates.map(jsonOf), ...(!isEmpty && { expiring: expiring.map(jsonOf) }) };
   },
 });
 
@@ -137,7 +138,9 @@ async function targetsOfSerial(
   if (ofNodes.some((one) => findBySerial(revoking, { typed, known: [one] }) !== null))
     throw nodeCertificateError(revoking);
   const [ca] = ownCasIn(node.records);
-  rejectMistake(revoking, { typed, known: listed, hasOwnCa: ca !== undefined });
+  const trusted = [...ownCasIn(node.records), call.context.trustedCas()].join("\n");
+  const cas = identitiesIn(trusted, platform.cryptography).filter(({ isCa }) => isCa);
+  rejectMistake(revoking, { typed, known: listed, cas, hasOwnCa: ca !== undefined });
   const unlisted = (number: Serial): StoredCertificate =>
     withRevocation(node.records, { ...number, ...(ca !== undefined && { ca: platform.cryptography.keyIdOf(ca) }) });
   const [first, ...others] = readingsOf(typed);

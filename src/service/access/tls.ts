@@ -20,6 +20,7 @@ export interface ServiceTls {
   /** Set in a cluster with its own CA. */
   readonly trust?: CaTrust | undefined;
   readonly certificates?: () => readonly UsedCertificate[];
+  readonly trustedCas?: () => string;
   readonly probeCertificate?: CertificateProbe;
 }
 
