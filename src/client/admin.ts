@@ -16,6 +16,7 @@ import { type Platform, randomHex, systemPlatform } from "../runtime/platform.ts
 import { raisedLevelText, supportedLevel } from "../wire/mod.ts";
 import { mapSettings, readSetting, settingsJson } from "../lib/cluster_settings.ts";
 import { withoutCredentials } from "../lib/secrets.ts";
+import { isMisreadName } from "../lib/released_texts.ts";
 
 /** A member's id, name, host or address. */
 export type MemberReference = number | string;
@@ -326,7 +327,16 @@ export class Admin {
       "admin options",
       isCondition,
     );
-    return this.send(options, (limits) => this.clientFor(limits).call(route, input, operationName));
+    return this.send(options, (limits) => this.clientFor(limits).call(route, input, operationName)).catch(
+      (error: unknown) => {
+        const isMissing = error instanceof ProaError && error.code === "NOT_FOUND";
+        if (!isMissing || !("name" in input) || !isMisreadName(error, input.name)) throw error;
+        throw error.with({
+          message: { action: operationName, problem: "the node runs an older build, which cannot look up this name" },
+          hint: "use the endpoint of an upgraded node",
+        });
+      },
+    );
   }
 
   private send<T>({ timeoutMs, signal }: Options, work: (limits: Options) => Promise<T>): Promise<T> {

@@ -3,8 +3,9 @@ import { assessHealth, leaderOf, type Survey } from "../api/cluster_view.ts";
 import type { NodeReport, PeerReport } from "../api/node_status.ts";
 import type { Json, ResponseBody } from "../api/types.ts";
 import { sleep } from "../lib/sleep.ts";
-import { isMemberName } from "../net/tls/member_certificate.ts";
+import { isMemberName, expiryWarningMs } from "../net/tls/member_certificate.ts";
 import { type Examination, type MachineReport, type SpaceReport, syncMsMax } from "./examination.ts";
+import { lastOfEachUser } from "../api/certificate_successors.ts";
 
 /** How the caller reaches the nodes. */
 export interface Examiner {
@@ -21,7 +22,8 @@ export interface Examiner {
   readonly deadline: number;
 }
 
-export type ReportRoute = `GET /v1/${"auth" | "backup" | "ca" | "certificates" | "join/tokens" | "machine" | "spaces"}`;
+export type ReportRoute =
+  `GET /v1/${"auth" | "backup" | "ca" | "certificates" | "join/tokens" | "machine" | "spaces" | "users"}`;
 
 /** The part of an examination that the nodes provide. The caller adds what it knows of itself. */
 export type Collected = Omit<Examination, "replicaHashes" | "here" | "ownCertificate" | "isDemo">;
@@ -80,9 +82,25 @@ export async function collect(examiner: Examiner): Promise<Collected> {
     backup: backup ?? undefined,
     ca: ca ?? undefined,
     joinTokens: join?.tokens,
-    expiringCertificates: listed?.expiring,
+    expiringCertificates: listed === null ? undefined : await expiringIn(listed, auth?.enabled === true, get),
     isManaged: [...machines.values()].some(({ certificates }) => certificates.some(({ name }) => isMemberName(name))),
   };
+}
+
+/** Compatibility (0.5.0): a node sends only the list, which lacks the certificates that have expired. */
+async function expiringIn(
+  { certificates, expiring }: Json<"clientCertificates">,
+  hasUsers: boolean,
+  get: Examiner["get"],
+): Promise<Examination["expiringCertificates"]> {
+  if (expiring !== undefined) return expiring;
+  const now = Date.now();
+  const valid = certificates
+    .filter(({ node, revoked_at }) => node === null && revoked_at === null)
+    .map((one) => ({ ...one, expiresAt: Date.parse(one.expires_at ?? "") }));
+  const found = lastOfEachUser(valid, now).filter(({ expiresAt }) => expiresAt < now + expiryWarningMs);
+  const existing = hasUsers && found.length > 0 ? await get(null, "GET /v1/users") : null;
+  return found.filter(({ name }) => existing?.users.some((user) => user.name === name) ?? true);
 }
 
 /** Compatibility (0.2.0): a node does not report unavailable spaces, so a space without a leader gets time for an election. */

@@ -24,7 +24,7 @@ export interface Examination extends Survey, Assessment {
   readonly ca?: Json<"caStatus"> | undefined;
   /** Including expired tokens. Undefined as `backup` is, and without a leader. */
   readonly joinTokens?: Json<"joinTokens">["tokens"] | undefined;
-  /** The client certificates that need a successor. Undefined as `joinTokens` is, and if there are none. */
+  /** The client certificates that need a successor. Undefined as `joinTokens` is. */
   readonly expiringCertificates?: Json<"clientCertificates">["expiring"];
   /** For a cluster of `proa/raft`: the hashes of the states at one index. */
   readonly replicaHashes: readonly ReplicaHash[];

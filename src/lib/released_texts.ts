@@ -25,6 +25,11 @@ export function isUnknownToNode({ message }: Error): boolean {
   return /^Cannot read (?:query \d+ of the request: unknown kind|the request: unknown query parameter) /.test(message);
 }
 
+/** Compatibility (0.5.0): whether a node has taken the colon before the name `.` or `..` for a part of that name. */
+export function isMisreadName({ message }: Error, name: unknown): boolean {
+  return (name === "." || name === "..") && message.includes(`":${name}"`);
+}
+
 /**
  * Puts the caller's whole waiting time in place of the time for which a node held one attempt; null omits the time.
  * Compatibility (0.3.0): released clients rewrite this phrase too, so current nodes must keep it.

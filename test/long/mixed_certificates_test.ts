@@ -1,9 +1,10 @@
-/** Rotations of the CA and client certificates in a cluster with a member of version 0.4.0. */
+/** Rotations of the CA and client certificates in a cluster with a member of version 0.4.0 or 0.5.0. */
 import { expect, test } from "bun:test";
 import { withEmbeddedHosts } from "../e2e/embedded_host.ts";
 import { pki } from "../e2e/host.ts";
 import { extendedTestUnless } from "../helpers/all_setups.ts";
-import { release040, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
+import { release040, release050, obstacleToReleasedBuilds, releasedBinary } from "../helpers/released_build.ts";
+import { until } from "../helpers/until.ts";
 
 const mixedTest = test.skipIf(obstacleToReleasedBuilds() !== null);
 
@@ -58,5 +59,25 @@ mixedTest(
     await b.ok(onB("wait ready"));
     await b.ok(`${onB("cert revoke ada.json")} && proa context import ada.json --name ada`);
     await b.fails("proa get k --context ada", 8, "was revoked");
+  }),
+);
+
+mixedTest(
+  "commands find expiring certificates and identify serial numbers for a node of 0.5.0",
+  withEmbeddedHosts(async (a) => {
+    await a.start(`${releasedBinary(release050)} node start --init --advertise ${a.at}`, "context saved");
+    for (const name of ["ada", "gone", ".."]) await a.ok(`proa user add ${name} --no-password`);
+    for (const name of ["ada", "gone"]) await a.ok(`proa context export ${name}.json --for ${name} --days 4`);
+    await a.ok("proa user rm gone --yes");
+    await a.fails("proa user rm .. --yes", 5, "an older build");
+
+    let findings = "";
+    await until(async () => (findings = (await a.run("proa doctor")).stdout).includes("of ada has no successor"));
+    expect(findings).not.toContain("of gone");
+
+    const { serial } = (await a.admin.certificates()).certificates.find(({ name }) => name === "ada");
+    await a.fails(`proa cert revoke ${serial.slice(0, 10)}`, 2, `resembles ${serial} of ada`);
+    await a.fails(`proa cert revoke ${"B1".repeat(20)}`, 2, "fingerprint");
+    expect(await a.ok(`proa cert revoke ${BigInt(`0x${serial}`)}`)).toEndWith(`${serial} of ada`);
   }),
 );

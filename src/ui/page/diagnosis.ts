@@ -40,6 +40,7 @@ const storeRoutes = new Set<ReportRoute>([
   "GET /v1/certificates",
   "GET /v1/join/tokens",
   "GET /v1/spaces",
+  "GET /v1/users",
 ]);
 
 /** The last measurement of each node's disk. */
