@@ -161,7 +161,7 @@ test(
 );
 
 test.skipIf(process.platform !== "linux")(
-  "a node, a lock and a lease renewal work and stop while their output is not read",
+  "a node, a lock, a program and a lease renewal work and stop while their output is not read",
   withEmbeddedHosts(async (host) => {
     using pipe = openPipe(join(host.home, "log"));
     using children = new DisposableStack();
@@ -176,7 +176,11 @@ test.skipIf(process.platform !== "linux")(
     const client = host.connect();
     const { id } = await client.lease.grant({ ttlMs: 60_000 });
     const renewal = start(`lease keepalive ${id} -e ${host.service}`);
-    expect(await start(`lock a -e ${host.service} --verbose -- sh -c 'exit 42'`).ended).toBe(42);
+    // Each prints a note before it starts its program.
+    const jobs = ["lock a --verbose", "run --prefix empty/"].map(
+      (line) => start(`${line} -e ${host.service} -- sh -c 'exit 42'`).ended,
+    );
+    expect(await Promise.all(jobs)).toEqual([42, 42]);
     renewal.child.kill("SIGTERM");
     await renewal.ended;
     await until(() => pipe.read().includes(" serving ") && pipe.read().includes('"event":"write"'));
