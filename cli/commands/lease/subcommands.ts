@@ -12,6 +12,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { callKeyRoute, nextKeyOf } from "../../../src/client/http/kv_requests.ts";
 import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
 import type { Json, QueryInput } from "../../../src/api/types.ts";
+import { leaseQueryOperation } from "../../../src/client/leases/operations.ts";
 
 export async function grant({ ttl, id, requestId }: RequestOf<"lease grant">, context: Context): Promise<void> {
   const input = { body: { ttl: `${ttl}ms`, id }, requestId };
@@ -97,7 +98,6 @@ async function showTimes(id: number, context: Context): Promise<Json<"leasePage"
     return await showLease(id, { limit: 1 }, context);
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
-    const { leaseQueryOperation } = await import("../../../src/client/leases/operations.ts");
     using client = (await import("../../client/library.ts")).libraryClient(context);
     const { revision, lease } = await client.run(leaseQueryOperation({ id, start: noKey, limit: 0 }));
     if (lease === null) return await showLease(id, { limit: 1 }, context); // reports that the lease has just ended
