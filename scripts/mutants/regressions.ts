@@ -225,7 +225,7 @@ export const regressionMutants: readonly Mutant[] = [
   ),
   regression(
     "watchers do not wait for room in the output",
-    { file: "src/protocols/etcd/range_watch.ts", find: "return isTaken;", replace: "return true;" },
+    { file: "src/protocols/etcd/range_watch.ts", find: "return memory.tryTake(bytes);", replace: "return true;" },
     { file: largeEventTests, title: "waiting etcd watchers" },
   ),
   regression(

@@ -167,8 +167,8 @@ export const wholeNodeMutants: readonly Mutant[] = [
   }),
   mutant("an etcd lock is granted on an ended lease", {
     file: "src/protocols/etcd/queue_keys.ts",
-    find: "=== waiter.revision)) return false;",
-    replace: "=== waiter.revision)) void 0;",
+    find: "if (!isQueued) return false;",
+    replace: "",
   }),
   mutant("an eviction drops every response", {
     file: "src/store/commands.ts",

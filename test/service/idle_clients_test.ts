@@ -103,6 +103,7 @@ test("incomplete calls and large request heads count", () =>
       "grpc-status": "8",
       "grpc-message": expect.stringMatching(namesTheLimit),
     });
+    await etcd.invoke("KV/Put", { key: bytes("a") });
     using client = newClient();
     const headers = `x-padding: ${"x".repeat(60_000)}\r\n`;
     const watch = () => client.request("service", "GET /v1/watch", { headers });

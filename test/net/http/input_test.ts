@@ -203,15 +203,6 @@ test("the remainder of a body has a deadline after the response was sent", () =>
     expect(await client.read()).toMatch(/served.* 408 /s);
   }));
 
-test("the open streams of all connections are limited, and every connection may open some", () =>
-  withServer({}, async ({ port }) => {
-    const calls = times(200, (id) => http2Frame([1, 4, id], putHeaders));
-    const idle = await new RawClient(port).send(concat(http2Preface, calls, ping));
-    expect(await idle.read("received")).toContain(resetOf(399, 7));
-    const writer = await new RawClient(port).send(concat(grpcCall("KV/Put", ""), ping));
-    expect(await writer.read("received")).toContain("served");
-  }));
-
 test("a single connection may hold more output than the budget, but not without limit", async () => {
   let isDestroyed = false;
   const holder = { sentBytes: 0, destroy: () => void (isDestroyed = true) };

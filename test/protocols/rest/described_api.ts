@@ -99,7 +99,7 @@ export class DescribedApi {
     const content = part(this.answerOf(operation, status) ?? {}, "content");
     const type = response.headers.get("content-type") ?? "";
     if (type === "" && Object.keys(content).length === 0) return;
-    const media = content[type];
+    const media = content[type] ?? content[type.replace("; charset=utf-8", "")];
     if (!isObject(media)) {
       this.problems.push(`${operation} answers ${status} with ${type}, which is not described: ${advice}`);
     } else if (type === "application/json") {
