@@ -232,7 +232,7 @@ export const regressionMutants: readonly Mutant[] = [
     "an overload cancels an etcd watch",
     {
       file: "src/protocols/etcd/range_watch.ts",
-      find: 'page.code !== "OVERLOADED"',
+      find: "!this.isOverload(page)",
       replace: 'page.code !== "INTERNAL"',
     },
     { file: largeEventTests, title: "outlasts an overload" },

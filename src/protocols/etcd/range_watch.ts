@@ -265,10 +265,17 @@ export class RangeWatch implements Subscriber, Recipient {
       }
       if (page.code === "COMPACTED" && page.revision !== undefined)
         throw new CompactedError(page.revision === 1 ? 1 : Math.max(page.revision, from.revision + 1));
-      if (page.code !== "OVERLOADED") throw page;
+      if (!this.isOverload(page)) throw page;
       await pause(context.service.clock, overloadPauseMs); // clients would not resume a watch after this error
     }
     return null;
+  }
+
+  /** A local read needs no other node. It times out in the queue of long reads, if thousands of watches catch up at once. */
+  private isOverload({ code }: ProaError): boolean {
+    const { node, group, access } = this.owner.context.service;
+    if (code !== "NO_QUORUM" && code !== "READ_TIMEOUT") return code === "OVERLOADED";
+    return node.hosts(group) && node.view(group).leader !== null && access.freshness.mayRead(group);
   }
 
   private async readOnce(store: StoreAccess, from: ChangesPosition): Promise<ChangesResponse | ProaError> {
