@@ -11,7 +11,7 @@ import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 import { VirtualClock } from "../helpers/virtual_clock.ts";
 import { bytes } from "../protocols/etcd/etcd_cluster.ts";
-import { withSmallNode } from "./small_node.ts";
+import { keys, value, withSmallNode } from "./small_node.ts";
 import { diagnose } from "../../src/client/http/diagnose.ts";
 import { plainHttp } from "../../src/client/security.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
@@ -121,6 +121,15 @@ test("when the data needs the room, the largest connection is closed and the oth
     holdings.setLimits({ ...limits, keptBytesMax: 2 ** 18 });
     await until(() => context.watches.count === 2);
     expect(holdings.excessBytes).toBeLessThan(0);
+  }));
+
+test("a candidate waits behind candidates whose values exceed a response", () =>
+  withSmallNode(async ({ client, etcd, service }) => {
+    for (const key of keys.slice(0, 12)) await client.put(`election/${key}`, value);
+    const elected = etcd.invoke("Election/Campaign", { name: bytes("election") });
+    await Promise.race([elected, until(() => service.context.watches.count === 1)]);
+    await client.deleteRange({ prefix: "election/k" });
+    expect((await elected).leader.name).toEqual(bytes("election"));
   }));
 
 test("a running watch keeps its memory between two polls, and returns it after its last poll", () => {

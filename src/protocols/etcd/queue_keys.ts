@@ -167,7 +167,7 @@ async function positionOf(
   name: Uint8Array,
   waiter: Waiter,
 ): Promise<{ readonly isQueued: boolean; readonly keyBefore: Uint8Array | null; readonly revision: number }> {
-  const { queue, revision } = await listWaiters(store, name);
+  const { queue, revision } = await listWaiters(store, name, { keysOnly: true });
   const isQueued = queue.some(({ create_revision }) => create_revision === waiter.revision);
   const before = queue.findLast(({ create_revision }) => create_revision < waiter.revision);
   return { isQueued, keyBefore: before === undefined ? null : new Uint8Array(before.key), revision };
@@ -190,10 +190,11 @@ async function changesOf(
 export async function listWaiters(
   store: StoreAccess,
   name: Uint8Array,
+  { keysOnly } = { keysOnly: false },
 ): Promise<{ readonly queue: readonly KeyValue[]; readonly revision: number }> {
   return atCurrentRevision(store, async () => {
     const reader = new RangeReader(store, "linearizable", null);
-    const { kvs } = await reader.items(queueOf(name), { limit: null, keysOnly: false });
+    const { kvs } = await reader.items(queueOf(name), { limit: null, keysOnly });
     return {
       queue: await sortInSlices(kvs, (a, b) => a.create_revision - b.create_revision),
       revision: reader.revision,
