@@ -3,7 +3,7 @@ import { realpathSync } from "node:fs";
 import type * as Ffi from "bun:ffi";
 import type { MemoryMode } from "./runtime.ts";
 
-/** Each group but the last two saves more than 10% of CPU time, latency or memory on a workload of bench/compare.ts. */
+/** Each group but the last three saves more than 10% of CPU time, latency or memory on a workload of bench/compare.ts. */
 const normal: Readonly<Record<string, string>> = {
   // Keep freed memory for 10 s. Under load it is reused at once, and returning it doubles the page faults.
   MIMALLOC_PURGE_DELAY: "10000",
@@ -32,6 +32,8 @@ const normal: Readonly<Record<string, string>> = {
   BUN_JSC_optimizedCodeAgingQuietAllocationMB: "0",
   // A member may return under its name at another address. By default, Bun would use the old one for 30 s.
   BUN_CONFIG_DNS_TIME_TO_LIVE_SECONDS: "1",
+  // Each forwarded HTTP watch is an open request. By default, 256 of them would hold up every other request to a peer.
+  BUN_CONFIG_MAX_HTTP_REQUESTS: "65535",
   // Threads for parallel reads from disk, beside syncs and password checks. The default is one for each core.
   UV_THREADPOOL_SIZE: "16",
 };

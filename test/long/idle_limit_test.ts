@@ -15,3 +15,12 @@ test("a node with 256 MiB refuses further watches, and still takes writes and th
     await (await cluster.client().lock("job")).release();
     expect(await (await cluster.fetch(1, "/metrics")).text()).toMatch(/^proa_open_refusals_total [1-9]/m);
   }));
+
+test("a node forwards hundreds of HTTP watches for a space that it does not host", () =>
+  withEmbedded({ nodes: 2, programs: { 1: [proaBinary()] } }, async (cluster) => {
+    await cluster.exits(0, "space create side --voters 2");
+    const { url } = await cluster.fetch(1, "/livez");
+    using client = new IdleClient({ service: Number(new URL(url).port), etcd: 0 }, null);
+    const { refusal } = await openMany(() => client.request("service", "GET /v1/spaces/side/watch"), 300);
+    expect(refusal).toBeNull();
+  }));
