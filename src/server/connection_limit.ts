@@ -106,7 +106,9 @@ export function newConnectionLimit(
         ),
       );
     },
-    onClosed(shortage) {
+    onEvicted: (closed, largest) =>
+      logger.log("warn", "closing clients", { closed, largest, reason: "the process is near its memory limit" }),
+    onIdleClosed(shortage) {
       (shortage === "memory" ? shortOfMemory : counts).closed++;
       (shortage === "memory" ? logMemory : log)();
     },

@@ -125,7 +125,8 @@ export class ConnectionBudget {
     const since = performance.now() - this.limit.idleMsMin;
     for (const connection of pool) {
       if ((connection.idleSince ?? Infinity) > since) continue;
-      this.close(connection, shortage);
+      close(connection);
+      this.limit.onIdleClosed(shortage);
       return true;
     }
     return false;
@@ -134,12 +135,12 @@ export class ConnectionBudget {
   /** Begins with the address and certificate that hold the most, and there with the largest and then the newest connection. */
   private closeLargest(): void {
     let { excessBytes } = this.holdings;
-    const sources = new Map<string, { bytes: number }>();
+    const sources = new Map<string, { readonly name: string; bytes: number }>();
     const candidates = [...this.held].flatMap(([connection, holding]) => {
       const { client } = connection;
       const bytes = holding.bytes + this.holdings.bytesOf(client);
       const name = sourceOf(client);
-      const source = sources.get(name) ?? { bytes: 0 };
+      const source = sources.get(name) ?? { name, bytes: 0 };
       sources.set(name, source);
       source.bytes += bytes;
       const size = Math.floor(bytes / sizeStepBytes);
@@ -147,16 +148,18 @@ export class ConnectionBudget {
       return isSpared ? [] : { connection, bytes, size, source };
     });
     candidates.reverse().sort((a, b) => b.source.bytes - a.source.bytes || b.size - a.size);
+    let count = 0;
     for (const { connection, bytes } of candidates) {
-      if (excessBytes <= 0) return;
+      if (excessBytes <= 0) break;
       excessBytes -= bytes;
-      this.close(connection, "memory");
+      count++;
+      close(connection);
     }
+    if (count > 0) this.limit.onEvicted?.(count, candidates[0]?.source.name ?? "");
   }
+}
 
-  private close(connection: HttpConnection, shortage: Shortage): void {
-    connection.finish(null);
-    connection.destroy();
-    this.limit.onClosed(shortage);
-  }
+function close(connection: HttpConnection): void {
+  connection.finish(null);
+  connection.destroy();
 }

@@ -68,8 +68,10 @@ export interface ConnectionLimit {
   readonly idleMsMin: number;
   /** The response to a client beyond the limit. */
   rejectionResponse(shortage: Shortage): ServerResponse;
-  /** Called when a connection was closed to make room. */
-  onClosed(shortage: Shortage): void;
+  /** Called when an idle connection was closed to make room for another. */
+  onIdleClosed(shortage: Shortage): void;
+  /** Called when connections were closed because the data needs their memory. `largest` held the most. */
+  onEvicted?(count: number, largest: string): void;
   /** Counts the memory of these connections. Default: no limit. */
   readonly holdings?: Holdings;
   /** The budget for the unsent output of these connections. Default: each server has its own. */

@@ -234,16 +234,16 @@ export class MemoryCapacity {
     return this.work.holdings?.bytes ?? 0;
   }
 
-  /** The process is measured only near its limit. Below that, its size is estimated from the stores. */
+  /** The process is measured only near its limit. Until then, an estimate can refuse an item, but closes no connection. */
   private limitHoldings(): void {
     const { limitBytes: limit } = this;
+    const { admitted, kept, min, tolerated } = holdingShares;
     const estimatedBytes = runtimeBytes + residentFactor * totalOf(this.node, storedBytesOf);
-    const otherBytes = Math.max(estimatedBytes, this.uncachedBytesMin - this.collectedHeldBytes);
-    const roomBelow = (share: number): number => Math.max(holdingShares.min * limit, share * limit - otherBytes);
+    const measuredBytes = Math.max(0, this.uncachedBytesMin - this.collectedHeldBytes);
     this.work.holdings?.setLimits({
       memoryLimitBytes: limit,
-      sharedBytesMax: roomBelow(holdingShares.admitted),
-      keptBytesMax: Math.max(roomBelow(holdingShares.kept), holdingShares.tolerated * limit),
+      sharedBytesMax: Math.max(min * limit, admitted * limit - Math.max(estimatedBytes, measuredBytes)),
+      keptBytesMax: Math.max(tolerated * limit, kept * limit - measuredBytes),
     });
   }
 

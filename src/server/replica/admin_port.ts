@@ -83,7 +83,7 @@ export class AdminPort {
         connectionsMax: () => connectionsMax,
         idleMsMin: 1000,
         rejectionResponse: () => this.failure(new ProaError("OVERLOADED", "The client port has too many connections")),
-        onClosed: ignore,
+        onIdleClosed: ignore,
       },
     };
   }

@@ -106,7 +106,7 @@ async function withServer(
       connectionsMax: () => 10,
       idleMsMin: 0,
       rejectionResponse: () => new ServerResponse(null),
-      onClosed: ignore,
+      onIdleClosed: ignore,
       input,
     },
     ...more,

@@ -394,7 +394,7 @@ test("connections and watches get the room that the process leaves, and their mi
     const { sharedBytesMax, keptBytesMax } = holdings.limits;
     return [Math.round(sharedBytesMax / mebibyte), Math.round(keptBytesMax / mebibyte), ...alarms];
   };
-  expect(measure(100, 0)).toEqual([1120, 1216]);
+  expect(measure(100, 0)).toEqual([1120, 1344]);
   expect(measure(700, 650)).toEqual([548, 644]);
   expect(measure(1350, 100)).toEqual([50, 100]);
   expect(measure(1370, 100)).toEqual([50, 100, "process_too_large"]);

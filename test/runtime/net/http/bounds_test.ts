@@ -96,7 +96,7 @@ test("ports share one budget, and only peers may use its reserve", async () => {
     connectionsMax: () => 1,
     idleMsMin: 0,
     rejectionResponse: () => new ServerResponse(null, { status: 503 }),
-    onClosed: ignore,
+    onIdleClosed: ignore,
     reserve: { size: () => 1, isPeer: ({ headers }) => headers.has("peer") },
   };
   await withServer({ connectionLimit }, (first) =>
@@ -141,7 +141,7 @@ for (const [clients, outputLimit] of Object.entries(outputLimits)) {
         connectionsMax: () => 10,
         idleMsMin: 0,
         rejectionResponse: refuse,
-        onClosed: ignore,
+        onIdleClosed: ignore,
         output,
       },
     };

@@ -160,7 +160,7 @@ test("a full server closes the longest-idle connection, and rejects a client onl
       connectionsMax: () => 2,
       idleMsMin: 0,
       rejectionResponse: () => (told.refused++, new ServerResponse("no room", { status: 503 })),
-      onClosed: () => {
+      onIdleClosed: () => {
         told.closed++;
       },
     },
