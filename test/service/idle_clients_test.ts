@@ -15,6 +15,7 @@ import { keys, value, withSmallNode } from "./small_node.ts";
 import { diagnose } from "../../src/client/http/diagnose.ts";
 import { plainHttp } from "../../src/client/security.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 const limits = { memoryLimitBytes: 64 * 2 ** 20, sharedBytesMax: 2 ** 19, keptBytesMax: 2 ** 20 };
 const noRoom = { ...limits, memoryLimitBytes: 1024, sharedBytesMax: 0 };
@@ -130,6 +131,30 @@ test("a candidate waits behind candidates whose values exceed a response", () =>
     await Promise.race([elected, until(() => service.context.watches.count === 1)]);
     await client.deleteRange({ prefix: "election/k" });
     expect((await elected).leader.name).toEqual(bytes("election"));
+  }));
+
+test("a watch moves to a node with room, and a running watch outlasts a shortage on all nodes", () =>
+  inVirtualTime(async ({ cluster, world, leader, client }) => {
+    const fill = ({ service }) => {
+      const { holdings } = service.context.memory;
+      const held = [holdings.open("watches", { owner: "", connection: {} })];
+      held[0].resize(holdings.limits.sharedBytesMax);
+      for (const size of [2 ** 20, 1])
+        for (let next; (next = holdings.tryHold("watches", { owner: `${held.length}`, connection: {} }, size));)
+          held.push(next);
+      return held;
+    };
+    const { revision } = await client.put("a", "1");
+    fill(leader);
+    const watch = client.watch({ key: "a" }, { from: revision });
+    expect((await watch.next()).value.revision).toBe(revision);
+    await world.sleep(15_000); // a watch that is not read returns its memory
+    const held = cluster.nodes.filter((node) => node !== leader).flatMap(fill);
+    await client.put("a", "2");
+    const next = watch.next();
+    expect(await Promise.race([next, world.sleep(15_000).then(() => "refused")])).toBe("refused");
+    for (const holding of held) holding.resize(0);
+    expect((await next).value.revision).toBe(revision + 1);
   }));
 
 test("a running watch keeps its memory between two polls, and returns it after its last poll", () => {

@@ -66,6 +66,8 @@ const patienceMs = 2000;
 const leaderGraceMs = 20;
 /** A shorter search for a node is no outage: an election or a switch to another node takes that long. Milliseconds. */
 const outageMsMin = 3000;
+/** How long other nodes are preferred to a node that had no memory for a watch. Milliseconds. */
+const avoidedMs = 10_000;
 
 const statusRequest = {
   kind: "status",
@@ -94,6 +96,8 @@ export class EndpointRouter {
   /** Ends the wait of the current round. */
   private onLeaderFound: () => void = () => undefined;
   private readonly waiters = new Set<RouteWaiter>();
+  /** When each endpoint last refused a watch. */
+  private readonly fullAt = new Map<string, number>();
   private searching = false;
   /** The connections of the current search's status requests. */
   private readonly probes = new Set<RpcConnection>();
@@ -154,6 +158,25 @@ export class EndpointRouter {
   onFailure(endpoint: string, failure: EndpointFailure): void {
     this.discovery.failures.set(endpoint, failure);
     if (endpoint === this.current?.endpoint) this.current = null;
+  }
+
+  /**
+   * Looks for another node, because `endpoint` has no memory for a watch. The route stays meanwhile, since that node may refuse
+   * a new connection too. `error` is reported as an outage until {@link onWatchAdmitted}.
+   */
+  onWatchRefused(endpoint: string, error: ProaError | null): void {
+    if (error !== null) this.report(error);
+    if (this.searching || this.isAvoided(endpoint)) return;
+    this.fullAt.set(endpoint, this.options.clock.now());
+    void this.search();
+  }
+
+  onWatchAdmitted(): void {
+    if (this.outage === null) this.report(null);
+  }
+
+  private isAvoided(endpoint: string): boolean {
+    return this.current !== null && this.options.clock.now() < (this.fullAt.get(endpoint) ?? -Infinity) + avoidedMs;
   }
 
   /** Ends all requests in flight and stops routing. */
@@ -295,7 +318,9 @@ export class EndpointRouter {
     if (this.closed) return;
     const { clock, closing } = this.options;
     const leaderFound = new Promise<void>((resolve) => (this.onLeaderFound = resolve));
-    const all = Promise.all(endpoints.map((endpoint) => this.probe(endpoint)));
+    const all = Promise.all(
+      endpoints.filter((endpoint) => !this.isAvoided(endpoint)).map((endpoint) => this.probe(endpoint)),
+    );
     await pause(clock, waitMs, { until: Promise.race([all, leaderFound]), closing });
     await pause(clock, leaderGraceMs, { until: all, closing });
   }

@@ -18,6 +18,7 @@ import { mark } from "../../lib/simulation.ts";
 import { TimeBudget } from "../../lib/time_budget.ts";
 import { pause } from "../../lib/sleep.ts";
 import { selectionKeyOf, type SharedPolls } from "./shared_polls.ts";
+import { attemptOf } from "../../api/endpoints.ts";
 
 /** One key that was changed. */
 export type WatchEvent = (
@@ -74,7 +75,8 @@ const firstPollMs = 100;
 /** Added to the measured network time before a poll counts as lost. Milliseconds. */
 const jitterMs = 500;
 /** A node may lack the memory for ever, so a new watch gives up after about two seconds. A running watch keeps trying. */
-const admissionAttemptsMax = 8;
+const admission = { attemptsMax: 4, pauseStepMs: 400 };
+const noMemory = { cause: "rejected", reason: "it has no memory for the watch" } as const;
 
 export async function* watchRange(
   request: WatchRequest,
@@ -155,7 +157,7 @@ async function fetchChanges(
 ): Promise<ChangesResponse> {
   const { router, polls, clock } = dependencies;
   const timeoutMs = isShort ? firstPollMs : pollMs;
-  let timeouts = 0;
+  let [timeouts, refusals] = [0, 0];
   for (const attempts = new Attempts(); ;) {
     // A large response on a slow link needs more time than the latency suggests, so the allowance grows with each timeout.
     const travelMs = router.discovery.travelMs + Math.min(jitterMs * 2 ** timeouts, nodeTimeoutMsMax);
@@ -168,15 +170,20 @@ async function fetchChanges(
       await rejectFutureRevision(request, from.revision, rejection.reason);
     if (rejection !== null) throw rejection;
     request.pin.bind(history);
+    if (outcome.kind === "done" && refusals > 0) router.onWatchAdmitted();
     if (outcome.kind === "done") return (result.changes ??= decodeChanges(outcome.response.body));
     if (outcome.kind !== "refused" && clock.now() - startedAt >= travelMs) timeouts++;
     const decision = attempts.after("read", endpoint, failureOf(outcome));
     if (outcome.kind === "refused" && decision !== "retry") throw outcomeError(outcome.error);
-    // A node without memory keeps its route, because it may refuse the connection of a new search too.
-    if (outcome.kind !== "refused" || outcome.error.reason !== "memory_limit")
+    if (outcome.kind === "refused" && outcome.error.reason === "memory_limit") {
+      const error = outcomeError(outcome.error.with({ attempts: [attemptOf(endpoint, noMemory)] }));
+      if (++refusals >= admission.attemptsMax && isFirst) throw error;
+      router.onWatchRefused(endpoint, refusals >= admission.attemptsMax ? error : null);
+      await pause(clock, Math.min(refusals, admission.attemptsMax) * admission.pauseStepMs, request);
+    } else {
       router.onFailure(endpoint, endpointFailureIn(outcome));
-    else if (isFirst && attempts.count >= admissionAttemptsMax) throw outcomeError(outcome.error);
-    await pause(clock, backoffMs(attempts.count), request);
+      await pause(clock, backoffMs(attempts.count), request);
+    }
   }
 }
 

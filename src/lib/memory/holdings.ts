@@ -127,7 +127,7 @@ export class Holdings {
     const usage = `connections, streams and watches, which take ${sizeText(this.bytes)}`;
     return new ProaError("OVERLOADED", `Cannot ${action}: ${limit} leaves no room for more ${usage}`, {
       reason: "memory_limit",
-      hint: "close those that are unused, try another node, or give this node more memory (--memory-limit)",
+      hint: "close those that are unused, or give this node more memory (--memory-limit)",
     });
   }
 
